@@ -20,7 +20,7 @@ export { parseSearchPath } from "./catalog/search-path.js";
 export { COLUMNS_MAX as CATALOG_COLUMNS_MAX } from "./catalog/tables.js";
 export { UnknownColumn } from "./compile/scope.js";
 export type { Column } from "./compile/typed.js";
-export { insertOfCopy, readCopied } from "./dml/copy-from.js";
+export { copyAsInsert, decodeCopyInput } from "./dml/copy-from.js";
 export { SqlError, type SqlErrorDetails } from "./errors.js";
 export { AGGREGATE_FUNCTIONS } from "./functions/aggregates.js";
 export type { FunctionContext } from "./functions/function.js";
@@ -29,23 +29,23 @@ export { FUNCTION_NAMES } from "./functions/signatures.js";
 export { TABLE_FUNCTIONS } from "./functions/tables.js";
 export { propertyFunctions } from "./graph/property-functions.js";
 export { ColumnTooNarrow } from "./graph/property-types.js";
-export { LabelShape } from "./graph/shape.js";
+export { LabelSchema } from "./graph/shape.js";
 export { graphViews } from "./graph/views.js";
 export { ISOLATION_LEVELS, parseStatements, type Statement } from "./parser/commands.js";
 export type {
   Command,
   CopyIn,
   CopyOptions,
-  DefinitionCommand,
+  DdlCommand,
   TransactionModes,
   WriteCommand,
 } from "./parser/tree.js";
 export {
-  type PreparedRows,
-  type PreparedWriting,
+  type PreparedDml,
+  type PreparedQuery,
   parameterTypes,
-  prepareRows,
-  prepareWriting,
+  prepareDml,
+  prepareQuery,
 } from "./prepare.js";
 export {
   copyEncoding,
@@ -56,21 +56,21 @@ export {
   type RowEncoder,
 } from "./row-encoder.js";
 export {
+  decodeDefinition,
   isSchema,
-  type KnownTable,
-  readDefinition,
   SEQUENCES,
   TABLES,
+  type VersionedTable,
 } from "./tables/definition.js";
 export { tableRelation } from "./tables/relation.js";
-export { type Changes, RowChanges } from "./tables/row-changes.js";
-export { runDefinition } from "./tables/run-definition.js";
-export { runWrite } from "./tables/run-write.js";
+export { type WriteSet, WriteSetBuilder } from "./tables/row-changes.js";
+export { executeDdl } from "./tables/run-definition.js";
+export { executeDml } from "./tables/run-write.js";
 export { viewRelation } from "./tables/views.js";
 export { fromBinary } from "./types/binary.js";
 export { ENCODINGS_HINT, type Encoding, encodingNamed, UTF8 } from "./types/encodings.js";
 export type { Cell } from "./types/items.js";
 export { typeModifier } from "./types/modifiers.js";
 export { fromText } from "./types/text.js";
-export { factsOf, type SqlType, typeOfOid } from "./types/types.js";
+export { type SqlType, typeInfo, typeOfOid } from "./types/types.js";
 export { POSTGRES_VERSION } from "./version.js";

@@ -12,14 +12,14 @@ import type { SqlType } from "./types/types.js";
  * A query compiled to SQLite's SQL, with parameters `@p1`, `@p2`, … and result columns `c1`, `c2`,
  * …
  */
-export interface PreparedRows {
+export interface PreparedQuery {
   readonly sql: string;
   readonly columns: readonly Column[];
   /** The declared or inferred parameter types. */
   readonly parameters: readonly SqlType[];
 }
 
-export interface PrepareParts {
+export interface PrepareContext {
   readonly relations: Relations;
   readonly text: TextContext;
   /** The parameter types that the client declared. */
@@ -29,29 +29,29 @@ export interface PrepareParts {
 const PARAMETERS_MAX = 32_000;
 
 /** @returns undefined for a command that returns no rows */
-export function prepareRows(command: Command, parts: PrepareParts): PreparedRows | undefined {
+export function prepareQuery(command: Command, options: PrepareContext): PreparedQuery | undefined {
   if (command.kind === "show") return show(command.setting);
   const { kind } = command;
   if (kind !== "select" && kind !== "copy" && kind !== "declare" && kind !== "call")
     return undefined;
-  return prepareSelect(command.select, parts);
+  return prepareSelect(command.select, options);
 }
 
-function prepareSelect(select: Select, parts: PrepareParts): PreparedRows {
-  const { context, decided } = parameterTypes(parts);
-  const { sql, columns } = new SelectCompiler(context, parts.relations).select(select, undefined);
+function prepareSelect(select: Select, options: PrepareContext): PreparedQuery {
+  const { context, decided } = parameterTypes(options);
+  const { sql, columns } = new SelectCompiler(context, options.relations).select(select, undefined);
   return { sql, columns: columns.map(withType), parameters: decided() };
 }
 
 /** A compiled INSERT, UPDATE or DELETE. `columns` is null without RETURNING. */
-export interface PreparedWriting extends Omit<PreparedRows, "sql" | "columns"> {
+export interface PreparedDml extends Omit<PreparedQuery, "sql" | "columns"> {
   readonly columns: readonly Column[] | null;
   readonly write: PreparedWrite;
 }
 
-export function prepareWriting(command: WriteCommand, parts: PrepareParts): PreparedWriting {
-  const { context, decided } = parameterTypes(parts);
-  const write = prepareWrite(command, parts.relations, context);
+export function prepareDml(command: WriteCommand, options: PrepareContext): PreparedDml {
+  const { context, decided } = parameterTypes(options);
+  const write = prepareWrite(command, options.relations, context);
   const columns = write.returning?.columns.map(withType) ?? null;
   return { write, columns, parameters: decided() };
 }
@@ -61,7 +61,7 @@ const withType = ({ name, ...column }: Column): Column =>
   columnOf(name, { ...column, type: typed(column.type), scale: scaleOf(column) });
 
 /** Infers the type of each undeclared parameter from its first use. */
-export function parameterTypes({ text, types }: Omit<PrepareParts, "relations">) {
+export function parameterTypes({ text, types }: Omit<PrepareContext, "relations">) {
   const parameters = [...types];
   const context: CastContext = {
     text,
@@ -78,7 +78,7 @@ export function parameterTypes({ text, types }: Omit<PrepareParts, "relations">)
   return { context, decided: () => parameters.map(typed) };
 }
 
-function show(setting: string): PreparedRows {
+function show(setting: string): PreparedQuery {
   if (setting === "all")
     throw new SqlError("0A000", "SHOW ALL: not supported", { hint: "read pg_settings" });
   const sql = `SELECT _current_setting(${quoteText(setting)}) AS c1`;

@@ -3,7 +3,7 @@ import type { CopyOptions } from "./parser/tree.js";
 import { toBinary } from "./types/binary.js";
 import { type Encoding, encodingNamed } from "./types/encodings.js";
 import type { Cell } from "./types/items.js";
-import { withZeros } from "./types/numbers.js";
+import { padScale } from "./types/numbers.js";
 import { type TextContext, toText } from "./types/text.js";
 
 const DATA_ROW = 0x44;
@@ -28,7 +28,7 @@ export function dataRows(
       if (cell === null) return null;
       return formats[at] === 1
         ? toBinary(cell, type, context, scale)
-        : encoding.encode(withZeros(toText(cell, type, context), scale));
+        : encoding.encode(padScale(toText(cell, type, context), scale));
     });
     const size = fields.reduce((sum, field) => sum + 4 + (field?.length ?? 0), 6);
     const message = Buffer.allocUnsafe(size + 1);
@@ -55,7 +55,7 @@ export function copyRows(
     const fields = columns.map(({ type, scale }, at) => {
       const cell = row[at] as Cell;
       if (cell === null) return options.null;
-      return write(withZeros(toText(cell, type, context), scale), options);
+      return write(padScale(toText(cell, type, context), scale), options);
     });
     return copyLine(fields, options, encoding);
   };
@@ -105,8 +105,8 @@ const textField = (text: string, { delimiter }: CopyOptions) =>
     (one) => ESCAPES[one] ?? (one === delimiter ? `\\${one}` : one),
   );
 
-function csvField(text: string, { delimiter, quote, null: nothing }: CopyOptions): string {
+function csvField(text: string, { delimiter, quote, null: nullString }: CopyOptions): string {
   const isPlain = ![delimiter, quote, "\n", "\r"].some((one) => text.includes(one));
-  if (isPlain && text !== nothing && text !== "\\.") return text;
+  if (isPlain && text !== nullString && text !== "\\.") return text;
   return quote + text.replaceAll(quote, quote + quote) + quote;
 }

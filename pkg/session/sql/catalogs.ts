@@ -1,12 +1,12 @@
 import type { Clock } from "../../runtime/index.js";
 import {
   Catalog,
+  decodeDefinition,
   graphViews,
   isSchema,
-  type KnownTable,
-  readDefinition,
   TABLES,
   tableRelation,
+  type VersionedTable,
   viewRelation,
 } from "../../sql/index.js";
 import type { SqlReader } from "../../storage/index.js";
@@ -15,9 +15,9 @@ import { ColumnsOfGraph } from "./columns-of-graph.js";
 /** Names and types of one state, as one transaction sees them. */
 export interface KnownCatalog {
   readonly catalog: Catalog;
-  readonly tables: readonly KnownTable[];
+  readonly tables: readonly VersionedTable[];
   /** Beside `public`. */
-  readonly schemas: readonly KnownTable[];
+  readonly schemas: readonly VersionedTable[];
   /** Statements that were prepared under the same one are still right. */
   readonly stamp: string;
 }
@@ -45,11 +45,11 @@ export class Catalogs {
     const stamp = `${this.columns.generation} ${rows.stampOf(TABLES)} ${changed}`;
     const known = this.#known.get(stamp);
     if (known !== undefined) return known;
-    const all = [...rows.rows(TABLES)].map(([, data, version]) => readDefinition(data, version));
+    const all = [...rows.rows(TABLES)].map(([, data, version]) => decodeDefinition(data, version));
     const [schemas, tables] = [all.filter(isSchema), all.filter((one) => !isSchema(one))];
     const relations = tables.map((table) =>
       table.view === undefined
-        ? tableRelation(table, rows.spaces.has(table.space))
+        ? tableRelation(table, rows.spaces.has(table.keyspace))
         : viewRelation(table),
     );
     const catalog = Catalog.of(

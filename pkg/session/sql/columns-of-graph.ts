@@ -1,6 +1,6 @@
 import type { JsonObject } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { type ColumnTooNarrow, LabelShape, type UnknownColumn } from "../../sql/index.js";
+import { type ColumnTooNarrow, LabelSchema, type UnknownColumn } from "../../sql/index.js";
 import type { SqlReader } from "../../storage/index.js";
 import { SQL_LIMITS } from "./limits.js";
 
@@ -12,7 +12,7 @@ type GraphSamples = Pick<SqlReader, "source" | "sample">;
  */
 export class ColumnsOfGraph {
   readonly #clock: Clock;
-  #shapes = new Map<string, LabelShape>();
+  #shapes = new Map<string, LabelSchema>();
   #foundMs: number | undefined;
   /** Names and types that were found are the same as long as this is. */
   generation = 0;
@@ -21,7 +21,7 @@ export class ColumnsOfGraph {
     this.#clock = clock;
   }
 
-  shapes(reader: GraphSamples): readonly LabelShape[] {
+  shapes(reader: GraphSamples): readonly LabelSchema[] {
     const nowMs = this.#clock.monotonicMs();
     if (this.#foundMs === undefined || nowMs - this.#foundMs > SQL_LIMITS.columnsKeptMs)
       this.look(reader);
@@ -46,7 +46,7 @@ export class ColumnsOfGraph {
       for (const { properties } of reader.sample(place, SQL_LIMITS.nodesSampledAgain)) {
         const found = Object.entries(JSON.parse(properties) as JsonObject);
         const own = found.filter(([key]) => isIt(key) && !shape.has(key));
-        shape.learn(Object.fromEntries(own));
+        shape.addSample(Object.fromEntries(own));
         isFound ||= own.length > 0;
       }
     }
@@ -62,14 +62,14 @@ export class ColumnsOfGraph {
     let hasChanged = false;
     for (const label of reader.source.labels()) {
       const known = before.get(label);
-      const shape = known ?? new LabelShape(label);
+      const shape = known ?? new LabelSchema(label);
       const columns = JSON.stringify(shape.properties);
       const { nodesSampled, nodesSampledAgain } = SQL_LIMITS;
       const max = known === undefined ? nodesSampled : nodesSampledAgain;
-      const nodes = reader.sample({ label, after: shape.lookedTo }, max);
-      for (const { properties } of nodes) shape.learn(JSON.parse(properties));
+      const nodes = reader.sample({ label, after: shape.lastSampledId }, max);
+      for (const { properties } of nodes) shape.addSample(JSON.parse(properties));
       // Each time others, so that in the end all of them were looked at.
-      shape.lookedTo = nodes.length < max ? "" : (nodes.at(-1)?.id ?? "");
+      shape.lastSampledId = nodes.length < max ? "" : (nodes.at(-1)?.id ?? "");
       hasChanged ||= known === undefined || columns !== JSON.stringify(shape.properties);
       this.#shapes.set(label, shape);
     }

@@ -2,7 +2,7 @@ import type {
   Command,
   CopyIn,
   CopyOptions,
-  DefinitionCommand,
+  DdlCommand,
   Format,
   SqlErrorDetails,
   WriteCommand,
@@ -37,10 +37,10 @@ export interface SqlColumn {
 
 /** A command without the select in it. */
 export type SqlAction =
-  | Exclude<Command, { readonly select: unknown } | WriteCommand | DefinitionCommand | CopyIn>
+  | Exclude<Command, { readonly select: unknown } | WriteCommand | DdlCommand | CopyIn>
   | {
       readonly kind: "write";
-      readonly what: (WriteCommand | DefinitionCommand)["kind"] | "call" | "notify" | "copy-in";
+      readonly what: (WriteCommand | DdlCommand)["kind"] | "call" | "notify" | "copy-in";
       /** False for notifications, which a read-only transaction may send. */
       readonly needsWriteAccess: boolean;
     }

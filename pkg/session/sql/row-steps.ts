@@ -1,4 +1,4 @@
-import { type Changes, TABLES } from "../../sql/index.js";
+import { TABLES, type WriteSet } from "../../sql/index.js";
 import type {
   RowCommand,
   RowOverlay,
@@ -9,7 +9,12 @@ import type {
 import type { Locked } from "./written-rows.js";
 
 /** What must hold beside the rows that a statement changes, and what goes as a whole. */
-export function stepsOf({ seen, there, whole, drop }: Changes): UncommittedSteps {
+export function stepsOf({
+  versionGuards: seen,
+  existenceGuards: there,
+  whole,
+  drop,
+}: WriteSet): UncommittedSteps {
   const rows = seen.map(({ space, key, version }): RowStep => ({ space, key, if: { version } }));
   const needed = there.map((row): RowStep => ({ ...row, if: { exists: true } }));
   return { guards: [...rows, ...needed, ...whole], drop };
@@ -33,20 +38,25 @@ export function commandOf(
 
 /** Rows that are read for the transaction alone must stay as they are until its end. */
 export function withChosen(
-  changes: Changes,
+  changes: WriteSet,
   chosen: readonly Pick<UncommittedRow, "space" | "key">[],
   rows: Pick<RowOverlay, "row">,
-): Changes {
+): WriteSet {
   if (chosen.length === 0) return changes;
   const changed = new Set(changes.rows.map(nameOfRow));
   const seen = chosen
     .filter((row) => !changed.has(nameOfRow(row)))
     .map(({ space, key }) => ({ space, key, version: rows.row(space, key).version }));
-  return { ...changes, seen: [...changes.seen, ...seen] };
+  return { ...changes, versionGuards: [...changes.versionGuards, ...seen] };
 }
 
 /** By which names others of this node wait for what a statement changes, or relies on. */
-export function locksOf({ rows, seen, whole, parts }: Changes): Locked {
+export function locksOf({
+  rows,
+  versionGuards: seen,
+  whole,
+  insertedRanges: parts,
+}: WriteSet): Locked {
   // Definitions are made independently of each other: versions decide there.
   const relied = whole.filter(({ space }) => space !== TABLES);
   const definitions = seen.filter(({ space }) => space === TABLES);

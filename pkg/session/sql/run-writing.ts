@@ -1,18 +1,18 @@
 import {
   type Cell,
-  type Changes,
   type CopyIn,
+  copyAsInsert,
   copyEncoding,
-  type DefinitionCommand,
-  insertOfCopy,
-  type PreparedRows,
-  type PreparedWriting,
+  type DdlCommand,
+  decodeCopyInput,
+  executeDdl,
+  executeDml,
+  type PreparedDml,
+  type PreparedQuery,
   parameterTypes,
-  prepareWriting,
-  RowChanges,
-  readCopied,
-  runDefinition,
-  runWrite,
+  prepareDml,
+  type WriteSet,
+  WriteSetBuilder,
 } from "../../sql/index.js";
 import type { SqlReader } from "../../storage/index.js";
 import type { View } from "./view.js";
@@ -21,7 +21,7 @@ import type { View } from "./view.js";
 export interface Writing {
   /** What the client is told in the end, such as `INSERT 0 2`. */
   readonly tag: string;
-  readonly changes: Changes;
+  readonly changes: WriteSet;
   /** Of `RETURNING`. */
   readonly rows: Iterable<readonly Cell[]>;
 }
@@ -29,12 +29,12 @@ export interface Writing {
 /** Makes names that nothing has or had. */
 export type NewName = (kind: "t" | "u" | "") => string;
 
-export const NO_CHANGES: Changes = {
+export const NO_CHANGES: WriteSet = {
   rows: [],
-  seen: [],
-  there: [],
+  versionGuards: [],
+  existenceGuards: [],
   whole: [],
-  parts: [],
+  insertedRanges: [],
   drop: [],
 };
 
@@ -42,15 +42,15 @@ type Given = Readonly<Record<string, Cell>>;
 
 export function runWriting(
   view: View,
-  { write }: PreparedWriting,
+  { write }: PreparedDml,
   given: Given,
   newName: NewName,
 ): Writing {
   const source = sourceOf(view.reader);
-  const changes = new RowChanges(source);
+  const changes = new WriteSetBuilder(source);
   const { tables } = view.look();
   const newKey = () => newName("");
-  const { count, rows } = runWrite(write, { source, changes, given, newKey, tables });
+  const { count, rows } = executeDml(write, { source, changes, given, newKey, tables });
   const tag = `${write.kind === "insert" ? "INSERT 0" : write.kind.toUpperCase()} ${count}`;
   const { returning } = write;
   const shown =
@@ -66,28 +66,28 @@ export function runCopying(
   newName: NewName,
 ) {
   const { catalog } = view.look();
-  const { command, relations, width } = insertOfCopy(copy, catalog);
-  const prepared = prepareWriting(command, { relations, text: view.context, types: [] });
+  const { command, relations, width } = copyAsInsert(copy, catalog);
+  const prepared = prepareDml(command, { relations, text: view.context, types: [] });
   const encoding = copyEncoding(copy.options, view.context);
-  const lines = readCopied(Buffer.from(sent ?? []), encoding, copy.options, width);
+  const lines = decodeCopyInput(Buffer.from(sent ?? []), encoding, copy.options, width);
   const written = runWriting(view, prepared, { copied: JSON.stringify(lines) }, newName);
   const tag = `COPY ${lines.length}`;
   return { ...written, tag, columns: null, encode: () => Buffer.alloc(0), ready: [] };
 }
 
 /** Reads all rows, for what the functions in them do. */
-export function runCalling(view: View, { sql }: PreparedRows, given: Given): Writing {
+export function runCalling(view: View, { sql }: PreparedQuery, given: Given): Writing {
   const rows = [...sourceOf(view.reader).query(sql, given)];
   return { tag: `SELECT ${rows.length}`, changes: NO_CHANGES, rows };
 }
 
-export function runDefining(view: View, command: DefinitionCommand, newSpace: NewName): Writing {
+export function runDefining(view: View, command: DdlCommand, newSpace: NewName): Writing {
   const { catalog: relations, tables, schemas } = view.look();
   const source = sourceOf(view.reader);
-  const changes = new RowChanges(source);
+  const changes = new WriteSetBuilder(source);
   const { context } = parameterTypes({ text: view.context, types: [] });
   const world = { relations, tables, schemas, context, source, changes, newSpace };
-  const tag = runDefinition(command, world);
+  const tag = executeDdl(command, world);
   return { tag, changes: changes.result(), rows: [] };
 }
 

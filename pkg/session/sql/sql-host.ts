@@ -1,32 +1,32 @@
 import { ReplicationError } from "../../replication/index.js";
 import {
   type Cell,
-  type Changes,
   type Column,
   ColumnTooNarrow,
   type Command,
   copyHeader,
   copyRows,
-  type DefinitionCommand,
+  type DdlCommand,
   dataRows,
   type Format,
   type FunctionContext,
-  factsOf,
   fromBinary,
   fromText,
-  type PreparedRows,
-  type PreparedWriting,
+  type PreparedDml,
+  type PreparedQuery,
   parseStatements,
-  prepareRows,
-  prepareWriting,
+  prepareDml,
+  prepareQuery,
   type RowEncoder,
   SEQUENCES,
   SqlError,
   type SqlType,
+  typeInfo,
   typeModifier,
   typeOfOid,
   UnknownColumn,
   type WriteCommand,
+  type WriteSet,
 } from "../../sql/index.js";
 import type { RowCommand, RowOverlay, SqlRows, UncommittedSteps } from "../../storage/index.js";
 import { Catalogs } from "./catalogs.js";
@@ -83,7 +83,7 @@ export interface WriteRequest extends OpenRequest {
 interface Transaction {
   view: View;
   /** What the last statement has written. It is kept with the next call, unless the statement runs again. */
-  written: { readonly rows: Changes["rows"]; readonly steps: UncommittedSteps } | undefined;
+  written: { readonly rows: WriteSet["rows"]; readonly steps: UncommittedSteps } | undefined;
 }
 
 interface Cursor {
@@ -141,7 +141,7 @@ export class SqlHost {
         return {
           ...statement,
           columns,
-          parameters: rows.parameters.map((type) => factsOf(type).oid),
+          parameters: rows.parameters.map((type) => typeInfo(type).oid),
         };
       });
     });
@@ -267,7 +267,7 @@ export class SqlHost {
       return { ...NOTHING_WRITTEN, tag: "NOTIFY" };
     }
     if (!isWrite(command) && command.kind !== "call") {
-      const defined = runDefining(view, command as DefinitionCommand, newName);
+      const defined = runDefining(view, command as DdlCommand, newName);
       return { ...NOTHING_WRITTEN, ...defined };
     }
     const prepared = this.#prepare(view, command, statement) as Exclude<Prepared, undefined>;
@@ -478,7 +478,7 @@ export class SqlHost {
     });
     try {
       const parts = { relations, text: view.context, types: given };
-      const rows = isWrite(command) ? prepareWriting(command, parts) : prepareRows(command, parts);
+      const rows = isWrite(command) ? prepareDml(command, parts) : prepareQuery(command, parts);
       if (this.#prepared.size >= SQL_LIMITS.statementsKept) this.#prepared.clear();
       if (rows !== undefined && text.length <= KEPT_CHARS_MAX) this.#prepared.set(key, rows);
       return rows;
@@ -502,7 +502,7 @@ export class SqlHost {
   #start(view: View, request: OpenRequest): SqlBegun {
     const { session, cursor: id, statement, given, environment, cancel } = request;
     const command = this.#commandOf(statement);
-    const prepared = this.#prepare(view, command, statement) as PreparedRows | undefined;
+    const prepared = this.#prepare(view, command, statement) as PreparedQuery | undefined;
     if (prepared === undefined) throw new SqlError("XX000", "the statement gives no rows");
     const columns = prepared.columns.map(toColumn);
     checkSame(statement.columns, columns);
@@ -581,7 +581,7 @@ function keepWritten(transaction: Transaction): void {
   if (written !== undefined) view.reader.rows.keep(written.rows, written.steps);
 }
 
-type Prepared = PreparedRows | PreparedWriting;
+type Prepared = PreparedQuery | PreparedDml;
 
 const NOTHING_WRITTEN = {
   changes: NO_CHANGES,
@@ -641,7 +641,7 @@ function checkSame(told: readonly SqlColumn[] | null, now: readonly SqlColumn[] 
 }
 
 function toColumn({ name, type, modifiers = [] }: Column): SqlColumn {
-  const { oid, size } = factsOf(type);
+  const { oid, size } = typeInfo(type);
   return { name, typeOid: oid, typeSize: size, typeModifier: typeModifier(type, modifiers) };
 }
 

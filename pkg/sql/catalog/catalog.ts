@@ -3,20 +3,20 @@ import { oneNamed } from "../compile/scope.js";
 import { quoteText } from "../compile/typed.js";
 import { SqlError } from "../errors.js";
 import type { Name } from "../parser/tree.js";
-import { type TableDefinition, titleOf } from "../tables/definition.js";
-import { factsOf, type SqlType, typeNamed, typeOfOid } from "../types/types.js";
+import { type TableDefinition, unqualifiedName } from "../tables/definition.js";
+import { type SqlType, typeInfo, typeNamed, typeOfOid } from "../types/types.js";
 import { CATALOG_OIDS } from "./oids.js";
 import { CATALOG_ROWS } from "./rows.js";
 import { quoteName } from "./search-path.js";
-import type { CatalogSource, TablePart } from "./source.js";
-import { partsOf, partText } from "./table-parts.js";
+import type { CatalogSource, TableObject } from "./source.js";
+import { objectDefinition, objectsOf } from "./table-parts.js";
 import { catalogTable, type Row, toCells } from "./tables.js";
 
 const CATALOG_NAMES = new Map([...CATALOG_OIDS].map(([name, oid]) => [oid, name]));
 
 /** The first OID of user objects, as in PostgreSQL. */
-const OWN_OIDS = 16_384;
-const OID_RANGE = 2 ** 31 - OWN_OIDS;
+const FIRST_USER_OID = 16_384;
+const OID_RANGE = 2 ** 31 - FIRST_USER_OID;
 
 /**
  * Hashes the name (FNV-1a), so that every node assigns the same OID. A collision takes the next
@@ -26,7 +26,7 @@ function oidOf(name: string, taken: ReadonlyMap<number, unknown>): number {
   let sum = 2_166_136_261;
   for (let at = 0; at < name.length; at += 1)
     sum = Math.imul(sum ^ name.charCodeAt(at), 16_777_619) >>> 0;
-  let oid = OWN_OIDS + (sum % OID_RANGE);
+  let oid = FIRST_USER_OID + (sum % OID_RANGE);
   while (taken.has(oid)) oid += 1;
   return oid;
 }
@@ -37,36 +37,43 @@ interface Contents {
   readonly schemas: ReadonlyMap<string, number>;
   readonly byOid: ReadonlyMap<number, Relation>;
   /** Indexes, constraints and sequences of tables. */
-  readonly parts: ReadonlyMap<number, TablePart>;
+  readonly parts: ReadonlyMap<number, TableObject>;
   /** The OIDs of relations, indexes and sequences, keyed by schema and name. */
   readonly oids: ReadonlyMap<string, number>;
 }
 
-const keyOf = (schema: string | undefined, title: string) => `${schema ?? "public"}\0${title}`;
+const keyOf = (schema: string | undefined, localName: string) =>
+  `${schema ?? "public"}\0${localName}`;
 
-function contentsOf(relations: readonly Relation[], ownSchemas: readonly string[]): Contents {
+function contentsOf(relations: readonly Relation[], userSchemas: readonly string[]): Contents {
   const taken = new Map<number, unknown>();
-  const numberOf = (name: string) => {
+  const assignOid = (name: string) => {
     const oid = oidOf(name, taken);
     taken.set(oid, name);
     return oid;
   };
-  const views = relations.map((view) => ({ ...view, oid: numberOf(view.name) }));
+  const views = relations.map((view) => ({ ...view, oid: assignOid(view.name) }));
   const schemas = new Map([
     ["pg_catalog", 11],
     ["public", 2200],
     ["information_schema", 13_000],
-    ...ownSchemas.map((name) => [name, numberOf(`schema ${name}`)] as const),
+    ...userSchemas.map((name) => [name, assignOid(`schema ${name}`)] as const),
   ]);
-  const parts = views.flatMap((view) => partsOf(view, view.oid, numberOf));
+  const objects = views.flatMap((view) => objectsOf(view, view.oid, assignOid));
   const oids = new Map([
-    ...parts
+    ...objects
       .filter(({ kind }) => kind !== "constraint")
       .map(({ table, name, oid }) => [keyOf(table.schema, name), oid] as const),
-    ...views.map((view) => [keyOf(view.schema, titleOf(view)), view.oid] as const),
+    ...views.map((view) => [keyOf(view.schema, unqualifiedName(view)), view.oid] as const),
   ]);
   const byOid = new Map(views.map((view) => [view.oid, view]));
-  return { views, schemas, byOid, parts: new Map(parts.map((part) => [part.oid, part])), oids };
+  return {
+    views,
+    schemas,
+    byOid,
+    parts: new Map(objects.map((object) => [object.oid, object])),
+    oids,
+  };
 }
 
 /** Resolves the names and OIDs of tables, views, graph relations and system catalogs. */
@@ -120,7 +127,7 @@ export class Catalog implements Relations {
     for (const schema of schemas) {
       const titles = views
         .filter((view) => (view.schema ?? "public") === schema)
-        .map((view) => ({ name: titleOf(view), view }));
+        .map((view) => ({ name: unqualifiedName(view), view }));
       const similar = oneNamed(titles, name);
       if (similar !== undefined) return similar.view;
     }
@@ -131,10 +138,10 @@ export class Catalog implements Relations {
    * The OID of the relation, index or sequence with exactly this name in the first schema that has
    * one.
    */
-  #oidIn(schemas: readonly string[], title: string): number | undefined {
+  #oidIn(schemas: readonly string[], localName: string): number | undefined {
     const { oids } = this.#contents;
-    const schema = schemas.find((one) => oids.has(keyOf(one, title)));
-    return schema === undefined ? undefined : oids.get(keyOf(schema, title));
+    const schema = schemas.find((one) => oids.has(keyOf(one, localName)));
+    return schema === undefined ? undefined : oids.get(keyOf(schema, localName));
   }
 
   /** Generates the rows of a system catalog. */
@@ -144,11 +151,11 @@ export class Catalog implements Relations {
     const make = CATALOG_ROWS[table];
     if (found === undefined || make === undefined) return;
     const views = [...this.#contents.byOid].map(([oid, view]) => ({ oid, view }));
-    const parts = [...this.#contents.parts.values()];
+    const objects = [...this.#contents.parts.values()];
     for (const row of make({
       ...source,
       views,
-      parts,
+      parts: objects,
       schemas: this.#contents.schemas,
     }) as Iterable<Row>)
       yield toCells(found, row);
@@ -158,16 +165,17 @@ export class Catalog implements Relations {
     if (oid === 0) return "-";
     if (type === "regtype") {
       const known = typeOfOid(oid);
-      return known === undefined ? String(oid) : factsOf(known).title;
+      return known === undefined ? String(oid) : typeInfo(known).title;
     }
     if (type === "regnamespace")
       return [...this.#contents.schemas].find(([, known]) => known === oid)?.[0] ?? String(oid);
     if (type !== "regclass") return String(oid);
     const view = this.#contents.byOid.get(oid);
-    const part = this.#contents.parts.get(oid);
-    const name = view === undefined ? (part?.name ?? CATALOG_NAMES.get(oid)) : titleOf(view);
+    const object = this.#contents.parts.get(oid);
+    const name =
+      view === undefined ? (object?.name ?? CATALOG_NAMES.get(oid)) : unqualifiedName(view);
     if (name === undefined) return String(oid);
-    const owner = view ?? part?.table;
+    const owner = view ?? object?.table;
     const isVisible = owner === undefined || this.#oidIn(this.searchPath, name) === oid;
     return isVisible ? quoteName(name) : qualified(owner.schema, name);
   }
@@ -179,7 +187,7 @@ export class Catalog implements Relations {
     if (type === "regtype") {
       const isList = name.startsWith("_") || name.endsWith("[]");
       const known = typeNamed(isList ? name.replace(/^_|\[\]$/g, "") : name);
-      if (known !== undefined) return factsOf(isList ? `${known}[]` : known).oid;
+      if (known !== undefined) return typeInfo(isList ? `${known}[]` : known).oid;
       throw new SqlError("42704", `type "${text}" does not exist`);
     }
     if (type === "regnamespace") {
@@ -207,14 +215,14 @@ export class Catalog implements Relations {
   sequenceOfColumn(table: string, column: string): string | undefined {
     const oid = this.oidOf("regclass", table);
     const known = this.#contents.byOid.get(oid);
-    const place = known?.columns.findIndex(({ name }) => name === column) ?? -1;
-    if (place < 0) {
+    const ordinal = known?.columns.findIndex(({ name }) => name === column) ?? -1;
+    if (ordinal < 0) {
       const message = `column "${column}" of relation "${known?.name ?? table}" does not exist`;
       throw new SqlError("42703", message);
     }
-    for (const part of this.#contents.parts.values())
-      if (part.kind === "sequence" && part.tableOid === oid && part.column === place)
-        return qualified(part.table.schema, part.name);
+    for (const object of this.#contents.parts.values())
+      if (object.kind === "sequence" && object.tableOid === oid && object.column === ordinal)
+        return qualified(object.table.schema, object.name);
     return undefined;
   }
 
@@ -225,19 +233,19 @@ export class Catalog implements Relations {
   sequenceOf(name: string): string {
     for (const { table } of this.#contents.views)
       if (table?.columns.some(({ sequence }) => sequence === name)) return name;
-    const part = this.#sequence(name);
-    const sequence = part?.table.columns[part.column ?? -1]?.sequence;
+    const object = this.#sequence(name);
+    const sequence = object?.table.columns[object.column ?? -1]?.sequence;
     if (sequence !== undefined) return sequence;
     throw new SqlError("42P01", `relation "${name}" does not exist`);
   }
 
   /** @returns the name of a sequence with its schema; undefined if there is no such sequence */
   qualifiedSequence(name: string): string | undefined {
-    const part = this.#sequence(name);
-    return part && qualified(part.table.schema, part.name);
+    const object = this.#sequence(name);
+    return object && qualified(object.table.schema, object.name);
   }
 
-  #sequence(text: string): TablePart | undefined {
+  #sequence(text: string): TableObject | undefined {
     const { last, schema } = splitName(text);
     const schemas = schema === undefined ? this.searchPath : [schema];
     const oid = this.#oidIn(schemas, unquoted(last)) ?? this.#oidIn(schemas, last);
@@ -257,14 +265,14 @@ export class Catalog implements Relations {
   }
 
   /** The definition of an index or constraint. With `column` (from 1), only that column's name. */
-  partText(oid: number, column = 0): string | undefined {
-    const part = this.#contents.parts.get(oid);
+  objectDefinition(oid: number, column = 0): string | undefined {
+    const object = this.#contents.parts.get(oid);
     const tableNamed = (name: string) =>
       this.#contents.views.find((view) => view.name === name)?.table as TableDefinition;
-    return part && partText(part, tableNamed, column);
+    return object && objectDefinition(object, tableNamed, column);
   }
 
-  viewText(oid: number): string | undefined {
+  viewDefinition(oid: number): string | undefined {
     const view = this.#contents.byOid.get(oid);
     if (view === undefined || view.table !== undefined) return undefined;
     if (view.view !== undefined) return ` ${view.view.text};`;
@@ -273,14 +281,14 @@ export class Catalog implements Relations {
   }
 }
 
-const qualified = (schema: string | undefined, title: string) =>
-  `${quoteName(schema ?? "public")}.${quoteName(title)}`;
+const qualified = (schema: string | undefined, localName: string) =>
+  `${quoteName(schema ?? "public")}.${quoteName(localName)}`;
 
 /** Splits a qualified name. `last` keeps its original spelling, including quotes. */
 function splitName(text: string): { readonly last: string; readonly schema: string | undefined } {
-  const parts = text.match(/"(?:[^"]|"")*"|[^.]+/g) ?? [];
-  const schema = parts.at(-2);
-  return { last: parts.at(-1) ?? "", schema: schema && unquoted(schema) };
+  const objects = text.match(/"(?:[^"]|"")*"|[^.]+/g) ?? [];
+  const schema = objects.at(-2);
+  return { last: objects.at(-1) ?? "", schema: schema && unquoted(schema) };
 }
 
 const unquoted = (name: string) =>

@@ -1,9 +1,9 @@
 import type { Relation } from "../compile/relations.js";
 import type { Column } from "../compile/typed.js";
 import { FUNCTION_NAMES } from "../functions/signatures.js";
-import { type TableColumn, type TableDefinition, titleOf } from "../tables/definition.js";
+import { type TableColumn, type TableDefinition, unqualifiedName } from "../tables/definition.js";
 import { typeModifier } from "../types/modifiers.js";
-import { BASE_TYPES, elementOf, factsOf, isArray, type SqlType } from "../types/types.js";
+import { BASE_TYPES, elementOf, isArray, type SqlType, typeInfo } from "../types/types.js";
 import { CATALOG_OIDS } from "./oids.js";
 import type { CatalogSource } from "./source.js";
 import {
@@ -12,11 +12,11 @@ import {
   defaultOf,
   defaults,
   dependencies,
+  indexDefinitions,
   indexes,
-  indexTexts,
   isIndex,
   keyColumns,
-  partClasses,
+  objectClasses,
   references,
   sequenceRows,
   sequences,
@@ -37,16 +37,16 @@ type Rows = (source: CatalogSource) => Iterable<Row>;
 const collated = (type: SqlType) => ["text", "varchar", "bpchar"].includes(type);
 
 function* classes(source: CatalogSource): Iterable<Row> {
-  const { views, parts, schemas } = source;
+  const { views, parts: objects, schemas } = source;
   for (const { oid, view } of views)
     yield {
       oid,
-      relname: titleOf(view),
+      relname: unqualifiedName(view),
       relnamespace: schemas.get(view.schema ?? "public") as number,
       relowner: USER_OID,
       relkind: view.table === undefined ? "v" : "r",
       relam: view.table === undefined ? 0 : HEAP,
-      relhasindex: parts.some((part) => part.kind === "index" && part.tableOid === oid),
+      relhasindex: objects.some((object) => object.kind === "index" && object.tableOid === oid),
       relchecks: view.table?.checks.length ?? 0,
       // psql lists foreign keys only for tables that have this flag.
       relhastriggers: hasForeignKeys(view),
@@ -59,13 +59,13 @@ function* classes(source: CatalogSource): Iterable<Row> {
       reltuples: -1,
       relallvisible: 0,
     };
-  yield* partClasses(source);
+  yield* objectClasses(source);
 }
 
 function* descriptions({ views }: CatalogSource): Iterable<Row> {
   for (const { oid, view } of views) {
     const { comment, columns = [] } = view.definition ?? {};
-    const texts = [comment, ...columns.map((one) => (isGone(one) ? undefined : one.comment))];
+    const texts = [comment, ...columns.map((one) => (isDropped(one) ? undefined : one.comment))];
     for (const [objsubid, description] of texts.entries())
       if (description !== undefined)
         yield { objoid: oid, classoid: CATALOG_OIDS.get("pg_class") ?? 0, objsubid, description };
@@ -73,17 +73,17 @@ function* descriptions({ views }: CatalogSource): Iterable<Row> {
 }
 
 /** A dropped column keeps its position, under a name that starts with NUL. */
-const isGone = ({ name }: Column) => name.startsWith("\0");
+const isDropped = ({ name }: Column) => name.startsWith("\0");
 
 function hasForeignKeys({ table }: Relation): boolean {
-  const { foreign = [], referredBy = [] } = table ?? {};
+  const { foreign = [], referencedBy: referredBy = [] } = table ?? {};
   return foreign.length + referredBy.length > 0;
 }
 
-function* attributes({ views, parts }: CatalogSource): Iterable<Row> {
+function* attributes({ views, parts: objects }: CatalogSource): Iterable<Row> {
   for (const { oid, view } of views)
     for (const [at, column] of view.columns.entries()) {
-      if (isGone(column)) continue;
+      if (isDropped(column)) continue;
       const own = view.table?.columns[at];
       yield {
         ...attribute(oid, at + 1, own ?? column),
@@ -92,14 +92,14 @@ function* attributes({ views, parts }: CatalogSource): Iterable<Row> {
         attidentity: own === undefined ? "" : identityOf(own),
       };
     }
-  for (const { oid, table, index } of parts.filter(isIndex))
-    for (const [at, place] of (index?.columns ?? []).entries())
-      yield attribute(oid, at + 1, table.columns[place] as TableColumn);
+  for (const { oid, table, index } of objects.filter(isIndex))
+    for (const [at, ordinal] of (index?.columns ?? []).entries())
+      yield attribute(oid, at + 1, table.columns[ordinal] as TableColumn);
 }
 
 function attribute(attrelid: number, attnum: number, column: Column | TableColumn): Row {
   const { name, type } = column;
-  const { oid, size } = factsOf(type);
+  const { oid, size } = typeInfo(type);
   return {
     attrelid,
     attname: name,
@@ -130,7 +130,7 @@ function identityOf({ sequence, isAlways }: TableColumn): "" | "a" | "d" {
 function* types(): Iterable<Row> {
   for (const base of BASE_TYPES)
     for (const type of [base, `${base}[]`] as const) {
-      const { oid, arrayOid, size, category } = factsOf(type);
+      const { oid, arrayOid, size, category } = typeInfo(type);
       if (oid === 0) continue;
       yield {
         oid,
@@ -144,7 +144,7 @@ function* types(): Iterable<Row> {
         typispreferred: ["bool", "text", "float8", "timestamptz", "interval", "oid"].includes(type),
         typisdefined: true,
         typdelim: ",",
-        typelem: isArray(type) ? factsOf(elementOf(type)).oid : 0,
+        typelem: isArray(type) ? typeInfo(elementOf(type)).oid : 0,
         typarray: arrayOid,
         typalign: "i",
         typstorage: size < 0 ? "x" : "p",
@@ -180,7 +180,7 @@ const database = ({ database: name }: CatalogSource): Row => ({
 const view = ({ database: catalog }: CatalogSource, named: Relation): Row => ({
   table_catalog: catalog,
   table_schema: named.schema ?? "public",
-  table_name: titleOf(named),
+  table_name: unqualifiedName(named),
 });
 
 const BITS = { int2: 16, int4: 32, int8: 64, float4: 24, float8: 53 } as const;
@@ -202,7 +202,7 @@ function* informationColumns(source: CatalogSource): Iterable<Row> {
   for (const one of source.views)
     for (const [at, { name, type }] of one.view.columns.entries()) {
       if (name.startsWith("\0")) continue;
-      const { title } = factsOf(type);
+      const { title } = typeInfo(type);
       const column = one.view.table?.columns[at];
       yield {
         ...view(source, one.view),
@@ -265,7 +265,7 @@ const tableNames: Rows = ({ views }) =>
   views.filter(isTable).map(({ oid, view }) => ({
     relid: oid,
     schemaname: view.schema ?? "public",
-    relname: titleOf(view),
+    relname: unqualifiedName(view),
   }));
 
 /** The row generators by qualified catalog name. A catalog without one is empty. */
@@ -284,17 +284,17 @@ export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
   ],
   "pg_catalog.pg_tablespace": () => [{ oid: 1663, spcname: "pg_default", spcowner: USER_OID }],
   "pg_catalog.pg_index": indexes,
-  "pg_catalog.pg_indexes": indexTexts,
+  "pg_catalog.pg_indexes": indexDefinitions,
   "pg_catalog.pg_constraint": constraints,
   "pg_catalog.pg_attrdef": defaults,
   "pg_catalog.pg_depend": dependencies,
   "pg_catalog.pg_sequence": sequenceRows,
   "pg_catalog.pg_sequences": (source) =>
-    sequences(source).map(({ part, type, last }) => ({
-      schemaname: part.table.schema ?? "public",
-      sequencename: part.name,
+    sequences(source).map(({ part: object, type, last }) => ({
+      schemaname: object.table.schema ?? "public",
+      sequencename: object.name,
       sequenceowner: source.user,
-      data_type: factsOf(type).oid,
+      data_type: typeInfo(type).oid,
       start_value: 1,
       min_value: 1,
       max_value: last,
@@ -304,12 +304,14 @@ export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
   "information_schema.sequences": (source) =>
     // As in PostgreSQL, the sequences of identity columns are omitted.
     sequences(source)
-      .filter(({ part }) => part.table.columns[part.column as number]?.isAlways === undefined)
-      .map(({ part, type, last }) => ({
+      .filter(
+        ({ part: object }) => object.table.columns[object.column as number]?.isAlways === undefined,
+      )
+      .map(({ part: object, type, last }) => ({
         sequence_catalog: source.database,
-        sequence_schema: part.table.schema ?? "public",
-        sequence_name: part.name,
-        data_type: factsOf(type).title,
+        sequence_schema: object.table.schema ?? "public",
+        sequence_name: object.name,
+        data_type: typeInfo(type).title,
         numeric_precision: BITS[type as "int4"],
         numeric_precision_radix: 2,
         numeric_scale: 0,
@@ -323,12 +325,12 @@ export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
     { oid: HEAP, amname: "heap", amtype: "t" },
     { oid: 403, amname: "btree", amtype: "i" },
   ],
-  "pg_catalog.pg_tables": ({ views, user, parts }) =>
+  "pg_catalog.pg_tables": ({ views, user, parts: objects }) =>
     views.filter(isTable).map(({ oid, view }) => ({
       schemaname: view.schema ?? "public",
-      tablename: titleOf(view),
+      tablename: unqualifiedName(view),
       tableowner: user,
-      hasindexes: parts.some(({ tableOid }) => tableOid === oid),
+      hasindexes: objects.some(({ tableOid }) => tableOid === oid),
     })),
   "information_schema.table_constraints": tableConstraints,
   "information_schema.key_column_usage": keyColumns,
@@ -348,7 +350,7 @@ export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
         : [
             {
               schemaname: view.schema ?? "public",
-              viewname: titleOf(view),
+              viewname: unqualifiedName(view),
               viewowner: user,
               definition: ` ${view.view.text};`,
             },

@@ -2,7 +2,7 @@ import type { Relation } from "../compile/relations.js";
 import type { ForeignKey, TableDefinition, TableIndex } from "../tables/definition.js";
 
 /** An index, constraint or sequence of a table. Each has its own OID. */
-export interface TablePart {
+export interface TableObject {
   readonly oid: number;
   readonly name: string;
   readonly tableOid: number;
@@ -22,7 +22,7 @@ export interface TablePart {
 /** The data from which catalog rows are generated. */
 export interface CatalogSource {
   /** The indexes, constraints and sequences of all tables. */
-  readonly parts: readonly TablePart[];
+  readonly parts: readonly TableObject[];
   readonly views: readonly { readonly oid: number; readonly view: Relation }[];
   /** Schema OIDs by name. */
   readonly schemas: ReadonlyMap<string, number>;

@@ -1,28 +1,28 @@
 import type { Relation } from "../compile/relations.js";
 import {
   type ForeignKey,
-  pathOf,
+  qualifiedPath,
   sequenceName,
   type TableColumn,
   type TableDefinition,
   type TableIndex,
-  titleOf,
+  unqualifiedName,
 } from "../tables/definition.js";
-import { factsOf } from "../types/types.js";
+import { typeInfo } from "../types/types.js";
 import { quoteName } from "./search-path.js";
-import type { CatalogSource, TablePart } from "./source.js";
+import type { CatalogSource, TableObject } from "./source.js";
 import type { Row } from "./tables.js";
 
 const BTREE = 403;
 /** The OID of `pg_class`. */
-const CLASSES = 1259;
+const PG_CLASS_OID = 1259;
 
 /** @param oidOf - assigns an OID to each index, constraint and sequence */
-export function partsOf(
+export function objectsOf(
   { table }: Relation,
   tableOid: number,
   oidOf: (name: string) => number,
-): readonly TablePart[] {
+): readonly TableObject[] {
   if (table === undefined) return [];
   const { primary, unique, indexes, checks, foreign = [], columns } = table;
   const of = (index: TableIndex, isPrimary: boolean, isUnique: boolean) => {
@@ -35,17 +35,17 @@ export function partsOf(
   ];
   const constraints = new Set(unique.filter((one) => one.isConstraint).map(({ name }) => name));
   return [
-    ...[...keys, ...indexes.map((one) => of(one, false, false))].map((part) => ({
-      ...part,
+    ...[...keys, ...indexes.map((one) => of(one, false, false))].map((object) => ({
+      ...object,
       kind: "index" as const,
-      oid: oidOf(`index ${part.name}`),
+      oid: oidOf(`index ${object.name}`),
     })),
     ...keys
       .filter(({ isPrimary, name }) => isPrimary || constraints.has(name))
-      .map((part) => ({
-        ...part,
+      .map((object) => ({
+        ...object,
         kind: "constraint" as const,
-        oid: oidOf(`constraint ${table.name} ${part.name}`),
+        oid: oidOf(`constraint ${table.name} ${object.name}`),
       })),
     ...foreign.map((one) => ({
       kind: "constraint" as const,
@@ -57,11 +57,11 @@ export function partsOf(
       isUnique: false,
       foreign: one,
     })),
-    ...columns.flatMap((column, place) => {
+    ...columns.flatMap((column, ordinal) => {
       if (column.sequence === undefined) return [];
       const name = sequenceName(table, column);
       const oid = oidOf(`sequence ${name}`);
-      const rest = { tableOid, table, isPrimary: false, isUnique: false, column: place };
+      const rest = { tableOid, table, isPrimary: false, isUnique: false, column: ordinal };
       return [{ kind: "sequence" as const, oid, name, ...rest }];
     }),
     ...checks.map(({ name, expression }) => ({
@@ -77,27 +77,31 @@ export function partsOf(
   ];
 }
 
-const shown = (table: TableDefinition) =>
-  pathOf(table)
+const displayName = (table: TableDefinition) =>
+  qualifiedPath(table)
     .slice(table.schema === undefined ? 1 : 0)
     .map(({ text }) => quoteName(text))
     .join(".");
 
-const columnList = ({ table, index, foreign }: TablePart) =>
+const columnList = ({ table, index, foreign }: TableObject) =>
   ((index ?? foreign)?.columns ?? [])
-    .map((place) => quoteName(table.columns[place]?.name ?? ""))
+    .map((ordinal) => quoteName(table.columns[ordinal]?.name ?? ""))
     .join(", ");
 
 const ACTIONS = { none: "", cascade: " CASCADE", null: " SET NULL" };
 
-function foreignText(part: TablePart, foreign: ForeignKey, parent: TableDefinition): string {
-  const columns = foreign.parentColumns.map((place) =>
-    quoteName(parent.columns[place]?.name ?? ""),
+function foreignKeyDefinition(
+  object: TableObject,
+  foreign: ForeignKey,
+  parent: TableDefinition,
+): string {
+  const columns = foreign.parentColumns.map((ordinal) =>
+    quoteName(parent.columns[ordinal]?.name ?? ""),
   );
   const on = (what: string, action: ForeignKey["onDelete"]) =>
     action === "none" ? "" : ` ON ${what}${ACTIONS[action]}`;
   const actions = on("UPDATE", foreign.onUpdate) + on("DELETE", foreign.onDelete);
-  return `FOREIGN KEY (${columnList(part)}) REFERENCES ${shown(parent)}(${columns.join(", ")})${actions}`;
+  return `FOREIGN KEY (${columnList(object)}) REFERENCES ${displayName(parent)}(${columns.join(", ")})${actions}`;
 }
 
 const inParentheses = (text: string) => (/^\(.*\)$/s.test(text) ? text : `(${text})`);
@@ -106,39 +110,40 @@ const inParentheses = (text: string) => (/^\(.*\)$/s.test(text) ? text : `(${tex
  * The CREATE INDEX statement of an index, or the definition of a constraint.
  * @param column - from 1, to return only that column's name
  */
-export function partText(
-  part: TablePart,
+export function objectDefinition(
+  object: TableObject,
   tableNamed: (name: string) => TableDefinition,
   column = 0,
 ): string | undefined {
-  if (part.kind === "sequence") return undefined;
-  if (column > 0) return columnList(part).split(", ")[column - 1];
-  const { foreign } = part;
-  if (foreign !== undefined) return foreignText(part, foreign, tableNamed(foreign.parent));
-  if (part.expression !== undefined) return `CHECK ((${part.expression}))`;
-  if (part.kind === "constraint")
-    return `${part.isPrimary ? "PRIMARY KEY" : "UNIQUE"} (${columnList(part)})`;
-  const unique = part.isUnique ? "UNIQUE " : "";
-  const { name, table, index } = part;
-  const on = `${quoteName(table.schema ?? "public")}.${quoteName(titleOf(table))}`;
+  if (object.kind === "sequence") return undefined;
+  if (column > 0) return columnList(object).split(", ")[column - 1];
+  const { foreign } = object;
+  if (foreign !== undefined)
+    return foreignKeyDefinition(object, foreign, tableNamed(foreign.parent));
+  if (object.expression !== undefined) return `CHECK ((${object.expression}))`;
+  if (object.kind === "constraint")
+    return `${object.isPrimary ? "PRIMARY KEY" : "UNIQUE"} (${columnList(object)})`;
+  const unique = object.isUnique ? "UNIQUE " : "";
+  const { name, table, index } = object;
+  const on = `${quoteName(table.schema ?? "public")}.${quoteName(unqualifiedName(table))}`;
   const where = index?.where === undefined ? "" : ` WHERE ${inParentheses(index.where)}`;
-  return `CREATE ${unique}INDEX ${quoteName(name)} ON ${on} USING btree (${columnList(part)})${where}`;
+  return `CREATE ${unique}INDEX ${quoteName(name)} ON ${on} USING btree (${columnList(object)})${where}`;
 }
 
-export const isIndex = ({ kind }: TablePart) => kind === "index";
-const isConstraint = ({ kind }: TablePart) => kind === "constraint";
-const placesOf = ({ index, foreign }: TablePart) =>
-  ((index ?? foreign)?.columns ?? []).map((place) => place + 1);
+export const isIndex = ({ kind }: TableObject) => kind === "index";
+const isConstraint = ({ kind }: TableObject) => kind === "constraint";
+const attributeNumbers = ({ index, foreign }: TableObject) =>
+  ((index ?? foreign)?.columns ?? []).map((ordinal) => ordinal + 1);
 
-const isSequence = ({ kind }: TablePart) => kind === "sequence";
+const isSequence = ({ kind }: TableObject) => kind === "sequence";
 
-export function* partClasses({ parts, schemas }: CatalogSource): Iterable<Row> {
-  const schemaOf = ({ table }: TablePart) => schemas.get(table.schema ?? "public") as number;
-  for (const part of parts.filter(isSequence))
+export function* objectClasses({ parts: objects, schemas }: CatalogSource): Iterable<Row> {
+  const schemaOf = ({ table }: TableObject) => schemas.get(table.schema ?? "public") as number;
+  for (const object of objects.filter(isSequence))
     yield {
-      oid: part.oid,
-      relname: part.name,
-      relnamespace: schemaOf(part),
+      oid: object.oid,
+      relname: object.name,
+      relnamespace: schemaOf(object),
       relowner: 10,
       relkind: "S",
       relpersistence: "p",
@@ -148,7 +153,7 @@ export function* partClasses({ parts, schemas }: CatalogSource): Iterable<Row> {
       relpages: 1,
       reltuples: 1,
     };
-  for (const { oid, name, index, table } of parts.filter(isIndex))
+  for (const { oid, name, index, table } of objects.filter(isIndex))
     yield {
       oid,
       relname: name,
@@ -164,61 +169,61 @@ export function* partClasses({ parts, schemas }: CatalogSource): Iterable<Row> {
     };
 }
 
-export function* indexes({ parts }: CatalogSource): Iterable<Row> {
-  for (const part of parts.filter(isIndex)) {
-    const places = placesOf(part);
-    const zeros = places.map(() => 0).join(" ");
+export function* indexes({ parts: objects }: CatalogSource): Iterable<Row> {
+  for (const object of objects.filter(isIndex)) {
+    const ordinals = attributeNumbers(object);
+    const zeros = ordinals.map(() => 0).join(" ");
     yield {
-      indexrelid: part.oid,
-      indrelid: part.tableOid,
-      indnatts: places.length,
-      indnkeyatts: places.length,
-      indisunique: part.isUnique,
-      indisprimary: part.isPrimary,
+      indexrelid: object.oid,
+      indrelid: object.tableOid,
+      indnatts: ordinals.length,
+      indnkeyatts: ordinals.length,
+      indisunique: object.isUnique,
+      indisprimary: object.isPrimary,
       indimmediate: true,
       indisvalid: true,
       indisready: true,
       indislive: true,
-      indkey: places.join(" "),
+      indkey: ordinals.join(" "),
       indcollation: zeros,
       indclass: zeros,
       indoption: zeros,
-      indpred: part.index?.where === undefined ? null : inParentheses(part.index.where),
+      indpred: object.index?.where === undefined ? null : inParentheses(object.index.where),
     };
   }
 }
 
-function typeOfConstraint({ isPrimary, isUnique, foreign }: TablePart) {
+function typeOfConstraint({ isPrimary, isUnique, foreign }: TableObject) {
   if (foreign !== undefined) return "f";
   return isPrimary ? "p" : isUnique ? "u" : "c";
 }
 
 const ACTION_LETTERS = { none: "a", cascade: "c", null: "n" };
 
-export function* constraints({ parts, views, schemas }: CatalogSource): Iterable<Row> {
-  for (const part of parts.filter(isConstraint)) {
-    const { foreign } = part;
+export function* constraints({ parts: objects, views, schemas }: CatalogSource): Iterable<Row> {
+  for (const object of objects.filter(isConstraint)) {
+    const { foreign } = object;
     const parent = views.find(({ view }) => view.name === foreign?.parent);
-    const index = parts.find((one) => isIndex(one) && one.index === part.index);
+    const index = objects.find((one) => isIndex(one) && one.index === object.index);
     yield {
-      oid: part.oid,
-      conname: part.name,
-      connamespace: schemas.get(part.table.schema ?? "public") as number,
-      contype: typeOfConstraint(part),
+      oid: object.oid,
+      conname: object.name,
+      connamespace: schemas.get(object.table.schema ?? "public") as number,
+      contype: typeOfConstraint(object),
       convalidated: true,
-      conrelid: part.tableOid,
-      conindid: part.index === undefined ? 0 : (index?.oid ?? 0),
+      conrelid: object.tableOid,
+      conindid: object.index === undefined ? 0 : (index?.oid ?? 0),
       conislocal: true,
-      connoinherit: part.isUnique,
-      conkey: part.expression === undefined ? JSON.stringify(placesOf(part)) : null,
+      connoinherit: object.isUnique,
+      conkey: object.expression === undefined ? JSON.stringify(attributeNumbers(object)) : null,
       ...(foreign && {
         confrelid: parent?.oid ?? 0,
-        confkey: JSON.stringify(foreign.parentColumns.map((place) => place + 1)),
+        confkey: JSON.stringify(foreign.parentColumns.map((ordinal) => ordinal + 1)),
         confupdtype: ACTION_LETTERS[foreign.onUpdate],
         confdeltype: ACTION_LETTERS[foreign.onDelete],
         confmatchtype: "s",
       }),
-      conbin: part.expression ?? null,
+      conbin: object.expression ?? null,
     };
   }
 }
@@ -241,76 +246,76 @@ export function defaultOf(table: TableDefinition, column: TableColumn): string |
   const [, literal] = /^'((?:[^']|'')*)'$/.exec(text) ?? [];
   if (literal === undefined) return text;
   const isPlain = (type === "int4" || type === "bool") && !literal.startsWith("-");
-  return isPlain ? literal : `${text}::${type === "bpchar" ? type : factsOf(type).title}`;
+  return isPlain ? literal : `${text}::${type === "bpchar" ? type : typeInfo(type).title}`;
 }
 
 const WORDS = { p: "PRIMARY KEY", u: "UNIQUE", c: "CHECK", f: "FOREIGN KEY" };
 
-export function* tableConstraints({ parts, database }: CatalogSource): Iterable<Row> {
-  for (const part of parts.filter(isConstraint))
+export function* tableConstraints({ parts: objects, database }: CatalogSource): Iterable<Row> {
+  for (const object of objects.filter(isConstraint))
     yield {
-      ...names(database, part),
-      constraint_type: WORDS[typeOfConstraint(part)],
+      ...names(database, object),
+      constraint_type: WORDS[typeOfConstraint(object)],
       is_deferrable: "NO",
       initially_deferred: "NO",
       enforced: "YES",
     };
 }
 
-const names = (database: string, { name, table }: TablePart): Row => ({
+const names = (database: string, { name, table }: TableObject): Row => ({
   constraint_catalog: database,
   constraint_schema: table.schema ?? "public",
   constraint_name: name,
   table_catalog: database,
   table_schema: table.schema ?? "public",
-  table_name: titleOf(table),
+  table_name: unqualifiedName(table),
 });
 
-export function* keyColumns({ parts, database }: CatalogSource): Iterable<Row> {
-  for (const part of parts.filter(isConstraint))
-    for (const [at, place] of placesOf(part).entries())
+export function* keyColumns({ parts: objects, database }: CatalogSource): Iterable<Row> {
+  for (const object of objects.filter(isConstraint))
+    for (const [at, ordinal] of attributeNumbers(object).entries())
       yield {
-        ...names(database, part),
-        column_name: part.table.columns[place - 1]?.name ?? "",
+        ...names(database, object),
+        column_name: object.table.columns[ordinal - 1]?.name ?? "",
         ordinal_position: at + 1,
-        position_in_unique_constraint: part.foreign === undefined ? null : at + 1,
+        position_in_unique_constraint: object.foreign === undefined ? null : at + 1,
       };
 }
 
 /**
  * `constraint_column_usage`: a constraint's columns, or the referenced columns of a foreign key.
  */
-export function* usedColumns({ parts, views, database }: CatalogSource): Iterable<Row> {
-  for (const part of parts.filter(isConstraint)) {
-    const { foreign } = part;
+export function* usedColumns({ parts: objects, views, database }: CatalogSource): Iterable<Row> {
+  for (const object of objects.filter(isConstraint)) {
+    const { foreign } = object;
     const table =
       foreign === undefined
-        ? part.table
+        ? object.table
         : views.find(({ view }) => view.name === foreign.parent)?.view.table;
-    const places = foreign?.parentColumns ?? part.index?.columns ?? [];
-    for (const place of places)
+    const ordinals = foreign?.parentColumns ?? object.index?.columns ?? [];
+    for (const ordinal of ordinals)
       yield {
-        ...names(database, part),
+        ...names(database, object),
         table_schema: table?.schema ?? "public",
-        table_name: table === undefined ? "" : titleOf(table),
-        column_name: table?.columns[place]?.name ?? "",
+        table_name: table === undefined ? "" : unqualifiedName(table),
+        column_name: table?.columns[ordinal]?.name ?? "",
       };
   }
 }
 
 const ACTION_WORDS = { none: "NO ACTION", cascade: "CASCADE", null: "SET NULL" };
 
-export function* references({ parts, database }: CatalogSource): Iterable<Row> {
-  for (const part of parts.filter(isConstraint)) {
-    const { foreign } = part;
+export function* references({ parts: objects, database }: CatalogSource): Iterable<Row> {
+  for (const object of objects.filter(isConstraint)) {
+    const { foreign } = object;
     if (foreign === undefined) continue;
-    const isTarget = ({ table, index, isPrimary }: TablePart) =>
+    const isTarget = ({ table, index, isPrimary }: TableObject) =>
       table.name === foreign.parent &&
       index !== undefined &&
-      ("space" in index ? index.space : isPrimary && table.space) === foreign.target;
-    const target = parts.find(isTarget);
+      ("space" in index ? index.space : isPrimary && table.keyspace) === foreign.parentKeyspace;
+    const target = objects.find(isTarget);
     yield {
-      ...names(database, part),
+      ...names(database, object),
       unique_constraint_catalog: database,
       unique_constraint_schema: target?.table.schema ?? "public",
       unique_constraint_name: target?.name ?? null,
@@ -321,27 +326,27 @@ export function* references({ parts, database }: CatalogSource): Iterable<Row> {
   }
 }
 
-export const checks = ({ parts, database }: CatalogSource): readonly Row[] =>
-  parts.flatMap((part) =>
-    part.expression === undefined
+export const checks = ({ parts: objects, database }: CatalogSource): readonly Row[] =>
+  objects.flatMap((object) =>
+    object.expression === undefined
       ? []
-      : [{ ...names(database, part), check_clause: `(${part.expression})` }],
+      : [{ ...names(database, object), check_clause: `(${object.expression})` }],
   );
 
 const LARGEST = { int2: 32_767, int4: 2_147_483_647 } as const;
 
 /** The sequences of serial and identity columns. All start at 1 and increment by 1. */
-export const sequences = ({ parts }: CatalogSource) =>
-  parts.filter(isSequence).map((part) => {
-    const { type } = part.table.columns[part.column as number] as TableColumn;
+export const sequences = ({ parts: objects }: CatalogSource) =>
+  objects.filter(isSequence).map((object) => {
+    const { type } = object.table.columns[object.column as number] as TableColumn;
     const last = type === "int2" || type === "int4" ? BigInt(LARGEST[type]) : 2n ** 63n - 1n;
-    return { part, type, last };
+    return { part: object, type, last };
   });
 
 export const sequenceRows = (source: CatalogSource): readonly Row[] =>
-  sequences(source).map(({ part, type, last }) => ({
-    seqrelid: part.oid,
-    seqtypid: factsOf(type).oid,
+  sequences(source).map(({ part: object, type, last }) => ({
+    seqrelid: object.oid,
+    seqtypid: typeInfo(type).oid,
     seqstart: 1,
     seqincrement: 1,
     seqmin: 1,
@@ -350,21 +355,21 @@ export const sequenceRows = (source: CatalogSource): readonly Row[] =>
   }));
 
 /** `pg_depend`: each sequence depends on the column that owns it. */
-export const dependencies = ({ parts }: CatalogSource): readonly Row[] =>
-  parts.filter(isSequence).map(({ oid, tableOid, column, table }) => ({
-    classid: CLASSES,
+export const dependencies = ({ parts: objects }: CatalogSource): readonly Row[] =>
+  objects.filter(isSequence).map(({ oid, tableOid, column, table }) => ({
+    classid: PG_CLASS_OID,
     objid: oid,
     objsubid: 0,
-    refclassid: CLASSES,
+    refclassid: PG_CLASS_OID,
     refobjid: tableOid,
     refobjsubid: (column as number) + 1,
     deptype: table.columns[column as number]?.isAlways === undefined ? "a" : "i",
   }));
 
-export const indexTexts = ({ parts }: CatalogSource): readonly Row[] =>
-  parts.filter(isIndex).map((part) => ({
-    schemaname: part.table.schema ?? "public",
-    tablename: titleOf(part.table),
-    indexname: part.name,
-    indexdef: partText(part, () => part.table) ?? null,
+export const indexDefinitions = ({ parts: objects }: CatalogSource): readonly Row[] =>
+  objects.filter(isIndex).map((object) => ({
+    schemaname: object.table.schema ?? "public",
+    tablename: unqualifiedName(object.table),
+    indexname: object.name,
+    indexdef: objectDefinition(object, () => object.table) ?? null,
   }));

@@ -3,12 +3,12 @@ import { resolveCall } from "../functions/signatures.js";
 import type { Expression, FunctionCall, Name, Ordering, Select, Window } from "../parser/tree.js";
 import {
   elementOf,
-  factsOf,
   isArray,
   isInteger,
   isNumber,
   isText,
   type SqlType,
+  typeInfo,
 } from "../types/types.js";
 import { assign, type CastContext, cast, decide, shorten, typeOf } from "./casts.js";
 import { checkSortable, commonType, comparable, compare, operate, sortable } from "./operators.js";
@@ -56,7 +56,7 @@ export abstract class ExpressionCompiler {
   condition(expression: Expression, scope: Scope, place: string): string {
     const value = decide(this.compile(expression, scope), "bool", this.context);
     if (value.type === "bool") return value.sql;
-    const message = `argument of ${place} must be type boolean, not type ${factsOf(value.type).title}`;
+    const message = `argument of ${place} must be type boolean, not type ${typeInfo(value.type).title}`;
     throw new SqlError("42804", message, { position: expression.position });
   }
 
@@ -282,7 +282,7 @@ export abstract class ExpressionCompiler {
     const type = values.reduce<SqlType>((known, value) => {
       const common = commonType(known, value.type);
       if (common !== undefined) return common;
-      const titles = [known, value.type].map((one) => factsOf(one).title).join(" and ");
+      const titles = [known, value.type].map((one) => typeInfo(one).title).join(" and ");
       throw new SqlError("42804", `${what} types ${titles} cannot be matched`, { position });
     }, "unknown");
     const wanted = type === "unknown" ? "text" : type;
@@ -312,7 +312,7 @@ export abstract class ExpressionCompiler {
       };
     }
     if (!isArray(list.type))
-      throw new SqlError("42804", `cannot subscript type ${factsOf(list.type).title}`, {
+      throw new SqlError("42804", `cannot subscript type ${typeInfo(list.type).title}`, {
         position: of.position,
       });
     // The subscript is evaluated once: it may be volatile.

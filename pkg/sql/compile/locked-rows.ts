@@ -1,6 +1,6 @@
 import { unsupported } from "../errors.js";
-import type { Core, Lock, Name, Select, Source, Target } from "../parser/tree.js";
-import { titleOf } from "../tables/definition.js";
+import type { Lock, Name, Select, SelectCore, Source, Target } from "../parser/tree.js";
+import { unqualifiedName } from "../tables/definition.js";
 import { ROW_KEY, targetRelation } from "../tables/relation.js";
 import type { Relations } from "./relations.js";
 import { quoteText } from "./typed.js";
@@ -31,7 +31,7 @@ export interface LockedRows {
 
 /** @param isNamed - by a WITH around it, which is no table */
 export function lockedRows(
-  select: Select & { readonly body: Core },
+  select: Select & { readonly body: SelectCore },
   lock: Lock,
   { relations, isNamed }: { relations: Relations; isNamed: (name: string) => boolean },
 ): LockedRows {
@@ -46,9 +46,9 @@ export function lockedRows(
     const [first] = source.path;
     if (source.path.length === 1 && isNamed(first?.text ?? "")) return source;
     const known = relations.find(source.path, source.position);
-    const name = source.alias?.name ?? titleOf(known);
+    const name = source.alias?.name ?? unqualifiedName(known);
     if (known.table === undefined || !isMeant(name)) return source;
-    spaces.set(name, known.table.space);
+    spaces.set(name, known.table.keyspace);
     const path = [{ text: lock.wait === "skip" ? FREE : KEYED }, ...source.path];
     return { ...source, path, alias: source.alias ?? { name, columns: [] } };
   };

@@ -1,14 +1,14 @@
 import { SqlError, unsupported } from "../errors.js";
 import {
   elementOf,
-  factsOf,
   isArray,
   isInteger,
   isNumber,
   isOid,
   isText,
-  largerNumber,
   type SqlType,
+  typeInfo,
+  widerNumber,
 } from "../types/types.js";
 import { type CastContext, cast, decide } from "./casts.js";
 import type { Typed } from "./typed.js";
@@ -30,7 +30,7 @@ export function operate(
 }
 
 function noOperator(operator: string, left: Typed, right: Typed, position: number): SqlError {
-  const title = ({ type }: Typed) => (type === "unknown" ? type : factsOf(type).title);
+  const title = ({ type }: Typed) => (type === "unknown" ? type : typeInfo(type).title);
   const message = `operator does not exist: ${title(left)} ${operator} ${title(right)}`;
   return new SqlError("42883", message, { position, hint: "add casts, if the types can be cast" });
 }
@@ -41,7 +41,7 @@ export function commonType(a: SqlType, b: SqlType): SqlType | undefined {
   if (a === "unknown") return b;
   if (b === "unknown") return a;
   if (isText(a) && isText(b)) return "text";
-  if (isNumber(a) && isNumber(b)) return largerNumber(a, b);
+  if (isNumber(a) && isNumber(b)) return widerNumber(a, b);
   if ((isOid(a) && isInteger(b)) || (isOid(b) && isInteger(a))) return "oid";
   if (isArray(a) && isArray(b)) {
     const element = commonType(a.slice(0, -2) as SqlType, b.slice(0, -2) as SqlType);
@@ -78,7 +78,7 @@ export function comparable(
   const isEquality = operator === "=" || operator === "<>" || operator.startsWith("IS");
   if (type === undefined || type === "json") throw noOperator(operator, left, right, position);
   if (!isEquality && (UNORDERED.has(type) || isArray(type)))
-    throw unsupported(`The order of ${factsOf(type).title}`, position, "compare its parts");
+    throw unsupported(`The order of ${typeInfo(type).title}`, position, "compare its parts");
   return [sortable(asType(left, type, context)), sortable(asType(right, type, context))];
 }
 
@@ -95,7 +95,7 @@ export const sortable = ({ sql, type }: Typed) =>
 
 export function checkSortable({ type }: Typed, position: number): void {
   if (UNORDERED.has(type) || isArray(type))
-    throw unsupported(`Ordering by ${factsOf(type).title}`, position, "order by one of its parts");
+    throw unsupported(`Ordering by ${typeInfo(type).title}`, position, "order by one of its parts");
 }
 
 type Family = (
@@ -126,7 +126,7 @@ const arithmetic: Family = (given, other, context, operator) => {
 };
 
 function calculate(left: Typed, right: Typed, operator: string): Typed {
-  const type = largerNumber(left.type, right.type);
+  const type = widerNumber(left.type, right.type);
   const result = type === "float4" && left.type !== right.type ? "float8" : type;
   const isLiteral = /^-?\d+(\.\d+)?$/.test(right.sql) && Number(right.sql) !== 0;
   const divisor = isLiteral ? right.sql : `_not_zero(${right.sql})`;
@@ -302,6 +302,6 @@ const FAMILIES: Readonly<Record<string, Family>> = {
 
 function bits(operator: string, left: Typed, right: Typed): Typed | undefined {
   if (!isInteger(left.type) || !isInteger(right.type)) return undefined;
-  const type = largerNumber(left.type, right.type);
+  const type = widerNumber(left.type, right.type);
   return { sql: `(${left.sql} ${operator} ${right.sql})`, type };
 }

@@ -1,9 +1,9 @@
 import type { Name, Select } from "../parser/tree.js";
-import type { Named, TableDefinition } from "../tables/definition.js";
+import type { RelationName, TableDefinition } from "../tables/definition.js";
 import type { Column } from "./typed.js";
 
 /** A table, view or catalog that statements name. */
-export interface Relation extends Named {
+export interface Relation extends RelationName {
   readonly columns: readonly Column[];
   /** A select in SQLite that gives `c1`, `c2`, … */
   readonly sql: string;

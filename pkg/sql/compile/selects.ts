@@ -1,14 +1,14 @@
 import { SqlError, unsupported } from "../errors.js";
 import type {
-  Combined,
-  Core,
+  CommonTableExpression,
   Expression,
   FunctionCall,
   Lock,
   Name,
-  Named,
   Ordering,
   Select,
+  SelectCore,
+  SetOperation,
   Source,
   Target,
   Values,
@@ -37,7 +37,7 @@ export class SelectCompiler extends ExpressionCompiler {
   #names = 0;
   /** What WITH has named around the select at hand. */
   #known: Known = new Map();
-  readonly #windows = new Map<Scope, Core["windows"]>();
+  readonly #windows = new Map<Scope, SelectCore["windows"]>();
 
   constructor(context: CastContext, relations: Relations) {
     super(context);
@@ -91,7 +91,10 @@ export class SelectCompiler extends ExpressionCompiler {
     return `${letter}${this.#names}`;
   }
 
-  #named({ alias, select, materialized, position }: Named, isRecursive: boolean): string {
+  #named(
+    { alias, select, materialized, position }: CommonTableExpression,
+    isRecursive: boolean,
+  ): string {
     const sqlName = this.#nextName("q");
     const add = (columns: readonly Column[]) => {
       const named = columns.map((column, at) => ({
@@ -132,7 +135,7 @@ export class SelectCompiler extends ExpressionCompiler {
     return ` LIMIT ${count(limit, "-1")}${offset === null ? "" : ` OFFSET ${count(offset, "0")}`}`;
   }
 
-  #simple(body: Values | Combined, select: Select, outer: Scope | undefined): Query {
+  #simple(body: Values | SetOperation, select: Select, outer: Scope | undefined): Query {
     const query = body.kind === "values" ? this.#values(body, outer) : this.#combined(body, outer);
     const order = select.order.map((one) => {
       const at = placeOf(one.by, query.columns);
@@ -173,7 +176,7 @@ export class SelectCompiler extends ExpressionCompiler {
     return { sql: `SELECT ${named}${rest}`, columns };
   }
 
-  #combined({ operator, left, right, position }: Combined, outer: Scope | undefined): Query {
+  #combined({ operator, left, right, position }: SetOperation, outer: Scope | undefined): Query {
     const [a, b] = [this.select(left, outer), this.select(right, outer)];
     if (a.columns.length !== b.columns.length)
       throw new SqlError("42601", `each ${operator} query must have the same number of columns`, {
@@ -209,7 +212,7 @@ export class SelectCompiler extends ExpressionCompiler {
     return `SELECT ${list.join(", ")} FROM (${sql})`;
   }
 
-  #core(given: Core, select: Select, outer: Scope | undefined): Query {
+  #core(given: SelectCore, select: Select, outer: Scope | undefined): Query {
     const core = withRowsInFrom(given);
     const scope = new Scope(outer);
     this.#windows.set(scope, core.windows);
@@ -248,7 +251,7 @@ export class SelectCompiler extends ExpressionCompiler {
     return { sql: firstOfEach(on, outputs, parts), columns };
   }
 
-  #where(core: Core, scope: Scope, isWatched: boolean): string {
+  #where(core: SelectCore, scope: Scope, isWatched: boolean): string {
     scope.place = "WHERE";
     const conditions: string[] = [];
     if (core.where !== null) conditions.push(this.condition(core.where, scope, "WHERE"));
@@ -290,7 +293,7 @@ export class SelectCompiler extends ExpressionCompiler {
     });
   }
 
-  #order(one: Ordering, outputs: readonly Output[], core: Core, scope: Scope): string {
+  #order(one: Ordering, outputs: readonly Output[], core: SelectCore, scope: Scope): string {
     const { position } = one.by;
     const at = placeOf(one.by, outputs);
     const value = at === undefined ? this.value(one.by, scope) : (outputs[at] as Output);
@@ -421,7 +424,7 @@ const typeLabel = (name: string) => TYPE_LABELS[name] ?? name;
 const CALLS_MAX = 8;
 
 /** `SELECT unnest(labels) FROM nodes` reads as if the function stood in FROM. */
-function withRowsInFrom(core: Core): Core {
+function withRowsInFrom(core: SelectCore): SelectCore {
   const calls = core.targets.flatMap(({ value }) =>
     value.kind === "call" && givesRows(value.name) ? [value] : [],
   );

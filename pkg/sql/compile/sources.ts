@@ -1,6 +1,6 @@
 import { SqlError, unsupported } from "../errors.js";
 import type { Alias, Expression, Name, Select, Source } from "../parser/tree.js";
-import { titleOf } from "../tables/definition.js";
+import { unqualifiedName } from "../tables/definition.js";
 import { isNumber, isOid } from "../types/types.js";
 import type { ExpressionCompiler, Query } from "./expressions.js";
 import type { Relation, Relations } from "./relations.js";
@@ -97,7 +97,7 @@ function compileSource(source: Source, scope: Scope, parts: SourceParts): From {
   if (relation.view !== undefined) {
     const table = tableOf(
       source.alias,
-      titleOf(relation),
+      unqualifiedName(relation),
       relation.columns,
       alias,
       source.position,
@@ -106,7 +106,7 @@ function compileSource(source: Source, scope: Scope, parts: SourceParts): From {
     return { sql: `(${unflattened(sql)}) AS ${alias}`, tables: [table], isWatched: false };
   }
   const { keys, isWatched, columns, sql } = relation;
-  const own = tableOf(source.alias, titleOf(relation), columns, alias, source.position);
+  const own = tableOf(source.alias, unqualifiedName(relation), columns, alias, source.position);
   const fields = [...own.fields, ...systemFields(relation, alias)];
   const table = { ...own, fields, keys, primary: relation.table?.primary?.columns };
   return { sql: `(${sql}) AS ${alias}`, tables: [table], isWatched };

@@ -2,7 +2,7 @@ import { CsvError, type Dialect, decodeRecords } from "../../csv/index.js";
 import type { Relation, Relations } from "../compile/relations.js";
 import { SqlError } from "../errors.js";
 import type { CopyIn, CopyOptions, Expression, WriteCommand } from "../parser/tree.js";
-import { writable } from "../tables/prepare-write.js";
+import { resolveWritable } from "../tables/prepare-write.js";
 import { decodeByteEscapes, type Encoding } from "../types/encodings.js";
 import { elementOf, isArray } from "../types/types.js";
 
@@ -14,11 +14,11 @@ const COPIED = "\0copied";
  * Rewrites `COPY … FROM STDIN` as an INSERT that reads the parameter `@copied`, a JSON array of
  * rows of strings.
  */
-export function insertOfCopy(
+export function copyAsInsert(
   { path, columns: names, position }: CopyIn,
   relations: Relations,
 ): { readonly command: WriteCommand; readonly relations: Relations; readonly width: number } {
-  const { table } = writable(relations, { path, position });
+  const { table } = resolveWritable(relations, { path, position });
   const known = table.columns.filter(({ name }) => !name.startsWith("\0"));
   const columns =
     names === null ? known : names.map(({ text }) => known.find(({ name }) => name === text));
@@ -97,7 +97,7 @@ function dialectOf({ format, delimiter, quote, null: nullString }: CopyOptions):
  * Decodes the data of `COPY … FROM STDIN` into rows of `width` fields.
  * @throws SqlError `22P04` for malformed input, `22021` or `22P05` for bytes that are invalid in the encoding
  */
-export function readCopied(
+export function decodeCopyInput(
   bytes: Buffer,
   encoding: Encoding,
   options: CopyOptions,

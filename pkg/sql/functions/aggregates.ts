@@ -8,14 +8,16 @@ export interface Aggregate<State = never> {
   result(state: State): Cell;
 }
 
-interface Spread {
+interface VarianceState {
   readonly count: number;
   readonly mean: number;
   /** Sum of squared deviations from the mean (Welford's algorithm). */
   readonly squares: number;
 }
 
-const spread = (finish: (spread: Spread) => number | null): Aggregate<Spread> => ({
+const varianceAggregate = (
+  finish: (varianceAggregate: VarianceState) => number | null,
+): Aggregate<VarianceState> => ({
   start: () => ({ count: 0, mean: 0, squares: 0 }),
   step: (state, value) => {
     if (value === null) return state;
@@ -27,8 +29,8 @@ const spread = (finish: (spread: Spread) => number | null): Aggregate<Spread> =>
   result: finish,
 });
 
-const variance = ({ count, squares }: Spread, less: number) =>
-  count > less ? squares / (count - less) : null;
+const variance = ({ count, squares }: VarianceState, correction: number) =>
+  count > correction ? squares / (count - correction) : null;
 const root = (value: number | null) => (value === null ? null : Math.sqrt(value));
 
 const sumOfIntervals: Aggregate<string | null> = {
@@ -41,9 +43,9 @@ const sumOfIntervals: Aggregate<string | null> = {
 };
 
 export const AGGREGATE_FUNCTIONS: Readonly<Record<string, Aggregate>> = {
-  var_samp: spread((one) => variance(one, 1)) as unknown as Aggregate,
-  var_pop: spread((one) => variance(one, 0)) as unknown as Aggregate,
-  stddev_samp: spread((one) => root(variance(one, 1))) as unknown as Aggregate,
-  stddev_pop: spread((one) => root(variance(one, 0))) as unknown as Aggregate,
+  var_samp: varianceAggregate((one) => variance(one, 1)) as unknown as Aggregate,
+  var_pop: varianceAggregate((one) => variance(one, 0)) as unknown as Aggregate,
+  stddev_samp: varianceAggregate((one) => root(variance(one, 1))) as unknown as Aggregate,
+  stddev_pop: varianceAggregate((one) => root(variance(one, 0))) as unknown as Aggregate,
   sum_interval: sumOfIntervals as unknown as Aggregate,
 };

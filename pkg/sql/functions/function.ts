@@ -22,9 +22,9 @@ export interface FunctionContext extends TextContext {
    */
   setConfig(name: string, value: string | null, isLocal: boolean): void;
   /** A view's definition; undefined if the OID is not a view. */
-  viewText(oid: number): string | undefined;
+  viewDefinition(oid: number): string | undefined;
   /** The definition of an index or constraint. With `column` (from 1), only that column's name. */
-  partText(oid: number, column?: number): string | undefined;
+  objectDefinition(oid: number, column?: number): string | undefined;
   /** @param column - from 1; 0 for the comment on the relation itself */
   comment(oid: number, column: number): string | undefined;
   /**
@@ -33,12 +33,12 @@ export interface FunctionContext extends TextContext {
    */
   sequenceOfColumn(table: string, column: string): string | undefined;
   /** @throws SqlError if the sequence does not exist */
-  nextNumber(name: string): bigint;
+  nextval(name: string): bigint;
   /**
    * @param from - the value that `nextval` returns next
    * @throws SqlError if the sequence does not exist
    */
-  goOnWith(name: string, from: bigint): void;
+  setval(name: string, from: bigint): void;
   /** @throws SqlError for a channel or payload that is too long */
   notify(channel: string, payload: string): void;
   random(): number;

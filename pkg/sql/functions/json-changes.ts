@@ -17,7 +17,7 @@ function without(value: Json, key: string | bigint): Json {
     if (!Array.isArray(value))
       throw new SqlError("22023", "cannot delete from object using integer index");
     const at = key < 0n ? value.length + Number(key) : Number(key);
-    return value.filter((_, place) => place !== at);
+    return value.filter((_, index) => index !== at);
   }
   if (Array.isArray(value)) return value.filter((item) => item !== key);
   if (!isObject(value)) throw new SqlError("22023", "cannot delete from scalar");
@@ -26,9 +26,14 @@ function without(value: Json, key: string | bigint): Json {
 
 /**
  * Implements `jsonb_set`.
- * @param isMade - add the last path element if it is missing and its parent exists
+ * @param createsMissing - add the last path element if it is missing and its parent exists
  */
-function put(value: Json, [key, ...rest]: readonly string[], to: Json, isMade: boolean): Json {
+function put(
+  value: Json,
+  [key, ...rest]: readonly string[],
+  to: Json,
+  createsMissing: boolean,
+): Json {
   if (key === undefined) return to;
   if (Array.isArray(value)) {
     if (!/^-?\d+$/.test(key))
@@ -36,22 +41,24 @@ function put(value: Json, [key, ...rest]: readonly string[], to: Json, isMade: b
     const at = Number(key) < 0 ? value.length + Number(key) : Number(key);
     const item = value[at];
     if (item !== undefined)
-      return value.map((one, place) => (place === at ? put(one, rest, to, isMade) : one));
-    if (!isMade || rest.length > 0) return value;
+      return value.map((one, index) => (index === at ? put(one, rest, to, createsMissing) : one));
+    if (!createsMissing || rest.length > 0) return value;
     return at < 0 ? [to, ...value] : [...value, to];
   }
   if (!isObject(value)) return value;
   const inner = Object.hasOwn(value, key) ? value[key] : undefined;
-  if (inner !== undefined) return { ...value, [key]: put(inner, rest, to, isMade) };
-  return isMade && rest.length === 0 ? { ...value, [key]: to } : value;
+  if (inner !== undefined) return { ...value, [key]: put(inner, rest, to, createsMissing) };
+  return createsMissing && rest.length === 0 ? { ...value, [key]: to } : value;
 }
 
 const parse = (json: string) => JSON.parse(json) as Json;
 
 /** Functions that return a modified JSON document. */
-export const JSON_CHANGES: Readonly<Record<string, SqlFunction>> = {
+export const JSON_UPDATE_FUNCTIONS: Readonly<Record<string, SqlFunction>> = {
   json_merged: (a: string, b: string) => jsonbText(merged(parse(a), parse(b))),
   json_without: (json: string, key: string | bigint) => jsonbText(without(parse(json), key)),
-  jsonb_set: (json: string, path: string, to: string, isMade: bigint) =>
-    jsonbText(put(parse(json), JSON.parse(path) as readonly string[], parse(to), isMade === 1n)),
+  jsonb_set: (json: string, path: string, to: string, createsMissing: bigint) =>
+    jsonbText(
+      put(parse(json), JSON.parse(path) as readonly string[], parse(to), createsMissing === 1n),
+    ),
 };

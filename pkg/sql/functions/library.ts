@@ -1,14 +1,14 @@
 import { checkWellFormed } from "../types/encodings.js";
 import type { Cell } from "../types/items.js";
 import type { FunctionContext, SqlFunction } from "./function.js";
-import { JSON_CHANGES } from "./json-changes.js";
+import { JSON_UPDATE_FUNCTIONS } from "./json-changes.js";
 import { NUMBER_FUNCTIONS } from "./numbers.js";
 import { systemFunctions } from "./system.js";
 import { TEXT_FUNCTIONS } from "./texts.js";
 import { TIME_FUNCTIONS } from "./times.js";
 
 /** Volatile functions, which can return different results for the same arguments. */
-const CHANGING = new Set([
+const VOLATILE = new Set([
   "random",
   "gen_random_uuid",
   "nextval",
@@ -22,7 +22,7 @@ export interface LibraryFunction {
   readonly name: string;
   readonly isDeterministic: boolean;
   /** Returns NULL if any argument is NULL. */
-  readonly call: (...given: readonly Cell[]) => Cell;
+  readonly call: (...args: readonly Cell[]) => Cell;
 }
 
 /** All scalar functions that compiled statements call. Their SQLite names start with `_`. */
@@ -34,18 +34,18 @@ export function functionLibrary(
     ...TEXT_FUNCTIONS,
     ...TIME_FUNCTIONS,
     ...NUMBER_FUNCTIONS,
-    ...JSON_CHANGES,
+    ...JSON_UPDATE_FUNCTIONS,
     ...systemFunctions(context),
     ...own,
   };
   return Object.entries(all).map(([name, run]) => {
-    const call = run as (...given: readonly Cell[]) => Cell | boolean | undefined;
+    const call = run as (...args: readonly Cell[]) => Cell | boolean | undefined;
     return {
       name: `_${name}`,
-      isDeterministic: !CHANGING.has(name),
-      call: (...given) => {
-        for (const one of given) if (one === null) return null;
-        const result = call(...given);
+      isDeterministic: !VOLATILE.has(name),
+      call: (...args) => {
+        for (const one of args) if (one === null) return null;
+        const result = call(...args);
         if (typeof result === "boolean") return result ? 1n : 0n;
         if (typeof result === "string") checkWellFormed(result);
         return result ?? null;

@@ -5,24 +5,24 @@ import { unsupported } from "../errors.js";
  * and `G` the group separator.
  */
 export function numberText(value: number | bigint, pattern: string): string {
-  const isBare = /^FM/i.test(pattern);
-  const shape = (isBare ? pattern.slice(2) : pattern).replace(/D/gi, ".").replace(/G/gi, ",");
+  const isFillMode = /^FM/i.test(pattern);
+  const shape = (isFillMode ? pattern.slice(2) : pattern).replace(/D/gi, ".").replace(/G/gi, ",");
   if (!/^[90,]*(\.[90]*)?$/.test(shape)) throw unsupported(`to_char of a number with "${pattern}"`);
   const [places = "", decimals = ""] = shape.split(".");
   const [digits = "", fraction = ""] = Math.abs(Number(value)).toFixed(decimals.length).split(".");
   const isNegative = Number(value) < 0 && /[1-9]/.test(digits + fraction);
   // A leading zero before the decimal point is omitted.
   const shown = digits === "0" && shape.includes(".") ? "" : digits;
-  const whole = wholeText(shown, places, isBare);
-  const rest = isBare ? withoutOptional(fraction, decimals) : fraction;
+  const whole = integerPart(shown, places, isFillMode);
+  const rest = isFillMode ? withoutOptional(fraction, decimals) : fraction;
   const text = shape.includes(".") ? `${whole}.${rest}` : whole;
-  if (isBare) return `${isNegative ? "-" : ""}${text.trimStart()}`;
+  if (isFillMode) return `${isNegative ? "-" : ""}${text.trimStart()}`;
   // The sign goes directly before the first digit, after the padding.
   const blank = /^ */.exec(text)?.[0] ?? "";
   return `${blank}${isNegative ? "-" : " "}${text.slice(blank.length)}`;
 }
 
-function wholeText(digits: string, places: string, isBare: boolean): string {
+function integerPart(digits: string, places: string, isFillMode: boolean): string {
   const slots = places.replaceAll(",", "").length;
   if (digits.length > slots) return places.replace(/[90]/g, "#");
   const all = digits.padStart(slots);
@@ -31,7 +31,7 @@ function wholeText(digits: string, places: string, isBare: boolean): string {
   let text = "";
   for (const place of places) {
     if (place === ",") {
-      text += /\d/.test(text) ? "," : isBare ? "" : " ";
+      text += /\d/.test(text) ? "," : isFillMode ? "" : " ";
       continue;
     }
     const isZero = all[at] === " " && firstZero >= 0 && at >= firstZero;

@@ -3,7 +3,7 @@ import { SqlError, unsupported } from "../errors.js";
 
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 
-interface Parts {
+interface DateTimeFields {
   year: number;
   month: number;
   day: number;
@@ -14,35 +14,35 @@ interface Parts {
   isAfternoon: boolean | undefined;
 }
 
-type Read = (text: string, parts: Parts) => number | undefined;
-type Counted = Exclude<keyof Parts, "isAfternoon">;
+type Read = (text: string, fields: DateTimeFields) => number | undefined;
+type Counted = Exclude<keyof DateTimeFields, "isAfternoon">;
 
 const number =
   (digits: number, field: Counted, toValue: (text: string) => number = Number): Read =>
-  (text, parts) => {
+  (text, fields) => {
     const [found] = new RegExp(`^\\s*\\d{1,${digits}}`).exec(text) ?? [];
-    if (found !== undefined) parts[field] = toValue(found.trim());
+    if (found !== undefined) fields[field] = toValue(found.trim());
     return found?.length;
   };
 
-const monthName = (text: string, parts: Parts): number | undefined => {
+const monthName = (text: string, fields: DateTimeFields): number | undefined => {
   const [found = ""] = /^\s*[a-z]+/i.exec(text) ?? [];
   const month = MONTHS.indexOf(found.trim().slice(0, 3).toLowerCase());
   if (month < 0) return undefined;
-  parts.month = month + 1;
+  fields.month = month + 1;
   return found.length;
 };
 
-const shortMonth = (text: string, parts: Parts) => monthName(text.slice(0, 3), parts);
+const shortMonth = (text: string, fields: DateTimeFields) => monthName(text.slice(0, 3), fields);
 
-const half = (text: string, parts: Parts): number | undefined => {
+const meridiem = (text: string, fields: DateTimeFields): number | undefined => {
   const [found] = /^\s*[ap]m/i.exec(text) ?? [];
-  parts.isAfternoon = found?.trim().toLowerCase() === "pm";
+  fields.isAfternoon = found?.trim().toLowerCase() === "pm";
   return found?.length;
 };
 
 const fraction = number(6, "micros", (text) => Number(text.padEnd(6, "0")));
-const ofTwelve = number(2, "hour", (text) => Number(text) % 12);
+const hour12 = number(2, "hour", (text) => Number(text) % 12);
 /** Two-digit years map to 1970 through 2069. */
 const shortYear = (text: string) => Number(text) + (Number(text) < 70 ? 2_000 : 1_900);
 
@@ -50,7 +50,7 @@ const shortYear = (text: string) => Number(text) + (Number(text) < 70 ? 2_000 : 
  * The template patterns, longest first. A reader returns the characters consumed, or undefined if
  * the input does not match.
  */
-const SHAPES: readonly (readonly [pattern: string, read: Read])[] = [
+const PATTERNS: readonly (readonly [pattern: string, read: Read])[] = [
   ["YYYY", number(4, "year")],
   ["YY", number(2, "year", shortYear)],
   ["MONTH", monthName],
@@ -60,12 +60,12 @@ const SHAPES: readonly (readonly [pattern: string, read: Read])[] = [
   ["MS", fraction],
   ["DD", number(2, "day")],
   ["HH24", number(2, "hour")],
-  ["HH12", ofTwelve],
-  ["HH", ofTwelve],
+  ["HH12", hour12],
+  ["HH", hour12],
   ["SS", number(2, "second")],
   ["US", fraction],
-  ["AM", half],
-  ["PM", half],
+  ["AM", meridiem],
+  ["PM", meridiem],
 ];
 
 /**
@@ -73,8 +73,8 @@ const SHAPES: readonly (readonly [pattern: string, read: Read])[] = [
  * @throws SqlError `22007` if the input does not match the template, `22008` for a field out of
  * range
  */
-export function readMoment(text: string, pattern: string): bigint {
-  const parts: Parts = {
+export function parseByTemplate(text: string, pattern: string): bigint {
+  const fields: DateTimeFields = {
     year: 1,
     month: 1,
     day: 1,
@@ -93,7 +93,7 @@ export function readMoment(text: string, pattern: string): bigint {
       at += quoted[0].length;
       continue;
     }
-    const shape = SHAPES.find(([start]) => left.toUpperCase().startsWith(start));
+    const shape = PATTERNS.find(([start]) => left.toUpperCase().startsWith(start));
     if (shape === undefined) {
       if (/^[a-z]/i.test(left)) throw unsupported(`to_timestamp with "${left.slice(0, 4)}"`);
       // A separator in the template matches any non-digit character.
@@ -102,22 +102,22 @@ export function readMoment(text: string, pattern: string): bigint {
       continue;
     }
     const [name, read] = shape;
-    const length = read(rest, parts);
+    const length = read(rest, fields);
     if (length === undefined)
       throw new SqlError("22007", `invalid value "${rest.slice(0, name.length)}" for "${name}"`);
     rest = rest.slice(length);
     at += name.length;
   }
-  return microsOf(parts, text);
+  return microsOf(fields, text);
 }
 
-function microsOf(parts: Parts, text: string): bigint {
-  const { year, month, day, minute, second, micros, isAfternoon } = parts;
+function microsOf(fields: DateTimeFields, text: string): bigint {
+  const { year, month, day, minute, second, micros, isAfternoon } = fields;
   const days = daysOf(year, month, day);
   const civil = civilOf(days);
-  const hour = parts.hour + (isAfternoon === true ? 12 : 0);
-  const isThere = civil.month === month && civil.day === day;
-  if (!isThere || hour > 23 || minute > 59 || second > 59)
+  const hour = fields.hour + (isAfternoon === true ? 12 : 0);
+  const isValidDate = civil.month === month && civil.day === day;
+  if (!isValidDate || hour > 23 || minute > 59 || second > 59)
     throw new SqlError("22008", `date/time field value out of range: "${text}"`);
   const seconds = ((days * 24 + hour) * 60 + minute) * 60 + second;
   return BigInt(seconds) * 1_000_000n + BigInt(micros);

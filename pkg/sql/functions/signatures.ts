@@ -1,7 +1,7 @@
 import { type CastContext, cast, decide, distance } from "../compile/casts.js";
 import { scaleOf, type Typed } from "../compile/typed.js";
 import { SqlError, unsupported } from "../errors.js";
-import { elementOf, factsOf, isArray, isNumber, type SqlType } from "../types/types.js";
+import { elementOf, isArray, isNumber, type SqlType, typeInfo } from "../types/types.js";
 
 /**
  * The scalar function signatures, one `name(argument types) result type` per line. An optional `=
@@ -319,13 +319,13 @@ nth_value(element, int4) element = nth_value($1, $2)
 `;
 
 interface Signature {
-  readonly takes: readonly string[];
-  readonly gives: string;
+  readonly parameterTypes: readonly string[];
+  readonly resultType: string;
   readonly sql: string;
   readonly kind: "scalar" | "aggregate" | "window";
 }
 
-const KNOWN = new Map<string, Signature[]>();
+const SIGNATURES = new Map<string, Signature[]>();
 
 for (const [text, kind] of [
   [SCALARS, "scalar"],
@@ -338,8 +338,8 @@ for (const [text, kind] of [
     const takes = (list as string).split(", ").filter((type) => type !== "");
     const places = takes.map((_, at) => `$${at + 1}`).join(", ");
     const signature = { takes, gives: gives as string, sql: sql ?? `_${name}(${places})`, kind };
-    const others = KNOWN.get(name as string);
-    if (others === undefined) KNOWN.set(name as string, [signature]);
+    const others = SIGNATURES.get(name as string);
+    if (others === undefined) SIGNATURES.set(name as string, [signature]);
     else others.push(signature);
   }
 }
@@ -354,44 +354,44 @@ export interface Resolved extends Typed {
  */
 export function resolveCall(
   name: string,
-  given: readonly Typed[],
+  args: readonly Typed[],
   context: CastContext,
   position: number,
 ): Resolved {
-  const signatures = KNOWN.get(name) ?? [];
+  const signatures = SIGNATURES.get(name) ?? [];
   const [best, ...others] = signatures
     .flatMap((signature) => {
-      const cost = costOf(signature, given);
+      const cost = costOf(signature, args);
       return cost === undefined ? [] : [{ signature, cost }];
     })
     .sort((a, b) => a.cost - b.cost);
-  if (best === undefined) throw noFunction(name, given, position);
-  const isUnsure =
-    others[0]?.cost === best.cost && others[0].signature.gives !== best.signature.gives;
-  if (isUnsure && given.every(({ type }) => type === "unknown"))
-    throw new SqlError("42725", `function ${name}(${titles(given)}) is not unique`, {
+  if (best === undefined) throw undefinedFunction(name, args, position);
+  const isAmbiguous =
+    others[0]?.cost === best.cost && others[0].signature.resultType !== best.signature.resultType;
+  if (isAmbiguous && args.every(({ type }) => type === "unknown"))
+    throw new SqlError("42725", `function ${name}(${typeNames(args)}) is not unique`, {
       position,
       hint: "add casts",
     });
-  return apply(best.signature, given, context);
+  return apply(best.signature, args, context);
 }
 
-function noFunction(name: string, given: readonly Typed[], position: number): SqlError {
-  if (KNOWN.has(name) || given.length > 0 || name !== "")
-    return new SqlError("42883", `function ${name}(${titles(given)}) does not exist`, {
+function undefinedFunction(name: string, args: readonly Typed[], position: number): SqlError {
+  if (SIGNATURES.has(name) || args.length > 0 || name !== "")
+    return new SqlError("42883", `function ${name}(${typeNames(args)}) does not exist`, {
       position,
       hint: "SELECT proname FROM pg_proc lists the supported functions",
     });
   return unsupported(name, position);
 }
 
-const titles = (given: readonly Typed[]) =>
-  given.map(({ type }) => (type === "unknown" ? type : factsOf(type).title)).join(", ");
+const typeNames = (args: readonly Typed[]) =>
+  args.map(({ type }) => (type === "unknown" ? type : typeInfo(type).title)).join(", ");
 
-function costOf({ takes }: Signature, given: readonly Typed[]): number | undefined {
-  if (takes.length !== given.length) return undefined;
+function costOf({ parameterTypes: takes }: Signature, args: readonly Typed[]): number | undefined {
+  if (takes.length !== args.length) return undefined;
   let cost = 0;
-  for (const [at, { type }] of given.entries()) {
+  for (const [at, { type }] of args.entries()) {
     const more = costOfOne(type, takes[at] as string);
     if (more === undefined) return undefined;
     cost += more;
@@ -421,8 +421,8 @@ function costOfOne(type: SqlType, wanted: string): number | undefined {
 /** Functions whose `numeric` result has the scale of their argument. */
 const KEEPS_SCALE = new Set(["sum(#$1)", "min(#$1)", "max(#$1)", "abs($1)"]);
 
-function apply(signature: Signature, given: readonly Typed[], context: CastContext): Resolved {
-  const first = given[0];
+function apply(signature: Signature, args: readonly Typed[], context: CastContext): Resolved {
+  const first = args[0];
   const own = first === undefined || first.type === "unknown" ? "text" : first.type;
   const wantedOf = (name: string, type: SqlType): SqlType => {
     if (name === "any") return type === "unknown" ? "text" : type;
@@ -431,19 +431,19 @@ function apply(signature: Signature, given: readonly Typed[], context: CastConte
     if (name === "ordered" && own === "varchar") return "text";
     return ["element", "ordered", "number", "anyarray"].includes(name) ? own : (name as SqlType);
   };
-  const values = given.map((value, at) => {
-    const wanted = wantedOf(signature.takes[at] as string, value.type);
+  const values = args.map((value, at) => {
+    const wanted = wantedOf(signature.parameterTypes[at] as string, value.type);
     return value.type === "unknown" ? decide(value, wanted, context) : cast(value, wanted, context);
   });
   const sql = signature.sql.replace(/\$(\d)/g, (_, at) => values[Number(at) - 1]?.sql as string);
   if (signature.sql.startsWith("_type_oid")) {
-    const { oid } = factsOf(values[0]?.type ?? "text");
+    const { oid } = typeInfo(values[0]?.type ?? "text");
     return { sql: String(oid), type: "regtype", kind: "scalar" };
   }
-  const type = wantedOf(signature.gives, own);
+  const type = wantedOf(signature.resultType, own);
   const isSame = type === "numeric" && first !== undefined && KEEPS_SCALE.has(signature.sql);
   return { sql, type, kind: signature.kind, scale: isSame ? scaleOf(first) : undefined };
 }
 
 /** Every callable function name, for `pg_proc`. */
-export const FUNCTION_NAMES: readonly string[] = [...KNOWN.keys()].sort();
+export const FUNCTION_NAMES: readonly string[] = [...SIGNATURES.keys()].sort();

@@ -4,7 +4,7 @@ import { unpackItems } from "../types/items.js";
 import { jsonbText } from "../types/json.js";
 import { modifierText } from "../types/modifiers.js";
 import { fromText, toText } from "../types/text.js";
-import { elementOf, factsOf, type SqlType, typeOfOid } from "../types/types.js";
+import { elementOf, type SqlType, typeInfo, typeOfOid } from "../types/types.js";
 import { POSTGRES_VERSION } from "../version.js";
 import type { FunctionContext, SqlFunction } from "./function.js";
 
@@ -102,13 +102,13 @@ function sizeText(bytes: bigint): string {
 /** The catalog information functions, such as `pg_get_viewdef`. */
 function catalogFunctions(context: FunctionContext): Readonly<Record<string, SqlFunction>> {
   return {
-    pg_get_viewdef: (oid: bigint) => context.viewText(Number(oid)) ?? null,
+    pg_get_viewdef: (oid: bigint) => context.viewDefinition(Number(oid)) ?? null,
     part_text: (oid: bigint, column: bigint) =>
-      context.partText(Number(oid), Number(column)) ?? null,
+      context.objectDefinition(Number(oid), Number(column)) ?? null,
     comment: (oid: bigint, column: bigint) => context.comment(Number(oid), Number(column)) ?? null,
     /** `pg_get_constraintdef`; the pretty form omits the outer parentheses of a CHECK. */
     constraint_text: (oid: bigint, isPretty: bigint) => {
-      const text = context.partText(Number(oid)) ?? null;
+      const text = context.objectDefinition(Number(oid)) ?? null;
       return isPretty === 1n ? (text?.replace(/^CHECK \((.*)\)$/s, "CHECK $1") ?? null) : text;
     },
     pg_get_serial_sequence: (table: string, column: string) =>
@@ -121,7 +121,7 @@ function catalogFunctions(context: FunctionContext): Readonly<Record<string, Sql
     format_type: (oid: bigint, modifier: bigint) => {
       const type = typeOfOid(Number(oid));
       if (type === undefined || type === "unknown") return "???";
-      const [name = "", ...more] = factsOf(type).title.split(/(?= with)/);
+      const [name = "", ...more] = typeInfo(type).title.split(/(?= with)/);
       return name + modifierText(type, Number(modifier)) + more.join("");
     },
     to_regclass: (name: string) => oidOrNull(() => context.oidOf("regclass", name)),
@@ -141,14 +141,14 @@ export function systemFunctions(context: FunctionContext): Readonly<Record<strin
     now: () => context.now,
     random: () => context.random(),
     gen_random_uuid: () => context.uuid(),
-    nextval: (name: string) => context.nextNumber(name),
+    nextval: (name: string) => context.nextval(name),
     setval: (name: string, last: bigint, isCalled: bigint) => {
       if (last < 1n)
         throw new SqlError(
           "22003",
           `setval: value ${last} is out of bounds for sequence "${name}"`,
         );
-      context.goOnWith(name, isCalled === 1n ? last + 1n : last);
+      context.setval(name, isCalled === 1n ? last + 1n : last);
       return last;
     },
     listening_channels: () => JSON.stringify(context.channels),

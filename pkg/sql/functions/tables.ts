@@ -14,10 +14,10 @@ function* series(from: Cell, to: Cell, step: Cell): Iterable<readonly Cell[]> {
   if (from === null || to === null || step === null) return;
   const [last, by] = [to as bigint, step as bigint];
   if (by === 0n) throw new SqlError("22023", "step size cannot equal zero");
-  let place = 1n;
+  let ordinality = 1n;
   for (let at = from as bigint; by > 0n ? at <= last : at >= last; at += by) {
-    yield [at, place];
-    place += 1n;
+    yield [at, ordinality];
+    ordinality += 1n;
   }
 }
 
@@ -27,10 +27,10 @@ function* timeSeries(from: Cell, to: Cell, step: Cell): Iterable<readonly Cell[]
   const [first, last] = [from as bigint, to as bigint];
   const isForward = shiftMicros(0n, by, 1) > 0n;
   if (shiftMicros(0n, by, 1) === 0n) throw new SqlError("22023", "step size cannot equal zero");
-  let place = 1n;
+  let ordinality = 1n;
   for (let at = first; isForward ? at <= last : at >= last; at = shiftMicros(at, by, 1)) {
-    yield [at, place];
-    place += 1n;
+    yield [at, ordinality];
+    ordinality += 1n;
   }
 }
 
@@ -40,23 +40,23 @@ function* timeSeries(from: Cell, to: Cell, step: Cell): Iterable<readonly Cell[]
 function* jsonRows(json: Cell, isObject: Cell, isText: Cell): Iterable<readonly Cell[]> {
   if (json === null) return;
   const value = JSON.parse(json as string) as unknown;
-  const isRight = isObject === 1n ? !Array.isArray(value) : Array.isArray(value);
-  if (value === null || typeof value !== "object" || !isRight)
+  const hasExpectedKind = isObject === 1n ? !Array.isArray(value) : Array.isArray(value);
+  if (value === null || typeof value !== "object" || !hasExpectedKind)
     throw new SqlError("22023", `cannot extract elements from this JSON value`);
-  let place = 1n;
+  let ordinality = 1n;
   for (const [key, item] of Object.entries(value)) {
     const text = typeof item === "string" ? item : item === null ? null : JSON.stringify(item);
-    yield [isText === 1n ? text : JSON.stringify(item), place, key];
-    place += 1n;
+    yield [isText === 1n ? text : JSON.stringify(item), ordinality, key];
+    ordinality += 1n;
   }
 }
 
 /** Zips several arrays into rows, padding the shorter ones with NULL. */
-function* beside(json: Cell): Iterable<readonly Cell[]> {
+function* zipArrays(json: Cell): Iterable<readonly Cell[]> {
   const lists = JSON.parse(json as string) as readonly (readonly unknown[])[];
   const rows = Math.max(...lists.map((list) => list.length));
   for (let row = 0; row < rows; row += 1)
-    yield Array.from({ length: BESIDE_MAX }, (_, at) => toCell(lists[at]?.[row] ?? null));
+    yield Array.from({ length: ZIP_COLUMNS_MAX }, (_, at) => toCell(lists[at]?.[row] ?? null));
 }
 
 const toCell = (item: unknown): Cell => {
@@ -64,15 +64,15 @@ const toCell = (item: unknown): Cell => {
   return Number.isSafeInteger(item) ? BigInt(item as number) : (item as Cell);
 };
 
-const BESIDE_MAX = 8;
+const ZIP_COLUMNS_MAX = 8;
 
 export const TABLE_FUNCTIONS: Readonly<Record<string, TableFunction>> = {
   series: { columns: ["value", "place"], parameters: ["a", "b", "step"], rows: series },
   time_series: { columns: ["value", "place"], parameters: ["a", "b", "step"], rows: timeSeries },
   beside: {
-    columns: Array.from({ length: BESIDE_MAX }, (_, at) => `c${at + 1}`),
+    columns: Array.from({ length: ZIP_COLUMNS_MAX }, (_, at) => `c${at + 1}`),
     parameters: ["lists"],
-    rows: beside,
+    rows: zipArrays,
   },
   json_rows: {
     columns: ["value", "place", "key"],

@@ -7,7 +7,7 @@ import type { SqlFunction } from "./function.js";
 /** Maximum length of a string that a function may produce, in characters. */
 const TEXT_MAX = 16_777_216;
 
-function sized(count: number): number {
+function checkLength(count: number): number {
   if (count > TEXT_MAX)
     throw new SqlError("54000", `the result would be longer than ${TEXT_MAX} characters`);
   return Math.max(count, 0);
@@ -31,33 +31,33 @@ function padding(missing: number, fill: string): string {
 }
 
 function pad(text: string, length: bigint, fill: string, isLeft: boolean): string {
-  const wanted = sized(Number(length));
+  const wanted = checkLength(Number(length));
   const given = characters(text).slice(0, wanted);
   const more = padding(wanted - given.length, fill);
   return isLeft ? more + given.join("") : given.join("") + more;
 }
 
-const PATTERNS_KEPT = 200;
-const patterns = new Map<string, RegExp>();
+const PATTERN_CACHE_MAX = 200;
+const regExpCache = new Map<string, RegExp>();
 
-function kept(key: string, make: () => RegExp): RegExp {
-  const known = patterns.get(key);
+function cachedRegExp(key: string, make: () => RegExp): RegExp {
+  const known = regExpCache.get(key);
   if (known !== undefined) return known;
-  if (patterns.size >= PATTERNS_KEPT) patterns.clear();
+  if (regExpCache.size >= PATTERN_CACHE_MAX) regExpCache.clear();
   const made = make();
-  patterns.set(key, made);
+  regExpCache.set(key, made);
   return made;
 }
 
 const ANY = Symbol("any text");
 const ONE = Symbol("one character");
 type Pattern = readonly (string | typeof ANY | typeof ONE)[];
-const likes = new Map<string, Pattern>();
+const likeCache = new Map<string, Pattern>();
 
 /** Compiles a LIKE pattern: `%` matches any sequence and `_` one character. */
 function likePattern(pattern: string, escaping: string): Pattern {
   const key = `${escaping}\0${pattern}`;
-  const known = likes.get(key);
+  const known = likeCache.get(key);
   if (known !== undefined) return known;
   const all = characters(pattern);
   const parts: (string | typeof ANY | typeof ONE)[] = [];
@@ -72,8 +72,8 @@ function likePattern(pattern: string, escaping: string): Pattern {
       throw new SqlError("22025", "LIKE pattern must not end with escape character");
     parts.push(part);
   }
-  if (likes.size >= PATTERNS_KEPT) likes.clear();
-  likes.set(key, parts);
+  if (likeCache.size >= PATTERN_CACHE_MAX) likeCache.clear();
+  likeCache.set(key, parts);
   return parts;
 }
 
@@ -102,7 +102,7 @@ function isLike(text: string, pattern: string, escaping = "\\"): boolean {
 
 /** Translates the subset of PostgreSQL's regular expressions that JavaScript can express. */
 export function regularExpression(pattern: string, flags: string): RegExp {
-  return kept(`~${flags}\0${pattern}`, () => {
+  return cachedRegExp(`~${flags}\0${pattern}`, () => {
     const source = pattern
       .replace(/^\(\?i\)/, "")
       .replace(/\\m|\\M|\\y/g, "\\b")
@@ -180,7 +180,7 @@ export const TEXT_FUNCTIONS: Readonly<Record<string, SqlFunction>> = {
     from === "" ? text : text.replaceAll(from, () => to),
   reverse: (text: string) => characters(text).reverse().join(""),
   repeat: (text: string, count: bigint) => {
-    sized(text.length * Math.max(Number(count), 0));
+    checkLength(text.length * Math.max(Number(count), 0));
     return text.repeat(Math.max(Number(count), 0));
   },
   lpad: (text: string, length: bigint, fill: string) => pad(text, length, fill, true),

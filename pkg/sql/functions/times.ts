@@ -3,7 +3,7 @@ import { SqlError, unsupported } from "../errors.js";
 import {
   addIntervals,
   type Interval,
-  lengthOf,
+  intervalMicros,
   packInterval,
   scaleInterval,
   unpackInterval,
@@ -16,7 +16,7 @@ import {
   zoneOffsetOfLocal,
 } from "../types/moments.js";
 import type { SqlFunction } from "./function.js";
-import { readMoment } from "./read-moment.js";
+import { parseByTemplate } from "./read-moment.js";
 
 const SECOND = 1_000_000n;
 
@@ -155,7 +155,7 @@ function truncateIn(field: string, micros: bigint, zone: string): bigint {
 function bin(packed: string, micros: bigint, origin: bigint): bigint {
   const stride = unpackInterval(packed);
   if (stride.months !== 0) throw unsupported("Months in the stride of date_bin");
-  const size = lengthOf(stride);
+  const size = intervalMicros(stride);
   if (size <= 0n) throw new SqlError("22023", "stride must be greater than zero");
   return origin + floorDiv(micros - origin, size) * size;
 }
@@ -188,7 +188,7 @@ const nameOf = (kind: keyof typeof NAMES, number: number) =>
   NAMES[kind].split(" ")[number - 1] as string;
 
 /** Patterns of `to_char`, longest first. */
-const SHAPES: readonly (readonly [pattern: string, show: (micros: bigint) => string])[] = [
+const PATTERNS: readonly (readonly [pattern: string, show: (micros: bigint) => string])[] = [
   ["YYYY", (at) => String(part("year", at)).padStart(4, "0")],
   ["IYYY", (at) => String(part("isoyear", at)).padStart(4, "0")],
   ["HH24", (at) => two(part("hour", at))],
@@ -280,7 +280,7 @@ function toChar(micros: bigint, pattern: string): string {
   while (at < pattern.length) {
     const rest = pattern.slice(at);
     const quoted = /^"([^"]*)"/.exec(rest);
-    const shape = SHAPES.find(([start]) => rest.startsWith(start));
+    const shape = PATTERNS.find(([start]) => rest.startsWith(start));
     if (quoted !== null) text += quoted[1];
     else if (shape !== undefined) text += shape[1](micros);
     else if (/^(FM|TM|FX|J|W|CC|A\.M|P\.M|BC|AD|OF|SSSS|RM|[a-z])/.test(rest))
@@ -303,7 +303,7 @@ export const TIME_FUNCTIONS: Readonly<Record<string, SqlFunction>> = {
   days: (micros: bigint) => BigInt(splitMicros(micros).days),
   time_of_day: (micros: bigint) => splitMicros(micros).ofDay,
   interval_clock: (packed: string) => splitMicros(unpackInterval(packed).micros).ofDay,
-  interval_length: (packed: string) => lengthOf(unpackInterval(packed)),
+  interval_length: (packed: string) => intervalMicros(unpackInterval(packed)),
   interval_part: intervalPart,
   part,
   shift: (micros: bigint, packed: string, sign: bigint) =>
@@ -334,7 +334,7 @@ export const TIME_FUNCTIONS: Readonly<Record<string, SqlFunction>> = {
     throw new SqlError("22008", `date field value out of range: ${year}-${month}-${day}`);
   },
   to_char: toChar,
-  read_moment: readMoment,
+  read_moment: parseByTemplate,
   justify_hours: (packed: string) => packInterval(withWholeDays(unpackInterval(packed))),
   justify_days: (packed: string) => packInterval(withWholeMonths(unpackInterval(packed))),
   justify_interval: (packed: string) =>

@@ -3,15 +3,15 @@ import type { SqlType } from "../types/types.js";
 import { typeOfStored, widerType } from "./property-types.js";
 
 /** The inferred schema of a label: the properties seen on its sampled nodes, and their types. */
-export class LabelShape {
+export class LabelSchema {
   /** The id of the last sampled node; empty to start at the first. */
-  lookedTo = "";
+  lastSampledId = "";
   readonly #types = new Map<string, SqlType | undefined>();
 
   constructor(readonly label: string) {}
 
   /** @param properties - a node's properties in stored form */
-  learn(properties: JsonObject): void {
+  addSample(properties: JsonObject): void {
     for (const [key, value] of Object.entries(properties))
       this.widen(key.startsWith("$$") ? key.slice(1) : key, typeOfStored(value as JsonValue));
   }

@@ -1,6 +1,6 @@
 import type { Relation } from "../compile/relations.js";
 import { type Column, quoteText } from "../compile/typed.js";
-import type { LabelShape } from "./shape.js";
+import type { LabelSchema } from "./shape.js";
 
 const columns = (text: string): readonly Column[] =>
   text.split(", ").map((one) => {
@@ -8,13 +8,13 @@ const columns = (text: string): readonly Column[] =>
     return { name, type } as Column;
   });
 
-const SOUND_NODE = "_sound_node(n.id, n.labels, n.properties, n.version, n.hash)";
+const VALID_NODE = "_sound_node(n.id, n.labels, n.properties, n.version, n.hash)";
 
 const NODES: Relation = {
   name: "nodes",
   columns: columns("id text, labels text[], properties jsonb, version int8"),
   sql: `SELECT n.id AS c1, n.labels AS c2, _properties(n.properties) AS c3, n.version AS c4
-    FROM nodes n WHERE ${SOUND_NODE}`,
+    FROM nodes n WHERE ${VALID_NODE}`,
   keys: [1],
   isWatched: true,
 };
@@ -35,24 +35,27 @@ export const ID_COLUMN = "_id";
 
 /** `nodes`, `edges` and one view per label. A label whose name is taken gets a numeric suffix. */
 export function graphViews(
-  shapes: readonly LabelShape[],
+  shapes: readonly LabelSchema[],
   tables: readonly { readonly name: string }[] = [],
 ): readonly Relation[] {
   const taken = new Set([NODES.name, EDGES.name, ...tables.map(({ name }) => name)]);
-  return [NODES, EDGES, ...shapes.map((shape) => labelView(shape, free(shape.label, taken)))];
+  return [NODES, EDGES, ...shapes.map((shape) => labelView(shape, uniqueName(shape.label, taken)))];
 }
 
 /** Appends a number to the name until it is unique, and reserves the result. */
-function free(name: string, taken: Set<string>): string {
+function uniqueName(name: string, taken: Set<string>): string {
   let unique = name;
   for (let number = 1; taken.has(unique); number += 1) unique = `${name}_${number}`;
   taken.add(unique);
   return unique;
 }
 
-function labelView({ label, properties }: LabelShape, name: string): Relation {
+function labelView({ label, properties }: LabelSchema, name: string): Relation {
   const taken = new Set([ID_COLUMN]);
-  const named = properties.map((property) => ({ ...property, column: free(property.name, taken) }));
+  const named = properties.map((property) => ({
+    ...property,
+    column: uniqueName(property.name, taken),
+  }));
   const quoted = quoteText(label);
   const reads = named.map(
     ({ name: key, type }, at) =>
@@ -65,7 +68,7 @@ function labelView({ label, properties }: LabelShape, name: string): Relation {
       ...named.map(({ column, type }) => ({ name: column, type })),
     ],
     sql: `SELECT ${["n.id AS c1", ...reads].join(", ")} FROM nodes n
-      WHERE n.id IN (SELECT node_id FROM node_labels WHERE label = ${quoted}) AND ${SOUND_NODE}`,
+      WHERE n.id IN (SELECT node_id FROM node_labels WHERE label = ${quoted}) AND ${VALID_NODE}`,
     keys: [1],
     isWatched: true,
   };

@@ -12,7 +12,7 @@ export interface Statement {
 }
 
 /** PostgreSQL statements that are recognized but not supported. */
-const NOT_HERE = new Set(
+const UNSUPPORTED_STATEMENTS = new Set(
   `merge grant revoke reindex cluster refresh import lock security reassign
    call do explain prepare execute load checkpoint`.split(/\s+/),
 );
@@ -46,26 +46,26 @@ class CommandParser extends DefinitionParser {
     const { kind, text, position } = this.token;
     if (this.isWord("with")) {
       const named = this.withClause();
-      return this.isWrite() ? this.write(named) : this.#reading(this.select(named));
+      return this.isWrite() ? this.write(named) : this.#queryCommand(this.select(named));
     }
-    if (this.isSelect()) return this.#reading(this.select());
+    if (this.isSelect()) return this.#queryCommand(this.select());
     if (this.isWrite()) return this.write({ with: [], isRecursive: false });
     if (kind !== "word") throw this.unexpected();
-    const read = this.#readers[text];
+    const read = this.#parsers[text];
     if (read === undefined) {
-      if (NOT_HERE.has(text)) throw unsupported(text.toUpperCase(), position);
+      if (UNSUPPORTED_STATEMENTS.has(text)) throw unsupported(text.toUpperCase(), position);
       throw this.unexpected();
     }
     this.next();
     return read();
   }
 
-  #reading(select: Select): Command {
+  #queryCommand(select: Select): Command {
     if (!this.hasEffects) return { kind: "select", select };
     return { kind: "call", select, needsWriteAccess: this.needsWriteAccess };
   }
 
-  readonly #readers: Readonly<Record<string, () => Command>> = {
+  readonly #parsers: Readonly<Record<string, () => Command>> = {
     create: () => this.create(),
     drop: () => this.drop(),
     alter: () => this.alter(),

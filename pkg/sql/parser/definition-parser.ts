@@ -1,10 +1,10 @@
 import { unsupported } from "../errors.js";
-import type { ForeignAction } from "../tables/definition.js";
-import { readTokens } from "./tokens.js";
-import type { AlterStep, ColumnSpec, ConstraintSpec, DefinitionCommand, Name } from "./tree.js";
+import type { ReferentialAction } from "../tables/definition.js";
+import { tokenize } from "./tokens.js";
+import type { AlterAction, ColumnSpec, ConstraintSpec, DdlCommand, Name } from "./tree.js";
 import { WriteParser } from "./write-parser.js";
 
-type CreateTable = Extract<DefinitionCommand, { readonly kind: "create-table" }>;
+type CreateTable = Extract<DdlCommand, { readonly kind: "create-table" }>;
 
 /** Extensions that tools install for their UUID functions, which are built in. */
 const EXTENSIONS = new Set(["uuid-ossp", "pgcrypto"]);
@@ -12,7 +12,7 @@ const EXTENSIONS = new Set(["uuid-ossp", "pgcrypto"]);
 /** Parses DDL statements. */
 export class DefinitionParser extends WriteParser {
   /** Parses the rest of a statement after CREATE. */
-  create(): DefinitionCommand {
+  create(): DdlCommand {
     const { position } = this.token;
     if (this.takeWord("table")) return this.#createTable(position);
     if (this.takeWord("extension")) return this.#createExtension(position);
@@ -27,7 +27,7 @@ export class DefinitionParser extends WriteParser {
     throw unsupported(`CREATE ${this.token.text.toUpperCase()}`, position);
   }
 
-  drop(): DefinitionCommand {
+  drop(): DdlCommand {
     const { position } = this.token;
     if (this.takeWord("schema")) {
       const ifExists = this.takeWord("if", "exists");
@@ -50,7 +50,7 @@ export class DefinitionParser extends WriteParser {
     };
   }
 
-  alter(): DefinitionCommand {
+  alter(): DdlCommand {
     const { position } = this.token;
     if (this.takeWord("index")) return this.#renameIndex(position);
     if (!this.takeWord("table"))
@@ -62,7 +62,7 @@ export class DefinitionParser extends WriteParser {
     return { kind: "alter-table", path, ifExists, steps, position };
   }
 
-  #renameIndex(position: number): DefinitionCommand {
+  #renameIndex(position: number): DdlCommand {
     const ifExists = this.takeWord("if", "exists");
     const path = this.path();
     if (!this.takeWord("rename", "to"))
@@ -70,7 +70,7 @@ export class DefinitionParser extends WriteParser {
     return { kind: "rename-index", path, ifExists, name: this.name().text, position };
   }
 
-  #alterStep(): AlterStep {
+  #alterStep(): AlterAction {
     const { position } = this.token;
     if (this.takeWord("add")) return { ...this.#add(), position };
     if (this.takeWord("drop", "constraint")) {
@@ -136,7 +136,7 @@ export class DefinitionParser extends WriteParser {
     return { kind: "set-default", column, expression: this.#default() } as const;
   }
 
-  truncate(): DefinitionCommand {
+  truncate(): DdlCommand {
     const { position } = this.token;
     this.takeWord("table");
     this.takeWord("only");
@@ -148,7 +148,7 @@ export class DefinitionParser extends WriteParser {
   }
 
   /** Parses the rest of ANALYZE or VACUUM. Options are accepted and ignored. */
-  maintain(tag: "ANALYZE" | "VACUUM"): DefinitionCommand {
+  maintain(tag: "ANALYZE" | "VACUUM"): DdlCommand {
     const { position } = this.token;
     if (this.isSymbol("("))
       this.inParentheses(() => {
@@ -164,7 +164,7 @@ export class DefinitionParser extends WriteParser {
     return { kind: "maintain", tag, paths, position };
   }
 
-  comment(): DefinitionCommand {
+  comment(): DdlCommand {
     this.expectWord("on");
     const { position } = this.token;
     const what = this.takeOneOf("table", "column", "view");
@@ -182,7 +182,7 @@ export class DefinitionParser extends WriteParser {
   }
 
   /** Accepted as a no-op, because migration tools run it before they call UUID functions. */
-  #createExtension(position: number): DefinitionCommand {
+  #createExtension(position: number): DdlCommand {
     this.takeWord("if", "not", "exists");
     const { text } = this.name();
     if (!EXTENSIONS.has(text)) throw unsupported(`The extension ${text}`, position);
@@ -192,7 +192,7 @@ export class DefinitionParser extends WriteParser {
     return { kind: "create-extension", position };
   }
 
-  #createView(isReplacing: boolean, position: number): DefinitionCommand {
+  #createView(isReplacing: boolean, position: number): DdlCommand {
     const path = this.path();
     const columns = this.isSymbol("(")
       ? this.inParentheses(() => this.list(() => this.name().text))
@@ -297,7 +297,7 @@ export class DefinitionParser extends WriteParser {
     const start = this.token.position;
     this.expression();
     const text = this.textFrom(start);
-    const tokens = readTokens(text);
+    const tokens = tokenize(text);
     let depth = 0;
     const end = tokens.findIndex(({ kind, text: sign }) => {
       if (kind === "symbol") depth += sign === "(" ? 1 : sign === ")" ? -1 : 0;
@@ -313,7 +313,7 @@ export class DefinitionParser extends WriteParser {
     const parentColumns = this.isSymbol("(")
       ? this.inParentheses(() => this.list(() => this.name().text))
       : null;
-    const actions: { onDelete: ForeignAction; onUpdate: ForeignAction } = {
+    const actions: { onDelete: ReferentialAction; onUpdate: ReferentialAction } = {
       onDelete: "none",
       onUpdate: "none",
     };
@@ -331,7 +331,7 @@ export class DefinitionParser extends WriteParser {
     return { kind: "foreign", columns, parent, parentColumns, ...actions } as const;
   }
 
-  #action(): ForeignAction {
+  #action(): ReferentialAction {
     const { position } = this.token;
     if (this.takeWord("cascade")) return "cascade";
     if (this.takeWord("set", "null")) return "null";
@@ -381,7 +381,7 @@ export class DefinitionParser extends WriteParser {
     });
   }
 
-  #createIndex(isUnique: boolean, position: number): DefinitionCommand {
+  #createIndex(isUnique: boolean, position: number): DdlCommand {
     this.takeWord("concurrently");
     const ifNotExists = this.takeWord("if", "not", "exists");
     const name = this.isWord("on") ? null : this.name().text;

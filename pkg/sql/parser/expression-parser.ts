@@ -3,7 +3,7 @@ import { TokenCursor } from "./token-cursor.js";
 import type { Expression, FunctionCall, Ordering, Select, TypeRef, Window } from "./tree.js";
 
 /** PostgreSQL's operator precedence; a higher number binds more tightly. */
-const STRENGTH = {
+const PRECEDENCE = {
   or: 1,
   and: 2,
   not: 3,
@@ -19,13 +19,13 @@ const STRENGTH = {
 } as const;
 
 const COMPARISONS = new Set(["<", ">", "=", "<=", ">=", "<>", "!="]);
-const STRENGTH_OF: Readonly<Record<string, number>> = {
-  "+": STRENGTH.add,
-  "-": STRENGTH.add,
-  "*": STRENGTH.multiply,
-  "/": STRENGTH.multiply,
-  "%": STRENGTH.multiply,
-  "^": STRENGTH.power,
+const OPERATOR_PRECEDENCE: Readonly<Record<string, number>> = {
+  "+": PRECEDENCE.add,
+  "-": PRECEDENCE.add,
+  "*": PRECEDENCE.multiply,
+  "/": PRECEDENCE.multiply,
+  "%": PRECEDENCE.multiply,
+  "^": PRECEDENCE.power,
 };
 
 /** Functions that are called without parentheses. */
@@ -44,7 +44,7 @@ const WITHOUT_PARENTHESES = new Set([
 ]);
 
 /** Multi-word type names and their canonical names. */
-const LONG_TYPES: readonly (readonly [words: readonly string[], name: string])[] = [
+const MULTI_WORD_TYPES: readonly (readonly [words: readonly string[], name: string])[] = [
   [["double", "precision"], "float8"],
   [["character", "varying"], "varchar"],
   [["char", "varying"], "varchar"],
@@ -72,11 +72,11 @@ export abstract class ExpressionParser extends TokenCursor {
     return kind === "word" && ["select", "values", "with", "table"].includes(text);
   }
 
-  expression(weakest = 0): Expression {
+  expression(minPrecedence = 0): Expression {
     return this.nested(() => {
       let left = this.#prefix();
       for (;;) {
-        const more = this.#infix(left, weakest);
+        const more = this.#infix(left, minPrecedence);
         if (more === undefined) return left;
         left = more;
       }
@@ -119,7 +119,7 @@ export abstract class ExpressionParser extends TokenCursor {
 
   #typeName(): string {
     if (this.isWord("interval")) return this.#intervalType();
-    const long = LONG_TYPES.find(([words]) => this.takeWord(...words));
+    const long = MULTI_WORD_TYPES.find(([words]) => this.takeWord(...words));
     if (long !== undefined) return long[1];
     const path = this.path();
     const [schema, name] = path.length > 1 ? path.slice(-2) : [undefined, path[0]];
@@ -135,9 +135,9 @@ export abstract class ExpressionParser extends TokenCursor {
     return "interval";
   }
 
-  #infix(left: Expression, weakest: number): Expression | undefined {
+  #infix(left: Expression, minPrecedence: number): Expression | undefined {
     const { kind, text, position } = this.token;
-    if (kind === "word") return this.#wordInfix(left, weakest);
+    if (kind === "word") return this.#wordInfix(left, minPrecedence);
     if (kind !== "symbol") return undefined;
     if (text === "::") {
       this.next();
@@ -146,18 +146,20 @@ export abstract class ExpressionParser extends TokenCursor {
     if (text === "[") return this.#item(left);
     if (!/^[+\-*/<>=~!@#%^&|`?]/.test(text)) return undefined;
     const isComparison = COMPARISONS.has(text);
-    const strength = isComparison ? STRENGTH.compare : (STRENGTH_OF[text] ?? STRENGTH.other);
-    if (strength <= weakest) return undefined;
+    const precedence = isComparison
+      ? PRECEDENCE.compare
+      : (OPERATOR_PRECEDENCE[text] ?? PRECEDENCE.other);
+    if (precedence <= minPrecedence) return undefined;
     this.next();
-    return this.#operation(text === "!=" ? "<>" : text, left, strength, position);
+    return this.#operation(text === "!=" ? "<>" : text, left, precedence, position);
   }
 
-  #operation(operator: string, left: Expression, strength: number, position: number): Expression {
+  #operation(operator: string, left: Expression, precedence: number, position: number): Expression {
     const quantifier = this.isSymbol("(", 1) ? this.takeOneOf("any", "some", "all") : undefined;
     if (quantifier === undefined) {
-      const right = this.expression(strength);
+      const right = this.expression(precedence);
       // Comparisons are non-associative: `a < b < c` is a syntax error.
-      const isChain = strength === STRENGTH.compare && COMPARISONS.has(this.token.text);
+      const isChain = precedence === PRECEDENCE.compare && COMPARISONS.has(this.token.text);
       if (isChain && this.token.kind === "symbol") throw this.unexpected();
       return { kind: "operator", operator, left, right, position };
     }
@@ -174,12 +176,12 @@ export abstract class ExpressionParser extends TokenCursor {
     return { kind: "item", of, index, position };
   }
 
-  #wordInfix(left: Expression, weakest: number): Expression | undefined {
+  #wordInfix(left: Expression, minPrecedence: number): Expression | undefined {
     const { text, position } = this.token;
     const isNegated = text === "not";
     const word = isNegated ? this.peek().text : text;
     if (["between", "in", "like", "ilike", "similar"].includes(word)) {
-      if (weakest >= STRENGTH.match) return undefined;
+      if (minPrecedence >= PRECEDENCE.match) return undefined;
       if (isNegated) this.next();
       return this.#match(left, isNegated, position);
     }
@@ -187,18 +189,19 @@ export abstract class ExpressionParser extends TokenCursor {
     switch (text) {
       case "or":
       case "and":
-        return this.#logic(text, left, weakest);
+        return this.#logic(text, left, minPrecedence);
       case "is":
       case "isnull":
       case "notnull":
-        return weakest >= STRENGTH.is ? undefined : this.#is(left);
+        return minPrecedence >= PRECEDENCE.is ? undefined : this.#is(left);
       case "at":
-        if (weakest >= STRENGTH.zone || !this.takeWord("at", "time", "zone")) return undefined;
-        return call("timezone", [this.expression(STRENGTH.zone), left], position);
+        if (minPrecedence >= PRECEDENCE.zone || !this.takeWord("at", "time", "zone"))
+          return undefined;
+        return call("timezone", [this.expression(PRECEDENCE.zone), left], position);
       case "collate":
         return this.#collate(left);
       case "operator":
-        return weakest >= STRENGTH.other ? undefined : this.#namedOperator(left);
+        return minPrecedence >= PRECEDENCE.other ? undefined : this.#namedOperator(left);
       case "overlaps":
         throw unsupported("OVERLAPS", position);
       default:
@@ -206,11 +209,11 @@ export abstract class ExpressionParser extends TokenCursor {
     }
   }
 
-  #logic(kind: "and" | "or", left: Expression, weakest: number): Expression | undefined {
-    if (STRENGTH[kind] <= weakest) return undefined;
+  #logic(kind: "and" | "or", left: Expression, minPrecedence: number): Expression | undefined {
+    if (PRECEDENCE[kind] <= minPrecedence) return undefined;
     const { position } = this.token;
     const parts = [left];
-    while (this.takeWord(kind)) parts.push(this.expression(STRENGTH[kind]));
+    while (this.takeWord(kind)) parts.push(this.expression(PRECEDENCE[kind]));
     return { kind, parts, position };
   }
 
@@ -221,7 +224,7 @@ export abstract class ExpressionParser extends TokenCursor {
       if (this.takeWord("pg_catalog")) this.expectSymbol(".");
       return this.next().text;
     });
-    return this.#operation(operator, left, STRENGTH.other, position);
+    return this.#operation(operator, left, PRECEDENCE.other, position);
   }
 
   /**
@@ -264,16 +267,16 @@ export abstract class ExpressionParser extends TokenCursor {
   }
 
   #pattern(): readonly Expression[] {
-    const pattern = this.expression(STRENGTH.match);
-    return this.takeWord("escape") ? [pattern, this.expression(STRENGTH.match)] : [pattern];
+    const pattern = this.expression(PRECEDENCE.match);
+    return this.takeWord("escape") ? [pattern, this.expression(PRECEDENCE.match)] : [pattern];
   }
 
   #between(left: Expression, position: number): Expression {
     const isSymmetric = this.takeWord("symmetric");
     if (!isSymmetric) this.takeWord("asymmetric");
-    const low = this.expression(STRENGTH.match);
+    const low = this.expression(PRECEDENCE.match);
     this.expectWord("and");
-    const high = this.expression(STRENGTH.match);
+    const high = this.expression(PRECEDENCE.match);
     const within = (a: Expression, b: Expression): Expression => ({
       kind: "and",
       parts: [
@@ -291,7 +294,7 @@ export abstract class ExpressionParser extends TokenCursor {
     if (text !== "is") return { kind: "is", of, what: "null", isNot: text === "notnull", position };
     const isNot = this.takeWord("not");
     if (this.takeWord("distinct", "from")) {
-      const right = this.expression(STRENGTH.is);
+      const right = this.expression(PRECEDENCE.is);
       return { kind: "distinct", left: of, right, isNot, position };
     }
     const what = this.takeOneOf("null", "true", "false", "unknown");
@@ -326,7 +329,7 @@ export abstract class ExpressionParser extends TokenCursor {
     }
     if (text === "-" || text === "+") {
       this.next();
-      const right = this.expression(STRENGTH.sign);
+      const right = this.expression(PRECEDENCE.sign);
       if (text === "-" && right.kind === "number" && !right.value.startsWith("-"))
         return { ...right, value: `-${right.value}` };
       return text === "+"
@@ -335,7 +338,7 @@ export abstract class ExpressionParser extends TokenCursor {
     }
     if (!/^[~!@|]/.test(text)) throw this.unexpected();
     this.next();
-    const right = this.expression(STRENGTH.other);
+    const right = this.expression(PRECEDENCE.other);
     return { kind: "operator", operator: text, left: null, right, position };
   }
 
@@ -359,7 +362,7 @@ export abstract class ExpressionParser extends TokenCursor {
         return { kind: "boolean", value: word === "true", position };
       case "not":
         this.next();
-        return { kind: "not", of: this.expression(STRENGTH.not), position };
+        return { kind: "not", of: this.expression(PRECEDENCE.not), position };
       case "case":
         return this.#case();
       case "array":
@@ -367,8 +370,8 @@ export abstract class ExpressionParser extends TokenCursor {
       default:
     }
     if (WITHOUT_PARENTHESES.has(word) && !this.isSymbol(".", 1)) return this.#withoutParentheses();
-    if (this.isSymbol("(", 1)) return this.#special(word, position);
-    return this.#typedText(position);
+    if (this.isSymbol("(", 1)) return this.#keywordFunction(word, position);
+    return this.#typedLiteral(position);
   }
 
   #withoutParentheses(): Expression {
@@ -379,8 +382,8 @@ export abstract class ExpressionParser extends TokenCursor {
   }
 
   /** Parses a typed literal such as `DATE '2024-01-01'`; returns undefined for an ordinary name. */
-  #typedText(position: number): Expression | undefined {
-    const isLong = LONG_TYPES.some(([words]) => {
+  #typedLiteral(position: number): Expression | undefined {
+    const isLong = MULTI_WORD_TYPES.some(([words]) => {
       return this.isWord(...words) && this.peek(words.length).kind === "text";
     });
     if (!isLong && this.peek().kind !== "text") return undefined;
@@ -420,7 +423,7 @@ export abstract class ExpressionParser extends TokenCursor {
   }
 
   /** Parses functions with keywords between their arguments, such as `EXTRACT(… FROM …)`. */
-  #special(word: string, position: number): Expression | undefined {
+  #keywordFunction(word: string, position: number): Expression | undefined {
     const inside = <T>(content: () => T): T => {
       this.next();
       return this.inParentheses(content);
@@ -443,7 +446,7 @@ export abstract class ExpressionParser extends TokenCursor {
         });
       case "position":
         return inside(() => {
-          const part = this.expression(STRENGTH.match);
+          const part = this.expression(PRECEDENCE.match);
           this.expectWord("in");
           return call("strpos", [this.expression(), part], position);
         });
@@ -476,16 +479,16 @@ export abstract class ExpressionParser extends TokenCursor {
   }
 
   #overlay(position: number): Expression {
-    const given = [this.expression()];
-    if (this.takeSymbol(",")) given.push(...this.list(() => this.expression()));
+    const args = [this.expression()];
+    if (this.takeSymbol(",")) args.push(...this.list(() => this.expression()));
     else {
       for (const word of ["placing", "from"]) {
         this.expectWord(word);
-        given.push(this.expression());
+        args.push(this.expression());
       }
-      if (this.takeWord("for")) given.push(this.expression());
+      if (this.takeWord("for")) args.push(this.expression());
     }
-    return call("overlay", given, position);
+    return call("overlay", args, position);
   }
 
   #trim(position: number): Expression {
@@ -516,14 +519,14 @@ export abstract class ExpressionParser extends TokenCursor {
   }
 
   functionCall(name: string, position: number): FunctionCall {
-    this.hasEffects ||= WITH_EFFECTS.has(name);
+    this.hasEffects ||= SIDE_EFFECT_FUNCTIONS.has(name);
     this.needsWriteAccess ||= name === "nextval" || name === "setval";
     this.expectSymbol("(");
     const isStar = this.takeSymbol("*");
     const isDistinct = this.takeWord("distinct");
     if (!isDistinct) this.takeWord("all");
     const isEmpty = isStar || this.isSymbol(")");
-    const given = isEmpty ? [] : this.list(() => this.#argument());
+    const args = isEmpty ? [] : this.list(() => this.#argument());
     const order = this.takeWord("order", "by") ? this.orderings() : [];
     this.expectSymbol(")");
     const within = this.takeWord("within", "group")
@@ -540,7 +543,7 @@ export abstract class ExpressionParser extends TokenCursor {
       : null;
     const over = this.takeWord("over") ? (this.isSymbol("(") ? this.window() : this.name()) : null;
     const more = { isStar, isDistinct, order, within, filter, over, position };
-    return { kind: "call", name, arguments: given, ...more };
+    return { kind: "call", name, arguments: args, ...more };
   }
 
   #argument(): Expression {
@@ -578,7 +581,7 @@ export abstract class ExpressionParser extends TokenCursor {
 }
 
 /** Functions with side effects. A SELECT that calls one runs as a write. */
-const WITH_EFFECTS = new Set(["nextval", "setval", "pg_notify"]);
+const SIDE_EFFECT_FUNCTIONS = new Set(["nextval", "setval", "pg_notify"]);
 
 const FRAME_WORDS = new Set(
   `rows range groups between and unbounded preceding following current row exclude no others ties group`.split(
@@ -587,7 +590,7 @@ const FRAME_WORDS = new Set(
 );
 
 /** Builds the plain function call that a special syntax stands for. */
-export function call(name: string, given: readonly Expression[], position: number): FunctionCall {
+export function call(name: string, args: readonly Expression[], position: number): FunctionCall {
   const none = {
     isStar: false,
     isDistinct: false,
@@ -596,5 +599,5 @@ export function call(name: string, given: readonly Expression[], position: numbe
     filter: null,
     over: null,
   };
-  return { kind: "call", name, arguments: given, ...none, position };
+  return { kind: "call", name, arguments: args, ...none, position };
 }

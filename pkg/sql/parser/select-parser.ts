@@ -2,22 +2,22 @@ import { unsupported } from "../errors.js";
 import { ExpressionParser } from "./expression-parser.js";
 import type {
   Alias,
-  Combined,
-  Core,
+  CommonTableExpression,
   Expression,
   Name,
-  Named,
   Select,
+  SelectCore,
+  SetOperation,
   Source,
   Target,
 } from "./tree.js";
 
 const WRITES = ["insert", "update", "delete", "merge"];
 
-const NO_END = { order: [], limit: null, offset: null };
+const NO_ORDER_OR_LIMIT = { order: [], limit: null, offset: null };
 
 export interface With {
-  readonly with: readonly Named[];
+  readonly with: readonly CommonTableExpression[];
   readonly isRecursive: boolean;
 }
 
@@ -25,15 +25,15 @@ export class SelectParser extends ExpressionParser {
   withClause(): With {
     if (!this.takeWord("with")) return { with: [], isRecursive: false };
     const isRecursive = this.takeWord("recursive");
-    return { with: this.list(() => this.#named()), isRecursive };
+    return { with: this.list(() => this.#commonTableExpression()), isRecursive };
   }
 
-  /** @param begun - the WITH clause, if the caller has already parsed it */
-  select(begun?: With): Select {
+  /** @param parsedWith - the WITH clause, if the caller has already parsed it */
+  select(parsedWith?: With): Select {
     return this.nested(() => {
-      const { with: named, isRecursive } = begun ?? this.withClause();
-      this.#refuseWrite();
-      const body = this.#combined(0);
+      const { with: named, isRecursive } = parsedWith ?? this.withClause();
+      this.#rejectNestedWrite();
+      const body = this.#setOperation(0);
       const order = this.takeWord("order", "by") ? this.orderings() : [];
       const early = this.#lock();
       const end = this.#limits();
@@ -48,7 +48,7 @@ export class SelectParser extends ExpressionParser {
     });
   }
 
-  #refuseWrite(): void {
+  #rejectNestedWrite(): void {
     const { kind, text, position } = this.token;
     if (kind === "word" && WRITES.includes(text))
       throw unsupported(`${text.toUpperCase()} inside another statement`, position);
@@ -68,7 +68,7 @@ export class SelectParser extends ExpressionParser {
     return { of, isShared, wait, position };
   }
 
-  #named(): Named {
+  #commonTableExpression(): CommonTableExpression {
     const { position } = this.token;
     const name = this.name().text;
     const alias = { name, columns: this.#columnNames() };
@@ -107,18 +107,18 @@ export class SelectParser extends ExpressionParser {
   }
 
   /** Parses set operations. `INTERSECT` binds more tightly than `UNION` and `EXCEPT`. */
-  #combined(weakest: number): Select["body"] | Select {
+  #setOperation(minPrecedence: number): Select["body"] | Select {
     let left = this.#simple();
     for (;;) {
       const { text, position } = this.token;
-      const strength = text === "intersect" ? 2 : text === "union" || text === "except" ? 1 : 0;
-      if (this.token.kind !== "word" || strength <= weakest) return left;
+      const precedence = text === "intersect" ? 2 : text === "union" || text === "except" ? 1 : 0;
+      if (this.token.kind !== "word" || precedence <= minPrecedence) return left;
       this.next();
       const isAll = this.takeWord("all");
       if (!isAll) this.takeWord("distinct");
       if (isAll && text !== "union") throw unsupported(`${text.toUpperCase()} ALL`, position);
-      const operator = `${text.toUpperCase()}${isAll ? " ALL" : ""}` as Combined["operator"];
-      const right = this.#combined(strength);
+      const operator = `${text.toUpperCase()}${isAll ? " ALL" : ""}` as SetOperation["operator"];
+      const right = this.#setOperation(precedence);
       left = { kind: "combined", operator, left: asSelect(left), right: asSelect(right), position };
     }
   }
@@ -136,13 +136,13 @@ export class SelectParser extends ExpressionParser {
       const all: Target = { value: { kind: "all", of: [], position }, alias: null };
       return { ...EMPTY, targets: [all], from: [from], position };
     }
-    this.#refuseWrite();
+    this.#rejectNestedWrite();
     this.expectWord("select");
     return this.#core(position);
   }
 
-  #core(position: number): Core {
-    let distinct: Core["distinct"] = "all";
+  #core(position: number): SelectCore {
+    let distinct: SelectCore["distinct"] = "all";
     if (this.takeWord("distinct")) {
       const on = () => this.inParentheses(() => this.list(() => this.expression()));
       distinct = this.takeWord("on") ? on() : "distinct";
@@ -181,13 +181,13 @@ export class SelectParser extends ExpressionParser {
   }
 
   source(): Source {
-    let left = this.#single();
+    let left = this.#tableReference();
     for (;;) {
       const { position } = this.token;
       const isNatural = this.takeWord("natural");
       const join = this.#joinKind(isNatural);
       if (join === undefined) return left;
-      const right = join === "cross" || isNatural ? this.#single() : this.#joined();
+      const right = join === "cross" || isNatural ? this.#tableReference() : this.#joined();
       let on: Expression | null = null;
       let using: readonly Name[] | "natural" | null = isNatural ? "natural" : null;
       if (join !== "cross" && !isNatural) {
@@ -205,7 +205,7 @@ export class SelectParser extends ExpressionParser {
    * Parses the right side of a join. Nesting as in `a JOIN b JOIN c ON … ON …` is not supported.
    */
   #joined(): Source {
-    const right = this.#single();
+    const right = this.#tableReference();
     if (this.isWord("on") || this.isWord("using")) return right;
     throw unsupported("A join inside a join without parentheses", this.token.position);
   }
@@ -223,13 +223,13 @@ export class SelectParser extends ExpressionParser {
     return undefined;
   }
 
-  #single(): Source {
+  #tableReference(): Source {
     const { position } = this.token;
     const isLateral = this.takeWord("lateral");
     if (this.isSymbol("(")) {
       const isWrite = WRITES.includes(this.peek().text) && this.peek(2).kind === "word";
       if (isWrite) this.next();
-      this.#refuseWrite();
+      this.#rejectNestedWrite();
       if (!this.isSelect()) return this.inParentheses(() => this.source());
       const select = this.inParentheses(() => this.select());
       return { kind: "select", select, alias: this.#alias(), isLateral, position };
@@ -268,11 +268,11 @@ const EMPTY = {
 } as const;
 
 function asSelect(body: Select["body"] | Select): Select {
-  return "body" in body ? body : { body, with: [], isRecursive: false, ...NO_END };
+  return "body" in body ? body : { body, with: [], isRecursive: false, ...NO_ORDER_OR_LIMIT };
 }
 
 /** Wraps a select in a subquery, so that its ORDER BY and LIMIT apply before the outer ones. */
-function asBody(select: Select): Core {
+function asBody(select: Select): SelectCore {
   const position = select.body.position;
   const from: Source = {
     kind: "select",

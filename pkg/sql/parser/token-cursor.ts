@@ -1,5 +1,5 @@
 import { SqlError, syntaxError } from "../errors.js";
-import { readTokens, type Token } from "./tokens.js";
+import { type Token, tokenize } from "./tokens.js";
 import type { Name } from "./tree.js";
 
 /** PostgreSQL's reserved keywords, which must be quoted to be identifiers. */
@@ -35,7 +35,7 @@ export class TokenCursor {
   #depth = 0;
 
   constructor(text: string) {
-    this.#tokens = readTokens(text);
+    this.#tokens = tokenize(text);
     this.#text = text;
   }
 

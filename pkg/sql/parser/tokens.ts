@@ -24,11 +24,11 @@ const BYTE_ESCAPES = /(?:x[0-9a-fA-F]{1,2}|[0-7]{1,3})(?:\\(?:x[0-9a-fA-F]{1,2}|
 const PUNCTUATION = /::|:=|\.\.|[()[\],;.:]/y;
 
 /** @throws SqlError `42601` for a lexical error */
-export function readTokens(text: string): readonly Token[] {
-  return new Reader(text).read();
+export function tokenize(text: string): readonly Token[] {
+  return new Lexer(text).read();
 }
 
-class Reader {
+class Lexer {
   readonly #text: string;
   readonly #tokens: Token[] = [];
   #at = 0;

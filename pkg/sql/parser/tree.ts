@@ -1,5 +1,5 @@
 import type { Column } from "../compile/typed.js";
-import type { ForeignAction } from "../tables/definition.js";
+import type { ReferentialAction } from "../tables/definition.js";
 
 /** An identifier, before name resolution. */
 export interface Name {
@@ -11,11 +11,11 @@ export interface Name {
   readonly raw?: string | undefined;
 }
 
-interface At {
+interface Located {
   readonly position: number;
 }
 
-export interface TypeRef extends At {
+export interface TypeRef extends Located {
   /** In lower case. */
   readonly name: string;
   readonly isArray: boolean;
@@ -23,7 +23,7 @@ export interface TypeRef extends At {
   readonly modifiers: readonly number[];
 }
 
-export type Expression = At &
+export type Expression = Located &
   (
     | { readonly kind: "text"; readonly value: string }
     | { readonly kind: "number"; readonly value: string }
@@ -80,7 +80,7 @@ export type Expression = At &
     | { readonly kind: "assigned"; readonly of: Expression; readonly column: Column }
   );
 
-export interface FunctionCall extends At {
+export interface FunctionCall extends Located {
   readonly kind: "call";
   readonly name: string;
   readonly arguments: readonly Expression[];
@@ -113,7 +113,7 @@ export interface Target {
   readonly alias: string | null;
 }
 
-export type Source = At &
+export type Source = Located &
   (
     | { readonly kind: "relation"; readonly path: readonly Name[]; readonly alias: Alias | null }
     | {
@@ -151,7 +151,7 @@ export interface Alias {
 }
 
 /** A `SELECT` without its WITH, ORDER BY, LIMIT and locking clauses. */
-export interface Core extends At {
+export interface SelectCore extends Located {
   readonly kind: "core";
   readonly distinct: "all" | "distinct" | readonly Expression[];
   readonly targets: readonly Target[];
@@ -162,12 +162,12 @@ export interface Core extends At {
   readonly windows: readonly { readonly name: Name; readonly window: Window }[];
 }
 
-export interface Values extends At {
+export interface Values extends Located {
   readonly kind: "values";
   readonly rows: readonly (readonly Expression[])[];
 }
 
-export interface Combined extends At {
+export interface SetOperation extends Located {
   readonly kind: "combined";
   readonly operator: "UNION" | "UNION ALL" | "INTERSECT" | "EXCEPT";
   readonly left: Select;
@@ -175,8 +175,8 @@ export interface Combined extends At {
 }
 
 export interface Select {
-  readonly body: Core | Values | Combined;
-  readonly with: readonly Named[];
+  readonly body: SelectCore | Values | SetOperation;
+  readonly with: readonly CommonTableExpression[];
   readonly isRecursive: boolean;
   readonly order: readonly Ordering[];
   readonly limit: Expression | null;
@@ -185,7 +185,7 @@ export interface Select {
   readonly lock?: Lock;
 }
 
-export interface Lock extends At {
+export interface Lock extends Located {
   readonly of: readonly Name[];
   readonly isShared: boolean;
   readonly wait: LockWait;
@@ -194,27 +194,27 @@ export interface Lock extends At {
 /** The wait policy for rows that another transaction has locked. */
 export type LockWait = "wait" | "nowait" | "skip";
 
-export interface Named extends At {
+export interface CommonTableExpression extends Located {
   readonly alias: Alias;
   readonly select: Select;
   readonly materialized: boolean | null;
 }
 
 /** The target table of an INSERT, UPDATE or DELETE. */
-export interface Written extends At {
+export interface TargetTable extends Located {
   readonly path: readonly Name[];
   readonly alias: string | null;
-  readonly with: readonly Named[];
+  readonly with: readonly CommonTableExpression[];
   readonly isRecursive: boolean;
 }
 
-export interface Assignment extends At {
+export interface Assignment extends Located {
   readonly column: Name;
   readonly value: Expression;
 }
 
 /** `ON CONFLICT` */
-export interface Conflict extends At {
+export interface OnConflict extends Located {
   /** The conflict target; null matches every unique constraint. */
   readonly on: { readonly columns: readonly Name[] } | { readonly constraint: Name } | null;
   /** Null for `DO NOTHING`. */
@@ -225,19 +225,19 @@ export interface Conflict extends At {
 export type WriteCommand =
   | {
       readonly kind: "insert";
-      readonly into: Written;
+      readonly into: TargetTable;
       /** Null means all columns, in table order. */
       readonly columns: readonly Name[] | null;
       /** `OVERRIDING SYSTEM VALUE` */
       readonly isOverriding: boolean;
       /** Null for `DEFAULT VALUES`. */
       readonly rows: Select | null;
-      readonly conflict: Conflict | null;
+      readonly conflict: OnConflict | null;
       readonly returning: readonly Target[] | null;
     }
   | {
       readonly kind: "update";
-      readonly into: Written;
+      readonly into: TargetTable;
       readonly set: readonly Assignment[];
       readonly from: readonly Source[];
       readonly where: Expression | null;
@@ -245,19 +245,19 @@ export type WriteCommand =
     }
   | {
       readonly kind: "delete";
-      readonly into: Written;
+      readonly into: TargetTable;
       readonly from: readonly Source[];
       readonly where: Expression | null;
       readonly returning: readonly Target[] | null;
     };
 
-export interface ColumnSpec extends At {
+export interface ColumnSpec extends Located {
   readonly name: string;
   readonly type: TypeRef;
 }
 
 /** A parsed constraint. Expressions stay source text, which the table definition stores. */
-export type ConstraintSpec = At & { readonly name: string | null } & (
+export type ConstraintSpec = Located & { readonly name: string | null } & (
     | { readonly kind: "primary" | "unique"; readonly columns: readonly string[] }
     | { readonly kind: "not-null"; readonly column: string }
     | { readonly kind: "default"; readonly column: string; readonly expression: string }
@@ -267,14 +267,14 @@ export type ConstraintSpec = At & { readonly name: string | null } & (
         readonly parent: readonly Name[];
         /** Null means the primary key of the referenced table. */
         readonly parentColumns: readonly string[] | null;
-        readonly onDelete: ForeignAction;
-        readonly onUpdate: ForeignAction;
+        readonly onDelete: ReferentialAction;
+        readonly onUpdate: ReferentialAction;
       }
     | { readonly kind: "identity"; readonly column: string; readonly isAlways: boolean }
     | { readonly kind: "check"; readonly expression: string; readonly column: string | null }
   );
 
-export interface CreateView extends At {
+export interface CreateView extends Located {
   readonly kind: "create-view";
   readonly path: readonly Name[];
   readonly columns: readonly string[];
@@ -284,7 +284,7 @@ export interface CreateView extends At {
   readonly text: string;
 }
 
-export interface DropCommand extends At {
+export interface DropCommand extends Located {
   readonly kind: "drop-table" | "drop-index" | "drop-view";
   readonly paths: readonly (readonly Name[])[];
   readonly ifExists: boolean;
@@ -292,7 +292,7 @@ export interface DropCommand extends At {
   readonly isCascade: boolean;
 }
 
-export type AlterStep = At &
+export type AlterAction = Located &
   (
     | {
         readonly kind: "add-column";
@@ -319,7 +319,7 @@ export type AlterStep = At &
     | { readonly kind: "rename"; readonly name: string }
   );
 
-export interface CommentCommand extends At {
+export interface CommentCommand extends Located {
   readonly kind: "comment";
   readonly path: readonly Name[];
   readonly isView: boolean;
@@ -329,7 +329,7 @@ export interface CommentCommand extends At {
   readonly text: string | null;
 }
 
-export type DefinitionCommand =
+export type DdlCommand =
   | CreateView
   | CommentCommand
   | {
@@ -365,7 +365,7 @@ export type DefinitionCommand =
       readonly kind: "alter-table";
       readonly path: readonly Name[];
       readonly ifExists: boolean;
-      readonly steps: readonly AlterStep[];
+      readonly steps: readonly AlterAction[];
       readonly position: number;
     }
   | {
@@ -409,7 +409,7 @@ export interface CopyOptions {
 }
 
 /** `COPY … FROM STDIN` */
-export interface CopyIn extends At {
+export interface CopyIn extends Located {
   readonly kind: "copy-in";
   readonly path: readonly Name[];
   /** Null means all columns. */
@@ -429,7 +429,7 @@ export type Command =
   | { readonly kind: "call"; readonly select: Select; readonly needsWriteAccess: boolean }
   | { readonly kind: "notify"; readonly channel: string; readonly payload: string }
   | WriteCommand
-  | DefinitionCommand
+  | DdlCommand
   | { readonly kind: "select"; readonly select: Select }
   | { readonly kind: "copy"; readonly select: Select; readonly options: CopyOptions }
   | { readonly kind: "show"; readonly setting: string }

@@ -2,12 +2,12 @@ import { unsupported } from "../errors.js";
 import { SelectParser, type With } from "./select-parser.js";
 import type {
   Assignment,
-  Conflict,
   Expression,
+  OnConflict,
   Select,
   Target,
+  TargetTable,
   WriteCommand,
-  Written,
 } from "./tree.js";
 
 const WRITES = ["insert", "update", "delete"];
@@ -25,7 +25,7 @@ export class WriteParser extends SelectParser {
     return this.#delete(named);
   }
 
-  #written(named: With): Written {
+  #targetTable(named: With): TargetTable {
     const { position } = this.token;
     this.takeWord("only");
     const path = this.path();
@@ -37,7 +37,7 @@ export class WriteParser extends SelectParser {
 
   #insert(named: With): WriteCommand {
     this.expectWord("into");
-    const into = this.#written(named);
+    const into = this.#targetTable(named);
     const hasColumns = this.isSymbol("(") && !this.isSelect();
     const columns = hasColumns ? this.inParentheses(() => this.list(() => this.name())) : null;
     const isOverriding = this.takeWord("overriding", "system", "value");
@@ -53,9 +53,9 @@ export class WriteParser extends SelectParser {
     return this.select();
   }
 
-  #conflict(): Conflict {
+  #conflict(): OnConflict {
     const { position } = this.token;
-    let on: Conflict["on"] = null;
+    let on: OnConflict["on"] = null;
     if (this.takeWord("on", "constraint")) on = { constraint: this.name() };
     else if (this.isSymbol("(")) {
       on = { columns: this.inParentheses(() => this.list(() => this.name())) };
@@ -73,7 +73,7 @@ export class WriteParser extends SelectParser {
   }
 
   #update(named: With): WriteCommand {
-    const into = this.#written(named);
+    const into = this.#targetTable(named);
     const set = this.#assignments();
     const from = this.takeWord("from") ? this.list(() => this.source()) : [];
     const where = this.#where();
@@ -82,7 +82,7 @@ export class WriteParser extends SelectParser {
 
   #delete(named: With): WriteCommand {
     this.expectWord("from");
-    const into = this.#written(named);
+    const into = this.#targetTable(named);
     const from = this.takeWord("using") ? this.list(() => this.source()) : [];
     const where = this.#where();
     return { kind: "delete", into, from, where, returning: this.#returning() };

@@ -2,73 +2,91 @@ import { assign } from "../compile/casts.js";
 import { isSpelled } from "../compile/scope.js";
 import { SqlError } from "../errors.js";
 import { parseExpression } from "../parser/commands.js";
-import type { AlterStep, Name } from "../parser/tree.js";
-import { factsOf } from "../types/types.js";
+import type { AlterAction, Name } from "../parser/tree.js";
+import { typeInfo } from "../types/types.js";
 import {
   checkComparable,
   columnType,
-  constrained,
   constraintNames,
   newColumn,
-  primaryOf,
+  primaryKeyOf,
+  withConstraint,
   withPrimary,
 } from "./constraints.js";
-import { type KnownTable, nameIn, type TableColumn, type TableDefinition } from "./definition.js";
-import { type DefinitionWorld, exists, isIndexName, isTaken, shapeOf } from "./definition-world.js";
-import { checkExpressions, fitRows } from "./fit-rows.js";
+import {
+  storedName,
+  type TableColumn,
+  type TableDefinition,
+  type VersionedTable,
+} from "./definition.js";
+import {
+  constraintContext,
+  type DdlContext,
+  duplicateRelation,
+  isIndexName,
+  relationExists,
+} from "./definition-world.js";
+import { checkExpressions, validateExistingRows } from "./fit-rows.js";
 import { defaultOf } from "./prepare-write.js";
 import { putTable } from "./put-table.js";
 import { withQualifiedSequences } from "./qualified-names.js";
-import { checkUnreferred, forget, referTo } from "./references.js";
+import { checkUnreferenced, registerReferences, unregisterReferences } from "./references.js";
 import { renamedExpression } from "./renamed-expression.js";
 import { type RewrittenColumn, rewriteRows } from "./rewrite-rows.js";
-import { checkKeyColumn, NOTHING, tokenOf } from "./row-text.js";
+import { checkKeyColumn, ENCODED_NULL, encodeValue } from "./row-text.js";
 
-type Of<K extends AlterStep["kind"]> = Extract<AlterStep, { readonly kind: K }>;
+type Of<K extends AlterAction["kind"]> = Extract<AlterAction, { readonly kind: K }>;
 
 export function alterTable(
-  table: KnownTable,
-  steps: readonly AlterStep[],
-  world: DefinitionWorld,
+  table: VersionedTable,
+  steps: readonly AlterAction[],
+  ddl: DdlContext,
 ): void {
-  const reader = world.tables.find(({ view }) => view?.uses.includes(table.name));
+  const dependentView = ddl.tables.find(({ view }) => view?.dependencies.includes(table.name));
   const step = steps.find(({ kind }) => /^(drop-column|rename(-column)?$|set-type)/.test(kind));
-  if (reader !== undefined && step !== undefined)
+  if (dependentView !== undefined && step !== undefined)
     throw new SqlError(
       step.kind === "set-type" ? "0A000" : "2BP01",
-      `view ${reader.name} depends on table ${table.name}`,
+      `view ${dependentView.name} depends on table ${table.name}`,
       {
         position: step.position,
         hint: "drop the view first",
       },
     );
-  const result = steps.reduce<TableDefinition>((known, step) => altered(known, step, world), table);
-  const after = withQualifiedSequences(result, table, world.relations);
-  checkExpressions(after, world);
-  putTable(table, after, world.changes);
-  forget(table, new Set(), world);
-  referTo(after, world);
-  if (after.name !== table.name) renameParent(table, after, world);
-  const rewritten = steps.flatMap((step) => rewrittenBy(step, table, after));
-  if (rewritten.length > 0) rewriteRows(table, after, rewritten, world);
-  else fitRows(table, after, world);
+  const result = steps.reduce<TableDefinition>(
+    (known, step) => applyAction(known, step, ddl),
+    table,
+  );
+  const after = withQualifiedSequences(result, table, ddl.relations);
+  checkExpressions(after, ddl);
+  putTable(table, after, ddl.changes);
+  unregisterReferences(table, new Set(), ddl);
+  registerReferences(after, ddl);
+  if (after.name !== table.name) renameParent(table, after, ddl);
+  const rewritten = steps.flatMap((step) => columnsToRewrite(step, table, after));
+  if (rewritten.length > 0) rewriteRows(table, after, rewritten, ddl);
+  else validateExistingRows(table, after, ddl);
 }
 
 /** Updates the foreign keys that reference a renamed table, because they store its name. */
-function renameParent(before: KnownTable, { name }: TableDefinition, world: DefinitionWorld): void {
-  for (const child of before.referredBy ?? []) {
+function renameParent(before: VersionedTable, { name }: TableDefinition, ddl: DdlContext): void {
+  for (const child of before.referencedBy ?? []) {
     if (child === before.name) continue;
-    const table = shapeOf(world).current(child, 1);
-    putTable(table, { ...table, foreign: leadingTo(table, before.name, name) }, world.changes);
+    const table = constraintContext(ddl).current(child, 1);
+    putTable(
+      table,
+      { ...table, foreign: retargetForeignKeys(table, before.name, name) },
+      ddl.changes,
+    );
   }
 }
 
-const leadingTo = ({ foreign = [] }: TableDefinition, before: string, after: string) =>
+const retargetForeignKeys = ({ foreign = [] }: TableDefinition, before: string, after: string) =>
   foreign.map((one) => (one.parent === before ? { ...one, parent: after } : one));
 
 /** The columns whose values an ALTER TABLE action must compute for each existing row. */
-function rewrittenBy(
-  step: AlterStep,
+function columnsToRewrite(
+  step: AlterAction,
   before: TableDefinition,
   after: TableDefinition,
 ): readonly RewrittenColumn[] {
@@ -80,8 +98,8 @@ function rewrittenBy(
   if (step.kind !== "add-column") return [];
   const { name } = step.column;
   const column = after.columns.find((one) => one.name === name);
-  const isThere = before.columns.some((one) => one.name === name);
-  if (column === undefined || isThere || !isChanging(column)) return [];
+  const existed = before.columns.some((one) => one.name === name);
+  if (column === undefined || existed || !hasVolatileDefault(column)) return [];
   // The new sequence does not exist yet, so the existing rows get its first values directly.
   if (column.sequence !== undefined)
     return [{ name, value: parseExpression("row_number() OVER ()") }];
@@ -89,59 +107,60 @@ function rewrittenBy(
 }
 
 /** Whether the column default is volatile, so that each existing row needs its own value. */
-const isChanging = ({ sequence, default: text }: TableColumn) =>
+const hasVolatileDefault = ({ sequence, default: text }: TableColumn) =>
   sequence !== undefined ||
   /\b(random|gen_random_uuid|uuid_generate_v4|nextval)\s*\(/i.test(text ?? "");
 
-function altered(table: TableDefinition, step: AlterStep, world: DefinitionWorld): TableDefinition {
+function applyAction(table: TableDefinition, step: AlterAction, ddl: DdlContext): TableDefinition {
   switch (step.kind) {
     case "add-column":
-      return withColumn(table, step, world);
+      return withColumn(table, step, ddl);
     case "add-constraint":
       if (step.constraint.kind === "primary")
-        return withPrimary(table, step.constraint, shapeOf(world));
-      return constrained(table, step.constraint, shapeOf(world));
+        return withPrimary(table, step.constraint, constraintContext(ddl));
+      return withConstraint(table, step.constraint, constraintContext(ddl));
     case "drop-column":
-      return withoutColumn(table, step, world);
+      return withoutColumn(table, step, ddl);
     case "drop-constraint":
-      return withoutConstraint(table, step, world);
+      return withoutConstraint(table, step, ddl);
     case "set-default":
-      return changed(table, step, { default: step.expression });
+      return withColumnChange(table, step, { default: step.expression });
     case "set-not-null": {
-      const place = table.columns.findIndex(({ name }) => name === step.column);
-      if (!step.isNotNull && primaryOf(table)?.columns.includes(place))
+      const ordinal = table.columns.findIndex(({ name }) => name === step.column);
+      if (!step.isNotNull && primaryKeyOf(table)?.columns.includes(ordinal))
         throw new SqlError("42P16", `column "${step.column}" is in a primary key`);
-      return changed(table, step, { isNotNull: step.isNotNull });
+      return withColumnChange(table, step, { isNotNull: step.isNotNull });
     }
     case "set-type":
-      return retyped(table, step, world);
+      return withColumnType(table, step, ddl);
     case "add-identity": {
-      const own = table.columns.find(({ name }) => name === step.column);
-      if (own?.sequence !== undefined)
+      const existing = table.columns.find(({ name }) => name === step.column);
+      if (existing?.sequence !== undefined)
         throw new SqlError("55000", `column "${step.column}" is already an identity column`);
       const { isAlways } = step;
-      return changed(table, step, { sequence: world.newSpace("t"), isAlways });
+      return withColumnChange(table, step, { sequence: ddl.newSpace("t"), isAlways });
     }
     case "drop-identity":
       return withoutIdentity(table, step);
     case "rename-constraint":
       return withConstraintNamed(table, step);
     case "rename-column":
-      return renamed(table, step);
+      return withColumnRenamed(table, step);
     default:
-      return withName(table, step, world);
+      return withTableRenamed(table, step, ddl);
   }
 }
 
-const noColumn = (column: string, { name }: TableDefinition, position: number) =>
+const undefinedColumn = (column: string, { name }: TableDefinition, position: number) =>
   new SqlError("42703", `column "${column}" of relation "${name}" does not exist`, { position });
 
-function changed(
+function withColumnChange(
   table: TableDefinition,
   { column, position }: { readonly column: string; readonly position: number },
   change: Partial<TableColumn>,
 ): TableDefinition {
-  if (!table.columns.some(({ name }) => name === column)) throw noColumn(column, table, position);
+  if (!table.columns.some(({ name }) => name === column))
+    throw undefinedColumn(column, table, position);
   const columns = table.columns.map((one) => (one.name === column ? { ...one, ...change } : one));
   return { ...table, columns };
 }
@@ -152,51 +171,57 @@ function changed(
 function withColumn(
   table: TableDefinition,
   { column: spec, ifNotExists, constraints, position }: Of<"add-column">,
-  world: DefinitionWorld,
+  ddl: DdlContext,
 ): TableDefinition {
   if (table.columns.some(({ name }) => name === spec.name)) {
     if (ifNotExists) return table;
     const message = `column "${spec.name}" of relation "${table.name}" already exists`;
     throw new SqlError("42701", message, { position });
   }
-  const column = newColumn(spec, constraints, world);
-  const whole = isChanging(column) ? column : withMissing(table, column, world);
-  const shape = shapeOf(world);
+  const column = newColumn(spec, constraints, ddl);
+  const added = hasVolatileDefault(column) ? column : withMissingValue(table, column, ddl);
+  const shape = constraintContext(ddl);
   return constraints.reduce<TableDefinition>(
     (known, one) =>
-      one.kind === "primary" ? withPrimary(known, one, shape) : constrained(known, one, shape),
-    { ...table, columns: [...table.columns, whole] },
+      one.kind === "primary" ? withPrimary(known, one, shape) : withConstraint(known, one, shape),
+    { ...table, columns: [...table.columns, added] },
   );
 }
 
-function withMissing(
+function withMissingValue(
   table: TableDefinition,
   column: TableColumn,
-  world: DefinitionWorld,
+  ddl: DdlContext,
 ): TableColumn {
   // Evaluate only the new column's default: other defaults could advance sequences.
-  const { defaults } = checkExpressions({ ...table, columns: [column], checks: [] }, world);
-  const [cells] = world.source.query(defaults, {});
-  const missing = tokenOf(cells?.[0] ?? null, column);
-  return missing === NOTHING ? column : { ...column, missing };
+  const { defaults } = checkExpressions({ ...table, columns: [column], checks: [] }, ddl);
+  const [cells] = ddl.source.query(defaults, {});
+  const missing = encodeValue(cells?.[0] ?? null, column);
+  return missing === ENCODED_NULL ? column : { ...column, missingValue: missing };
 }
 
 /** ALTER COLUMN TYPE. The table is rewritten, so the column no longer needs a missing value. */
-function retyped(
+function withColumnType(
   table: TableDefinition,
   { column, type, position }: Of<"set-type">,
-  world: DefinitionWorld,
+  ddl: DdlContext,
 ): TableDefinition {
-  const place = table.columns.findIndex(({ name }) => name === column);
-  if (place < 0) throw noColumn(column, table, position);
-  const { missing: _, ...own } = table.columns[place] as TableColumn;
-  const next = { ...own, ...columnType(type) };
-  if (own.default !== null) checkDefault(own, next, world);
-  const isKey = [primaryOf(table), ...table.unique].some((index) => index?.columns.includes(place));
+  const ordinal = table.columns.findIndex(({ name }) => name === column);
+  if (ordinal < 0) throw undefinedColumn(column, table, position);
+  const { missingValue: _, ...existing } = table.columns[ordinal] as TableColumn;
+  const next = { ...existing, ...columnType(type) };
+  if (existing.default !== null) checkDefault(existing, next, ddl);
+  const isKey = [primaryKeyOf(table), ...table.unique].some((index) =>
+    index?.columns.includes(ordinal),
+  );
   if (isKey) checkKeyColumn(next);
-  const after = { ...table, columns: table.columns.map((one, at) => (at === place ? next : one)) };
-  const current = (name: string) => (name === table.name ? after : shapeOf(world).current(name, 1));
-  for (const child of [after, ...(table.referredBy ?? []).map(current)])
+  const after = {
+    ...table,
+    columns: table.columns.map((one, at) => (at === ordinal ? next : one)),
+  };
+  const current = (name: string) =>
+    name === table.name ? after : constraintContext(ddl).current(name, 1);
+  for (const child of [after, ...(table.referencedBy ?? []).map(current)])
     for (const { columns, parent, parentColumns } of child.foreign ?? [])
       if (child === after || parent === table.name)
         for (const [at, one] of columns.entries())
@@ -209,13 +234,13 @@ function retyped(
 }
 
 /** @throws SqlError `42804` if the column default cannot be cast to the new type */
-function checkDefault(own: TableColumn, next: TableColumn, { context }: DefinitionWorld): void {
+function checkDefault(existing: TableColumn, next: TableColumn, { context }: DdlContext): void {
   try {
-    assign({ sql: "", type: own.type }, next, context);
+    assign({ sql: "", type: existing.type }, next, context);
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
-    const { title } = factsOf(next.type);
-    const message = `default for column "${own.name}" cannot be cast automatically to type ${title}`;
+    const { title: localName } = typeInfo(next.type);
+    const message = `default for column "${existing.name}" cannot be cast automatically to type ${localName}`;
     throw new SqlError("42804", message, {
       hint: "drop the default first, and set it again afterwards",
     });
@@ -226,12 +251,12 @@ function withoutIdentity(
   table: TableDefinition,
   { column, ifExists, position }: Of<"drop-identity">,
 ): TableDefinition {
-  const own = table.columns.find(({ name }) => name === column);
-  if (own === undefined) throw noColumn(column, table, position);
-  if (own.sequence === undefined && !ifExists)
+  const existing = table.columns.find(({ name }) => name === column);
+  if (existing === undefined) throw undefinedColumn(column, table, position);
+  if (existing.sequence === undefined && !ifExists)
     throw new SqlError("55000", `column "${column}" is not an identity column`, { position });
-  const { sequence: _, isAlways: __, ...rest } = own;
-  return { ...table, columns: table.columns.map((one) => (one === own ? rest : one)) };
+  const { sequence: _, isAlways: __, ...rest } = existing;
+  return { ...table, columns: table.columns.map((one) => (one === existing ? rest : one)) };
 }
 
 function withConstraintNamed(
@@ -262,44 +287,50 @@ function withConstraintNamed(
 function withoutColumn(
   table: TableDefinition,
   { column, ifExists, position }: Of<"drop-column">,
-  world: DefinitionWorld,
+  ddl: DdlContext,
 ): TableDefinition {
-  const place = table.columns.findIndex(({ name }) => name === column);
-  if (place < 0) {
+  const ordinal = table.columns.findIndex(({ name }) => name === column);
+  if (ordinal < 0) {
     if (ifExists) return table;
-    throw noColumn(column, table, position);
+    throw undefinedColumn(column, table, position);
   }
-  const isFree = ({ columns }: { readonly columns: readonly number[] }) => !columns.includes(place);
-  for (const index of table.unique) if (!isFree(index)) checkUnreferred(index, world.tables);
-  const isKey = table.primary !== null && !isFree(table.primary);
-  if (isKey && (table.referredBy ?? []).length > 0)
+  const omitsColumn = ({ columns }: { readonly columns: readonly number[] }) =>
+    !columns.includes(ordinal);
+  for (const index of table.unique) if (!omitsColumn(index)) checkUnreferenced(index, ddl.tables);
+  const isKey = table.primary !== null && !omitsColumn(table.primary);
+  if (isKey && (table.referencedBy ?? []).length > 0)
     throw new SqlError("2BP01", `cannot drop column ${column}: a foreign key references it`);
-  const { sequence: _, isAlways: __, missing: ___, ...kept } = table.columns[place] as TableColumn;
-  const gone = { ...kept, name: `\0${place}`, isNotNull: false, default: null };
+  const {
+    sequence: _,
+    isAlways: __,
+    missingValue: ___,
+    ...kept
+  } = table.columns[ordinal] as TableColumn;
+  const dropped = { ...kept, name: `\0${ordinal}`, isNotNull: false, default: null };
   const rest: TableDefinition = {
     ...table,
-    columns: table.columns.map((one, at) => (at === place ? gone : one)),
+    columns: table.columns.map((one, at) => (at === ordinal ? dropped : one)),
     primary: isKey ? null : table.primary,
-    unique: table.unique.filter(isFree),
-    indexes: table.indexes.filter(isFree),
-    foreign: (table.foreign ?? []).filter(isFree),
+    unique: table.unique.filter(omitsColumn),
+    indexes: table.indexes.filter(omitsColumn),
+    foreign: (table.foreign ?? []).filter(omitsColumn),
     checks: [],
   };
-  const isRight = (name: string, expression: string) =>
-    isStillRight(rest, { name, expression }, world);
-  const indexes = rest.indexes.filter(({ name, where = "true" }) => isRight(name, where));
-  const checks = table.checks.filter(({ name, expression }) => isRight(name, expression));
+  const isValid = (name: string, expression: string) =>
+    isStillValid(rest, { name, expression }, ddl);
+  const indexes = rest.indexes.filter(({ name, where = "true" }) => isValid(name, where));
+  const checks = table.checks.filter(({ name, expression }) => isValid(name, expression));
   return { ...rest, indexes, checks };
 }
 
 /** @returns false if the check expression references a dropped column */
-function isStillRight(
+function isStillValid(
   table: TableDefinition,
   check: TableDefinition["checks"][number],
-  world: DefinitionWorld,
+  ddl: DdlContext,
 ): boolean {
   try {
-    checkExpressions({ ...table, checks: [check] }, world);
+    checkExpressions({ ...table, checks: [check] }, ddl);
     return true;
   } catch (error) {
     if (error instanceof SqlError && error.code === "42703") return false;
@@ -310,16 +341,16 @@ function isStillRight(
 function withoutConstraint(
   table: TableDefinition,
   { name, ifExists, position }: Of<"drop-constraint">,
-  world: DefinitionWorld,
+  ddl: DdlContext,
 ): TableDefinition {
-  const tables = world.tables.map((one) => (one.name === table.name ? table : one));
+  const tables = ddl.tables.map((one) => (one.name === table.name ? table : one));
   if (table.primary?.name === name) {
-    checkUnreferred({ name, space: table.space }, tables);
+    checkUnreferenced({ name, keyspace: table.keyspace }, tables);
     // Existing rows keep their row keys.
     return { ...table, primary: null };
   }
   const unique = table.unique.find((one) => one.name === name && one.isConstraint);
-  checkUnreferred(unique, tables);
+  checkUnreferenced(unique, tables);
   const others = <T extends { readonly name: string }>(list: readonly T[]) =>
     list.filter((one) => one.name !== name);
   const [checks, foreign] = [others(table.checks), others(table.foreign ?? [])];
@@ -334,7 +365,7 @@ function withoutConstraint(
   return { ...table, unique: table.unique.filter((one) => one !== unique), checks, foreign };
 }
 
-function renamed(
+function withColumnRenamed(
   table: TableDefinition,
   { column, name, position }: Of<"rename-column">,
 ): TableDefinition {
@@ -344,7 +375,9 @@ function renamed(
   }
   const renamedIn = (text: string) =>
     renamedExpression(text, (path) =>
-      path.map((part, at) => (at === path.length - 1 && isIt(part, column) ? name : part.text)),
+      path.map((part, at) =>
+        at === path.length - 1 && matchesName(part, column) ? name : part.text,
+      ),
     );
   const checks = table.checks.map((check) => ({
     ...check,
@@ -353,24 +386,31 @@ function renamed(
   const indexes = table.indexes.map((index) =>
     index.where === undefined ? index : { ...index, where: renamedIn(index.where) },
   );
-  return { ...changed(table, { column, position }, { name }), checks, indexes };
+  return { ...withColumnChange(table, { column, position }, { name }), checks, indexes };
 }
 
-const isIt = (part: Name, name: string) => part.text === name || isSpelled(name, part);
+const matchesName = (part: Name, name: string) => part.text === name || isSpelled(name, part);
 
-function withName(
+function withTableRenamed(
   table: TableDefinition,
-  { name: title, position }: Of<"rename">,
-  world: DefinitionWorld,
+  { name: localName, position }: Of<"rename">,
+  ddl: DdlContext,
 ): TableDefinition {
-  const name = nameIn(table.schema, title);
-  if (isIndexName(name, world.tables) || isTaken(name, world)) throw exists(name, position);
+  const name = storedName(table.schema, localName);
+  if (isIndexName(name, ddl.tables) || relationExists(name, ddl))
+    throw duplicateRelation(name, position);
   const checks = table.checks.map((check) => ({
     ...check,
     expression: renamedExpression(check.expression, (path) =>
-      path.map((part, at) => (at === path.length - 2 ? title : part.text)),
+      path.map((part, at) => (at === path.length - 2 ? localName : part.text)),
     ),
   }));
-  const referredBy = (table.referredBy ?? []).map((one) => (one === table.name ? name : one));
-  return { ...table, name, checks, referredBy, foreign: leadingTo(table, table.name, name) };
+  const referredBy = (table.referencedBy ?? []).map((one) => (one === table.name ? name : one));
+  return {
+    ...table,
+    name,
+    checks,
+    referencedBy: referredBy,
+    foreign: retargetForeignKeys(table, table.name, name),
+  };
 }

@@ -8,11 +8,11 @@ import {
   type TableColumn,
   type TableDefinition,
   type TableIndex,
-  titleOf,
+  unqualifiedName,
 } from "./definition.js";
 import { checkKeyColumn } from "./row-text.js";
 
-export interface ShapeWorld {
+export interface ConstraintContext {
   /** Generates a name that no keyspace has ever had. */
   readonly newSpace: (kind: "t" | "u") => string;
   /**
@@ -41,19 +41,19 @@ const SERIALS: Readonly<Record<string, string>> = {
 export function newColumn(
   { name, type }: ColumnSpec,
   constraints: readonly ConstraintSpec[],
-  { newSpace }: Pick<ShapeWorld, "newSpace">,
+  { newSpace }: Pick<ConstraintContext, "newSpace">,
 ): TableColumn {
   const own = constraints.filter((one) => "column" in one && one.column === name);
   const identity = own.find((one) => one.kind === "identity");
   const serial = SERIALS[type.name];
-  const hasNumbers = identity !== undefined || serial !== undefined;
+  const hasSequence = identity !== undefined || serial !== undefined;
   const defaults = own.flatMap((one) => (one.kind === "default" ? [one.expression] : []));
   return {
     name,
     ...columnType(serial === undefined ? type : { ...type, name: serial }),
-    isNotNull: hasNumbers || own.some(({ kind }) => kind === "not-null"),
+    isNotNull: hasSequence || own.some(({ kind }) => kind === "not-null"),
     default: defaults.at(-1) ?? null,
-    ...(hasNumbers ? { sequence: newSpace("t") } : {}),
+    ...(hasSequence ? { sequence: newSpace("t") } : {}),
     ...(identity === undefined ? {} : { isAlways: identity.isAlways }),
   };
 }
@@ -72,14 +72,14 @@ export function columnType(type: TypeRef): Pick<TableColumn, "type" | "modifiers
 }
 
 /** Returns the table definition with the constraint added. */
-export function constrained(
+export function withConstraint(
   table: TableDefinition,
   constraint: ConstraintSpec,
-  world: ShapeWorld,
+  context: ConstraintContext,
 ): TableDefinition {
   const { kind, position } = constraint;
   const nameOr = (columns: readonly string[], end: string) =>
-    nameOf(table, constraint, [titleOf(table), ...columns, end].join("_"));
+    constraintName(table, constraint, [unqualifiedName(table), ...columns, end].join("_"));
   switch (kind) {
     case "check": {
       const columns = constraint.column === null ? [] : [constraint.column];
@@ -87,29 +87,33 @@ export function constrained(
       return { ...table, checks: [...table.checks, check] };
     }
     case "foreign": {
-      const foreign = foreignKey(table, constraint, world);
-      const isOwn = foreign.parent === table.name;
-      const referredBy = isOwn ? { referredBy: referring(table, table.name) } : {};
+      const foreign = foreignKey(table, constraint, context);
+      const isSelfReference = foreign.parent === table.name;
+      const referredBy = isSelfReference ? { referredBy: withReferrer(table, table.name) } : {};
       return { ...table, ...referredBy, foreign: [...(table.foreign ?? []), foreign] };
     }
     case "unique": {
       const columns = keyColumns(table, constraint.columns, position);
-      const index = { name: nameOr(constraint.columns, "key"), columns, lookUp: newLookUp(table) };
-      const unique = { ...index, space: world.newSpace("u"), isConstraint: true };
+      const index = {
+        name: nameOr(constraint.columns, "key"),
+        columns,
+        lookUp: newIndexStorageName(table),
+      };
+      const unique = { ...index, space: context.newSpace("u"), isConstraint: true };
       return { ...table, unique: [...table.unique, unique] };
     }
     case "primary": {
-      if (primaryOf(table) !== undefined) {
+      if (primaryKeyOf(table) !== undefined) {
         const message = `multiple primary keys for table "${table.name}" are not allowed`;
         throw new SqlError("42P16", message, { position });
       }
       const columns = keyColumns(table, constraint.columns, position);
       return {
         ...table,
-        columns: table.columns.map((column, place) =>
-          columns.includes(place) ? { ...column, isNotNull: true } : column,
+        columns: table.columns.map((column, ordinal) =>
+          columns.includes(ordinal) ? { ...column, isNotNull: true } : column,
         ),
-        primary: { name: nameOr([], "pkey"), columns, lookUp: newLookUp(table) },
+        primary: { name: nameOr([], "pkey"), columns, storageName: newIndexStorageName(table) },
       };
     }
     default:
@@ -117,7 +121,7 @@ export function constrained(
   }
 }
 
-export const primaryOf = ({ primary, unique }: TableDefinition): TableIndex | undefined =>
+export const primaryKeyOf = ({ primary, unique }: TableDefinition): TableIndex | undefined =>
   primary ?? unique.find(({ isPrimary }) => isPrimary);
 
 /**
@@ -127,39 +131,43 @@ export const primaryOf = ({ primary, unique }: TableDefinition): TableIndex | un
 export function withPrimary(
   table: TableDefinition,
   constraint: ConstraintSpec,
-  world: ShapeWorld,
+  context: ConstraintContext,
 ): TableDefinition {
-  const { columns, primary } = constrained(table, constraint, world);
+  const { columns, primary } = withConstraint(table, constraint, context);
   if (primary === null) return table;
-  const index = { ...primary, space: world.newSpace("u"), isConstraint: true, isPrimary: true };
+  const index = { ...primary, space: context.newSpace("u"), isConstraint: true, isPrimary: true };
   return { ...table, columns, unique: [...table.unique, index] };
 }
 
-export const referring = ({ referredBy = [] }: TableDefinition, name: string) => [
+export const withReferrer = ({ referencedBy: referredBy = [] }: TableDefinition, name: string) => [
   ...new Set([...referredBy, name]),
 ];
 
-type Foreign = Extract<ConstraintSpec, { readonly kind: "foreign" }>;
+type ForeignKeySpec = Extract<ConstraintSpec, { readonly kind: "foreign" }>;
 
-function foreignKey(table: TableDefinition, spec: Foreign, world: ShapeWorld): ForeignKey {
+function foreignKey(
+  table: TableDefinition,
+  spec: ForeignKeySpec,
+  context: ConstraintContext,
+): ForeignKey {
   const { position } = spec;
-  const name = world.resolve(spec.parent, table.name);
-  const parent = name === table.name ? table : world.current(name, position);
-  const places = placesOf(table, spec.columns, position);
-  const wanted =
+  const name = context.resolve(spec.parent, table.name);
+  const parent = name === table.name ? table : context.current(name, position);
+  const ordinals = columnOrdinals(table, spec.columns, position);
+  const requested =
     spec.parentColumns === null
-      ? primaryOf(parent)?.columns
-      : placesOf(parent, spec.parentColumns, position);
-  if (wanted === undefined) {
+      ? primaryKeyOf(parent)?.columns
+      : columnOrdinals(parent, spec.parentColumns, position);
+  if (requested === undefined) {
     const message = `there is no primary key for referenced table "${name}"`;
     throw new SqlError("42704", message, { position });
   }
-  if (wanted.length !== places.length) {
+  if (requested.length !== ordinals.length) {
     const message = "number of referencing and referenced columns for foreign key disagree";
     throw new SqlError("42830", message, { position });
   }
   const isSame = (columns: readonly number[]) =>
-    columns.length === wanted.length && columns.every((place) => wanted.includes(place));
+    columns.length === requested.length && columns.every((ordinal) => requested.includes(ordinal));
   const unique = parent.unique.find(({ columns }) => isSame(columns));
   const isPrimary = parent.primary !== null && isSame(parent.primary.columns);
   const target = isPrimary ? parent.primary : unique;
@@ -168,16 +176,16 @@ function foreignKey(table: TableDefinition, spec: Foreign, world: ShapeWorld): F
     throw new SqlError("42830", message, { position });
   }
   // Order the referencing columns like the referenced index, so that both produce the same key.
-  const columns = target.columns.map((place) => places[wanted.indexOf(place)] as number);
-  for (const [at, place] of columns.entries())
-    checkComparable(table.columns[place], parent.columns[target.columns[at] as number], spec);
+  const columns = target.columns.map((ordinal) => ordinals[requested.indexOf(ordinal)] as number);
+  for (const [at, ordinal] of columns.entries())
+    checkComparable(table.columns[ordinal], parent.columns[target.columns[at] as number], spec);
   return {
-    name: nameOf(table, spec, [titleOf(table), ...spec.columns, "fkey"].join("_")),
+    name: constraintName(table, spec, [unqualifiedName(table), ...spec.columns, "fkey"].join("_")),
     columns,
     parent: name,
     parentColumns: target.columns,
-    target: isPrimary ? parent.space : (unique?.space as string),
-    space: world.newSpace("u"),
+    parentKeyspace: isPrimary ? parent.keyspace : (unique?.keyspace as string),
+    keyspace: context.newSpace("u"),
     onDelete: spec.onDelete,
     onUpdate: spec.onUpdate,
   };
@@ -199,15 +207,15 @@ export function checkComparable(
 }
 
 function keyColumns(table: TableDefinition, names: readonly string[], position: number) {
-  const columns = placesOf(table, names, position);
-  for (const place of columns) checkKeyColumn(table.columns[place] as TableColumn);
+  const columns = columnOrdinals(table, names, position);
+  for (const ordinal of columns) checkKeyColumn(table.columns[ordinal] as TableColumn);
   return columns;
 }
 
-export function placesOf(table: TableDefinition, names: readonly string[], position: number) {
+export function columnOrdinals(table: TableDefinition, names: readonly string[], position: number) {
   return names.map((name) => {
-    const place = table.columns.findIndex((column) => column.name === name);
-    if (place >= 0) return place;
+    const ordinal = table.columns.findIndex((column) => column.name === name);
+    if (ordinal >= 0) return ordinal;
     throw new SqlError("42703", `column "${name}" named in key does not exist`, { position });
   });
 }
@@ -216,24 +224,28 @@ export const constraintNames = (table: TableDefinition) =>
   new Set([...indexesOf(table), ...table.checks, ...(table.foreign ?? [])].map(({ name }) => name));
 
 /** @throws SqlError `42710` if the table already has a constraint with the given name */
-function nameOf(table: TableDefinition, { name, position }: ConstraintSpec, otherwise: string) {
-  if (name === null) return freeName(table, otherwise);
+function constraintName(
+  table: TableDefinition,
+  { name, position }: ConstraintSpec,
+  fallback: string,
+) {
+  if (name === null) return unusedName(table, fallback);
   if (!constraintNames(table).has(name)) return name;
   const message = `constraint "${name}" for relation "${table.name}" already exists`;
   throw new SqlError("42710", message, { position });
 }
 
-export function freeName(table: TableDefinition, wanted: string): string {
+export function unusedName(table: TableDefinition, requested: string): string {
   const taken = constraintNames(table);
-  let name = wanted;
-  for (let number = 1; taken.has(name); number += 1) name = `${wanted}${number}`;
+  let name = requested;
+  for (let number = 1; taken.has(name); number += 1) name = `${requested}${number}`;
   return name;
 }
 
 /** Generates the storage name of a new index. The numbers of dropped indexes are reused. */
-export function newLookUp(table: TableDefinition): string {
-  const taken = new Set(indexesOf(table).map(({ lookUp }) => lookUp));
+export function newIndexStorageName(table: TableDefinition): string {
+  const taken = new Set(indexesOf(table).map(({ storageName: lookUp }) => lookUp));
   let number = 1;
-  while (taken.has(`${table.space}_${number}`)) number += 1;
-  return `${table.space}_${number}`;
+  while (taken.has(`${table.keyspace}_${number}`)) number += 1;
+  return `${table.keyspace}_${number}`;
 }

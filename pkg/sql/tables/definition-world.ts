@@ -2,40 +2,41 @@ import type { Catalog } from "../catalog/catalog.js";
 import type { CastContext } from "../compile/casts.js";
 import { SqlError } from "../errors.js";
 import type { Name } from "../parser/tree.js";
-import type { ShapeWorld } from "./constraints.js";
+import type { ConstraintContext } from "./constraints.js";
 import {
+  decodeDefinition,
   indexesOf,
-  type KnownTable,
-  nameIn,
-  readDefinition,
+  storedName,
   TABLES,
   type TableDefinition,
+  type VersionedTable,
 } from "./definition.js";
-import { writable } from "./prepare-write.js";
-import type { RowChanges, RowSource } from "./row-changes.js";
+import { resolveWritable } from "./prepare-write.js";
+import type { RowSource, WriteSetBuilder } from "./row-changes.js";
 
-export interface DefinitionWorld extends Pick<ShapeWorld, "newSpace"> {
+export interface DdlContext extends Pick<ConstraintContext, "newSpace"> {
   readonly relations: Catalog;
-  readonly tables: readonly KnownTable[];
+  readonly tables: readonly VersionedTable[];
   /** The user-defined schemas; `public` is not included. */
-  readonly schemas: readonly KnownTable[];
+  readonly schemas: readonly VersionedTable[];
   readonly context: CastContext;
   readonly source: RowSource;
-  readonly changes: RowChanges;
+  readonly changes: WriteSetBuilder;
 }
 
 /** Resolves tables with the changes that this statement has made so far. */
-export function shapeOf(world: DefinitionWorld): ShapeWorld {
-  const { changes, newSpace, relations, tables } = world;
+export function constraintContext(ddl: DdlContext): ConstraintContext {
+  const { changes, newSpace, relations, tables } = ddl;
   return {
     newSpace,
-    resolve: (path, own) => resolveName(path, world, own) ?? missingName(path, world),
+    resolve: (path, own) => resolveName(path, ddl, own) ?? resolveOrThrow(path, ddl),
     current: (name, position) => {
       const data = changes.get(TABLES, name);
-      if (data !== null) return readDefinition(data, 0);
+      if (data !== null) return decodeDefinition(data, 0);
       const known = tables.find((one) => one.name === name);
       return (
-        known ?? writable(relations, { path: [{ text: "public" }, { text: name }], position }).table
+        known ??
+        resolveWritable(relations, { path: [{ text: "public" }, { text: name }], position }).table
       );
     },
   };
@@ -48,25 +49,25 @@ export function shapeOf(world: DefinitionWorld): ShapeWorld {
  */
 export function resolveName(
   path: readonly Name[],
-  world: DefinitionWorld,
+  ddl: DdlContext,
   own?: string,
 ): string | undefined {
-  const title = path.at(-1)?.text as string;
-  if (path.length > 1) return nameIn(path.at(-2)?.text, title);
-  return world.relations.searchPath
-    .map((schema) => nameIn(schema, title))
-    .find((name) => name === own || isTaken(name, world) || isIndexName(name, world.tables));
+  const localName = path.at(-1)?.text as string;
+  if (path.length > 1) return storedName(path.at(-2)?.text, localName);
+  return ddl.relations.searchPath
+    .map((schema) => storedName(schema, localName))
+    .find((name) => name === own || relationExists(name, ddl) || isIndexName(name, ddl.tables));
 }
 
 /**
  * Falls back to a case-insensitive match, or throws the catalog's error for an unknown relation.
  */
-const missingName = (path: readonly Name[], { relations }: DefinitionWorld): string =>
-  writable(relations, { path, position: 1 }).table.name;
+const resolveOrThrow = (path: readonly Name[], { relations }: DdlContext): string =>
+  resolveWritable(relations, { path, position: 1 }).table.name;
 
-export function isTaken(
+export function relationExists(
   name: string,
-  { relations, tables }: Pick<DefinitionWorld, "relations" | "tables">,
+  { relations, tables }: Pick<DdlContext, "relations" | "tables">,
 ): boolean {
   if (tables.some((table) => table.name === name)) return true;
   try {
@@ -82,10 +83,12 @@ export function isTaken(
  * @param name - the index name in stored form, with its schema
  */
 export const tableOfIndex = <T extends TableDefinition>(name: string, tables: readonly T[]) =>
-  tables.find((table) => indexesOf(table).some((one) => nameIn(table.schema, one.name) === name));
+  tables.find((table) =>
+    indexesOf(table).some((one) => storedName(table.schema, one.name) === name),
+  );
 
 export const isIndexName = (name: string, tables: readonly TableDefinition[]) =>
   tableOfIndex(name, tables) !== undefined;
 
-export const exists = (name: string, position: number) =>
+export const duplicateRelation = (name: string, position: number) =>
   new SqlError("42P07", `relation "${name}" already exists`, { position });

@@ -14,7 +14,7 @@ export interface TableColumn extends Column {
    * Encoded value for rows written before the column was added, like `attmissingval`. Absent means
    * NULL.
    */
-  readonly missing?: string;
+  readonly missingValue?: string;
   /** `COMMENT ON COLUMN` */
   readonly comment?: string | undefined;
 }
@@ -24,21 +24,21 @@ export interface TableIndex {
   readonly name: string;
   readonly columns: readonly number[];
   /** The name under which the storage maintains the index. */
-  readonly lookUp: string;
+  readonly storageName: string;
   /** Source text of a partial index's predicate. For display only: the index covers all rows. */
   readonly where?: string;
 }
 
 export interface UniqueIndex extends TableIndex {
   /** The keyspace that maps each distinct index key to its row key. */
-  readonly space: string;
+  readonly keyspace: string;
   readonly isConstraint: boolean;
   /** True for a primary key added by ALTER TABLE, whose values are not the row keys. */
   readonly isPrimary?: boolean;
 }
 
 /** The referential action. `none` is NO ACTION or RESTRICT. */
-export type ForeignAction = "none" | "cascade" | "null";
+export type ReferentialAction = "none" | "cascade" | "null";
 
 export interface ForeignKey {
   readonly name: string;
@@ -47,55 +47,55 @@ export interface ForeignKey {
   readonly parent: string;
   readonly parentColumns: readonly number[];
   /** The keyspace of the referenced primary key or unique index. */
-  readonly target: string;
+  readonly parentKeyspace: string;
   /** The keyspace with one entry per referencing row, keyed by `referenced key|row key`. */
-  readonly space: string;
-  readonly onDelete: ForeignAction;
-  readonly onUpdate: ForeignAction;
+  readonly keyspace: string;
+  readonly onDelete: ReferentialAction;
+  readonly onUpdate: ReferentialAction;
 }
 
 /** A relation name in stored form: `schema.name` outside `public`. */
-export interface Named {
+export interface RelationName {
   readonly name: string;
   /** Absent for `public`. */
   readonly schema?: string | undefined;
 }
 
 /** The relation name without its schema. */
-export const titleOf = ({ name, schema }: Named) =>
+export const unqualifiedName = ({ name, schema }: RelationName) =>
   schema === undefined ? name : name.slice(schema.length + 1);
 
 /** The schema-qualified path of a relation, which is independent of the search path. */
-export const pathOf = (named: Named) =>
-  [named.schema ?? "public", titleOf(named)].map((text) => ({ text }));
+export const qualifiedPath = (named: RelationName) =>
+  [named.schema ?? "public", unqualifiedName(named)].map((text) => ({ text }));
 
 /** The `schema` and `table` fields of an error response. */
-export const placeOf = (named: Named) => ({
+export const errorFieldsOf = (named: RelationName) => ({
   schema: named.schema ?? "public",
-  table: titleOf(named),
+  table: unqualifiedName(named),
 });
 
 /** Builds the stored form of a relation name. */
-export const nameIn = (schema: string | undefined, title: string) =>
-  schema === undefined || schema === "public" ? title : `${schema}.${title}`;
+export const storedName = (schema: string | undefined, name: string) =>
+  schema === undefined || schema === "public" ? name : `${schema}.${name}`;
 
 /** A schema is stored like a table whose unqualified name is empty. */
-export const schemaRow = (schema: string): TableDefinition => ({
-  name: nameIn(schema, ""),
+export const schemaDefinition = (schema: string): TableDefinition => ({
+  name: storedName(schema, ""),
   schema,
-  space: "",
+  keyspace: "",
   columns: [],
   primary: null,
   unique: [],
   indexes: [],
   checks: [],
 });
-export const isSchema = (table: TableDefinition) => titleOf(table) === "";
+export const isSchema = (table: TableDefinition) => unqualifiedName(table) === "";
 
 /** The definition of a table or view, stored in the keyspace `TABLES` under its name. */
-export interface TableDefinition extends Named {
+export interface TableDefinition extends RelationName {
   /** The keyspace of the rows. Keyspace names are never reused. */
-  readonly space: string;
+  readonly keyspace: string;
   readonly columns: readonly TableColumn[];
   /** The primary key, whose values are the row keys. If null, row keys are generated. */
   readonly primary: TableIndex | null;
@@ -110,31 +110,31 @@ export interface TableDefinition extends Named {
     /** The output names of the view's query, in column order. */
     readonly outputs: readonly string[];
     /** The tables and views that the query reads. */
-    readonly uses: readonly string[];
+    readonly dependencies: readonly string[];
   };
   /** The tables whose foreign keys reference this one. */
-  readonly referredBy?: readonly string[];
+  readonly referencedBy?: readonly string[];
   /** `COMMENT ON TABLE` or `COMMENT ON VIEW` */
   readonly comment?: string | undefined;
 }
 
 /** A definition with the version of its row, which writes validate at commit. */
-export interface KnownTable extends TableDefinition {
+export interface VersionedTable extends TableDefinition {
   readonly version: number;
 }
 
 /** The keyspace of table, view and schema definitions. */
 export const TABLES = "tables";
 /** The keyspace whose rows tell the storage which keyspaces and secondary indexes to maintain. */
-export const LOOK_UPS = "look_ups";
+export const INDEX_DEFINITIONS = "look_ups";
 
 /** Its version is that of the row that keeps it. */
-export function definitionText(table: TableDefinition & { readonly version?: number }): string {
+export function encodeDefinition(table: TableDefinition & { readonly version?: number }): string {
   const { version: _, ...definition } = table;
   return JSON.stringify([JSON.stringify(definition)]);
 }
 
-export function readDefinition(data: string, version: number): KnownTable {
+export function decodeDefinition(data: string, version: number): VersionedTable {
   const [text] = JSON.parse(data) as readonly [string];
   return { ...(JSON.parse(text) as TableDefinition), version };
 }
@@ -144,7 +144,7 @@ export const SEQUENCES = "sequences";
 
 /** The sequence name that PostgreSQL would generate. */
 export const sequenceName = (table: TableDefinition, column: TableColumn) =>
-  `${titleOf(table)}_${column.name}_seq`;
+  `${unqualifiedName(table)}_${column.name}_seq`;
 
 /** The primary key, the unique indexes and the other indexes. */
 export const indexesOf = ({ primary, unique, indexes }: TableDefinition): readonly TableIndex[] => [
@@ -153,7 +153,7 @@ export const indexesOf = ({ primary, unique, indexes }: TableDefinition): readon
   ...indexes,
 ];
 
-export const spacesOfTable = (table: TableDefinition): readonly string[] => [
-  table.space,
-  ...[...table.unique, ...(table.foreign ?? [])].map(({ space }) => space),
+export const keyspacesOf = (table: TableDefinition): readonly string[] => [
+  table.keyspace,
+  ...[...table.unique, ...(table.foreign ?? [])].map(({ keyspace: space }) => space),
 ];

@@ -1,11 +1,11 @@
 import { SqlError } from "../errors.js";
-import { placeOf, type TableDefinition } from "./definition.js";
-import type { DefinitionWorld } from "./definition-world.js";
+import { errorFieldsOf, type TableDefinition } from "./definition.js";
+import type { DdlContext } from "./definition-world.js";
 import { prepareWrite } from "./prepare-write.js";
-import { wholeRow } from "./row-keeper.js";
-import { keyOf, NOTHING, rowText, tokensOf } from "./row-text.js";
+import { withMissingValues } from "./row-keeper.js";
+import { ENCODED_NULL, encodeRow, indexKey, splitRow } from "./row-text.js";
 
-type Expressions = Pick<DefinitionWorld, "context" | "relations">;
+type Expressions = Pick<DdlContext, "context" | "relations">;
 
 /**
  * Compiles the defaults and checks, so that an invalid expression fails the DDL and not the first
@@ -31,12 +31,12 @@ export function checkExpressions(table: TableDefinition, { context, relations }:
  * is guarded, so a concurrent write causes a conflict.
  * @throws SqlError if a row violates a new constraint
  */
-export function fitRows(
+export function validateExistingRows(
   before: TableDefinition,
   after: TableDefinition,
-  world: DefinitionWorld,
+  ddl: DdlContext,
 ): void {
-  const { changes, source } = world;
+  const { changes, source } = ddl;
   const isNew =
     <T extends { readonly name: string }>(known: readonly T[] | undefined) =>
     ({ name }: T) =>
@@ -44,46 +44,51 @@ export function fitRows(
   const unique = after.unique.filter(isNew(before.unique));
   const foreign = (after.foreign ?? []).filter(isNew(before.foreign));
   const checks = after.checks.filter(isNew(before.checks));
-  const required = after.columns.flatMap((column, place) =>
-    column.isNotNull && before.columns[place]?.isNotNull !== true ? [place] : [],
+  const required = after.columns.flatMap((column, ordinal) =>
+    column.isNotNull && before.columns[ordinal]?.isNotNull !== true ? [ordinal] : [],
   );
   if (unique.length + foreign.length + checks.length + required.length === 0) return;
   let [count, newest] = [0, 0];
-  const sql = checks.length === 0 ? null : checkExpressions({ ...after, checks }, world).checks;
-  for (const [key, data, version] of source.rows(before.space)) {
-    const row = wholeRow(after, tokensOf(data));
+  const sql = checks.length === 0 ? null : checkExpressions({ ...after, checks }, ddl).checks;
+  for (const [key, data, version] of source.rows(before.keyspace)) {
+    const row = withMissingValues(after, splitRow(data));
     count += 1;
     newest = Math.max(newest, version);
-    const missing = required.find((place) => row[place] === NOTHING);
+    const missing = required.find((ordinal) => row[ordinal] === ENCODED_NULL);
     if (missing !== undefined) {
       const message = `column "${after.columns[missing]?.name}" of relation "${after.name}" contains null values`;
       const column = after.columns[missing]?.name;
-      throw new SqlError("23502", message, { column, ...placeOf(after) });
+      throw new SqlError("23502", message, { column, ...errorFieldsOf(after) });
     }
     for (const index of unique) {
-      const entry = keyOf(row, index.columns);
+      const entry = indexKey(row, index.columns);
       if (entry === undefined) continue;
-      if (changes.get(index.space, entry) !== null) {
+      if (changes.get(index.keyspace, entry) !== null) {
         const message = `could not create unique index "${index.name}"`;
         const detail = `Key (${entry}) is duplicated.`;
-        throw new SqlError("23505", message, { detail, constraint: index.name, ...placeOf(after) });
+        throw new SqlError("23505", message, {
+          detail,
+          constraint: index.name,
+          ...errorFieldsOf(after),
+        });
       }
-      changes.set(index.space, entry, JSON.stringify([key]));
+      changes.set(index.keyspace, entry, JSON.stringify([key]));
     }
     for (const one of foreign) {
-      const entry = keyOf(row, one.columns);
+      const entry = indexKey(row, one.columns);
       if (entry === undefined) continue;
-      changes.set(one.space, `${entry}|${key}`, JSON.stringify([key]));
-      if (changes.mustBeThere(one.target, entry)) continue;
+      changes.set(one.keyspace, `${entry}|${key}`, JSON.stringify([key]));
+      if (changes.guardExistence(one.parentKeyspace, entry)) continue;
       const message = `insert or update on table "${after.name}" violates foreign key constraint "${one.name}"`;
-      throw new SqlError("23503", message, { constraint: one.name, ...placeOf(after) });
+      throw new SqlError("23503", message, { constraint: one.name, ...errorFieldsOf(after) });
     }
-    const [[broken] = []] = sql === null ? [] : source.query(sql, { rows: `[${rowText(row)}]` });
-    if (typeof broken === "bigint") {
-      const constraint = checks[Number(broken)]?.name;
+    const [[violated] = []] =
+      sql === null ? [] : source.query(sql, { rows: `[${encodeRow(row)}]` });
+    if (typeof violated === "bigint") {
+      const constraint = checks[Number(violated)]?.name;
       const message = `check constraint "${constraint}" of relation "${after.name}" is violated by some row`;
-      throw new SqlError("23514", message, { constraint, ...placeOf(after) });
+      throw new SqlError("23514", message, { constraint, ...errorFieldsOf(after) });
     }
   }
-  changes.whole.push({ space: before.space, prefix: "", count, version: newest });
+  changes.whole.push({ space: before.keyspace, prefix: "", count, version: newest });
 }

@@ -9,25 +9,25 @@ import { parseExpression } from "../parser/commands.js";
 import type {
   Alias,
   Assignment,
-  Conflict,
-  Core,
   Expression,
   Name,
+  OnConflict,
   Select,
+  SelectCore,
   Source,
   Target,
+  TargetTable,
   WriteCommand,
-  Written,
 } from "../parser/tree.js";
 import {
-  pathOf,
+  qualifiedPath,
   type TableColumn,
   type TableDefinition,
   type TableIndex,
-  titleOf,
   type UniqueIndex,
+  unqualifiedName,
 } from "./definition.js";
-import { givenRows, ROW_DATA, ROW_KEY, targetRelation } from "./relation.js";
+import { parameterRelation, ROW_DATA, ROW_KEY, targetRelation } from "./relation.js";
 
 /** A compiled ON CONFLICT clause. */
 export interface PreparedConflict {
@@ -110,9 +110,9 @@ export function prepareWrite(
 }
 
 /** @throws SqlError `0A000` for a view, a catalog or a graph relation */
-export function writable(
+export function resolveWritable(
   relations: Relations,
-  { path, position }: Pick<Written, "path" | "position">,
+  { path, position }: Pick<TargetTable, "path" | "position">,
 ): { readonly table: TableDefinition; readonly isChanged: boolean } {
   const { table, name, view, isChanged = false } = relations.find(path, position);
   if (view !== undefined)
@@ -135,14 +135,14 @@ class WriteCompiler {
   constructor(command: WriteCommand, relations: Relations, context: CastContext) {
     const { into } = command;
     this.#command = command;
-    const { table, isChanged } = writable(relations, into);
+    const { table, isChanged } = resolveWritable(relations, into);
     this.#table = table;
-    this.#name = into.alias ?? titleOf(this.#table);
+    this.#name = into.alias ?? unqualifiedName(this.#table);
     this.#context = context;
     const own: Readonly<Record<string, Relation>> = {
       [TARGET]: targetRelation(table, isChanged),
-      [GIVEN]: givenRows(table, "@rows"),
-      [OLD]: givenRows(table, "@old"),
+      [GIVEN]: parameterRelation(table, "@rows"),
+      [OLD]: parameterRelation(table, "@old"),
     };
     this.#relations = {
       find: (path, position) => own[path[0]?.text ?? ""] ?? relations.find(path, position),
@@ -153,7 +153,7 @@ class WriteCompiler {
     const command = this.#command;
     const table = this.#table;
     // Compile the clauses in source order: a parameter's type is inferred from its first use.
-    const found = command.kind === "insert" ? this.#insert(command) : this.#found(command);
+    const found = command.kind === "insert" ? this.#insert(command) : this.#updateOrDelete(command);
     const conflict =
       command.kind === "insert" && command.conflict !== null
         ? this.#conflict(command.conflict)
@@ -166,15 +166,15 @@ class WriteCompiler {
     return new SelectCompiler(this.#context, this.#relations).select(select, undefined);
   }
 
-  #place(name: Name, position: number): number {
+  #ordinal(name: Name, position: number): number {
     const found = oneNamed(this.#table.columns, name);
     if (found !== undefined) return this.#table.columns.indexOf(found);
     const message = `column "${name.text}" of relation "${this.#table.name}" does not exist`;
     throw new SqlError("42703", message, { position });
   }
 
-  #assigned(of: Expression, place: number): Expression {
-    const own = this.#table.columns[place] as TableColumn;
+  #assigned(of: Expression, ordinal: number): Expression {
+    const own = this.#table.columns[ordinal] as TableColumn;
     if (of.kind === "default") return defaultOf(own, of.position);
     const isOverriding = this.#command.kind === "insert" && this.#command.isOverriding;
     if (own.isAlways && !isOverriding) {
@@ -190,15 +190,15 @@ class WriteCompiler {
 
   #insert({ into, columns, rows }: Extract<WriteCommand, { kind: "insert" }>) {
     const { position } = into;
-    const places = columns?.map((name) => this.#place(name, position));
-    if (places !== undefined && new Set(places).size < places.length)
+    const ordinals = columns?.map((name) => this.#ordinal(name, position));
+    if (ordinals !== undefined && new Set(ordinals).size < ordinals.length)
       throw new SqlError("42701", "a column is specified more than once", { position });
-    const all = this.#table.columns.flatMap(({ name }, place) =>
-      name.startsWith("\0") ? [] : [place],
+    const all = this.#table.columns.flatMap(({ name }, ordinal) =>
+      name.startsWith("\0") ? [] : [ordinal],
     );
     /** @param values - in the order of the statement's column list */
-    const whole = (values: readonly Expression[]): readonly Expression[] => {
-      const given = places ?? all.slice(0, values.length);
+    const completeRow = (values: readonly Expression[]): readonly Expression[] => {
+      const given = ordinals ?? all.slice(0, values.length);
       if (values.length > given.length)
         throw new SqlError("42601", "INSERT has more expressions than target columns", {
           position,
@@ -207,9 +207,9 @@ class WriteCompiler {
         throw new SqlError("42601", "INSERT has more target columns than expressions", {
           position,
         });
-      return this.#table.columns.map((own, place) => {
-        const value = values[given.indexOf(place)];
-        return value === undefined ? defaultOf(own, position) : this.#assigned(value, place);
+      return this.#table.columns.map((own, ordinal) => {
+        const value = values[given.indexOf(ordinal)];
+        return value === undefined ? defaultOf(own, position) : this.#assigned(value, ordinal);
       });
     };
     const sources =
@@ -219,14 +219,14 @@ class WriteCompiler {
               valuesOf([this.#table.columns.map((own) => defaultOf(own, position))], position),
             ).sql,
           ]
-        : this.#sources(withOuter(rows, into), whole, places ?? all);
-    return { sources, places: this.#table.columns.map((_, place) => place) };
+        : this.#sources(withOuter(rows, into), completeRow, ordinals ?? all);
+    return { sources, places: this.#table.columns.map((_, ordinal) => ordinal) };
   }
 
   #sources(
     rows: Select,
-    whole: (values: readonly Expression[]) => readonly Expression[],
-    places: readonly number[],
+    completeRow: (values: readonly Expression[]) => readonly Expression[],
+    ordinals: readonly number[],
   ): readonly string[] {
     const { body } = rows;
     const isPlain = rows.order.length === 0 && rows.limit === null && rows.offset === null;
@@ -236,7 +236,7 @@ class WriteCompiler {
         throw new SqlError("42601", "VALUES lists must all be the same length", at(body.position));
       const parts: string[] = [];
       for (let from = 0; from < body.rows.length; from += ROWS_PER_SELECT) {
-        const part = body.rows.slice(from, from + ROWS_PER_SELECT).map(whole);
+        const part = body.rows.slice(from, from + ROWS_PER_SELECT).map(completeRow);
         const { with: named, isRecursive } = rows;
         parts.push(
           this.#compile({ ...valuesOf(part, body.position), with: named, isRecursive }).sql,
@@ -244,17 +244,19 @@ class WriteCompiler {
       }
       return parts;
     }
-    const inner = this.#compile(withAssigned(rows, places, this.#table.columns));
-    const names = inner.columns.map((_, place) => String(place));
+    const inner = this.#compile(withAssigned(rows, ordinals, this.#table.columns));
+    const names = inner.columns.map((_, ordinal) => String(ordinal));
     const values = names.map((name) => column(body.position, INNER, name));
     const from: Source = {
       kind: "select",
-      select: withAssigned(rows, places, this.#table.columns),
+      select: withAssigned(rows, ordinals, this.#table.columns),
       alias: { name: INNER, columns: names } satisfies Alias,
       isLateral: false,
       position: body.position,
     };
-    return [this.#compile(asSelect(this.#core(whole(values), [from], null, body.position))).sql];
+    return [
+      this.#compile(asSelect(this.#core(completeRow(values), [from], null, body.position))).sql,
+    ];
   }
 
   #core(
@@ -262,12 +264,12 @@ class WriteCompiler {
     from: readonly Source[],
     where: Expression | null,
     position: number,
-  ): Core {
+  ): SelectCore {
     const targets = values.map((value) => ({ value, alias: null }));
     return { ...CORE, targets, from, where, position };
   }
 
-  #found({
+  #updateOrDelete({
     into,
     from,
     where,
@@ -275,41 +277,41 @@ class WriteCompiler {
   }: Exclude<WriteCommand, { kind: "insert" }>): Pick<PreparedWrite, "sources" | "places"> {
     const { position } = into;
     const set = "set" in rest ? rest.set : [];
-    const places = set.map((one) => this.#place(one.column, one.position));
-    this.#checkOnce(set, places);
-    const values = set.map(({ value }, index) => this.#assigned(value, places[index] as number));
+    const ordinals = set.map((one) => this.#ordinal(one.column, one.position));
+    this.#checkOnce(set, ordinals);
+    const values = set.map(({ value }, index) => this.#assigned(value, ordinals[index] as number));
     const own = [ROW_KEY, ROW_DATA].map((name) => column(position, this.#name, name));
     const sources = [relation(TARGET, this.#name, position), ...from];
     const core = this.#core([...own, ...values], sources, where, position);
-    return { sources: [this.#compile(withOuter(asSelect(core), into)).sql], places };
+    return { sources: [this.#compile(withOuter(asSelect(core), into)).sql], places: ordinals };
   }
 
-  #checkOnce(set: readonly Assignment[], places: readonly number[]): void {
-    const twice = set.find((_, index) => places.indexOf(places[index] as number) !== index);
-    if (twice === undefined) return;
-    const message = `multiple assignments to same column "${twice.column.text}"`;
-    throw new SqlError("42601", message, at(twice.position));
+  #checkOnce(set: readonly Assignment[], ordinals: readonly number[]): void {
+    const duplicate = set.find((_, index) => ordinals.indexOf(ordinals[index] as number) !== index);
+    if (duplicate === undefined) return;
+    const message = `multiple assignments to same column "${duplicate.column.text}"`;
+    throw new SqlError("42601", message, at(duplicate.position));
   }
 
-  #conflict({ on, set, where, position }: Conflict): PreparedConflict {
-    const wanted = on === null ? null : this.#arbiters(on, position);
-    if (set === null) return { on: wanted, update: null, places: [] };
-    if (wanted === null) {
+  #conflict({ on, set, where, position }: OnConflict): PreparedConflict {
+    const arbiters = on === null ? null : this.#arbiters(on, position);
+    if (set === null) return { on: arbiters, update: null, places: [] };
+    if (arbiters === null) {
       const message = "ON CONFLICT DO UPDATE requires inference specification or constraint name";
       throw new SqlError("42601", message, {
         position,
         hint: "For example, ON CONFLICT (column_name).",
       });
     }
-    const places = set.map((one) => this.#place(one.column, one.position));
-    this.#checkOnce(set, places);
-    const values = set.map(({ value }, index) => this.#assigned(value, places[index] as number));
+    const ordinals = set.map((one) => this.#ordinal(one.column, one.position));
+    this.#checkOnce(set, ordinals);
+    const values = set.map(({ value }, index) => this.#assigned(value, ordinals[index] as number));
     const from = [relation(OLD, this.#name, position), relation(GIVEN, "excluded", position)];
     const { sql } = this.#compile(asSelect(this.#core(values, from, where, position)));
-    return { on: wanted, update: sql, places };
+    return { on: arbiters, update: sql, places: ordinals };
   }
 
-  #arbiters(on: Exclude<Conflict["on"], null>, position: number): readonly TableIndex[] {
+  #arbiters(on: Exclude<OnConflict["on"], null>, position: number): readonly TableIndex[] {
     const { primary, unique } = this.#table;
     const known: readonly (TableIndex | UniqueIndex)[] = [
       ...(primary === null ? [] : [primary]),
@@ -321,8 +323,8 @@ class WriteCompiler {
       const message = `constraint "${on.constraint.text}" for table "${this.#table.name}" does not exist`;
       throw new SqlError("42704", message, { position });
     }
-    const places = on.columns.map((name) => this.#place(name, position)).sort();
-    const found = known.filter(({ columns }) => `${[...columns].sort()}` === `${places}`);
+    const ordinals = on.columns.map((name) => this.#ordinal(name, position)).sort();
+    const found = known.filter(({ columns }) => `${[...columns].sort()}` === `${ordinals}`);
     if (found.length > 0) return found;
     const message =
       "there is no unique or exclusion constraint matching the ON CONFLICT specification";
@@ -333,13 +335,13 @@ class WriteCompiler {
     const { checks } = this.#table;
     if (checks.length === 0) return null;
     const position = 1;
-    const branches = checks.map(({ expression }, place) => ({
+    const branches = checks.map(({ expression }, ordinal) => ({
       when: { kind: "not", of: parseExpression(expression), position } as const,
-      result: { kind: "number", value: String(place), position } as const,
+      result: { kind: "number", value: String(ordinal), position } as const,
     }));
-    const broken: Expression = { kind: "case", of: null, branches, otherwise: null, position };
-    const from = [relation(GIVEN, titleOf(this.#table), position)];
-    const core = this.#core([broken], from, null, position);
+    const violated: Expression = { kind: "case", of: null, branches, otherwise: null, position };
+    const from = [relation(GIVEN, unqualifiedName(this.#table), position)];
+    const core = this.#core([violated], from, null, position);
     return this.#compile(asSelect(core)).sql;
   }
 
@@ -349,7 +351,7 @@ class WriteCompiler {
     const { position } = into;
     const from = [relation(GIVEN, this.#name, position)];
     const targets: readonly Target[] = returning;
-    const core: Core = { ...CORE, targets, from, where: null, position };
+    const core: SelectCore = { ...CORE, targets, from, where: null, position };
     try {
       return this.#compile(withOuter(asSelect(core), into));
     } catch (error) {
@@ -381,14 +383,16 @@ export function selectRows(
   context: CastContext,
 ): string {
   const position = 1;
-  const { isChanged } = writable(relations, { path: pathOf(table), position });
+  const { isChanged } = resolveWritable(relations, { path: qualifiedPath(table), position });
   const own = targetRelation(table, isChanged);
-  const from = [relation(TARGET, titleOf(table), position)];
-  const places = [ROW_KEY, ROW_DATA].map((name) => column(position, titleOf(table), name));
-  const targets = [...places, ...values].map((value) => ({ value, alias: null }));
+  const from = [relation(TARGET, unqualifiedName(table), position)];
+  const ordinals = [ROW_KEY, ROW_DATA].map((name) =>
+    column(position, unqualifiedName(table), name),
+  );
+  const targets = [...ordinals, ...values].map((value) => ({ value, alias: null }));
   const find: Relations["find"] = (path, at) =>
     path[0]?.text === TARGET ? own : relations.find(path, at);
-  const core: Core = { ...CORE, targets, from, where: null, position };
+  const core: SelectCore = { ...CORE, targets, from, where: null, position };
   return new SelectCompiler(context, { find }).select(asSelect(core), undefined).sql;
 }
 
@@ -396,7 +400,7 @@ const valuesOf = (rows: readonly (readonly Expression[])[], position: number): S
   asSelect({ kind: "values", rows, position });
 
 /** Makes the statement's WITH queries visible to the select. */
-function withOuter(select: Select, { with: named, isRecursive }: Written): Select {
+function withOuter(select: Select, { with: named, isRecursive }: TargetTable): Select {
   if (named.length === 0) return select;
   return {
     ...select,
@@ -408,14 +412,14 @@ function withOuter(select: Select, { with: named, isRecursive }: Written): Selec
 /** Gives untyped literals and parameters in the select list the types of their target columns. */
 function withAssigned(
   select: Select,
-  places: readonly number[],
+  ordinals: readonly number[],
   columns: readonly Column[],
 ): Select {
   const { body } = select;
   if (body.kind !== "core" || body.distinct !== "all") return select;
   const targets = body.targets.map((target, index) => {
     const { value } = target;
-    const own = columns[places[index] ?? -1];
+    const own = columns[ordinals[index] ?? -1];
     const isOpen = value.kind === "text" || value.kind === "null" || value.kind === "parameter";
     if (own === undefined || !isOpen) return target;
     const { position } = value;

@@ -1,20 +1,21 @@
 import {
-  definitionText,
+  encodeDefinition,
+  INDEX_DEFINITIONS,
   indexesOf,
-  LOOK_UPS,
+  keyspacesOf,
   SEQUENCES,
-  spacesOfTable,
   TABLES,
   type TableDefinition,
 } from "./definition.js";
-import type { RowChanges } from "./row-changes.js";
+import type { WriteSetBuilder } from "./row-changes.js";
 
 /** The storage's definitions of a table's keyspaces and secondary indexes, by name. */
-function lookUpsOf(table: TableDefinition): ReadonlyMap<string, string> {
+function storageDefinitions(table: TableDefinition): ReadonlyMap<string, string> {
   return new Map([
-    ...spacesOfTable(table).map((space) => [space, JSON.stringify([space])] as const),
+    ...keyspacesOf(table).map((keyspace) => [keyspace, JSON.stringify([keyspace])] as const),
     ...indexesOf(table).map(
-      ({ lookUp, columns }) => [lookUp, JSON.stringify([table.space, ...columns])] as const,
+      ({ storageName: lookUp, columns }) =>
+        [lookUp, JSON.stringify([table.keyspace, ...columns])] as const,
     ),
   ]);
 }
@@ -30,18 +31,19 @@ const sequencesOf = (table: TableDefinition | undefined) =>
 export function putTable(
   before: TableDefinition | undefined,
   after: TableDefinition | undefined,
-  changes: RowChanges,
+  changes: WriteSetBuilder,
 ): void {
-  const known = before === undefined ? new Map<string, string>() : lookUpsOf(before);
-  const wanted = after === undefined ? new Map<string, string>() : lookUpsOf(after);
-  for (const name of known.keys()) if (!wanted.has(name)) changes.set(LOOK_UPS, name, null);
-  for (const [name, data] of wanted) changes.set(LOOK_UPS, name, data);
-  const spaces = new Set(after === undefined ? [] : spacesOfTable(after));
-  for (const space of before === undefined ? [] : spacesOfTable(before))
-    if (!spaces.has(space)) changes.drop.add(space);
+  const previous = before === undefined ? new Map<string, string>() : storageDefinitions(before);
+  const next = after === undefined ? new Map<string, string>() : storageDefinitions(after);
+  for (const name of previous.keys())
+    if (!next.has(name)) changes.set(INDEX_DEFINITIONS, name, null);
+  for (const [name, data] of next) changes.set(INDEX_DEFINITIONS, name, data);
+  const keyspaces = new Set(after === undefined ? [] : keyspacesOf(after));
+  for (const keyspace of before === undefined ? [] : keyspacesOf(before))
+    if (!keyspaces.has(keyspace)) changes.drop.add(keyspace);
   const sequences = sequencesOf(after);
   for (const sequence of sequencesOf(before))
     if (!sequences.includes(sequence)) changes.set(SEQUENCES, sequence, null);
   if (before !== undefined && before.name !== after?.name) changes.set(TABLES, before.name, null);
-  if (after !== undefined) changes.set(TABLES, after.name, definitionText(after));
+  if (after !== undefined) changes.set(TABLES, after.name, encodeDefinition(after));
 }

@@ -1,6 +1,6 @@
 import type { Catalog } from "../catalog/catalog.js";
 import { quoteName } from "../catalog/search-path.js";
-import { readTokens } from "../parser/tokens.js";
+import { tokenize } from "../parser/tokens.js";
 import type { TableDefinition } from "./definition.js";
 
 /** An unqualified relation name in the text of a view, and the schema in which it was found. */
@@ -12,7 +12,7 @@ export interface Binding {
 
 /** Inserts the schemas, so that the stored text does not depend on the search path of its reader. */
 export function withQualifiedRelations(text: string, bindings: readonly Binding[]): string {
-  const tokens = readTokens(text);
+  const tokens = tokenize(text);
   const schemas = new Map(
     bindings.map(({ position, name, schema }) => [
       tokens.find((token) => token.position >= position && token.text === name),

@@ -6,13 +6,13 @@ import { indexesOf, type TableDefinition } from "./definition.js";
  * These two must match the storage's table names and index expressions, or SQLite ignores the
  * indexes.
  */
-const tableOf = (space: string) => `rows_${space}`;
-const itemOf = (data: string, place: number) =>
-  `iif(json_valid(${data}), json_extract(${data}, '$[${place}]'), NULL)`;
+const tableOf = (keyspace: string) => `rows_${keyspace}`;
+const itemOf = (data: string, ordinal: number) =>
+  `iif(json_valid(${data}), json_extract(${data}, '$[${ordinal}]'), NULL)`;
 
 /** @param data - an SQL expression for the encoded row */
 const columnsOf = ({ columns }: TableDefinition, data: string) =>
-  columns.map(({ type, missing }, at) => {
+  columns.map(({ type, missingValue: missing }, at) => {
     const item =
       missing === undefined
         ? itemOf(data, at)
@@ -39,16 +39,16 @@ export function tableRelation(table: TableDefinition, isChanged: boolean): Relat
 
 /**
  * A table as a relation, with the hidden row key and data columns appended.
- * @param isFree - skip rows that other transactions have locked
+ * @param skipsLocked - skip rows that other transactions have locked
  */
 export function targetRelation(
   table: TableDefinition,
   isChanged: boolean,
-  isFree = false,
+  skipsLocked = false,
 ): Relation {
-  const [first, second] = [1, 2].map((place) => table.columns.length + place);
+  const [first, second] = [1, 2].map((ordinal) => table.columns.length + ordinal);
   const places = [`r.key AS c${first}`, `r.data AS c${second}`];
-  const free = isFree ? ` AND _is_free(${quoteText(table.space)}, r.key)` : "";
+  const free = skipsLocked ? ` AND _is_free(${quoteText(table.keyspace)}, r.key)` : "";
   return relationOf(table, isChanged, { places, more: ROW_COLUMNS, free });
 }
 
@@ -68,19 +68,19 @@ function relationOf(
 ): Relation {
   const all = [...columnsOf(table, "r.data"), ...places];
   const list = all.length === 0 ? "NULL AS c1" : all.join(", ");
-  const [rows, own] = [tableOf(table.space), `own_${table.space}`];
-  const sound = `_sound_row(${quoteText(table.space)}, r.key, r.data, r.version, r.hash)`;
-  const kept = `SELECT ${list} FROM ${rows} r WHERE ${sound}${free}`;
+  const [rows, own] = [tableOf(table.keyspace), `own_${table.keyspace}`];
+  const isValid = `_sound_row(${quoteText(table.keyspace)}, r.key, r.data, r.version, r.hash)`;
+  const committed = `SELECT ${list} FROM ${rows} r WHERE ${isValid}${free}`;
   return {
     name: table.name,
     schema: table.schema,
     columns: [...table.columns, ...more],
     sql: isChanged
-      ? `${kept} AND r.key NOT IN (SELECT key FROM ${own})
+      ? `${committed} AND r.key NOT IN (SELECT key FROM ${own})
          UNION ALL SELECT ${list} FROM ${own} r WHERE r.data IS NOT NULL AND _watch(r.key)`
-      : kept,
+      : committed,
     keys: [...new Set(indexesOf(table).map(({ columns }) => (columns[0] as number) + 1))].filter(
-      (place) => table.columns[place - 1]?.missing === undefined,
+      (ordinal) => table.columns[ordinal - 1]?.missingValue === undefined,
     ),
     isWatched: true,
     table,
@@ -90,13 +90,20 @@ function relationOf(
 }
 
 /** Appended to a row that ON CONFLICT updated, so that RETURNING shows a nonzero `xmax` for it. */
-export const WAS_THERE = "1";
+export const UPDATED_MARKER = "1";
 
 /** A relation over a parameter that holds a JSON array of the table's encoded rows. */
-export function givenRows(table: TableDefinition, parameter: string): Relation {
-  const place = table.columns.length;
-  const wasThere = `coalesce(json_extract(r.value, '$[${place}]'), 0) AS c${place + 1}`;
-  const list = [...columnsOf(table, "r.value"), wasThere].join(", ");
+export function parameterRelation(table: TableDefinition, parameter: string): Relation {
+  const ordinal = table.columns.length;
+  const wasUpdated = `coalesce(json_extract(r.value, '$[${ordinal}]'), 0) AS c${ordinal + 1}`;
+  const list = [...columnsOf(table, "r.value"), wasUpdated].join(", ");
   const sql = `SELECT ${list} FROM json_each(${parameter}) r`;
-  return { name: table.name, columns: table.columns, sql, keys: [], isWatched: false, xmax: place };
+  return {
+    name: table.name,
+    columns: table.columns,
+    sql,
+    keys: [],
+    isWatched: false,
+    xmax: ordinal,
+  };
 }

@@ -1,5 +1,5 @@
 import { parseExpression } from "../parser/commands.js";
-import { readTokens } from "../parser/tokens.js";
+import { tokenize } from "../parser/tokens.js";
 import type { Expression, Name } from "../parser/tree.js";
 
 type ColumnPath = Extract<Expression, { readonly kind: "column" }>;
@@ -12,7 +12,7 @@ export function renamedExpression(
   text: string,
   rename: (path: readonly Name[]) => readonly string[],
 ): string {
-  const tokens = readTokens(text);
+  const tokens = tokenize(text);
   let renamed = text;
   // Replace from the end, so that earlier offsets stay valid.
   for (const { path, position } of columnsIn(parseExpression(text)).reverse()) {

@@ -1,10 +1,10 @@
 import { SqlError } from "../errors.js";
 import type { Expression } from "../parser/tree.js";
-import { type KnownTable, SEQUENCES, type TableDefinition } from "./definition.js";
-import type { DefinitionWorld } from "./definition-world.js";
+import { SEQUENCES, type TableDefinition, type VersionedTable } from "./definition.js";
+import type { DdlContext } from "./definition-world.js";
 import { checkExpressions } from "./fit-rows.js";
 import { selectRows } from "./prepare-write.js";
-import { runWrite } from "./run-write.js";
+import { executeDml } from "./run-write.js";
 
 /** A column whose value is recomputed for every row. */
 export interface RewrittenColumn {
@@ -18,41 +18,41 @@ export interface RewrittenColumn {
  * whole table is guarded, so a concurrent write causes a conflict.
  */
 export function rewriteRows(
-  before: KnownTable,
+  before: VersionedTable,
   after: TableDefinition,
   rewritten: readonly RewrittenColumn[],
-  world: DefinitionWorld,
+  ddl: DdlContext,
 ): void {
-  const { source, changes, relations, context, tables, newSpace } = world;
-  const places = rewritten.map(({ name }) => after.columns.findIndex((one) => one.name === name));
+  const { source, changes, relations, context, tables, newSpace } = ddl;
+  const ordinals = rewritten.map(({ name }) => after.columns.findIndex((one) => one.name === name));
   const values = rewritten.map(({ value }, at): Expression => {
-    const column = after.columns[places[at] as number] as TableDefinition["columns"][number];
+    const column = after.columns[ordinals[at] as number] as TableDefinition["columns"][number];
     return { kind: "assigned", of: value, column, position: value.position };
   });
-  const columns = after.columns.map((column, place) => {
-    const missing = before.columns[place]?.missing;
-    return missing === undefined ? column : { ...column, missing };
+  const columns = after.columns.map((column, ordinal) => {
+    const missing = before.columns[ordinal]?.missingValue;
+    return missing === undefined ? column : { ...column, missingValue: missing };
   });
   const update = {
     kind: "update",
     table: { ...after, columns, version: before.version },
-    sources: [castable(() => selectRows(before, values, relations, context))],
-    places,
-    checks: checkExpressions(after, world).checks,
+    sources: [withUsingHint(() => selectRows(before, values, relations, context))],
+    places: ordinals,
+    checks: checkExpressions(after, ddl).checks,
     conflict: null,
     returning: null,
   } as const;
   // Existing rows keep their row keys.
-  const keeper = { source, changes, tables, given: {}, newKey: () => newSpace("t") };
-  const { count } = runWrite(update, keeper);
+  const dml = { source, changes, tables, given: {}, newKey: () => newSpace("t") };
+  const { count } = executeDml(update, dml);
   for (const { sequence } of after.columns.slice(before.columns.length))
     if (sequence !== undefined)
       changes.set(SEQUENCES, sequence, JSON.stringify([String(count + 1)]));
-  changes.whole.push({ space: before.space, prefix: "", ...source.many(before.space, "") });
+  changes.whole.push({ space: before.keyspace, prefix: "", ...source.many(before.keyspace, "") });
 }
 
 /** Turns an assignment cast error into PostgreSQL's ALTER TABLE error, which suggests USING. */
-function castable(compile: () => string): string {
+function withUsingHint(compile: () => string): string {
   try {
     return compile();
   } catch (error) {

@@ -1,5 +1,5 @@
 /** A row as the transaction sees it. `data` is null if the row does not exist. */
-export interface FoundRow {
+export interface VersionedRow {
   readonly data: string | null;
   /** The row's version in the snapshot; 0 if it did not exist there. */
   readonly version: number;
@@ -11,42 +11,42 @@ export interface RowSource {
     sql: string,
     parameters: Readonly<Record<string, unknown>>,
   ): Iterable<readonly (bigint | number | string | Uint8Array | null)[]>;
-  row(space: string, key: string): FoundRow;
+  row(space: string, key: string): VersionedRow;
   /** Scans the rows whose keys start with the prefix. */
   under(space: string, prefix: string): Iterable<readonly [key: string, data: string]>;
   /**
    * The count and newest version of the committed rows with the prefix, ignoring the transaction's
    * writes.
    */
-  many(space: string, prefix: string): Omit<WholeSpace, "space" | "prefix">;
+  many(space: string, prefix: string): Omit<RangeGuard, "space" | "prefix">;
   /** Scans a whole keyspace. */
   rows(space: string): Iterable<readonly [key: string, data: string, version: number]>;
 }
 
 /** A row to write, provided that it still has `version` at commit. */
-export interface ChangedRow extends FoundRow {
+export interface ChangedRow extends VersionedRow {
   readonly space: string;
   readonly key: string;
 }
 
 /** A statement's write set, with the guards that are validated at commit. */
-export interface Changes {
+export interface WriteSet {
   readonly rows: readonly ChangedRow[];
   /** Rows that must still have the version that was read. */
-  readonly seen: readonly Omit<ChangedRow, "data">[];
+  readonly versionGuards: readonly Omit<ChangedRow, "data">[];
   /** Rows that must still exist, with any content. */
-  readonly there: readonly Pick<ChangedRow, "space" | "key">[];
+  readonly existenceGuards: readonly Pick<ChangedRow, "space" | "key">[];
   /** Scanned key ranges, which must have no inserted, updated or deleted rows. */
-  readonly whole: readonly WholeSpace[];
+  readonly whole: readonly RangeGuard[];
   /**
    * Key ranges that the statement inserts into. They are locked in shared mode against range
    * guards.
    */
-  readonly parts: readonly Pick<WholeSpace, "space" | "prefix">[];
+  readonly insertedRanges: readonly Pick<RangeGuard, "space" | "prefix">[];
   readonly drop: readonly string[];
 }
 
-export interface WholeSpace {
+export interface RangeGuard {
   readonly space: string;
   /** The common prefix of the keys; empty for the whole keyspace. */
   readonly prefix: string;
@@ -56,13 +56,13 @@ export interface WholeSpace {
 }
 
 /** Collects one statement's writes and guards. Reads through it see the earlier writes. */
-export class RowChanges {
+export class WriteSetBuilder {
   readonly #source: RowSource;
   readonly #rows = new Map<string, ChangedRow & { readonly before: string | null }>();
-  readonly #seen = new Map<string, Omit<ChangedRow, "data">>();
-  readonly #there = new Map<string, Pick<ChangedRow, "space" | "key">>();
-  readonly whole: WholeSpace[] = [];
-  readonly #parts = new Map<string, Pick<WholeSpace, "space" | "prefix">>();
+  readonly #versionGuards = new Map<string, Omit<ChangedRow, "data">>();
+  readonly #existenceGuards = new Map<string, Pick<ChangedRow, "space" | "key">>();
+  readonly whole: RangeGuard[] = [];
+  readonly #insertedRanges = new Map<string, Pick<RangeGuard, "space" | "prefix">>();
   readonly drop = new Set<string>();
 
   constructor(source: RowSource) {
@@ -70,28 +70,28 @@ export class RowChanges {
   }
 
   get(space: string, key: string): string | null {
-    return this.#changed(space, key).data;
+    return this.#currentRow(space, key).data;
   }
 
   set(space: string, key: string, data: string | null): void {
-    this.#rows.set(`${space}\0${key}`, { ...this.#changed(space, key), data });
+    this.#rows.set(`${space}\0${key}`, { ...this.#currentRow(space, key), data });
   }
 
   /** Guards a row that was read: the commit fails if its version has changed. */
-  see(space: string, key: string, version: number): void {
-    this.#seen.set(`${space}\0${key}`, { space, key, version });
+  guardVersion(space: string, key: string, version: number): void {
+    this.#versionGuards.set(`${space}\0${key}`, { space, key, version });
   }
 
   /** @returns whether the row exists; if so, the commit fails if it has been deleted */
-  mustBeThere(space: string, key: string): boolean {
-    const { data, version } = this.#changed(space, key);
-    if (data !== null && version > 0) this.#there.set(`${space}\0${key}`, { space, key });
+  guardExistence(space: string, key: string): boolean {
+    const { data, version } = this.#currentRow(space, key);
+    if (data !== null && version > 0) this.#existenceGuards.set(`${space}\0${key}`, { space, key });
     return data !== null;
   }
 
   /** Records an insert into the key range with this prefix. */
-  join(space: string, prefix: string): void {
-    this.#parts.set(`${space}\0${prefix}`, { space, prefix });
+  markInsert(space: string, prefix: string): void {
+    this.#insertedRanges.set(`${space}\0${prefix}`, { space, prefix });
   }
 
   /** Returns the data of all rows with the prefix, and guards the range against phantoms. */
@@ -104,19 +104,21 @@ export class RowChanges {
   }
 
   /** The write set, without rows whose data ended up unchanged. */
-  result(): Changes {
+  result(): WriteSet {
     const rows = [...this.#rows.values()].filter(({ data, before }) => data !== before);
     return {
       rows: rows.map(({ before: _, ...row }) => row),
-      seen: [...this.#seen].filter(([id]) => !this.#rows.has(id)).map(([, row]) => row),
-      there: [...this.#there.values()],
+      versionGuards: [...this.#versionGuards]
+        .filter(([id]) => !this.#rows.has(id))
+        .map(([, row]) => row),
+      existenceGuards: [...this.#existenceGuards.values()],
       whole: this.whole,
-      parts: [...this.#parts.values()],
+      insertedRanges: [...this.#insertedRanges.values()],
       drop: [...this.drop],
     };
   }
 
-  #changed(space: string, key: string) {
+  #currentRow(space: string, key: string) {
     const known = this.#rows.get(`${space}\0${key}`);
     if (known !== undefined) return known;
     const { data, version } = this.#source.row(space, key);

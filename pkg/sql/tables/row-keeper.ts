@@ -1,28 +1,28 @@
 import { SqlError } from "../errors.js";
 import {
+  errorFieldsOf,
   type ForeignKey,
-  type KnownTable,
-  placeOf,
   TABLES,
   type TableColumn,
   type TableDefinition,
   type TableIndex,
+  type VersionedTable,
 } from "./definition.js";
-import type { RowChanges } from "./row-changes.js";
-import { keyOf, NOTHING, rowText, type Token, tokensOf } from "./row-text.js";
+import type { WriteSetBuilder } from "./row-changes.js";
+import { ENCODED_NULL, type EncodedValue, encodeRow, indexKey, splitRow } from "./row-text.js";
 
-export type Row = readonly Token[];
+export type Row = readonly EncodedValue[];
 
-export interface KeeperWorld {
-  readonly changes: RowChanges;
+export interface RowWriterContext {
+  readonly changes: WriteSetBuilder;
   /** All tables, because any of them may reference the changed rows. */
-  readonly tables: readonly KnownTable[];
+  readonly tables: readonly VersionedTable[];
   /** Generates unique, ascending row keys for tables without a primary key. */
   readonly newKey: () => string;
 }
 
 /** The referenced key of a deleted or updated row, pending its referential action. */
-interface LostKey {
+interface RemovedKey {
   readonly foreign: ForeignKey;
   readonly table: TableDefinition;
   readonly parent: TableDefinition;
@@ -31,7 +31,7 @@ interface LostKey {
   readonly next: Row | undefined;
 }
 
-interface WantedKey {
+interface PendingReference {
   readonly foreign: ForeignKey;
   readonly table: TableDefinition;
   readonly row: Row;
@@ -40,39 +40,40 @@ interface WantedKey {
 }
 
 /** Maximum depth of cascading referential actions; more is treated as an endless cycle. */
-const STEPS_MAX = 1_000;
+const CASCADE_DEPTH_MAX = 1_000;
 
 /**
  * Writes rows together with their unique index and foreign key entries, and enforces those
  * constraints.
  */
-export class RowKeeper {
-  readonly #world: KeeperWorld;
-  #lost: LostKey[] = [];
-  #wanted: WantedKey[] = [];
+export class RowWriter {
+  readonly #context: RowWriterContext;
+  #removedKeys: RemovedKey[] = [];
+  #pendingReferences: PendingReference[] = [];
 
-  constructor(world: KeeperWorld) {
-    this.#world = world;
+  constructor(context: RowWriterContext) {
+    this.#context = context;
   }
 
   /** @param next - the row that replaces it in an update */
   remove(table: TableDefinition, key: string, row: Row, next: Row | undefined): void {
-    const { changes, tables } = this.#world;
-    changes.set(table.space, key, null);
+    const { changes, tables } = this.#context;
+    changes.set(table.keyspace, key, null);
     for (const index of table.unique) {
-      const entry = keyOf(row, index.columns);
-      if (entry !== undefined) changes.set(index.space, entry, null);
+      const entry = indexKey(row, index.columns);
+      if (entry !== undefined) changes.set(index.keyspace, entry, null);
     }
     for (const foreign of table.foreign ?? []) {
-      const entry = keyOf(row, foreign.columns);
-      if (entry !== undefined) changes.set(foreign.space, `${entry}|${key}`, null);
+      const entry = indexKey(row, foreign.columns);
+      if (entry !== undefined) changes.set(foreign.keyspace, `${entry}|${key}`, null);
     }
-    for (const child of tables.filter(({ name }) => table.referredBy?.includes(name))) {
-      changes.see(TABLES, child.name, child.version);
+    for (const child of tables.filter(({ name }) => table.referencedBy?.includes(name))) {
+      changes.guardVersion(TABLES, child.name, child.version);
       for (const foreign of child.foreign ?? []) {
-        const lost = foreign.parent === table.name ? keyOf(row, foreign.parentColumns) : undefined;
-        if (lost !== undefined)
-          this.#lost.push({ foreign, table: child, parent: table, key: lost, next });
+        const removed =
+          foreign.parent === table.name ? indexKey(row, foreign.parentColumns) : undefined;
+        if (removed !== undefined)
+          this.#removedKeys.push({ foreign, table: child, parent: table, key: removed, next });
       }
     }
   }
@@ -82,28 +83,28 @@ export class RowKeeper {
    * @returns the row key
    */
   add(table: TableDefinition, row: Row, known: string | undefined): string {
-    const { changes, newKey } = this.#world;
-    const { space, primary, unique, foreign: all = [] } = table;
-    const own = primary === null ? undefined : (keyOf(row, primary.columns) as string);
-    if (primary !== null && own !== undefined && changes.get(space, own) !== null)
+    const { changes, newKey } = this.#context;
+    const { keyspace, primary, unique, foreign: all = [] } = table;
+    const own = primary === null ? undefined : (indexKey(row, primary.columns) as string);
+    if (primary !== null && own !== undefined && changes.get(keyspace, own) !== null)
       throw duplicate(table, primary, row);
     const key = own ?? known ?? newKey();
     checkLength(key, primary);
-    changes.set(space, key, rowText(row));
+    changes.set(keyspace, key, encodeRow(row));
     for (const index of unique) {
-      const entry = keyOf(row, index.columns);
+      const entry = indexKey(row, index.columns);
       if (entry === undefined) continue;
       checkLength(entry, index);
-      if (changes.get(index.space, entry) !== null) throw duplicate(table, index, row);
-      changes.set(index.space, entry, `[${JSON.stringify(key)}]`);
+      if (changes.get(index.keyspace, entry) !== null) throw duplicate(table, index, row);
+      changes.set(index.keyspace, entry, `[${JSON.stringify(key)}]`);
     }
     for (const foreign of all) {
-      const entry = keyOf(row, foreign.columns);
+      const entry = indexKey(row, foreign.columns);
       if (entry === undefined) continue;
       checkLength(`${entry}|${key}`, foreign);
-      changes.set(foreign.space, `${entry}|${key}`, `[${JSON.stringify(key)}]`);
-      changes.join(foreign.space, `${entry}|`);
-      this.#wanted.push({ foreign, table, row, entry: `${entry}|${key}` });
+      changes.set(foreign.keyspace, `${entry}|${key}`, `[${JSON.stringify(key)}]`);
+      changes.markInsert(foreign.keyspace, `${entry}|`);
+      this.#pendingReferences.push({ foreign, table, row, entry: `${entry}|${key}` });
     }
     return key;
   }
@@ -112,45 +113,51 @@ export class RowKeeper {
    * Runs referential actions and checks foreign keys. Call it after the statement's last row
    * change.
    */
-  settle(): void {
-    for (let step = 0; this.#lost.length > 0; step += 1) {
-      if (step > STEPS_MAX) throw new SqlError("54001", "foreign key actions cascade too deeply");
-      const lost = this.#lost;
-      this.#lost = [];
-      for (const one of lost) this.#replace(one);
+  enforceForeignKeys(): void {
+    for (let step = 0; this.#removedKeys.length > 0; step += 1) {
+      if (step > CASCADE_DEPTH_MAX)
+        throw new SqlError("54001", "foreign key actions cascade too deeply");
+      const removed = this.#removedKeys;
+      this.#removedKeys = [];
+      for (const one of removed) this.#runReferentialAction(one);
     }
-    const { changes } = this.#world;
-    for (const { foreign, table, row, entry } of this.#wanted) {
-      const key = keyOf(row, foreign.columns) as string;
-      const isGone = changes.get(foreign.space, entry) === null;
-      if (isGone || changes.mustBeThere(foreign.target, key)) continue;
+    const { changes } = this.#context;
+    for (const { foreign, table, row, entry } of this.#pendingReferences) {
+      const key = indexKey(row, foreign.columns) as string;
+      const isGone = changes.get(foreign.keyspace, entry) === null;
+      if (isGone || changes.guardExistence(foreign.parentKeyspace, key)) continue;
       const message = `insert or update on table "${table.name}" violates foreign key constraint "${foreign.name}"`;
       const names = namesOf(table, foreign.columns);
       const detail = `Key (${names})=(${valuesOf(row, foreign.columns)}) is not present in table "${foreign.parent}".`;
       const { name: constraint } = foreign;
-      throw new SqlError("23503", message, { detail, constraint, ...placeOf(table) });
+      throw new SqlError("23503", message, { detail, constraint, ...errorFieldsOf(table) });
     }
-    this.#wanted = [];
+    this.#pendingReferences = [];
   }
 
-  #replace({ foreign, table, parent, key, next }: LostKey): void {
-    const { changes } = this.#world;
-    if (changes.get(foreign.target, key) !== null) return;
-    const children = changes.under(foreign.space, `${key}|`);
+  #runReferentialAction({ foreign, table, parent, key, next }: RemovedKey): void {
+    const { changes } = this.#context;
+    if (changes.get(foreign.parentKeyspace, key) !== null) return;
+    const children = changes.under(foreign.keyspace, `${key}|`);
     const action = next === undefined ? foreign.onDelete : foreign.onUpdate;
     for (const data of children) {
       const child = (JSON.parse(data) as readonly [string])[0];
-      const text = changes.get(table.space, child);
+      const text = changes.get(table.keyspace, child);
       if (text === null) continue;
-      const row = wholeRow(table, tokensOf(text));
-      if (action === "none") throw stillReferred(foreign, table, parent, key);
+      const row = withMissingValues(table, splitRow(text));
+      if (action === "none") throw stillReferenced(foreign, table, parent, key);
       if (action === "cascade" && next === undefined) this.remove(table, child, row, undefined);
-      else this.#refer(foreign, table, { child, row, next: action === "null" ? undefined : next });
+      else
+        this.#updateReference(foreign, table, {
+          child,
+          row,
+          next: action === "null" ? undefined : next,
+        });
     }
   }
 
   /** Points the referencing row at the new key (ON UPDATE CASCADE), or sets its columns to NULL. */
-  #refer(
+  #updateReference(
     { columns, parentColumns }: ForeignKey,
     table: TableDefinition,
     {
@@ -160,54 +167,56 @@ export class RowKeeper {
     }: { readonly child: string; readonly row: Row; readonly next: Row | undefined },
   ): void {
     const changed = [...row];
-    for (const [at, place] of columns.entries())
-      changed[place] = next?.[parentColumns[at] as number] ?? NOTHING;
-    checkRequired(table, changed);
+    for (const [at, ordinal] of columns.entries())
+      changed[ordinal] = next?.[parentColumns[at] as number] ?? ENCODED_NULL;
+    checkNotNull(table, changed);
     this.remove(table, child, row, changed);
     this.add(table, changed, child);
   }
 }
 
 /** Fills in the columns that were added after the row was written. */
-export const wholeRow = ({ columns }: TableDefinition, row: Row): Row =>
+export const withMissingValues = ({ columns }: TableDefinition, row: Row): Row =>
   row.length >= columns.length
     ? row
-    : columns.map((column, place) => row[place] ?? column.missing ?? NOTHING);
+    : columns.map((column, ordinal) => row[ordinal] ?? column.missingValue ?? ENCODED_NULL);
 
 /** @throws SqlError `23502` */
-export function checkRequired(table: TableDefinition, row: Row): void {
+export function checkNotNull(table: TableDefinition, row: Row): void {
   const { columns, name } = table;
-  const missing = columns.find((column, place) => column.isNotNull && row[place] === NOTHING);
+  const missing = columns.find(
+    (column, ordinal) => column.isNotNull && row[ordinal] === ENCODED_NULL,
+  );
   if (missing === undefined) return;
   const message = `null value in column "${missing.name}" of relation "${name}" violates not-null constraint`;
-  const detail = `Failing row contains (${shown(row)}).`;
-  throw new SqlError("23502", message, { detail, column: missing.name, ...placeOf(table) });
+  const detail = `Failing row contains (${formatRow(row)}).`;
+  throw new SqlError("23502", message, { detail, column: missing.name, ...errorFieldsOf(table) });
 }
 
-function stillReferred(
+function stillReferenced(
   { name, parentColumns }: ForeignKey,
   table: TableDefinition,
   parent: TableDefinition,
   key: string,
 ): SqlError {
   const message = `update or delete on table "${parent.name}" violates foreign key constraint "${name}" on table "${table.name}"`;
-  const detail = `Key (${namesOf(parent, parentColumns)})=(${shown(key.split(","))}) is still referenced from table "${table.name}".`;
-  return new SqlError("23503", message, { detail, constraint: name, ...placeOf(table) });
+  const detail = `Key (${namesOf(parent, parentColumns)})=(${formatRow(key.split(","))}) is still referenced from table "${table.name}".`;
+  return new SqlError("23503", message, { detail, constraint: name, ...errorFieldsOf(table) });
 }
 
 function duplicate(table: TableDefinition, { name, columns }: TableIndex, row: Row): SqlError {
   const message = `duplicate key value violates unique constraint "${name}"`;
   const detail = `Key (${namesOf(table, columns)})=(${valuesOf(row, columns)}) already exists.`;
-  return new SqlError("23505", message, { detail, constraint: name, ...placeOf(table) });
+  return new SqlError("23505", message, { detail, constraint: name, ...errorFieldsOf(table) });
 }
 
-const namesOf = ({ columns }: TableDefinition, places: readonly number[]) =>
-  places.map((place) => (columns[place] as TableColumn).name).join(", ");
+const namesOf = ({ columns }: TableDefinition, ordinals: readonly number[]) =>
+  ordinals.map((ordinal) => (columns[ordinal] as TableColumn).name).join(", ");
 
-const valuesOf = (row: Row, places: readonly number[]) =>
-  shown(places.map((place) => row[place] as Token));
+const valuesOf = (row: Row, ordinals: readonly number[]) =>
+  formatRow(ordinals.map((ordinal) => row[ordinal] as EncodedValue));
 
-export const shown = (row: Row) =>
+export const formatRow = (row: Row) =>
   row.map((token) => (/^".*"$/s.test(token) ? JSON.parse(token) : token)).join(", ");
 
 /** Maximum size of a row key or index key; the storage enforces the same limit. */

@@ -2,17 +2,17 @@ import { SqlError, unsupported } from "../errors.js";
 import { roundTo } from "../functions/numbers.js";
 import type { Cell } from "../types/items.js";
 import { checkInteger } from "../types/numbers.js";
-import { factsOf, isArray, type SqlType } from "../types/types.js";
+import { isArray, type SqlType, typeInfo } from "../types/types.js";
 import type { TableColumn } from "./definition.js";
 
 /** One value of a row in canonical JSON. Equal values have identical encodings. */
-export type Token = string;
-export const NOTHING: Token = "null";
+export type EncodedValue = string;
+export const ENCODED_NULL: EncodedValue = "null";
 
-export const rowText = (row: readonly Token[]): string => `[${row.join(",")}]`;
+export const encodeRow = (row: readonly EncodedValue[]): string => `[${row.join(",")}]`;
 
 /** Splits an encoded row into its values. `JSON.parse` would round large integers. */
-export function tokensOf(data: string): Token[] {
+export function splitRow(data: string): EncodedValue[] {
   return data.match(/"(?:[^"\\]|\\.)*"|[^,[\]]+/g) ?? [];
 }
 
@@ -20,42 +20,48 @@ export function tokensOf(data: string): Token[] {
  * Builds an index key from the given columns.
  * @returns undefined if one is NULL, because NULLs never conflict
  */
-export function keyOf(row: readonly Token[], columns: readonly number[]): string | undefined {
-  const parts = columns.map((place) => row[place] ?? NOTHING);
-  return parts.includes(NOTHING) ? undefined : parts.join(",");
+export function indexKey(
+  row: readonly EncodedValue[],
+  columns: readonly number[],
+): string | undefined {
+  const parts = columns.map((ordinal) => row[ordinal] ?? ENCODED_NULL);
+  return parts.includes(ENCODED_NULL) ? undefined : parts.join(",");
 }
 
 /**
  * Encodes a value for a column.
  * @throws SqlError if the value is out of range or too long
  */
-export function tokenOf(cell: Cell, column: TableColumn): Token {
-  if (cell === null) return NOTHING;
+export function encodeValue(cell: Cell, column: TableColumn): EncodedValue {
+  if (cell === null) return ENCODED_NULL;
   const { type, modifiers } = column;
   if (cell instanceof Uint8Array) return `"${Buffer.from(cell).toString("hex")}"`;
   if (typeof cell === "string") {
-    if (type === "varchar") return JSON.stringify(shortened(cell, modifiers[0], type));
+    if (type === "varchar") return JSON.stringify(limitLength(cell, modifiers[0], type));
     // Trailing spaces are insignificant in `char(n)`.
     const isPadded = type === "bpchar";
-    return JSON.stringify(isPadded ? shortened(cell, modifiers[0], type).replace(/ +$/, "") : cell);
+    return JSON.stringify(
+      isPadded ? limitLength(cell, modifiers[0], type).replace(/ +$/, "") : cell,
+    );
   }
   if (type === "int2" || type === "int4" || type === "int8")
     return String(checkInteger(cell, type));
-  if (type === "numeric") return numericToken(cell, modifiers);
-  if (type === "float4") return realToken(Math.fround(Number(cell)));
-  if (type === "float8") return realToken(Number(cell));
-  if (typeof cell !== "bigint") throw new SqlError("22003", `${factsOf(type).title} out of range`);
+  if (type === "numeric") return encodeNumeric(cell, modifiers);
+  if (type === "float4") return encodeFloat(Math.fround(Number(cell)));
+  if (type === "float8") return encodeFloat(Number(cell));
+  if (typeof cell !== "bigint") throw new SqlError("22003", `${typeInfo(type).title} out of range`);
   return String(type.startsWith("time") ? rounded(cell, modifiers[0]) : cell);
 }
 
 /**
  * Enforces a length limit. As in PostgreSQL, only excess trailing spaces are truncated silently.
  */
-function shortened(text: string, most: number | undefined, type: SqlType): string {
-  if (most === undefined || text.length <= most) return text;
+function limitLength(text: string, lengthMax: number | undefined, type: SqlType): string {
+  if (lengthMax === undefined || text.length <= lengthMax) return text;
   const characters = [...text];
-  if (characters.slice(most).every((one) => one === " ")) return characters.slice(0, most).join("");
-  throw new SqlError("22001", `value too long for type ${factsOf(type).title}(${most})`);
+  if (characters.slice(lengthMax).every((one) => one === " "))
+    return characters.slice(0, lengthMax).join("");
+  throw new SqlError("22001", `value too long for type ${typeInfo(type).title}(${lengthMax})`);
 }
 
 function rounded(micros: bigint, digits = 6): bigint {
@@ -65,31 +71,34 @@ function rounded(micros: bigint, digits = 6): bigint {
   return (up / unit) * unit;
 }
 
-function numericToken(cell: bigint | number, [precision, scale = 0]: readonly number[]): Token {
-  if (precision === undefined) return wholeOrReal(cell);
+function encodeNumeric(
+  cell: bigint | number,
+  [precision, scale = 0]: readonly number[],
+): EncodedValue {
+  if (precision === undefined) return encodeNumber(cell);
   const value = roundTo(cell, BigInt(scale));
-  if (Math.abs(Number(value)) < 10 ** (precision - scale)) return wholeOrReal(value);
+  if (Math.abs(Number(value)) < 10 ** (precision - scale)) return encodeNumber(value);
   const detail = `A field with precision ${precision}, scale ${scale} must round to an absolute value less than 10^${precision - scale}.`;
   throw new SqlError("22003", "numeric field overflow", { detail });
 }
 
 /** `numeric` 1 and 1.0 are equal, so both are encoded as an integer. */
-const wholeOrReal = (value: bigint | number) =>
+const encodeNumber = (value: bigint | number) =>
   typeof value === "bigint" || Number.isSafeInteger(value)
     ? String(BigInt(value))
-    : realToken(value);
+    : encodeFloat(value);
 
-function realToken(value: number): Token {
+function encodeFloat(value: number): EncodedValue {
   if (!Number.isFinite(value)) return value > 0 ? "9e999" : "-9e999";
   const text = Object.is(value, -0) ? "0" : String(value);
   return /[.e]/.test(text) ? text : `${text}.0`;
 }
 
 /** Types in which equal values can have different encodings. */
-const NO_KEYS = new Set<SqlType>(["json", "jsonb", "interval"]);
+const NON_CANONICAL_TYPES = new Set<SqlType>(["json", "jsonb", "interval"]);
 
 /** @throws SqlError `0A000` if the column's type has no canonical encoding to use in a key */
 export function checkKeyColumn({ name, type }: TableColumn): void {
-  if (!NO_KEYS.has(type) && !isArray(type)) return;
-  throw unsupported(`A unique column of the type ${factsOf(type).title} ("${name}")`);
+  if (!NON_CANONICAL_TYPES.has(type) && !isArray(type)) return;
+  throw unsupported(`A unique column of the type ${typeInfo(type).title} ("${name}")`);
 }

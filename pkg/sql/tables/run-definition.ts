@@ -1,90 +1,90 @@
 import { SqlError } from "../errors.js";
-import type {
-  CommentCommand,
-  CreateView,
-  DefinitionCommand,
-  DropCommand,
-  Name,
-} from "../parser/tree.js";
+import type { CommentCommand, CreateView, DdlCommand, DropCommand, Name } from "../parser/tree.js";
 import { alterTable } from "./alter-table.js";
-import { constrained, freeName, newColumn, newLookUp, placesOf } from "./constraints.js";
 import {
-  definitionText,
-  type KnownTable,
-  nameIn,
-  pathOf,
-  schemaRow,
+  columnOrdinals,
+  newColumn,
+  newIndexStorageName,
+  unusedName,
+  withConstraint,
+} from "./constraints.js";
+import {
+  encodeDefinition,
+  qualifiedPath,
+  schemaDefinition,
+  storedName,
   TABLES,
   type TableColumn,
   type TableDefinition,
   type TableIndex,
-  titleOf,
+  unqualifiedName,
+  type VersionedTable,
 } from "./definition.js";
 import {
-  type DefinitionWorld,
-  exists,
+  constraintContext,
+  type DdlContext,
+  duplicateRelation,
   isIndexName,
-  isTaken,
+  relationExists,
   resolveName,
-  shapeOf,
   tableOfIndex,
 } from "./definition-world.js";
-import { emptyTables } from "./empty-tables.js";
-import { checkExpressions, fitRows } from "./fit-rows.js";
-import { writable } from "./prepare-write.js";
+import { truncateTables } from "./empty-tables.js";
+import { checkExpressions, validateExistingRows } from "./fit-rows.js";
+import { resolveWritable } from "./prepare-write.js";
 import { putTable } from "./put-table.js";
 import { withQualifiedSequences } from "./qualified-names.js";
-import { checkUnreferred, forget, referTo } from "./references.js";
+import { checkUnreferenced, registerReferences, unregisterReferences } from "./references.js";
 import { checkKeyColumn } from "./row-text.js";
 import { newView } from "./views.js";
 
-type Of<K extends DefinitionCommand["kind"]> = Extract<DefinitionCommand, { readonly kind: K }>;
+type Of<K extends DdlCommand["kind"]> = Extract<DdlCommand, { readonly kind: K }>;
 
 /**
  * Executes a DDL command by adding its row changes to the context's write set.
  * @returns the command tag
  */
-export function runDefinition(command: DefinitionCommand, world: DefinitionWorld): string {
+export function executeDdl(command: DdlCommand, ddl: DdlContext): string {
   switch (command.kind) {
     case "create-table":
-      createTable(command, world);
+      createTable(command, ddl);
       return "CREATE TABLE";
     case "create-schema":
-      createSchema(command, world);
+      createSchema(command, ddl);
       return "CREATE SCHEMA";
     case "drop-schema":
-      dropSchema(command, world);
+      dropSchema(command, ddl);
       return "DROP SCHEMA";
     case "create-index":
-      createIndex(command, world);
+      createIndex(command, ddl);
       return "CREATE INDEX";
     case "create-view":
-      createView(command, world);
+      createView(command, ddl);
       return "CREATE VIEW";
     case "drop-view":
     case "drop-table":
-      dropTables(command, world);
+      dropTables(command, ddl);
       return command.kind === "drop-view" ? "DROP VIEW" : "DROP TABLE";
     case "drop-index":
-      for (const path of command.paths) dropIndex(path, command, world);
+      for (const path of command.paths) dropIndex(path, command, ddl);
       return "DROP INDEX";
     case "rename-index":
-      renameIndex(command, world);
+      renameIndex(command, ddl);
       return "ALTER INDEX";
     case "maintain":
-      found({ ...command, ifExists: false }, world);
+      findTables({ ...command, ifExists: false }, ddl);
       return command.tag;
     case "create-extension":
       return "CREATE EXTENSION";
     case "comment":
-      comment(command, world);
+      comment(command, ddl);
       return "COMMENT";
     case "alter-table":
-      for (const table of found({ ...command, paths: [command.path] }, world))
-        alterTable(table, command.steps, world);
+      for (const table of findTables({ ...command, paths: [command.path] }, ddl))
+        alterTable(table, command.steps, ddl);
       return "ALTER TABLE";
     default:
-      emptyTables(found({ ...command, ifExists: false }, world), command, world);
+      truncateTables(findTables({ ...command, ifExists: false }, ddl), command, ddl);
       return "TRUNCATE TABLE";
   }
 }
@@ -96,47 +96,44 @@ export function runDefinition(command: DefinitionCommand, world: DefinitionWorld
 function named(
   path: readonly Name[],
   position: number,
-  { schemas, changes, relations }: DefinitionWorld,
+  { schemas, changes, relations }: DdlContext,
 ): Pick<TableDefinition, "name" | "schema"> {
-  const title = path.at(-1)?.text as string;
+  const localName = path.at(-1)?.text as string;
   const schema = path.at(-2)?.text ?? relations.searchPath[0];
   if (schema === undefined)
     throw new SqlError("3F000", "no schema has been selected to create in", {
       position,
       hint: "create a schema that search_path names, or qualify the name",
     });
-  if (schema === "public") return { name: title };
+  if (schema === "public") return { name: localName };
   const known = schemas.find((one) => one.schema === schema);
   if (known === undefined)
     throw new SqlError("3F000", `schema "${schema}" does not exist`, { position });
   // Conflict with a concurrent DROP SCHEMA.
-  changes.see(TABLES, known.name, known.version);
-  return { name: nameIn(schema, title), schema };
+  changes.guardVersion(TABLES, known.name, known.version);
+  return { name: storedName(schema, localName), schema };
 }
 
-function createSchema(
-  { name, ifNotExists, position }: Of<"create-schema">,
-  world: DefinitionWorld,
-) {
-  const isThere = ["public", "pg_catalog", "information_schema"].includes(name);
-  if (isThere || world.schemas.some(({ schema }) => schema === name)) {
+function createSchema({ name, ifNotExists, position }: Of<"create-schema">, ddl: DdlContext) {
+  const isBuiltIn = ["public", "pg_catalog", "information_schema"].includes(name);
+  if (isBuiltIn || ddl.schemas.some(({ schema }) => schema === name)) {
     if (ifNotExists) return;
     throw new SqlError("42P06", `schema "${name}" already exists`, { position });
   }
-  const row = schemaRow(name);
-  world.changes.set(TABLES, row.name, definitionText(row));
+  const row = schemaDefinition(name);
+  ddl.changes.set(TABLES, row.name, encodeDefinition(row));
 }
 
 function dropSchema(
   { names, ifExists, isCascade, position }: Of<"drop-schema">,
-  world: DefinitionWorld,
+  ddl: DdlContext,
 ): void {
   for (const name of names) {
-    const known = world.schemas.find(({ schema }) => schema === name);
+    const known = ddl.schemas.find(({ schema }) => schema === name);
     if (known === undefined && ifExists) continue;
     if (known === undefined)
       throw new SqlError("3F000", `schema "${name}" does not exist`, { position });
-    const tables = world.tables.filter(({ schema }) => schema === name);
+    const tables = ddl.tables.filter(({ schema }) => schema === name);
     if (tables.length > 0 && !isCascade) {
       const message = `cannot drop schema ${name} because other objects depend on it`;
       const hint = "Use DROP ... CASCADE to drop the dependent objects too.";
@@ -147,40 +144,40 @@ function dropSchema(
     }
     const all = { ifExists: true, isCascade, position };
     const [views, rest] = [true, false].map((isView) =>
-      tables.filter(({ view }) => (view !== undefined) === isView).map(pathOf),
+      tables.filter(({ view }) => (view !== undefined) === isView).map(qualifiedPath),
     ) as [Name[][], Name[][]];
-    if (rest.length > 0) dropTables({ kind: "drop-table", paths: rest, ...all }, world);
-    if (views.length > 0) dropTables({ kind: "drop-view", paths: views, ...all }, world);
-    world.changes.set(TABLES, known.name, null);
+    if (rest.length > 0) dropTables({ kind: "drop-table", paths: rest, ...all }, ddl);
+    if (views.length > 0) dropTables({ kind: "drop-view", paths: views, ...all }, ddl);
+    ddl.changes.set(TABLES, known.name, null);
   }
 }
 
-function found(
+function findTables(
   { paths, ifExists, position }: Pick<DropCommand, "paths" | "ifExists" | "position">,
-  world: DefinitionWorld,
+  ddl: DdlContext,
   isView = false,
-): readonly KnownTable[] {
-  const { tables, relations } = world;
+): readonly VersionedTable[] {
+  const { tables, relations } = ddl;
   return paths.flatMap((path) => {
-    const isLost = ifExists && path.length > 1 && !isSchemaThere(path.at(-2), world);
-    if (isLost) return [];
+    const isSchemaMissing = ifExists && path.length > 1 && !schemaExists(path.at(-2), ddl);
+    if (isSchemaMissing) return [];
     const { name } =
-      path.length > 1 ? named(path, position, world) : { name: resolveName(path, world) };
+      path.length > 1 ? named(path, position, ddl) : { name: resolveName(path, ddl) };
     const table = tables.find((one) => one.name === name);
     if (table !== undefined && (table.view !== undefined) !== isView) {
       const message = `"${name}" is not a ${isView ? "view" : "table"}`;
       throw new SqlError("42809", message, { position });
     }
     if (table !== undefined) return [table];
-    if (ifExists && (name === undefined || !isTaken(name, world))) return [];
+    if (ifExists && (name === undefined || !relationExists(name, ddl))) return [];
     // Throws the right error for an unknown or read-only relation.
-    return writable(relations, { path, position }).table as KnownTable;
+    return resolveWritable(relations, { path, position }).table as VersionedTable;
   });
 }
 
-function comment({ path, column, ...command }: CommentCommand, world: DefinitionWorld): void {
+function comment({ path, column, ...command }: CommentCommand, ddl: DdlContext): void {
   const { position, isView } = command;
-  const [table] = found({ paths: [path], ifExists: false, position }, world, isView);
+  const [table] = findTables({ paths: [path], ifExists: false, position }, ddl, isView);
   if (table === undefined) return;
   const text = command.text ?? undefined;
   if (column !== null && !table.columns.some(({ name }) => name === column)) {
@@ -191,110 +188,123 @@ function comment({ path, column, ...command }: CommentCommand, world: Definition
     one.name === column ? { ...one, comment: text } : one,
   );
   const after = column === null ? { ...table, comment: text } : { ...table, columns };
-  putTable(table, after, world.changes);
+  putTable(table, after, ddl.changes);
 }
 
-const isSchemaThere = (schema: Name | undefined, { schemas }: DefinitionWorld) =>
+const schemaExists = (schema: Name | undefined, { schemas }: DdlContext) =>
   schema?.text === "public" || schemas.some((one) => one.schema === schema?.text);
 
-function createTable(command: Of<"create-table">, world: DefinitionWorld): void {
+function createTable(command: Of<"create-table">, ddl: DdlContext): void {
   const { position, ifNotExists, constraints } = command;
-  const own = named(command.path, position, world);
+  const own = named(command.path, position, ddl);
   const { name } = own;
-  if (isIndexName(name, world.tables) || isTaken(name, world)) {
+  if (isIndexName(name, ddl.tables) || relationExists(name, ddl)) {
     if (ifNotExists) return;
-    throw exists(name, position);
+    throw duplicateRelation(name, position);
   }
-  const columns = command.columns.map((spec) => newColumn(spec, constraints, world));
-  const twice = columns.find((one, at) => columns.findIndex((c) => c.name === one.name) !== at);
-  if (twice !== undefined)
-    throw new SqlError("42701", `column "${twice.name}" specified more than once`, { position });
-  const space = world.newSpace("t");
-  const bare = { ...own, space, columns, primary: null, unique: [], indexes: [], checks: [] };
-  const shape = shapeOf(world);
+  const columns = command.columns.map((spec) => newColumn(spec, constraints, ddl));
+  const duplicate = columns.find((one, at) => columns.findIndex((c) => c.name === one.name) !== at);
+  if (duplicate !== undefined)
+    throw new SqlError("42701", `column "${duplicate.name}" specified more than once`, {
+      position,
+    });
+  const keyspace = ddl.newSpace("t");
+  const bare = {
+    ...own,
+    space: keyspace,
+    columns,
+    primary: null,
+    unique: [],
+    indexes: [],
+    checks: [],
+  };
+  const shape = constraintContext(ddl);
   // Add foreign keys last: they may reference a key of this table that is declared after them.
   const ordered = [...constraints].sort(
     (a, b) => Number(a.kind === "foreign") - Number(b.kind === "foreign"),
   );
   const table = ordered.reduce<TableDefinition>(
-    (known, one) => constrained(known, one, shape),
-    withQualifiedSequences(bare, undefined, world.relations),
+    (known, one) => withConstraint(known, one, shape),
+    withQualifiedSequences(bare, undefined, ddl.relations),
   );
-  checkExpressions(table, world);
-  putTable(undefined, table, world.changes);
-  referTo(table, world);
+  checkExpressions(table, ddl);
+  putTable(undefined, table, ddl.changes);
+  registerReferences(table, ddl);
 }
 
-function createIndex(command: Of<"create-index">, world: DefinitionWorld): void {
+function createIndex(command: Of<"create-index">, ddl: DdlContext): void {
   const { path, position, isUnique, ifNotExists } = command;
-  const table = writable(world.relations, { path, position }).table as KnownTable;
+  const table = resolveWritable(ddl.relations, { path, position }).table as VersionedTable;
   const names = command.columns.map(({ text }) => text);
-  const columns = placesOf(table, names, position);
-  const name = command.name ?? freeName(table, [titleOf(table), ...names, "idx"].join("_"));
-  const stored = nameIn(table.schema, name);
-  if (isIndexName(stored, world.tables) || isTaken(stored, world)) {
+  const columns = columnOrdinals(table, names, position);
+  const name =
+    command.name ?? unusedName(table, [unqualifiedName(table), ...names, "idx"].join("_"));
+  const stored = storedName(table.schema, name);
+  if (isIndexName(stored, ddl.tables) || relationExists(stored, ddl)) {
     if (ifNotExists) return;
-    throw exists(name, position);
+    throw duplicateRelation(name, position);
   }
-  const index = { name, columns, lookUp: newLookUp(table) };
+  const index = { name, columns, lookUp: newIndexStorageName(table) };
   if (!isUnique) {
     const { where } = command;
-    if (where !== null)
-      checkExpressions({ ...table, checks: [{ name, expression: where }] }, world);
+    if (where !== null) checkExpressions({ ...table, checks: [{ name, expression: where }] }, ddl);
     const partial = where === null ? index : { ...index, where };
-    putTable(table, { ...table, indexes: [...table.indexes, partial] }, world.changes);
+    putTable(table, { ...table, indexes: [...table.indexes, partial] }, ddl.changes);
     return;
   }
-  for (const place of columns) checkKeyColumn(table.columns[place] as TableColumn);
-  const unique = { ...index, space: world.newSpace("u"), isConstraint: false };
+  for (const ordinal of columns) checkKeyColumn(table.columns[ordinal] as TableColumn);
+  const unique = { ...index, space: ddl.newSpace("u"), isConstraint: false };
   const after = { ...table, unique: [...table.unique, unique] };
-  putTable(table, after, world.changes);
-  fitRows(table, after, world);
+  putTable(table, after, ddl.changes);
+  validateExistingRows(table, after, ddl);
 }
 
-function createView(command: CreateView, world: DefinitionWorld): void {
+function createView(command: CreateView, ddl: DdlContext): void {
   const { position, isReplacing } = command;
-  const own = named(command.path, position, world);
+  const own = named(command.path, position, ddl);
   const { name } = own;
-  const before = world.tables.find((table) => table.name === name);
+  const before = ddl.tables.find((table) => table.name === name);
   const mayReplace = isReplacing && before?.view !== undefined;
-  if (!mayReplace && (isIndexName(name, world.tables) || isTaken(name, world)))
-    throw exists(name, position);
-  const after = newView(command, { ...own, space: before?.space ?? world.newSpace("t") }, world);
+  if (!mayReplace && (isIndexName(name, ddl.tables) || relationExists(name, ddl)))
+    throw duplicateRelation(name, position);
+  const after = newView(command, { ...own, keyspace: before?.keyspace ?? ddl.newSpace("t") }, ddl);
   const isSame = (before?.columns ?? []).every(
     (column, at) =>
       column.name === after.columns[at]?.name && column.type === after.columns[at]?.type,
   );
-  if (!isSame || after.view?.uses.includes(name))
+  if (!isSame || after.view?.dependencies.includes(name))
     throw new SqlError("42P16", "cannot change names or types of view columns", {
       position,
       hint: "drop the view first",
     });
-  putTable(before, after, world.changes);
+  putTable(before, after, ddl.changes);
   // Conflict with a concurrent DROP or ALTER of a relation that the view reads.
-  for (const used of after.view?.uses ?? []) {
-    const table = world.tables.find((one) => one.name === used);
-    if (table !== undefined) world.changes.see(TABLES, used, table.version);
+  for (const used of after.view?.dependencies ?? []) {
+    const table = ddl.tables.find((one) => one.name === used);
+    if (table !== undefined) ddl.changes.guardVersion(TABLES, used, table.version);
   }
 }
 
 /** The views that depend on these relations, directly or transitively. */
-function viewsOf(names: ReadonlySet<string>, { tables }: DefinitionWorld): readonly KnownTable[] {
-  const found = tables.filter(
-    ({ name, view }) => !names.has(name) && view?.uses.some((one) => names.has(one)),
+function dependentViews(
+  names: ReadonlySet<string>,
+  { tables }: DdlContext,
+): readonly VersionedTable[] {
+  const findTables = tables.filter(
+    ({ name, view }) => !names.has(name) && view?.dependencies.some((one) => names.has(one)),
   );
-  if (found.length === 0) return [];
+  if (findTables.length === 0) return [];
   return [
-    ...found,
-    ...viewsOf(new Set([...names, ...found.map(({ name }) => name)]), {
+    ...findTables,
+    ...dependentViews(new Set([...names, ...findTables.map(({ name }) => name)]), {
       tables,
-    } as DefinitionWorld),
+    } as DdlContext),
   ];
 }
 
-function dropTables(command: DropCommand, world: DefinitionWorld): void {
-  const named = found(command, world, command.kind === "drop-view");
-  const views = viewsOf(new Set(named.map(({ name }) => name)), world);
+function dropTables(command: DropCommand, ddl: DdlContext): void {
+  const named = findTables(command, ddl, command.kind === "drop-view");
+  const views = dependentViews(new Set(named.map(({ name }) => name)), ddl);
   if (views.length > 0 && !command.isCascade) {
     const message = `cannot drop ${named[0]?.name} because other objects depend on it`;
     const detail = `view ${views[0]?.name} depends on it`;
@@ -302,14 +312,14 @@ function dropTables(command: DropCommand, world: DefinitionWorld): void {
     throw new SqlError("2BP01", message, { detail, hint });
   }
   // Guard all definitions, to conflict with a dependent object that is created concurrently.
-  const { changes, source } = world;
+  const { changes, source } = ddl;
   if (named.length > 0)
     changes.whole.push({ space: TABLES, prefix: "", ...source.many(TABLES, "") });
   const tables = [...named, ...views];
   const dropped = new Set(tables.map(({ name }) => name));
-  const shape = shapeOf(world);
+  const shape = constraintContext(ddl);
   for (const table of tables) {
-    const others = (table.referredBy ?? []).filter((name) => !dropped.has(name));
+    const others = (table.referencedBy ?? []).filter((name) => !dropped.has(name));
     if (others.length > 0 && !command.isCascade) {
       const message = `cannot drop table ${table.name} because other objects depend on it`;
       const detail = `A foreign key of table ${others[0]} references it.`;
@@ -319,51 +329,52 @@ function dropTables(command: DropCommand, world: DefinitionWorld): void {
     for (const name of others) {
       const before = shape.current(name, 1);
       const foreign = (before.foreign ?? []).filter(({ parent }) => parent !== table.name);
-      putTable(before, { ...before, foreign }, world.changes);
+      putTable(before, { ...before, foreign }, ddl.changes);
     }
   }
   for (const table of tables) {
-    forget(table, dropped, world);
-    putTable(table, undefined, world.changes);
+    unregisterReferences(table, dropped, ddl);
+    putTable(table, undefined, ddl.changes);
   }
 }
 
-function renameIndex(command: Of<"rename-index">, world: DefinitionWorld): void {
+function renameIndex(command: Of<"rename-index">, ddl: DdlContext): void {
   const { path, ifExists, name, position } = command;
   const before = path.at(-1)?.text;
-  const table = tableOfIndex(resolveName(path, world) ?? "", world.tables);
+  const table = tableOfIndex(resolveName(path, ddl) ?? "", ddl.tables);
   if (table === undefined) {
     if (ifExists) return;
     throw new SqlError("42P01", `relation "${before}" does not exist`, { position });
   }
-  const stored = nameIn(table.schema, name);
-  if (isIndexName(stored, world.tables) || isTaken(stored, world)) throw exists(name, position);
+  const stored = storedName(table.schema, name);
+  if (isIndexName(stored, ddl.tables) || relationExists(stored, ddl))
+    throw duplicateRelation(name, position);
   const named = <I extends TableIndex>(index: I): I =>
     index.name === before ? { ...index, name } : index;
   const { primary, unique, indexes } = table;
   const renamed = { unique: unique.map(named), indexes: indexes.map(named) };
-  putTable(table, { ...table, primary: primary && named(primary), ...renamed }, world.changes);
+  putTable(table, { ...table, primary: primary && named(primary), ...renamed }, ddl.changes);
 }
 
 function dropIndex(
   path: readonly Name[],
   { ifExists, position }: DropCommand,
-  world: DefinitionWorld,
+  ddl: DdlContext,
 ): void {
   const name = path.at(-1)?.text;
-  const isIt = (index: TableIndex) => index.name === name;
-  const table = tableOfIndex(resolveName(path, world) ?? "", world.tables);
+  const hasName = (index: TableIndex) => index.name === name;
+  const table = tableOfIndex(resolveName(path, ddl) ?? "", ddl.tables);
   if (table === undefined) {
     if (ifExists) return;
     throw new SqlError("42704", `index "${name}" does not exist`, { position });
   }
-  const unique = table.unique.find(isIt);
+  const unique = table.unique.find(hasName);
   if (table.primary?.name === name || unique?.isConstraint === true) {
     const message = `cannot drop index ${name} because constraint ${name} on table ${table.name} requires it`;
     throw new SqlError("2BP01", message, { position });
   }
-  checkUnreferred(unique, world.tables);
-  const others = <I extends TableIndex>(list: readonly I[]) => list.filter((one) => !isIt(one));
+  checkUnreferenced(unique, ddl.tables);
+  const others = <I extends TableIndex>(list: readonly I[]) => list.filter((one) => !hasName(one));
   const rest = { unique: others(table.unique), indexes: others(table.indexes) };
-  putTable(table, { ...table, ...rest }, world.changes);
+  putTable(table, { ...table, ...rest }, ddl.changes);
 }

@@ -1,26 +1,26 @@
 import { SqlError } from "../errors.js";
 import type { Cell } from "../types/items.js";
 import {
-  type KnownTable,
-  placeOf,
+  errorFieldsOf,
   TABLES,
   type TableDefinition,
   type TableIndex,
+  type VersionedTable,
 } from "./definition.js";
 import type { PreparedWrite } from "./prepare-write.js";
-import { WAS_THERE } from "./relation.js";
+import { UPDATED_MARKER } from "./relation.js";
 import type { RowSource } from "./row-changes.js";
 import {
-  checkRequired,
-  type KeeperWorld,
+  checkNotNull,
+  formatRow,
   type Row,
-  RowKeeper,
-  shown,
-  wholeRow,
+  RowWriter,
+  type RowWriterContext,
+  withMissingValues,
 } from "./row-keeper.js";
-import { keyOf, NOTHING, rowText, tokenOf, tokensOf } from "./row-text.js";
+import { ENCODED_NULL, encodeRow, encodeValue, indexKey, splitRow } from "./row-text.js";
 
-export interface WriteWorld extends KeeperWorld {
+export interface DmlContext extends RowWriterContext {
   readonly source: RowSource;
   /** The bound parameter values, by their names in the compiled SQL. */
   readonly given: Readonly<Record<string, Cell>>;
@@ -32,7 +32,7 @@ export interface WriteResult {
   readonly rows: readonly string[];
 }
 
-interface Placed {
+interface KeyedRow {
   readonly key: string;
   readonly row: Row;
 }
@@ -41,75 +41,77 @@ interface Placed {
 const ROWS_PER_CHECK = 5_000;
 
 /** Executes an INSERT, UPDATE or DELETE by adding its row changes to the context's write set. */
-export function runWrite(write: PreparedWrite, world: WriteWorld): WriteResult {
-  const { version, name } = write.table as KnownTable;
-  world.changes.see(TABLES, name, version);
-  return new Writer(write, world).run();
+export function executeDml(write: PreparedWrite, context: DmlContext): WriteResult {
+  const { version, name } = write.table as VersionedTable;
+  context.changes.guardVersion(TABLES, name, version);
+  return new DmlExecutor(write, context).run();
 }
 
-class Writer {
+class DmlExecutor {
   readonly #write: PreparedWrite;
   readonly #table: TableDefinition;
-  readonly #world: WriteWorld;
-  readonly #keeper: RowKeeper;
+  readonly #context: DmlContext;
+  readonly #rowWriter: RowWriter;
   /** Keys of the rows that this statement has inserted or updated. */
-  readonly #own = new Set<string>();
+  readonly #writtenKeys = new Set<string>();
 
-  constructor(write: PreparedWrite, world: WriteWorld) {
+  constructor(write: PreparedWrite, context: DmlContext) {
     this.#write = write;
     this.#table = write.table;
-    this.#world = world;
-    this.#keeper = new RowKeeper(world);
+    this.#context = context;
+    this.#rowWriter = new RowWriter(context);
   }
 
   run(): WriteResult {
-    const rows = this.#write.kind === "insert" ? this.#insert() : this.#change();
-    return { count: rows.length, rows: rows.map(rowText) };
+    const rows = this.#write.kind === "insert" ? this.#insert() : this.#updateOrDelete();
+    return { count: rows.length, rows: rows.map(encodeRow) };
   }
 
-  *#found(): Iterable<readonly Cell[]> {
-    const { source, given } = this.#world;
+  *#sourceRows(): Iterable<readonly Cell[]> {
+    const { source, given } = this.#context;
     for (const sql of this.#write.sources) yield* source.query(sql, given);
   }
 
-  #change(): readonly Row[] {
-    const { places, kind } = this.#write;
+  #updateOrDelete(): readonly Row[] {
+    const { places: ordinals, kind } = this.#write;
     const before = new Map<string, Row>();
-    const after: Placed[] = [];
-    for (const [key, data, ...cells] of this.#found()) {
+    const after: KeyedRow[] = [];
+    for (const [key, data, ...cells] of this.#sourceRows()) {
       // A join can return a target row several times; only the first match is used.
       if (before.has(key as string)) continue;
-      const row = wholeRow(this.#table, tokensOf(data as string));
+      const row = withMissingValues(this.#table, splitRow(data as string));
       before.set(key as string, row);
-      if (kind === "update") after.push({ key: key as string, row: this.#set(row, places, cells) });
+      if (kind === "update")
+        after.push({ key: key as string, row: this.#set(row, ordinals, cells) });
     }
     this.#check(after.map(({ row }) => row));
     // Remove all old rows first, so that an update can swap unique values between rows.
     const next = new Map(after.map(({ key, row }) => [key, row]));
-    for (const [key, row] of before) this.#keeper.remove(this.#table, key, row, next.get(key));
-    for (const { key, row } of after) this.#keeper.add(this.#table, row, key);
-    this.#keeper.settle();
+    for (const [key, row] of before) this.#rowWriter.remove(this.#table, key, row, next.get(key));
+    for (const { key, row } of after) this.#rowWriter.add(this.#table, row, key);
+    this.#rowWriter.enforceForeignKeys();
     return kind === "update" ? after.map(({ row }) => row) : [...before.values()];
   }
 
   #insert(): readonly Row[] {
-    const { places, conflict } = this.#write;
+    const { places: ordinals, conflict } = this.#write;
     const given: Row[] = [];
-    for (const cells of this.#found()) given.push(this.#set([], places, cells));
+    for (const cells of this.#sourceRows()) given.push(this.#set([], ordinals, cells));
     this.#check(given);
     const written: Row[] = [];
     for (const row of given) {
-      const rival = conflict === null ? undefined : this.#rivalOf(row, conflict.on);
-      const result = rival === undefined ? this.#addNew(row) : this.#meet(rival, row);
+      const conflicting = conflict === null ? undefined : this.#findConflict(row, conflict.on);
+      const result =
+        conflicting === undefined ? this.#addNew(row) : this.#resolveConflict(conflicting, row);
       if (result === undefined) continue;
-      written.push(rival === undefined ? result : [...result, WAS_THERE]);
+      written.push(conflicting === undefined ? result : [...result, UPDATED_MARKER]);
     }
-    this.#keeper.settle();
+    this.#rowWriter.enforceForeignKeys();
     return written;
   }
 
   #addNew(row: Row): Row {
-    this.#own.add(this.#keeper.add(this.#table, row, undefined));
+    this.#writtenKeys.add(this.#rowWriter.add(this.#table, row, undefined));
     return row;
   }
 
@@ -117,48 +119,48 @@ class Writer {
    * Applies the ON CONFLICT action.
    * @returns the updated row, or undefined if the existing row is left unchanged
    */
-  #meet({ key, row: old }: Placed, row: Row): Row | undefined {
+  #resolveConflict({ key, row: old }: KeyedRow, row: Row): Row | undefined {
     const { conflict } = this.#write;
-    const { source, given } = this.#world;
+    const { source, given } = this.#context;
     if (conflict === null || conflict.update === null) return undefined;
-    if (this.#own.has(key))
+    if (this.#writtenKeys.has(key))
       throw new SqlError("21000", "ON CONFLICT DO UPDATE command cannot affect row a second time", {
         hint: "Ensure that no rows proposed for insertion within the same command have duplicate constrained values.",
       });
-    const rows = { old: `[${rowText(old)}]`, rows: `[${rowText(row)}]` };
+    const rows = { old: `[${encodeRow(old)}]`, rows: `[${encodeRow(row)}]` };
     const [cells] = source.query(conflict.update, { ...given, ...rows });
     if (cells === undefined) return undefined;
     const result = this.#set(old, conflict.places, cells);
     this.#check([result]);
-    this.#keeper.remove(this.#table, key, old, result);
-    this.#own.add(this.#keeper.add(this.#table, result, key));
+    this.#rowWriter.remove(this.#table, key, old, result);
+    this.#writtenKeys.add(this.#rowWriter.add(this.#table, result, key));
     return result;
   }
 
-  #set(before: Row, places: readonly number[], cells: readonly Cell[]): Row {
+  #set(before: Row, ordinals: readonly number[], cells: readonly Cell[]): Row {
     const { columns } = this.#table;
-    const row = columns.map((_, place) => before[place] ?? NOTHING);
-    for (const [index, place] of places.entries()) {
-      const column = columns[place];
-      if (column !== undefined) row[place] = tokenOf(cells[index] ?? null, column);
+    const row = columns.map((_, ordinal) => before[ordinal] ?? ENCODED_NULL);
+    for (const [index, ordinal] of ordinals.entries()) {
+      const column = columns[ordinal];
+      if (column !== undefined) row[ordinal] = encodeValue(cells[index] ?? null, column);
     }
     return row;
   }
 
   #check(rows: readonly Row[]): void {
     const { name, checks } = this.#table;
-    for (const row of rows) checkRequired(this.#table, row);
+    for (const row of rows) checkNotNull(this.#table, row);
     if (this.#write.checks === null) return;
     for (let from = 0; from < rows.length; from += ROWS_PER_CHECK) {
       const part = rows.slice(from, from + ROWS_PER_CHECK);
-      const list = { rows: `[${part.map(rowText).join(",")}]` };
+      const list = { rows: `[${part.map(encodeRow).join(",")}]` };
       let at = 0;
-      for (const [broken] of this.#world.source.query(this.#write.checks, list)) {
-        const check = broken === null ? undefined : checks[Number(broken)];
+      for (const [violated] of this.#context.source.query(this.#write.checks, list)) {
+        const check = violated === null ? undefined : checks[Number(violated)];
         if (check !== undefined) {
           const message = `new row for relation "${name}" violates check constraint "${check.name}"`;
-          const detail = `Failing row contains (${shown(part[at] as Row)}).`;
-          const of = { constraint: check.name, ...placeOf(this.#table) };
+          const detail = `Failing row contains (${formatRow(part[at] as Row)}).`;
+          const of = { constraint: check.name, ...errorFieldsOf(this.#table) };
           throw new SqlError("23514", message, { detail, ...of });
         }
         at += 1;
@@ -167,21 +169,21 @@ class Writer {
   }
 
   /** Finds the row that conflicts on a primary or unique key. */
-  #rivalOf(row: Row, wanted: readonly TableIndex[] | null): Placed | undefined {
-    const { primary, unique, space } = this.#table;
-    const { changes } = this.#world;
-    const isMeant = (index: TableIndex) => wanted === null || wanted.includes(index);
+  #findConflict(row: Row, arbiters: readonly TableIndex[] | null): KeyedRow | undefined {
+    const { primary, unique, keyspace } = this.#table;
+    const { changes } = this.#context;
+    const isArbiter = (index: TableIndex) => arbiters === null || arbiters.includes(index);
     const keys: (string | undefined)[] = [];
-    if (primary !== null && isMeant(primary)) keys.push(keyOf(row, primary.columns));
-    for (const index of unique.filter(isMeant)) {
-      const entry = keyOf(row, index.columns);
-      const data = entry === undefined ? null : changes.get(index.space, entry);
+    if (primary !== null && isArbiter(primary)) keys.push(indexKey(row, primary.columns));
+    for (const index of unique.filter(isArbiter)) {
+      const entry = indexKey(row, index.columns);
+      const data = entry === undefined ? null : changes.get(index.keyspace, entry);
       keys.push(data === null ? undefined : rowOfEntry(data));
     }
     for (const key of keys) {
-      const data = key === undefined ? null : changes.get(space, key);
+      const data = key === undefined ? null : changes.get(keyspace, key);
       if (key !== undefined && data !== null)
-        return { key, row: wholeRow(this.#table, tokensOf(data)) };
+        return { key, row: withMissingValues(this.#table, splitRow(data)) };
     }
     return undefined;
   }

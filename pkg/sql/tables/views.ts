@@ -30,12 +30,12 @@ export function newView(
   named: Pick<TableDefinition, "name" | "schema" | "space">,
   { relations, context }: { readonly relations: Relations; readonly context: CastContext },
 ): TableDefinition {
-  const uses = new Set<string>();
+  const dependencies = new Set<string>();
   const bindings: Binding[] = [];
   const recording: Relations = {
     find: (path, at) => {
       const found = relations.find(path, at);
-      if (found.table !== undefined || found.view !== undefined) uses.add(found.name);
+      if (found.table !== undefined || found.view !== undefined) dependencies.add(found.name);
       const [name] = path;
       const schema = found.catalogSchema ?? found.schema;
       if (path.length === 1 && name !== undefined && schema !== undefined)
@@ -60,10 +60,10 @@ export function newView(
     default: null,
   }));
   for (const list of [outputs, own.map((column) => column.name)]) {
-    const twice = list.find((one, at) => list.indexOf(one) !== at);
-    if (twice !== undefined)
-      throw new SqlError("42701", `column "${twice}" specified more than once`, { position });
+    const duplicate = list.find((one, at) => list.indexOf(one) !== at);
+    if (duplicate !== undefined)
+      throw new SqlError("42701", `column "${duplicate}" specified more than once`, { position });
   }
-  const view = { text: withQualifiedRelations(text, bindings), outputs, uses: [...uses] };
+  const view = { text: withQualifiedRelations(text, bindings), outputs, uses: [...dependencies] };
   return { ...named, columns: own, primary: null, unique: [], indexes: [], checks: [], view };
 }

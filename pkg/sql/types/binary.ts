@@ -1,9 +1,9 @@
 import { SqlError, unsupported } from "../errors.js";
 import { packInterval, unpackInterval } from "./interval.js";
 import { packItems, unpackItems } from "./items.js";
-import { checkInteger, numericText, withZeros } from "./numbers.js";
+import { checkInteger, numericText, padScale } from "./numbers.js";
 import { type Cell, fromText, notNaN, type TextContext, toText } from "./text.js";
-import { elementOf, factsOf, isArray, type SqlType, typeOfOid } from "./types.js";
+import { elementOf, isArray, type SqlType, typeInfo, typeOfOid } from "./types.js";
 
 /** PostgreSQL's binary dates and timestamps count from 2000-01-01. */
 const EPOCH_DAYS = 10_957;
@@ -40,7 +40,7 @@ export function toBinary(
     case "float8":
       return sized(8, (b) => b.writeDoubleBE(Number(cell)));
     case "numeric":
-      return numericToBinary(withZeros(numericText(cell as number | bigint), scale));
+      return numericToBinary(padScale(numericText(cell as number | bigint), scale));
     case "date":
       return sized(4, (b) => b.writeInt32BE(Number(cell) - EPOCH_DAYS));
     case "timestamp":
@@ -133,7 +133,7 @@ function arrayToBinary(json: string, type: `${string}[]` & SqlType, context: Tex
   const head = sized(isEmpty ? 12 : 20, (buffer) => {
     buffer.writeInt32BE(isEmpty ? 0 : 1);
     buffer.writeInt32BE(items.includes(null) ? 1 : 0, 4);
-    buffer.writeUInt32BE(factsOf(element).oid, 8);
+    buffer.writeUInt32BE(typeInfo(element).oid, 8);
     if (isEmpty) return;
     buffer.writeInt32BE(items.length, 12);
     buffer.writeInt32BE(1, 16);

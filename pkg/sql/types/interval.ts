@@ -21,7 +21,7 @@ const DAY = 86_400_000_000n;
  * An interval's length in microseconds for comparisons, with 30 days per month and 24 hours per
  * day.
  */
-export function lengthOf({ months, days, micros }: Interval): bigint {
+export function intervalMicros({ months, days, micros }: Interval): bigint {
   return (BigInt(months) * 30n + BigInt(days)) * DAY + micros;
 }
 
@@ -146,13 +146,13 @@ export function intervalText({ months, days, micros }: Interval): string {
   }
   if (micros !== 0n || parts.length === 0) {
     const sign = micros < 0n ? "-" : isAfterNegative ? "+" : "";
-    parts.push(sign + clockText(micros < 0n ? -micros : micros));
+    parts.push(sign + timeText(micros < 0n ? -micros : micros));
   }
   return parts.join(" ");
 }
 
 /** Formats microseconds as `04:05:06.7`. The hours may exceed 24. */
-export function clockText(micros: bigint): string {
+export function timeText(micros: bigint): string {
   const two = (value: bigint) => String(value).padStart(2, "0");
   const seconds = micros / 1_000_000n;
   const clock = `${two(seconds / 3600n)}:${two((seconds / 60n) % 60n)}:${two(seconds % 60n)}`;

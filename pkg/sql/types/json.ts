@@ -1,11 +1,11 @@
-import { notA } from "./numbers.js";
+import { invalidInput } from "./numbers.js";
 
 /** @throws SqlError `22P02` */
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
-    throw notA(text.slice(0, 100), "json");
+    throw invalidInput(text.slice(0, 100), "json");
   }
 }
 

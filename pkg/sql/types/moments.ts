@@ -1,6 +1,6 @@
 import { civilOf, daysOf, resolveLocal, ValueError, zoneOffsetAt } from "../../values/index.js";
 import { SqlError } from "../errors.js";
-import { clockText } from "./interval.js";
+import { timeText } from "./interval.js";
 
 /**
  * A date is days since 1970 and a timestamp is microseconds since 1970, in UTC for `timestamptz`.
@@ -13,12 +13,12 @@ export const floorDiv = (a: bigint, b: bigint): bigint => {
   return a % b !== 0n && a < 0n !== b < 0n ? quotient - 1n : quotient;
 };
 
-export interface Moment {
+export interface DayAndTime {
   readonly days: number;
   readonly ofDay: bigint;
 }
 
-export function splitMicros(micros: bigint): Moment {
+export function splitMicros(micros: bigint): DayAndTime {
   const days = floorDiv(micros, DAY_MICROS);
   return { days: Number(days), ofDay: micros - days * DAY_MICROS };
 }
@@ -34,7 +34,7 @@ export function dateText(days: number): string {
 export function timestampText(micros: bigint, suffix = ""): string {
   const { days, ofDay } = splitMicros(micros);
   const text = dateText(days);
-  const clock = `${clockText(ofDay)}${suffix}`;
+  const clock = `${timeText(ofDay)}${suffix}`;
   return text.endsWith(" BC") ? `${text.slice(0, -3)} ${clock} BC` : `${text} ${clock}`;
 }
 
@@ -55,7 +55,7 @@ const SPECIAL: Readonly<Record<string, number>> = { today: 0, tomorrow: 1, yeste
  * @param now - the current time in microseconds, for `now` and `today`
  * @throws SqlError `22007` for invalid syntax, `22008` for a field out of range
  */
-export function parseMoment(text: string, type: string, now: bigint): Parsed {
+export function parseTimestamp(text: string, type: string, now: bigint): Parsed {
   const given = text.trim();
   const word = given.toLowerCase();
   if (word === "now") return { micros: now, offsetSeconds: 0 };
@@ -70,10 +70,10 @@ export function parseMoment(text: string, type: string, now: bigint): Parsed {
   const date = DATE.exec(given);
   const invalid = () => new SqlError("22007", `invalid input syntax for type ${type}: "${text}"`);
   if (date === null) throw invalid();
-  const isBefore = / BC$/i.test(given);
+  const isBc = / BC$/i.test(given);
   const rest = given.slice(date[0].length).replace(/ BC$/i, "");
   const [year, month, day] = date.slice(date[1] === undefined ? 4 : 1).map(Number);
-  const days = checkedDays({ year, month, day, isBefore, text });
+  const days = checkedDays({ year, month, day, isBefore: isBc, text });
   const clock = CLOCK.exec(rest);
   const zone = clock === null ? rest : rest.slice(clock[0].length);
   const micros = BigInt(days) * DAY_MICROS + (clock === null ? 0n : clockMicros(clock, text));
@@ -87,8 +87,8 @@ function checkedDays(given: {
   readonly isBefore: boolean;
   readonly text: string;
 }): number {
-  const { year = 0, month = 0, day = 0, isBefore, text } = given;
-  const days = daysOf(isBefore ? 1 - year : year, month, day);
+  const { year = 0, month = 0, day = 0, isBefore: isBc, text } = given;
+  const days = daysOf(isBc ? 1 - year : year, month, day);
   const civil = civilOf(days);
   if (year > 0 && civil.month === month && civil.day === day && year < 290_000) return days;
   throw new SqlError("22008", `date/time field value out of range: "${text}"`);
@@ -156,7 +156,7 @@ function inZone<T>(zone: string, find: () => T): T {
 }
 
 /** @throws SqlError `22007` */
-export function parseClock(text: string): bigint {
+export function parseTime(text: string): bigint {
   const found = CLOCK.exec(text.trim());
   if (found === null || found[0].length !== text.trim().length)
     throw new SqlError("22007", `invalid input syntax for type time: "${text}"`);

@@ -4,7 +4,7 @@ import { SqlError } from "../errors.js";
 export function floatText(value: number): string {
   if (Number.isNaN(value)) return "NaN";
   if (!Number.isFinite(value)) return value > 0 ? "Infinity" : "-Infinity";
-  return shaped(value, value.toExponential(), 15);
+  return formatFloat(value, value.toExponential(), 15);
 }
 
 /** Formats a `real` with the shortest digits that round-trip in single precision. */
@@ -13,15 +13,15 @@ export function realText(value: number): string {
   if (!Number.isFinite(single)) return floatText(single);
   for (let digits = 0; digits < 9; digits += 1) {
     const text = single.toExponential(digits);
-    if (Math.fround(Number(text)) === single) return shaped(Number(text), text, 6);
+    if (Math.fround(Number(text)) === single) return formatFloat(Number(text), text, 6);
   }
   return floatText(single);
 }
 
-function shaped(value: number, exponential: string, wholeDigitsMax: number): string {
+function formatFloat(value: number, exponential: string, integerDigitsMax: number): string {
   const [digits, power] = exponential.split("e") as [string, string];
   const exponent = Number(power);
-  if (exponent >= -4 && exponent < wholeDigitsMax) return plainText(value);
+  if (exponent >= -4 && exponent < integerDigitsMax) return plainText(value);
   const sign = exponent < 0 ? "-" : "+";
   return `${digits}e${sign}${String(Math.abs(exponent)).padStart(2, "0")}`;
 }
@@ -40,7 +40,7 @@ export function numericText(value: number | bigint): string {
  * Pads a number with trailing zeros.
  * @param scale - digits after the decimal point; undefined leaves the string unchanged
  */
-export function withZeros(text: string, scale: number | undefined): string {
+export function padScale(text: string, scale: number | undefined): string {
   if (scale === undefined || !/^-?\d/.test(text)) return text;
   const [, fraction = ""] = text.split(".");
   if (fraction.length >= scale) return text;
@@ -67,30 +67,30 @@ const BOUNDS = {
 
 /** @throws SqlError `22003` if the value is out of range for the type */
 export function checkInteger(value: bigint | number, type: "int2" | "int4" | "int8"): bigint {
-  const [least, most, title] = BOUNDS[type];
+  const [min, max, typeName] = BOUNDS[type];
   // SQLite turns an overflowing 64-bit result into a double.
-  if (typeof value === "bigint" && value >= least && value <= most) return value;
-  throw new SqlError("22003", `${title} out of range`);
+  if (typeof value === "bigint" && value >= min && value <= max) return value;
+  throw new SqlError("22003", `${typeName} out of range`);
 }
 
 /** @throws SqlError `22P02` */
 export function parseInteger(text: string, type: "int2" | "int4" | "int8"): bigint {
-  if (!/^\s*[+-]?\d+\s*$/.test(text)) throw notA(text, BOUNDS[type][2]);
+  if (!/^\s*[+-]?\d+\s*$/.test(text)) throw invalidInput(text, BOUNDS[type][2]);
   const value = BigInt(text.trim().replace("+", ""));
-  const [least, most, title] = BOUNDS[type];
-  if (value >= least && value <= most) return value;
-  throw new SqlError("22003", `value "${text}" is out of range for type ${title}`);
+  const [min, max, typeName] = BOUNDS[type];
+  if (value >= min && value <= max) return value;
+  throw new SqlError("22003", `value "${text}" is out of range for type ${typeName}`);
 }
 
 /** @throws SqlError `22P02` */
-export function parseFloatText(text: string, title: string): number {
+export function parseFloatText(text: string, typeName: string): number {
   const given = text.trim().toLowerCase();
   if (/^[+-]?inf(inity)?$/.test(given))
     return given.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
   if (given === "nan") return Number.NaN;
-  if (!/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/.test(given)) throw notA(text, title);
+  if (!/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/.test(given)) throw invalidInput(text, typeName);
   return Number(given);
 }
 
-export const notA = (text: string, title: string) =>
-  new SqlError("22P02", `invalid input syntax for type ${title}: "${text}"`);
+export const invalidInput = (text: string, typeName: string) =>
+  new SqlError("22P02", `invalid input syntax for type ${typeName}: "${text}"`);

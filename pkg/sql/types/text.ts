@@ -1,19 +1,13 @@
 import { SqlError, unsupported } from "../errors.js";
 import type { Encoding } from "./encodings.js";
-import {
-  clockText,
-  intervalText,
-  packInterval,
-  parseInterval,
-  unpackInterval,
-} from "./interval.js";
+import { intervalText, packInterval, parseInterval, timeText, unpackInterval } from "./interval.js";
 import { type Cell, type Item, packItems, unpackItems } from "./items.js";
 import { jsonbText, parseJson } from "./json.js";
-import { dateText, parseClock, parseMoment, splitMicros, timestampText } from "./moments.js";
+import { dateText, parseTime, parseTimestamp, splitMicros, timestampText } from "./moments.js";
 import {
   checkInteger,
   floatText,
-  notA,
+  invalidInput,
   numericText,
   parseFloatText,
   parseInteger,
@@ -60,7 +54,7 @@ export function toText(cell: Exclude<Cell, null>, type: SqlType, context: TextCo
     case "timestamptz":
       return timestampText(cell as bigint, "+00");
     case "time":
-      return clockText(cell as bigint);
+      return timeText(cell as bigint);
     case "interval":
       return intervalText(unpackInterval(cell as string));
     case "jsonb":
@@ -97,15 +91,15 @@ export function fromText(text: string, type: SqlType, context: TextContext): Exc
     case "numeric":
       return numericFrom(text);
     case "date":
-      return BigInt(splitMicros(parseMoment(text, "date", context.now).micros).days);
+      return BigInt(splitMicros(parseTimestamp(text, "date", context.now).micros).days);
     case "timestamp":
-      return parseMoment(text, "timestamp", context.now).micros;
+      return parseTimestamp(text, "timestamp", context.now).micros;
     case "timestamptz": {
-      const { micros, offsetSeconds = 0 } = parseMoment(text, type, context.now);
+      const { micros, offsetSeconds = 0 } = parseTimestamp(text, type, context.now);
       return micros - BigInt(offsetSeconds) * 1_000_000n;
     }
     case "time":
-      return parseClock(text);
+      return parseTime(text);
     case "interval":
       return packInterval(parseInterval(text));
     case "json":
@@ -131,7 +125,7 @@ export function fromText(text: string, type: SqlType, context: TextContext): Exc
 
 function oidFrom(text: string, type: BaseType, context: TextContext): bigint {
   if (/^\s*\d+\s*$/.test(text)) return BigInt(text);
-  if (type === "oid") throw notA(text, "oid");
+  if (type === "oid") throw invalidInput(text, "oid");
   return BigInt(context.oidOf(type, text));
 }
 
@@ -142,7 +136,7 @@ function boolFrom(text: string): bigint {
   if (given === "0" || given === "off" || given === "of") return 0n;
   if (given !== "" && ("true".startsWith(given) || "yes".startsWith(given))) return 1n;
   if (given !== "" && ("false".startsWith(given) || "no".startsWith(given))) return 0n;
-  throw notA(text, "boolean");
+  throw invalidInput(text, "boolean");
 }
 
 function numericFrom(text: string): bigint | number {
@@ -180,7 +174,7 @@ function bytesFrom(text: string): Uint8Array {
 
 function uuidFrom(text: string): string {
   const digits = text.trim().toLowerCase().replace(/[{}-]/g, "");
-  if (!/^[0-9a-f]{32}$/.test(digits)) throw notA(text, "uuid");
+  if (!/^[0-9a-f]{32}$/.test(digits)) throw invalidInput(text, "uuid");
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, "$1-$2-$3-$4-$5");
 }
 

@@ -1,5 +1,5 @@
 /** A type's `pg_type` attributes. Clients hard-code these OIDs. */
-export interface TypeFacts {
+export interface TypeInfo {
   readonly oid: number;
   readonly arrayOid: number;
   /** In bytes; -1 for variable length. */
@@ -10,7 +10,7 @@ export interface TypeFacts {
   readonly title: string;
 }
 
-const FACTS = {
+const TYPES = {
   bool: [16, 1000, 1, "B", "boolean"],
   bytea: [17, 1001, -1, "U", "bytea"],
   char: [18, 1002, 1, "Z", '"char"'],
@@ -43,11 +43,11 @@ const FACTS = {
   regrole: [4096, 4097, 4, "N", "regrole"],
 } as const satisfies Record<string, readonly [number, number, number, string, string]>;
 
-export type BaseType = keyof typeof FACTS;
+export type BaseType = keyof typeof TYPES;
 /** `unknown` is the type of a string literal or parameter until its context resolves it. */
 export type SqlType = BaseType | `${BaseType}[]` | "unknown";
 
-export const BASE_TYPES = Object.keys(FACTS) as readonly BaseType[];
+export const BASE_TYPES = Object.keys(TYPES) as readonly BaseType[];
 
 const ALIASES: Readonly<Record<string, BaseType>> = {
   boolean: "bool",
@@ -64,11 +64,11 @@ const ALIASES: Readonly<Record<string, BaseType>> = {
   string: "text",
 };
 
-export function factsOf(type: SqlType): TypeFacts {
+export function typeInfo(type: SqlType): TypeInfo {
   const base = type === "unknown" ? "text" : elementOf(type);
-  const [oid, arrayOid, size, category, title] = FACTS[base];
-  if (!isArray(type)) return { oid, arrayOid, size, category, title };
-  return { oid: arrayOid, arrayOid: 0, size: -1, category: "A", title: `${title}[]` };
+  const [oid, arrayOid, size, category, displayName] = TYPES[base];
+  if (!isArray(type)) return { oid, arrayOid, size, category, title: displayName };
+  return { oid: arrayOid, arrayOid: 0, size: -1, category: "A", title: `${displayName}[]` };
 }
 
 export const isArray = (type: SqlType): type is `${BaseType}[]` => type.endsWith("[]");
@@ -80,14 +80,14 @@ export function elementOf(type: SqlType): BaseType {
 
 /** @returns undefined for an unsupported type */
 export function typeNamed(name: string): BaseType | undefined {
-  if (Object.hasOwn(FACTS, name)) return name as BaseType;
+  if (Object.hasOwn(TYPES, name)) return name as BaseType;
   return Object.hasOwn(ALIASES, name) ? ALIASES[name] : undefined;
 }
 
 const OF_OID = new Map<number, SqlType>(
   BASE_TYPES.flatMap((type): [number, SqlType][] => [
-    [FACTS[type][0], type],
-    [FACTS[type][1], `${type}[]`],
+    [TYPES[type][0], type],
+    [TYPES[type][1], `${type}[]`],
   ]),
 );
 
@@ -96,19 +96,19 @@ export function typeOfOid(oid: number): SqlType | undefined {
   return oid === 0 || oid === 705 ? "unknown" : OF_OID.get(oid);
 }
 
-export const categoryOf = (type: SqlType): string => factsOf(type).category;
+export const categoryOf = (type: SqlType): string => typeInfo(type).category;
 
-const TEXTS = new Set<SqlType>(["text", "varchar", "bpchar", "name", "char"]);
-export const isText = (type: SqlType): boolean => TEXTS.has(type);
+const STRING_TYPES = new Set<SqlType>(["text", "varchar", "bpchar", "name", "char"]);
+export const isText = (type: SqlType): boolean => STRING_TYPES.has(type);
 
 const OIDS = new Set<SqlType>(["oid", "regproc", "regclass", "regtype", "regnamespace", "regrole"]);
 export const isOid = (type: SqlType): boolean => OIDS.has(type);
 
 /** The numeric types from narrowest to widest; mixed operands are promoted to the wider type. */
-const NUMBERS: readonly SqlType[] = ["int2", "int4", "int8", "numeric", "float4", "float8"];
-export const isNumber = (type: SqlType): boolean => NUMBERS.includes(type);
+const NUMERIC_TYPES: readonly SqlType[] = ["int2", "int4", "int8", "numeric", "float4", "float8"];
+export const isNumber = (type: SqlType): boolean => NUMERIC_TYPES.includes(type);
 export const isInteger = (type: SqlType): boolean =>
   type === "int2" || type === "int4" || type === "int8" || isOid(type);
 
-export const largerNumber = (a: SqlType, b: SqlType): SqlType =>
-  NUMBERS.indexOf(a) >= NUMBERS.indexOf(b) ? a : b;
+export const widerNumber = (a: SqlType, b: SqlType): SqlType =>
+  NUMERIC_TYPES.indexOf(a) >= NUMERIC_TYPES.indexOf(b) ? a : b;

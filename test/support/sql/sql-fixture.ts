@@ -20,7 +20,7 @@ import type {
 } from "../../../pkg/session/sql/protocol.js";
 import { type OpenRequest, SqlHost, type WriteRequest } from "../../../pkg/session/sql/sql-host.js";
 import { WrittenRows } from "../../../pkg/session/sql/written-rows.js";
-import { factsOf, SqlError, typeOfOid } from "../../../pkg/sql/index.js";
+import { SqlError, typeInfo, typeOfOid } from "../../../pkg/sql/index.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import {
   encodeRows,
@@ -168,7 +168,7 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
       const { columns } = unwrapResponse(host.describe(request));
       return (columns ?? []).map(({ name, typeOid }) => {
         const type = typeOfOid(typeOid);
-        return { name, type: type === undefined ? "?" : factsOf(type).title };
+        return { name, type: type === undefined ? "?" : typeInfo(type).title };
       });
     },
     /** Formats the result with one row per line, `|` between fields, and `NULL` for null. */
