@@ -61,7 +61,7 @@ export class HaAdminCommands {
   }
 
   /** Runs the command on `node`. Resolves with its result or its error. */
-  runOn(node: NodeId, command: AdminCommand): Promise<AdminResult> {
+  at(node: NodeId, command: AdminCommand): Promise<AdminResult> {
     const { self, nameOf, call } = this.#deps;
     if (node === self) return new Promise((settle) => this.#execute(command, settle));
     return callAdminCommand(nameOf(node), command, (message) =>
@@ -71,7 +71,7 @@ export class HaAdminCommands {
 
   /** Handles a command sent by another node. */
   handle(message: PeerMessage): Promise<PeerMessage> {
-    return handleAdminCommand(message, (command) => this.runOn(this.#deps.self, command));
+    return handleAdminCommand(message, (command) => this.at(this.#deps.self, command));
   }
 
   #toOutcome(response: Done | Refusal): AdminResult {

@@ -133,7 +133,7 @@ export class HaMode
       primary: () => this.leader(),
       position: () => this.bound().applied(),
       ask: (owner) => this.submitRequest({ kind: "read" }, owner),
-      runCommand: (node, command) => this.adminCommands.runOn(node, command),
+      runCommand: (node, command) => this.adminCommands.at(node, command),
       quarantine: () => this.verification.quarantine(),
     });
   }
@@ -159,7 +159,7 @@ export class HaMode
     return Promise.all(
       this.#deps.peers.map(async ({ id }) => ({
         node: this.#peers.nameOf(id),
-        response: await this.adminCommands.runOn(id, command),
+        response: await this.adminCommands.at(id, command),
       })),
     );
   }
@@ -339,7 +339,7 @@ export class HaMode
     const command = { action: DIAGNOSTICS_ACTION, args: {} };
     const ask = async ({ id }: PeerAddress) => ({
       node: id,
-      response: await this.adminCommands.runOn(id, command),
+      response: await this.adminCommands.at(id, command),
     });
     const others = await Promise.all(peers.map(ask));
     return this.#names.byName(toClusterDiagnostics(own.id, this.diagnostics(), others));

@@ -24,7 +24,7 @@ export interface HaReadsDeps {
   /** Requests a read index from the local core. */
   ask(owner: (response: { readonly index: LogIndex } | Refusal) => void): void;
   /** Runs an admin command on `node`. */
-  runCommand(node: NodeId, runCommand: AdminCommand): Promise<JsonValue | ReplicationError>;
+  runCommand(node: NodeId, command: AdminCommand): Promise<JsonValue | ReplicationError>;
   /** The error for strong reads while this replica is quarantined; otherwise undefined. */
   quarantine(): ReplicationError | undefined;
 }

@@ -51,7 +51,7 @@ function refusalOf(turn: Turn): Refusal | undefined {
 export function onStop(turn: Turn): void {
   if (turn.s.phase === "stopping") return;
   turn.s.phase = "stopping";
-  note(turn, "stopping", "asked to");
+  note(turn, "stopping", "shutdown requested");
   transferAtShutdown(turn);
 }
 

@@ -202,7 +202,7 @@ function onStop(state: StandaloneState): StandaloneStep {
   if (state.phase === "stopping") return { state, effects: [] };
   return {
     state: { ...state, phase: "stopping" },
-    effects: [{ kind: "note", event: "stopping", reason: "asked to" }],
+    effects: [{ kind: "note", event: "stopping", reason: "shutdown requested" }],
   };
 }
 
