@@ -477,7 +477,7 @@ it.each([
     const random = Object.create(world.random, {
       bytes: { value: (count: number) => new Uint8Array(count).fill(name.charCodeAt(1)) },
     });
-    const format = { facts: { level: 2, newest: 3 } };
+    const format = { current: { level: 2, newest: 3 } };
     return world.node(name, { network, random, format, secret, insecure: secret === undefined });
   };
   await world.run(node("n2").listen(() => Promise.reject(new ReplicationError("INVALID", "why"))));
