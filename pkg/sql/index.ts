@@ -56,12 +56,12 @@ export {
   type RowEncoder,
 } from "./row-encoder.js";
 export {
-  decodeDefinition,
   isSchema,
   SEQUENCES,
   TABLES,
   type VersionedTable,
 } from "./tables/definition.js";
+export { decodeDefinition } from "./tables/definition-codec.js";
 export { tableRelation } from "./tables/relation.js";
 export { type WriteSet, WriteSetBuilder } from "./tables/row-changes.js";
 export { executeDdl } from "./tables/run-definition.js";

@@ -81,12 +81,12 @@ export function runCalling(view: View, { sql }: PreparedQuery, given: Given): Wr
   return { tag: `SELECT ${rows.length}`, changes: NO_CHANGES, rows };
 }
 
-export function runDefining(view: View, command: DdlCommand, newSpace: NewName): Writing {
+export function runDefining(view: View, command: DdlCommand, newKeyspace: NewName): Writing {
   const { catalog: relations, tables, schemas } = view.look();
   const source = sourceOf(view.reader);
   const changes = new WriteSetBuilder(source);
   const { context } = parameterTypes({ text: view.context, types: [] });
-  const world = { relations, tables, schemas, context, source, changes, newSpace };
+  const world = { relations, tables, schemas, context, source, changes, newKeyspace };
   const tag = executeDdl(command, world);
   return { tag, changes: changes.result(), rows: [] };
 }

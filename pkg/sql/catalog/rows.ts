@@ -76,8 +76,8 @@ function* descriptions({ views }: CatalogSource): Iterable<Row> {
 const isDropped = ({ name }: Column) => name.startsWith("\0");
 
 function hasForeignKeys({ table }: Relation): boolean {
-  const { foreign = [], referencedBy: referredBy = [] } = table ?? {};
-  return foreign.length + referredBy.length > 0;
+  const { foreign = [], referencedBy = [] } = table ?? {};
+  return foreign.length + referencedBy.length > 0;
 }
 
 function* attributes({ views, parts: objects }: CatalogSource): Iterable<Row> {

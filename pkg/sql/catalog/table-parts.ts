@@ -312,7 +312,8 @@ export function* references({ parts: objects, database }: CatalogSource): Iterab
     const isTarget = ({ table, index, isPrimary }: TableObject) =>
       table.name === foreign.parent &&
       index !== undefined &&
-      ("space" in index ? index.space : isPrimary && table.keyspace) === foreign.parentKeyspace;
+      ("keyspace" in index ? index.keyspace : isPrimary && table.keyspace) ===
+        foreign.parentKeyspace;
     const target = objects.find(isTarget);
     yield {
       ...names(database, object),

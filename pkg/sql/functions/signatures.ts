@@ -332,12 +332,17 @@ for (const [text, kind] of [
   [AGGREGATES, "aggregate"],
   [WINDOWS, "window"],
 ] as const) {
-  for (const [, name, list, gives, sql] of text.matchAll(
+  for (const [, name, list, resultType, sql] of text.matchAll(
     /^(\w+)\((.*?)\) ([\w[\]]+)(?: = (.+))?$/gm,
   )) {
-    const takes = (list as string).split(", ").filter((type) => type !== "");
-    const places = takes.map((_, at) => `$${at + 1}`).join(", ");
-    const signature = { takes, gives: gives as string, sql: sql ?? `_${name}(${places})`, kind };
+    const parameterTypes = (list as string).split(", ").filter((type) => type !== "");
+    const placeholders = parameterTypes.map((_, at) => `$${at + 1}`).join(", ");
+    const signature = {
+      parameterTypes,
+      resultType: resultType as string,
+      sql: sql ?? `_${name}(${placeholders})`,
+      kind,
+    };
     const others = SIGNATURES.get(name as string);
     if (others === undefined) SIGNATURES.set(name as string, [signature]);
     else others.push(signature);
@@ -388,11 +393,11 @@ function undefinedFunction(name: string, args: readonly Typed[], position: numbe
 const typeNames = (args: readonly Typed[]) =>
   args.map(({ type }) => (type === "unknown" ? type : typeInfo(type).title)).join(", ");
 
-function costOf({ parameterTypes: takes }: Signature, args: readonly Typed[]): number | undefined {
-  if (takes.length !== args.length) return undefined;
+function costOf({ parameterTypes }: Signature, args: readonly Typed[]): number | undefined {
+  if (parameterTypes.length !== args.length) return undefined;
   let cost = 0;
   for (const [at, { type }] of args.entries()) {
-    const more = costOfOne(type, takes[at] as string);
+    const more = costOfOne(type, parameterTypes[at] as string);
     if (more === undefined) return undefined;
     cost += more;
   }

@@ -138,7 +138,7 @@ function applyAction(table: TableDefinition, step: AlterAction, ddl: DdlContext)
       if (existing?.sequence !== undefined)
         throw new SqlError("55000", `column "${step.column}" is already an identity column`);
       const { isAlways } = step;
-      return withColumnChange(table, step, { sequence: ddl.newSpace("t"), isAlways });
+      return withColumnChange(table, step, { sequence: ddl.newKeyspace("t"), isAlways });
     }
     case "drop-identity":
       return withoutIdentity(table, step);
@@ -196,8 +196,8 @@ function withMissingValue(
   // Evaluate only the new column's default: other defaults could advance sequences.
   const { defaults } = checkExpressions({ ...table, columns: [column], checks: [] }, ddl);
   const [cells] = ddl.source.query(defaults, {});
-  const missing = encodeValue(cells?.[0] ?? null, column);
-  return missing === ENCODED_NULL ? column : { ...column, missingValue: missing };
+  const missingValue = encodeValue(cells?.[0] ?? null, column);
+  return missingValue === ENCODED_NULL ? column : { ...column, missingValue };
 }
 
 /** ALTER COLUMN TYPE. The table is rewritten, so the column no longer needs a missing value. */
@@ -405,12 +405,12 @@ function withTableRenamed(
       path.map((part, at) => (at === path.length - 2 ? localName : part.text)),
     ),
   }));
-  const referredBy = (table.referencedBy ?? []).map((one) => (one === table.name ? name : one));
+  const referencedBy = (table.referencedBy ?? []).map((one) => (one === table.name ? name : one));
   return {
     ...table,
     name,
     checks,
-    referencedBy: referredBy,
+    referencedBy,
     foreign: retargetForeignKeys(table, table.name, name),
   };
 }

@@ -14,7 +14,7 @@ import { checkKeyColumn } from "./row-text.js";
 
 export interface ConstraintContext {
   /** Generates a name that no keyspace has ever had. */
-  readonly newSpace: (kind: "t" | "u") => string;
+  readonly newKeyspace: (kind: "t" | "u") => string;
   /**
    * Resolves a table name to its stored form.
    * @param own - the table being defined
@@ -41,7 +41,7 @@ const SERIALS: Readonly<Record<string, string>> = {
 export function newColumn(
   { name, type }: ColumnSpec,
   constraints: readonly ConstraintSpec[],
-  { newSpace }: Pick<ConstraintContext, "newSpace">,
+  { newKeyspace }: Pick<ConstraintContext, "newKeyspace">,
 ): TableColumn {
   const own = constraints.filter((one) => "column" in one && one.column === name);
   const identity = own.find((one) => one.kind === "identity");
@@ -53,7 +53,7 @@ export function newColumn(
     ...columnType(serial === undefined ? type : { ...type, name: serial }),
     isNotNull: hasSequence || own.some(({ kind }) => kind === "not-null"),
     default: defaults.at(-1) ?? null,
-    ...(hasSequence ? { sequence: newSpace("t") } : {}),
+    ...(hasSequence ? { sequence: newKeyspace("t") } : {}),
     ...(identity === undefined ? {} : { isAlways: identity.isAlways }),
   };
 }
@@ -89,17 +89,17 @@ export function withConstraint(
     case "foreign": {
       const foreign = foreignKey(table, constraint, context);
       const isSelfReference = foreign.parent === table.name;
-      const referredBy = isSelfReference ? { referredBy: withReferrer(table, table.name) } : {};
-      return { ...table, ...referredBy, foreign: [...(table.foreign ?? []), foreign] };
+      const referencedBy = isSelfReference ? { referencedBy: withReferrer(table, table.name) } : {};
+      return { ...table, ...referencedBy, foreign: [...(table.foreign ?? []), foreign] };
     }
     case "unique": {
       const columns = keyColumns(table, constraint.columns, position);
       const index = {
         name: nameOr(constraint.columns, "key"),
         columns,
-        lookUp: newIndexStorageName(table),
+        storageName: newIndexStorageName(table),
       };
-      const unique = { ...index, space: context.newSpace("u"), isConstraint: true };
+      const unique = { ...index, keyspace: context.newKeyspace("u"), isConstraint: true };
       return { ...table, unique: [...table.unique, unique] };
     }
     case "primary": {
@@ -135,12 +135,17 @@ export function withPrimary(
 ): TableDefinition {
   const { columns, primary } = withConstraint(table, constraint, context);
   if (primary === null) return table;
-  const index = { ...primary, space: context.newSpace("u"), isConstraint: true, isPrimary: true };
+  const index = {
+    ...primary,
+    keyspace: context.newKeyspace("u"),
+    isConstraint: true,
+    isPrimary: true,
+  };
   return { ...table, columns, unique: [...table.unique, index] };
 }
 
-export const withReferrer = ({ referencedBy: referredBy = [] }: TableDefinition, name: string) => [
-  ...new Set([...referredBy, name]),
+export const withReferrer = ({ referencedBy = [] }: TableDefinition, name: string) => [
+  ...new Set([...referencedBy, name]),
 ];
 
 type ForeignKeySpec = Extract<ConstraintSpec, { readonly kind: "foreign" }>;
@@ -185,7 +190,7 @@ function foreignKey(
     parent: name,
     parentColumns: target.columns,
     parentKeyspace: isPrimary ? parent.keyspace : (unique?.keyspace as string),
-    keyspace: context.newSpace("u"),
+    keyspace: context.newKeyspace("u"),
     onDelete: spec.onDelete,
     onUpdate: spec.onUpdate,
   };
@@ -244,7 +249,7 @@ export function unusedName(table: TableDefinition, requested: string): string {
 
 /** Generates the storage name of a new index. The numbers of dropped indexes are reused. */
 export function newIndexStorageName(table: TableDefinition): string {
-  const taken = new Set(indexesOf(table).map(({ storageName: lookUp }) => lookUp));
+  const taken = new Set(indexesOf(table).map(({ storageName }) => storageName));
   let number = 1;
   while (taken.has(`${table.keyspace}_${number}`)) number += 1;
   return `${table.keyspace}_${number}`;

@@ -4,17 +4,17 @@ import { SqlError } from "../errors.js";
 import type { Name } from "../parser/tree.js";
 import type { ConstraintContext } from "./constraints.js";
 import {
-  decodeDefinition,
   indexesOf,
   storedName,
   TABLES,
   type TableDefinition,
   type VersionedTable,
 } from "./definition.js";
+import { decodeDefinition } from "./definition-codec.js";
 import { resolveWritable } from "./prepare-write.js";
 import type { RowSource, WriteSetBuilder } from "./row-changes.js";
 
-export interface DdlContext extends Pick<ConstraintContext, "newSpace"> {
+export interface DdlContext extends Pick<ConstraintContext, "newKeyspace"> {
   readonly relations: Catalog;
   readonly tables: readonly VersionedTable[];
   /** The user-defined schemas; `public` is not included. */
@@ -26,9 +26,9 @@ export interface DdlContext extends Pick<ConstraintContext, "newSpace"> {
 
 /** Resolves tables with the changes that this statement has made so far. */
 export function constraintContext(ddl: DdlContext): ConstraintContext {
-  const { changes, newSpace, relations, tables } = ddl;
+  const { changes, newKeyspace, relations, tables } = ddl;
   return {
-    newSpace,
+    newKeyspace,
     resolve: (path, own) => resolveName(path, ddl, own) ?? resolveOrThrow(path, ddl),
     current: (name, position) => {
       const data = changes.get(TABLES, name);

@@ -128,17 +128,6 @@ export const TABLES = "tables";
 /** The keyspace whose rows tell the storage which keyspaces and secondary indexes to maintain. */
 export const INDEX_DEFINITIONS = "look_ups";
 
-/** Its version is that of the row that keeps it. */
-export function encodeDefinition(table: TableDefinition & { readonly version?: number }): string {
-  const { version: _, ...definition } = table;
-  return JSON.stringify([JSON.stringify(definition)]);
-}
-
-export function decodeDefinition(data: string, version: number): VersionedTable {
-  const [text] = JSON.parse(data) as readonly [string];
-  return { ...(JSON.parse(text) as TableDefinition), version };
-}
-
 /** The keyspace that stores each sequence's first unreserved value. */
 export const SEQUENCES = "sequences";
 
@@ -155,5 +144,5 @@ export const indexesOf = ({ primary, unique, indexes }: TableDefinition): readon
 
 export const keyspacesOf = (table: TableDefinition): readonly string[] => [
   table.keyspace,
-  ...[...table.unique, ...(table.foreign ?? [])].map(({ keyspace: space }) => space),
+  ...[...table.unique, ...(table.foreign ?? [])].map(({ keyspace }) => keyspace),
 ];

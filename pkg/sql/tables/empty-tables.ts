@@ -32,7 +32,7 @@ export function truncateTables(
   for (const table of next) {
     const foreign = (table.foreign ?? []).map((one) => ({
       ...one,
-      target: keyspaces.get(one.parentKeyspace) ?? one.parentKeyspace,
+      parentKeyspace: keyspaces.get(one.parentKeyspace) ?? one.parentKeyspace,
     }));
     putTable(tables.get(table.name), { ...table, foreign }, ddl.changes);
   }
@@ -45,19 +45,19 @@ export function truncateTables(
 function truncated(
   table: VersionedTable,
   isRestarted: boolean,
-  { newSpace }: DdlContext,
+  { newKeyspace }: DdlContext,
   keyspaces: Map<string, string>,
 ): TableDefinition {
-  const keyspace = newSpace("t");
+  const keyspace = newKeyspace("t");
   keyspaces.set(table.keyspace, keyspace);
   const withStorageName = <I extends TableIndex>(index: I, at: number): I => ({
     ...index,
     storageName: `${keyspace}_${at}`,
   });
   const unique = table.unique.map((one, at) => {
-    const own = newSpace("u");
+    const own = newKeyspace("u");
     keyspaces.set(one.keyspace, own);
-    return { ...withStorageName(one, at + 2), space: own };
+    return { ...withStorageName(one, at + 2), keyspace: own };
   });
   return {
     ...table,
@@ -65,10 +65,10 @@ function truncated(
     primary: table.primary && withStorageName(table.primary, 1),
     unique,
     indexes: table.indexes.map((one, at) => withStorageName(one, at + 2 + unique.length)),
-    foreign: (table.foreign ?? []).map((one) => ({ ...one, space: newSpace("u") })),
+    foreign: (table.foreign ?? []).map((one) => ({ ...one, keyspace: newKeyspace("u") })),
     columns: table.columns.map((column) =>
       isRestarted && column.sequence !== undefined
-        ? { ...column, sequence: newSpace("t") }
+        ? { ...column, sequence: newKeyspace("t") }
         : column,
     ),
   };

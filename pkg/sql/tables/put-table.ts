@@ -1,5 +1,4 @@
 import {
-  encodeDefinition,
   INDEX_DEFINITIONS,
   indexesOf,
   keyspacesOf,
@@ -7,6 +6,7 @@ import {
   TABLES,
   type TableDefinition,
 } from "./definition.js";
+import { encodeDefinition } from "./definition-codec.js";
 import type { WriteSetBuilder } from "./row-changes.js";
 
 /** The storage's definitions of a table's keyspaces and secondary indexes, by name. */
@@ -14,8 +14,8 @@ function storageDefinitions(table: TableDefinition): ReadonlyMap<string, string>
   return new Map([
     ...keyspacesOf(table).map((keyspace) => [keyspace, JSON.stringify([keyspace])] as const),
     ...indexesOf(table).map(
-      ({ storageName: lookUp, columns }) =>
-        [lookUp, JSON.stringify([table.keyspace, ...columns])] as const,
+      ({ storageName, columns }) =>
+        [storageName, JSON.stringify([table.keyspace, ...columns])] as const,
     ),
   ]);
 }

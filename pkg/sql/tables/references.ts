@@ -25,19 +25,19 @@ export function unregisterReferences(
   for (const { parent } of table.foreign ?? []) {
     if (dropped.has(parent) || parent === table.name) continue;
     const before = constraintContext(ddl).current(parent, 1);
-    const referredBy = (before.referencedBy ?? []).filter((name) => name !== table.name);
-    putTable(before, { ...before, referencedBy: referredBy }, ddl.changes);
+    const referencedBy = (before.referencedBy ?? []).filter((name) => name !== table.name);
+    putTable(before, { ...before, referencedBy }, ddl.changes);
   }
 }
 
 /** @throws SqlError `2BP01` if a foreign key depends on the index */
 export function checkUnreferenced(
-  index: Pick<UniqueIndex, "name" | "space"> | undefined,
+  index: Pick<UniqueIndex, "name" | "keyspace"> | undefined,
   tables: readonly TableDefinition[],
 ): void {
   if (index === undefined) return;
   const child = tables.find((one) =>
-    one.foreign?.some(({ parentKeyspace: target }) => target === index.keyspace),
+    one.foreign?.some(({ parentKeyspace }) => parentKeyspace === index.keyspace),
   );
   if (child === undefined) return;
   const message = `cannot drop ${index.name} because a foreign key of table ${child.name} depends on it`;

@@ -12,11 +12,11 @@ const itemOf = (data: string, ordinal: number) =>
 
 /** @param data - an SQL expression for the encoded row */
 const columnsOf = ({ columns }: TableDefinition, data: string) =>
-  columns.map(({ type, missingValue: missing }, at) => {
+  columns.map(({ type, missingValue }, at) => {
     const item =
-      missing === undefined
+      missingValue === undefined
         ? itemOf(data, at)
-        : `iif(json_array_length(${data}) > ${at}, ${itemOf(data, at)}, json_extract(${quoteText(`[${missing}]`)}, '$[0]'))`;
+        : `iif(json_array_length(${data}) > ${at}, ${itemOf(data, at)}, json_extract(${quoteText(`[${missingValue}]`)}, '$[0]'))`;
     return `${type === "bytea" ? `unhex(${item})` : item} AS c${at + 1}`;
   });
 

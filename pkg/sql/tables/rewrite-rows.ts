@@ -23,15 +23,15 @@ export function rewriteRows(
   rewritten: readonly RewrittenColumn[],
   ddl: DdlContext,
 ): void {
-  const { source, changes, relations, context, tables, newSpace } = ddl;
+  const { source, changes, relations, context, tables, newKeyspace } = ddl;
   const ordinals = rewritten.map(({ name }) => after.columns.findIndex((one) => one.name === name));
   const values = rewritten.map(({ value }, at): Expression => {
     const column = after.columns[ordinals[at] as number] as TableDefinition["columns"][number];
     return { kind: "assigned", of: value, column, position: value.position };
   });
   const columns = after.columns.map((column, ordinal) => {
-    const missing = before.columns[ordinal]?.missingValue;
-    return missing === undefined ? column : { ...column, missingValue: missing };
+    const missingValue = before.columns[ordinal]?.missingValue;
+    return missingValue === undefined ? column : { ...column, missingValue };
   });
   const update = {
     kind: "update",
@@ -43,7 +43,7 @@ export function rewriteRows(
     returning: null,
   } as const;
   // Existing rows keep their row keys.
-  const dml = { source, changes, tables, given: {}, newKey: () => newSpace("t") };
+  const dml = { source, changes, tables, given: {}, newKey: () => newKeyspace("t") };
   const { count } = executeDml(update, dml);
   for (const { sequence } of after.columns.slice(before.columns.length))
     if (sequence !== undefined)

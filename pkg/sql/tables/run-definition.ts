@@ -9,7 +9,6 @@ import {
   withConstraint,
 } from "./constraints.js";
 import {
-  encodeDefinition,
   qualifiedPath,
   schemaDefinition,
   storedName,
@@ -20,6 +19,7 @@ import {
   unqualifiedName,
   type VersionedTable,
 } from "./definition.js";
+import { encodeDefinition } from "./definition-codec.js";
 import {
   constraintContext,
   type DdlContext,
@@ -208,10 +208,10 @@ function createTable(command: Of<"create-table">, ddl: DdlContext): void {
     throw new SqlError("42701", `column "${duplicate.name}" specified more than once`, {
       position,
     });
-  const keyspace = ddl.newSpace("t");
+  const keyspace = ddl.newKeyspace("t");
   const bare = {
     ...own,
-    space: keyspace,
+    keyspace,
     columns,
     primary: null,
     unique: [],
@@ -244,7 +244,7 @@ function createIndex(command: Of<"create-index">, ddl: DdlContext): void {
     if (ifNotExists) return;
     throw duplicateRelation(name, position);
   }
-  const index = { name, columns, lookUp: newIndexStorageName(table) };
+  const index = { name, columns, storageName: newIndexStorageName(table) };
   if (!isUnique) {
     const { where } = command;
     if (where !== null) checkExpressions({ ...table, checks: [{ name, expression: where }] }, ddl);
@@ -253,7 +253,7 @@ function createIndex(command: Of<"create-index">, ddl: DdlContext): void {
     return;
   }
   for (const ordinal of columns) checkKeyColumn(table.columns[ordinal] as TableColumn);
-  const unique = { ...index, space: ddl.newSpace("u"), isConstraint: false };
+  const unique = { ...index, keyspace: ddl.newKeyspace("u"), isConstraint: false };
   const after = { ...table, unique: [...table.unique, unique] };
   putTable(table, after, ddl.changes);
   validateExistingRows(table, after, ddl);
@@ -267,7 +267,11 @@ function createView(command: CreateView, ddl: DdlContext): void {
   const mayReplace = isReplacing && before?.view !== undefined;
   if (!mayReplace && (isIndexName(name, ddl.tables) || relationExists(name, ddl)))
     throw duplicateRelation(name, position);
-  const after = newView(command, { ...own, keyspace: before?.keyspace ?? ddl.newSpace("t") }, ddl);
+  const after = newView(
+    command,
+    { ...own, keyspace: before?.keyspace ?? ddl.newKeyspace("t") },
+    ddl,
+  );
   const isSame = (before?.columns ?? []).every(
     (column, at) =>
       column.name === after.columns[at]?.name && column.type === after.columns[at]?.type,

@@ -27,7 +27,7 @@ export function viewRelation(table: TableDefinition): Relation {
  */
 export function newView(
   { select, text, columns: names, position }: CreateView,
-  named: Pick<TableDefinition, "name" | "schema" | "space">,
+  named: Pick<TableDefinition, "name" | "schema" | "keyspace">,
   { relations, context }: { readonly relations: Relations; readonly context: CastContext },
 ): TableDefinition {
   const dependencies = new Set<string>();
@@ -64,6 +64,10 @@ export function newView(
     if (duplicate !== undefined)
       throw new SqlError("42701", `column "${duplicate}" specified more than once`, { position });
   }
-  const view = { text: withQualifiedRelations(text, bindings), outputs, uses: [...dependencies] };
+  const view = {
+    text: withQualifiedRelations(text, bindings),
+    outputs,
+    dependencies: [...dependencies],
+  };
   return { ...named, columns: own, primary: null, unique: [], indexes: [], checks: [], view };
 }

@@ -1,0 +1,24 @@
+import { invertNames, renameKeys } from "../../base/index.js";
+import type { TableDefinition, VersionedTable } from "./definition.js";
+
+/** The fields whose stored name differs from their name in the code, at any depth of a definition. */
+const STORED_NAMES = {
+  keyspace: "space",
+  storageName: "lookUp",
+  parentKeyspace: "target",
+  missingValue: "missing",
+  referencedBy: "referredBy",
+  dependencies: "uses",
+} as const;
+const CODE_NAMES = invertNames(STORED_NAMES);
+
+/** Encodes a definition as a row with one JSON string. The version is the row's own and is not stored in it. */
+export function encodeDefinition(table: TableDefinition & { readonly version?: number }): string {
+  const { version: _, ...definition } = table;
+  return JSON.stringify([JSON.stringify(renameKeys(definition, STORED_NAMES))]);
+}
+
+export function decodeDefinition(data: string, version: number): VersionedTable {
+  const [text] = JSON.parse(data) as readonly [string];
+  return { ...(renameKeys(JSON.parse(text), CODE_NAMES) as TableDefinition), version };
+}
