@@ -76,6 +76,9 @@ function* copyRecords(scanner: Scanner, dialect: PostgresCsv | PostgresText): Ge
 type ScanDialect = Dialect & { readonly delimiter: string };
 type Field = string | null;
 
+const LF = 0x0a;
+const CR = 0x0d;
+
 /** Enough for `skipLine` to see a delimiter hint or an end-of-data marker. */
 const LOOKAHEAD_CHARS = 16;
 
@@ -268,11 +271,12 @@ const CONTROL_ESCAPES: Readonly<Record<string, string>> = {
 
 /** The offset of the next delimiter, line ending or `special` character, or the length of the text. */
 function endOfPlainText(text: string, from: number, delimiter: string, special: string): number {
+  const delimiterCode = delimiter.charCodeAt(0);
+  const specialCode = special.charCodeAt(0);
   let at = from;
   for (; at < text.length; at += 1) {
-    const character = text[at];
-    if (character === delimiter || character === special) break;
-    if (character === "\n" || character === "\r") break;
+    const code = text.charCodeAt(at);
+    if (code === delimiterCode || code === specialCode || code === LF || code === CR) break;
   }
   return at;
 }
@@ -288,7 +292,7 @@ export function countLineEndings(text: string, from: number, to: number): number
   let count = 0;
   for (let at = from; at < to; at += 1) {
     const code = text.charCodeAt(at);
-    if (code === 10 || (code === 13 && text.charCodeAt(at + 1) !== 10)) count += 1;
+    if (code === LF || (code === CR && text.charCodeAt(at + 1) !== LF)) count += 1;
   }
   return count;
 }

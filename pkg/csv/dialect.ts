@@ -1,3 +1,4 @@
+/** Delimiters and quotes are single UTF-16 code units. */
 export type Dialect = FileCsv | PostgresCsv | PostgresText;
 
 /**

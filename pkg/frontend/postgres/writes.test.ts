@@ -163,6 +163,7 @@ describe("COPY … FROM STDIN", () => {
     ["", "Müller\n", "latin1", "22021"],
     ["csv", "Müller\n", "latin1", "22021"],
     ["", "\\374\n", "utf8", "22021"],
+    ["csv", "a\0\n", "utf8", "22021"],
     ["csv", "a\nb\rc\n", "utf8", "22P04"],
     ["csv", '"a\n', "utf8", "22P04"],
   ] as const)(

@@ -71,14 +71,21 @@ function onLine<T>(line: number, convert: () => T): T {
 }
 
 function decodeInput(bytes: Buffer, encoding: Encoding): string {
+  const decode = (input: Buffer) => {
+    if (!input.includes(0)) return encoding.decode(input);
+    const message = `invalid byte sequence for encoding "${encoding.name}": 0x00`;
+    throw new SqlError("22021", message, {
+      hint: "remove NUL bytes, or convert the input from UTF-16",
+    });
+  };
   try {
-    return encoding.decode(bytes);
+    return decode(bytes);
   } catch (error) {
     for (const [index, line] of bytes
       .toString("latin1")
       .split(/\r\n?|\n/)
       .entries())
-      onLine(index + 1, () => encoding.decode(Buffer.from(`${line}\n`, "latin1")));
+      onLine(index + 1, () => decode(Buffer.from(`${line}\n`, "latin1")));
     throw error;
   }
 }
