@@ -10,14 +10,16 @@ import type { Locked } from "./written-rows.js";
 
 /** What must hold beside the rows that a statement changes, and what goes as a whole. */
 export function stepsOf({
-  versionGuards: seen,
-  existenceGuards: there,
-  whole,
+  versionGuards,
+  existenceGuards,
+  rangeGuards,
   drop,
 }: WriteSet): UncommittedSteps {
-  const rows = seen.map(({ space, key, version }): RowStep => ({ space, key, if: { version } }));
-  const needed = there.map((row): RowStep => ({ ...row, if: { exists: true } }));
-  return { guards: [...rows, ...needed, ...whole], drop };
+  const rows = versionGuards.map(
+    ({ space, key, version }): RowStep => ({ space, key, if: { version } }),
+  );
+  const needed = existenceGuards.map((row): RowStep => ({ ...row, if: { exists: true } }));
+  return { guards: [...rows, ...needed, ...rangeGuards], drop };
 }
 
 /** @returns undefined if nothing is left to be written */
@@ -44,27 +46,22 @@ export function withChosen(
 ): WriteSet {
   if (chosen.length === 0) return changes;
   const changed = new Set(changes.rows.map(nameOfRow));
-  const seen = chosen
+  const versionGuards = chosen
     .filter((row) => !changed.has(nameOfRow(row)))
     .map(({ space, key }) => ({ space, key, version: rows.row(space, key).version }));
-  return { ...changes, versionGuards: [...changes.versionGuards, ...seen] };
+  return { ...changes, versionGuards: [...changes.versionGuards, ...versionGuards] };
 }
 
 /** By which names others of this node wait for what a statement changes, or relies on. */
-export function locksOf({
-  rows,
-  versionGuards: seen,
-  whole,
-  insertedRanges: parts,
-}: WriteSet): Locked {
+export function locksOf({ rows, versionGuards, rangeGuards, insertedRanges }: WriteSet): Locked {
   // Definitions are made independently of each other: versions decide there.
-  const relied = whole.filter(({ space }) => space !== TABLES);
-  const definitions = seen.filter(({ space }) => space === TABLES);
+  const relied = rangeGuards.filter(({ space }) => space !== TABLES);
+  const definitions = versionGuards.filter(({ space }) => space === TABLES);
   return {
     keys: [...rows.map(nameOfRow), ...relied.map(({ space, prefix }) => `${space}\0${prefix}`)],
     shared: [
       ...definitions.map(nameOfRow),
-      ...parts.map(({ space, prefix }) => `${space}\0${prefix}`),
+      ...insertedRanges.map(({ space, prefix }) => `${space}\0${prefix}`),
     ],
   };
 }

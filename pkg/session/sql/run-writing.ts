@@ -33,7 +33,7 @@ export const NO_CHANGES: WriteSet = {
   rows: [],
   versionGuards: [],
   existenceGuards: [],
-  whole: [],
+  rangeGuards: [],
   insertedRanges: [],
   drop: [],
 };

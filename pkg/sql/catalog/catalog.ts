@@ -37,7 +37,7 @@ interface Contents {
   readonly schemas: ReadonlyMap<string, number>;
   readonly byOid: ReadonlyMap<number, Relation>;
   /** Indexes, constraints and sequences of tables. */
-  readonly parts: ReadonlyMap<number, TableObject>;
+  readonly objects: ReadonlyMap<number, TableObject>;
   /** The OIDs of relations, indexes and sequences, keyed by schema and name. */
   readonly oids: ReadonlyMap<string, number>;
 }
@@ -71,7 +71,7 @@ function contentsOf(relations: readonly Relation[], userSchemas: readonly string
     views,
     schemas,
     byOid,
-    parts: new Map(objects.map((object) => [object.oid, object])),
+    objects: new Map(objects.map((object) => [object.oid, object])),
     oids,
   };
 }
@@ -151,11 +151,11 @@ export class Catalog implements Relations {
     const make = CATALOG_ROWS[table];
     if (found === undefined || make === undefined) return;
     const views = [...this.#contents.byOid].map(([oid, view]) => ({ oid, view }));
-    const objects = [...this.#contents.parts.values()];
+    const objects = [...this.#contents.objects.values()];
     for (const row of make({
       ...source,
       views,
-      parts: objects,
+      objects,
       schemas: this.#contents.schemas,
     }) as Iterable<Row>)
       yield toCells(found, row);
@@ -165,13 +165,13 @@ export class Catalog implements Relations {
     if (oid === 0) return "-";
     if (type === "regtype") {
       const known = typeOfOid(oid);
-      return known === undefined ? String(oid) : typeInfo(known).title;
+      return known === undefined ? String(oid) : typeInfo(known).displayName;
     }
     if (type === "regnamespace")
       return [...this.#contents.schemas].find(([, known]) => known === oid)?.[0] ?? String(oid);
     if (type !== "regclass") return String(oid);
     const view = this.#contents.byOid.get(oid);
-    const object = this.#contents.parts.get(oid);
+    const object = this.#contents.objects.get(oid);
     const name =
       view === undefined ? (object?.name ?? CATALOG_NAMES.get(oid)) : unqualifiedName(view);
     if (name === undefined) return String(oid);
@@ -220,7 +220,7 @@ export class Catalog implements Relations {
       const message = `column "${column}" of relation "${known?.name ?? table}" does not exist`;
       throw new SqlError("42703", message);
     }
-    for (const object of this.#contents.parts.values())
+    for (const object of this.#contents.objects.values())
       if (object.kind === "sequence" && object.tableOid === oid && object.column === ordinal)
         return qualified(object.table.schema, object.name);
     return undefined;
@@ -249,10 +249,10 @@ export class Catalog implements Relations {
     const { last, schema } = splitName(text);
     const schemas = schema === undefined ? this.searchPath : [schema];
     const oid = this.#oidIn(schemas, unquoted(last)) ?? this.#oidIn(schemas, last);
-    if (oid !== undefined) return this.#contents.parts.get(oid);
+    if (oid !== undefined) return this.#contents.objects.get(oid);
     if (schema !== undefined || this.searchPath.join() !== "public") return undefined;
     // Column defaults stored by earlier releases name sequences of other schemas without the schema.
-    const [only, ...others] = [...this.#contents.parts.values()].filter(
+    const [only, ...others] = [...this.#contents.objects.values()].filter(
       ({ kind, name }) => kind === "sequence" && name === last,
     );
     return others.length === 0 ? only : undefined;
@@ -266,7 +266,7 @@ export class Catalog implements Relations {
 
   /** The definition of an index or constraint. With `column` (from 1), only that column's name. */
   objectDefinition(oid: number, column = 0): string | undefined {
-    const object = this.#contents.parts.get(oid);
+    const object = this.#contents.objects.get(oid);
     const tableNamed = (name: string) =>
       this.#contents.views.find((view) => view.name === name)?.table as TableDefinition;
     return object && objectDefinition(object, tableNamed, column);

@@ -37,7 +37,7 @@ type Rows = (source: CatalogSource) => Iterable<Row>;
 const collated = (type: SqlType) => ["text", "varchar", "bpchar"].includes(type);
 
 function* classes(source: CatalogSource): Iterable<Row> {
-  const { views, parts: objects, schemas } = source;
+  const { views, objects, schemas } = source;
   for (const { oid, view } of views)
     yield {
       oid,
@@ -80,7 +80,7 @@ function hasForeignKeys({ table }: Relation): boolean {
   return foreign.length + referencedBy.length > 0;
 }
 
-function* attributes({ views, parts: objects }: CatalogSource): Iterable<Row> {
+function* attributes({ views, objects }: CatalogSource): Iterable<Row> {
   for (const { oid, view } of views)
     for (const [at, column] of view.columns.entries()) {
       if (isDropped(column)) continue;
@@ -202,7 +202,7 @@ function* informationColumns(source: CatalogSource): Iterable<Row> {
   for (const one of source.views)
     for (const [at, { name, type }] of one.view.columns.entries()) {
       if (name.startsWith("\0")) continue;
-      const { title } = typeInfo(type);
+      const { displayName: title } = typeInfo(type);
       const column = one.view.table?.columns[at];
       yield {
         ...view(source, one.view),
@@ -311,7 +311,7 @@ export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
         sequence_catalog: source.database,
         sequence_schema: object.table.schema ?? "public",
         sequence_name: object.name,
-        data_type: typeInfo(type).title,
+        data_type: typeInfo(type).displayName,
         numeric_precision: BITS[type as "int4"],
         numeric_precision_radix: 2,
         numeric_scale: 0,
@@ -325,7 +325,7 @@ export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
     { oid: HEAP, amname: "heap", amtype: "t" },
     { oid: 403, amname: "btree", amtype: "i" },
   ],
-  "pg_catalog.pg_tables": ({ views, user, parts: objects }) =>
+  "pg_catalog.pg_tables": ({ views, user, objects }) =>
     views.filter(isTable).map(({ oid, view }) => ({
       schemaname: view.schema ?? "public",
       tablename: unqualifiedName(view),

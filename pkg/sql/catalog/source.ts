@@ -22,7 +22,7 @@ export interface TableObject {
 /** The data from which catalog rows are generated. */
 export interface CatalogSource {
   /** The indexes, constraints and sequences of all tables. */
-  readonly parts: readonly TableObject[];
+  readonly objects: readonly TableObject[];
   readonly views: readonly { readonly oid: number; readonly view: Relation }[];
   /** Schema OIDs by name. */
   readonly schemas: ReadonlyMap<string, number>;

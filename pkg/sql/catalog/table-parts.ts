@@ -137,7 +137,7 @@ const attributeNumbers = ({ index, foreign }: TableObject) =>
 
 const isSequence = ({ kind }: TableObject) => kind === "sequence";
 
-export function* objectClasses({ parts: objects, schemas }: CatalogSource): Iterable<Row> {
+export function* objectClasses({ objects, schemas }: CatalogSource): Iterable<Row> {
   const schemaOf = ({ table }: TableObject) => schemas.get(table.schema ?? "public") as number;
   for (const object of objects.filter(isSequence))
     yield {
@@ -169,7 +169,7 @@ export function* objectClasses({ parts: objects, schemas }: CatalogSource): Iter
     };
 }
 
-export function* indexes({ parts: objects }: CatalogSource): Iterable<Row> {
+export function* indexes({ objects }: CatalogSource): Iterable<Row> {
   for (const object of objects.filter(isIndex)) {
     const ordinals = attributeNumbers(object);
     const zeros = ordinals.map(() => 0).join(" ");
@@ -200,7 +200,7 @@ function typeOfConstraint({ isPrimary, isUnique, foreign }: TableObject) {
 
 const ACTION_LETTERS = { none: "a", cascade: "c", null: "n" };
 
-export function* constraints({ parts: objects, views, schemas }: CatalogSource): Iterable<Row> {
+export function* constraints({ objects, views, schemas }: CatalogSource): Iterable<Row> {
   for (const object of objects.filter(isConstraint)) {
     const { foreign } = object;
     const parent = views.find(({ view }) => view.name === foreign?.parent);
@@ -246,12 +246,12 @@ export function defaultOf(table: TableDefinition, column: TableColumn): string |
   const [, literal] = /^'((?:[^']|'')*)'$/.exec(text) ?? [];
   if (literal === undefined) return text;
   const isPlain = (type === "int4" || type === "bool") && !literal.startsWith("-");
-  return isPlain ? literal : `${text}::${type === "bpchar" ? type : typeInfo(type).title}`;
+  return isPlain ? literal : `${text}::${type === "bpchar" ? type : typeInfo(type).displayName}`;
 }
 
 const WORDS = { p: "PRIMARY KEY", u: "UNIQUE", c: "CHECK", f: "FOREIGN KEY" };
 
-export function* tableConstraints({ parts: objects, database }: CatalogSource): Iterable<Row> {
+export function* tableConstraints({ objects, database }: CatalogSource): Iterable<Row> {
   for (const object of objects.filter(isConstraint))
     yield {
       ...names(database, object),
@@ -271,7 +271,7 @@ const names = (database: string, { name, table }: TableObject): Row => ({
   table_name: unqualifiedName(table),
 });
 
-export function* keyColumns({ parts: objects, database }: CatalogSource): Iterable<Row> {
+export function* keyColumns({ objects, database }: CatalogSource): Iterable<Row> {
   for (const object of objects.filter(isConstraint))
     for (const [at, ordinal] of attributeNumbers(object).entries())
       yield {
@@ -285,7 +285,7 @@ export function* keyColumns({ parts: objects, database }: CatalogSource): Iterab
 /**
  * `constraint_column_usage`: a constraint's columns, or the referenced columns of a foreign key.
  */
-export function* usedColumns({ parts: objects, views, database }: CatalogSource): Iterable<Row> {
+export function* usedColumns({ objects, views, database }: CatalogSource): Iterable<Row> {
   for (const object of objects.filter(isConstraint)) {
     const { foreign } = object;
     const table =
@@ -305,7 +305,7 @@ export function* usedColumns({ parts: objects, views, database }: CatalogSource)
 
 const ACTION_WORDS = { none: "NO ACTION", cascade: "CASCADE", null: "SET NULL" };
 
-export function* references({ parts: objects, database }: CatalogSource): Iterable<Row> {
+export function* references({ objects, database }: CatalogSource): Iterable<Row> {
   for (const object of objects.filter(isConstraint)) {
     const { foreign } = object;
     if (foreign === undefined) continue;
@@ -327,7 +327,7 @@ export function* references({ parts: objects, database }: CatalogSource): Iterab
   }
 }
 
-export const checks = ({ parts: objects, database }: CatalogSource): readonly Row[] =>
+export const checks = ({ objects, database }: CatalogSource): readonly Row[] =>
   objects.flatMap((object) =>
     object.expression === undefined
       ? []
@@ -337,7 +337,7 @@ export const checks = ({ parts: objects, database }: CatalogSource): readonly Ro
 const LARGEST = { int2: 32_767, int4: 2_147_483_647 } as const;
 
 /** The sequences of serial and identity columns. All start at 1 and increment by 1. */
-export const sequences = ({ parts: objects }: CatalogSource) =>
+export const sequences = ({ objects }: CatalogSource) =>
   objects.filter(isSequence).map((object) => {
     const { type } = object.table.columns[object.column as number] as TableColumn;
     const last = type === "int2" || type === "int4" ? BigInt(LARGEST[type]) : 2n ** 63n - 1n;
@@ -356,7 +356,7 @@ export const sequenceRows = (source: CatalogSource): readonly Row[] =>
   }));
 
 /** `pg_depend`: each sequence depends on the column that owns it. */
-export const dependencies = ({ parts: objects }: CatalogSource): readonly Row[] =>
+export const dependencies = ({ objects }: CatalogSource): readonly Row[] =>
   objects.filter(isSequence).map(({ oid, tableOid, column, table }) => ({
     classid: PG_CLASS_OID,
     objid: oid,
@@ -367,7 +367,7 @@ export const dependencies = ({ parts: objects }: CatalogSource): readonly Row[] 
     deptype: table.columns[column as number]?.isAlways === undefined ? "a" : "i",
   }));
 
-export const indexDefinitions = ({ parts: objects }: CatalogSource): readonly Row[] =>
+export const indexDefinitions = ({ objects }: CatalogSource): readonly Row[] =>
   objects.filter(isIndex).map((object) => ({
     schemaname: object.table.schema ?? "public",
     tablename: unqualifiedName(object.table),

@@ -74,7 +74,7 @@ export function cast(given: Typed, type: SqlType, context: CastContext): Typed {
   if (value.type === type) return value;
   const sql = castSql(value, type);
   if (sql !== undefined) return { sql, type };
-  const [from, to] = [typeInfo(value.type).title, typeInfo(type).title];
+  const [from, to] = [typeInfo(value.type).displayName, typeInfo(type).displayName];
   throw new SqlError("42846", `cannot cast type ${from} to ${to}`);
 }
 
@@ -86,7 +86,7 @@ export function assign(given: Typed, column: Column, context: CastContext): Type
   const needsCast = isText(from) || isExplicit(from) !== isExplicit(to);
   const sql = needsCast && !isText(to) ? undefined : castSql(value, to);
   if (sql !== undefined) return { sql, type: to };
-  const [wanted, found] = [typeInfo(to).title, typeInfo(from).title];
+  const [wanted, found] = [typeInfo(to).displayName, typeInfo(from).displayName];
   const message = `column "${column.name}" is of type ${wanted} but expression is of type ${found}`;
   const hint = "You will need to rewrite or cast the expression.";
   throw new SqlError("42804", message, { hint });
@@ -158,7 +158,7 @@ export function shorten(value: Typed, { modifiers, position }: TypeRef): Typed {
     const unit = 10 ** (6 - first);
     return { ...value, sql: `((${value.sql} + ${Math.floor(unit / 2)}) / ${unit} * ${unit})` };
   }
-  throw unsupported(`A length of the type ${typeInfo(value.type).title}`, position);
+  throw unsupported(`A length of the type ${typeInfo(value.type).displayName}`, position);
 }
 
 /**

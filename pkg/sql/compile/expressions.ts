@@ -56,7 +56,7 @@ export abstract class ExpressionCompiler {
   condition(expression: Expression, scope: Scope, place: string): string {
     const value = decide(this.compile(expression, scope), "bool", this.context);
     if (value.type === "bool") return value.sql;
-    const message = `argument of ${place} must be type boolean, not type ${typeInfo(value.type).title}`;
+    const message = `argument of ${place} must be type boolean, not type ${typeInfo(value.type).displayName}`;
     throw new SqlError("42804", message, { position: expression.position });
   }
 
@@ -282,7 +282,7 @@ export abstract class ExpressionCompiler {
     const type = values.reduce<SqlType>((known, value) => {
       const common = commonType(known, value.type);
       if (common !== undefined) return common;
-      const titles = [known, value.type].map((one) => typeInfo(one).title).join(" and ");
+      const titles = [known, value.type].map((one) => typeInfo(one).displayName).join(" and ");
       throw new SqlError("42804", `${what} types ${titles} cannot be matched`, { position });
     }, "unknown");
     const wanted = type === "unknown" ? "text" : type;
@@ -312,7 +312,7 @@ export abstract class ExpressionCompiler {
       };
     }
     if (!isArray(list.type))
-      throw new SqlError("42804", `cannot subscript type ${typeInfo(list.type).title}`, {
+      throw new SqlError("42804", `cannot subscript type ${typeInfo(list.type).displayName}`, {
         position: of.position,
       });
     // The subscript is evaluated once: it may be volatile.

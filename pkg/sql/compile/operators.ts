@@ -30,7 +30,7 @@ export function operate(
 }
 
 function noOperator(operator: string, left: Typed, right: Typed, position: number): SqlError {
-  const title = ({ type }: Typed) => (type === "unknown" ? type : typeInfo(type).title);
+  const title = ({ type }: Typed) => (type === "unknown" ? type : typeInfo(type).displayName);
   const message = `operator does not exist: ${title(left)} ${operator} ${title(right)}`;
   return new SqlError("42883", message, { position, hint: "add casts, if the types can be cast" });
 }
@@ -78,7 +78,7 @@ export function comparable(
   const isEquality = operator === "=" || operator === "<>" || operator.startsWith("IS");
   if (type === undefined || type === "json") throw noOperator(operator, left, right, position);
   if (!isEquality && (UNORDERED.has(type) || isArray(type)))
-    throw unsupported(`The order of ${typeInfo(type).title}`, position, "compare its parts");
+    throw unsupported(`The order of ${typeInfo(type).displayName}`, position, "compare its parts");
   return [sortable(asType(left, type, context)), sortable(asType(right, type, context))];
 }
 
@@ -95,7 +95,11 @@ export const sortable = ({ sql, type }: Typed) =>
 
 export function checkSortable({ type }: Typed, position: number): void {
   if (UNORDERED.has(type) || isArray(type))
-    throw unsupported(`Ordering by ${typeInfo(type).title}`, position, "order by one of its parts");
+    throw unsupported(
+      `Ordering by ${typeInfo(type).displayName}`,
+      position,
+      "order by one of its parts",
+    );
 }
 
 type Family = (

@@ -391,7 +391,7 @@ function undefinedFunction(name: string, args: readonly Typed[], position: numbe
 }
 
 const typeNames = (args: readonly Typed[]) =>
-  args.map(({ type }) => (type === "unknown" ? type : typeInfo(type).title)).join(", ");
+  args.map(({ type }) => (type === "unknown" ? type : typeInfo(type).displayName)).join(", ");
 
 function costOf({ parameterTypes }: Signature, args: readonly Typed[]): number | undefined {
   if (parameterTypes.length !== args.length) return undefined;

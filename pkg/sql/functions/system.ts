@@ -121,7 +121,7 @@ function catalogFunctions(context: FunctionContext): Readonly<Record<string, Sql
     format_type: (oid: bigint, modifier: bigint) => {
       const type = typeOfOid(Number(oid));
       if (type === undefined || type === "unknown") return "???";
-      const [name = "", ...more] = typeInfo(type).title.split(/(?= with)/);
+      const [name = "", ...more] = typeInfo(type).displayName.split(/(?= with)/);
       return name + modifierText(type, Number(modifier)) + more.join("");
     },
     to_regclass: (name: string) => oidOrNull(() => context.oidOf("regclass", name)),

@@ -239,7 +239,7 @@ function checkDefault(existing: TableColumn, next: TableColumn, { context }: Ddl
     assign({ sql: "", type: existing.type }, next, context);
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
-    const { title: localName } = typeInfo(next.type);
+    const { displayName: localName } = typeInfo(next.type);
     const message = `default for column "${existing.name}" cannot be cast automatically to type ${localName}`;
     throw new SqlError("42804", message, {
       hint: "drop the default first, and set it again afterwards",

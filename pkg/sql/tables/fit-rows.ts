@@ -90,5 +90,5 @@ export function validateExistingRows(
       throw new SqlError("23514", message, { constraint, ...errorFieldsOf(after) });
     }
   }
-  changes.whole.push({ space: before.keyspace, prefix: "", count, version: newest });
+  changes.rangeGuards.push({ space: before.keyspace, prefix: "", count, version: newest });
 }

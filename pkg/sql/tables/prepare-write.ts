@@ -38,7 +38,7 @@ export interface PreparedConflict {
    * columns, or no row if its WHERE fails. Null for `DO NOTHING`.
    */
   readonly update: string | null;
-  readonly places: readonly number[];
+  readonly assignedColumns: readonly number[];
 }
 
 /** An INSERT, UPDATE or DELETE, compiled to read-only queries that compute the changed rows. */
@@ -50,7 +50,7 @@ export interface PreparedWrite {
    * row's key and data, followed for UPDATE by the assigned columns.
    */
   readonly sources: readonly string[];
-  readonly places: readonly number[];
+  readonly assignedColumns: readonly number[];
   /**
    * Query over `@rows` that returns, for each row, the index of the first violated CHECK, or null.
    */
@@ -283,7 +283,10 @@ class WriteCompiler {
     const own = [ROW_KEY, ROW_DATA].map((name) => column(position, this.#name, name));
     const sources = [relation(TARGET, this.#name, position), ...from];
     const core = this.#core([...own, ...values], sources, where, position);
-    return { sources: [this.#compile(withOuter(asSelect(core), into)).sql], places: ordinals };
+    return {
+      sources: [this.#compile(withOuter(asSelect(core), into)).sql],
+      assignedColumns: ordinals,
+    };
   }
 
   #checkOnce(set: readonly Assignment[], ordinals: readonly number[]): void {
@@ -295,7 +298,7 @@ class WriteCompiler {
 
   #conflict({ on, set, where, position }: OnConflict): PreparedConflict {
     const arbiters = on === null ? null : this.#arbiters(on, position);
-    if (set === null) return { on: arbiters, update: null, places: [] };
+    if (set === null) return { on: arbiters, update: null, assignedColumns: [] };
     if (arbiters === null) {
       const message = "ON CONFLICT DO UPDATE requires inference specification or constraint name";
       throw new SqlError("42601", message, {
@@ -308,7 +311,7 @@ class WriteCompiler {
     const values = set.map(({ value }, index) => this.#assigned(value, ordinals[index] as number));
     const from = [relation(OLD, this.#name, position), relation(GIVEN, "excluded", position)];
     const { sql } = this.#compile(asSelect(this.#core(values, from, where, position)));
-    return { on: arbiters, update: sql, places: ordinals };
+    return { on: arbiters, update: sql, assignedColumns: ordinals };
   }
 
   #arbiters(on: Exclude<OnConflict["on"], null>, position: number): readonly TableIndex[] {

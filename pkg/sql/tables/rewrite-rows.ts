@@ -48,7 +48,11 @@ export function rewriteRows(
   for (const { sequence } of after.columns.slice(before.columns.length))
     if (sequence !== undefined)
       changes.set(SEQUENCES, sequence, JSON.stringify([String(count + 1)]));
-  changes.whole.push({ space: before.keyspace, prefix: "", ...source.many(before.keyspace, "") });
+  changes.rangeGuards.push({
+    space: before.keyspace,
+    prefix: "",
+    ...source.many(before.keyspace, ""),
+  });
 }
 
 /** Turns an assignment cast error into PostgreSQL's ALTER TABLE error, which suggests USING. */

@@ -37,7 +37,7 @@ export interface WriteSet {
   /** Rows that must still exist, with any content. */
   readonly existenceGuards: readonly Pick<ChangedRow, "space" | "key">[];
   /** Scanned key ranges, which must have no inserted, updated or deleted rows. */
-  readonly whole: readonly RangeGuard[];
+  readonly rangeGuards: readonly RangeGuard[];
   /**
    * Key ranges that the statement inserts into. They are locked in shared mode against range
    * guards.
@@ -61,7 +61,7 @@ export class WriteSetBuilder {
   readonly #rows = new Map<string, ChangedRow & { readonly before: string | null }>();
   readonly #versionGuards = new Map<string, Omit<ChangedRow, "data">>();
   readonly #existenceGuards = new Map<string, Pick<ChangedRow, "space" | "key">>();
-  readonly whole: RangeGuard[] = [];
+  readonly rangeGuards: RangeGuard[] = [];
   readonly #insertedRanges = new Map<string, Pick<RangeGuard, "space" | "prefix">>();
   readonly drop = new Set<string>();
 
@@ -96,7 +96,7 @@ export class WriteSetBuilder {
 
   /** Returns the data of all rows with the prefix, and guards the range against phantoms. */
   under(space: string, prefix: string): readonly string[] {
-    this.whole.push({ space, prefix, ...this.#source.many(space, prefix) });
+    this.rangeGuards.push({ space, prefix, ...this.#source.many(space, prefix) });
     const found = new Map<string, string | null>(this.#source.under(space, prefix));
     for (const row of this.#rows.values())
       if (row.space === space && row.key.startsWith(prefix)) found.set(row.key, row.data);
@@ -112,7 +112,7 @@ export class WriteSetBuilder {
         .filter(([id]) => !this.#rows.has(id))
         .map(([, row]) => row),
       existenceGuards: [...this.#existenceGuards.values()],
-      whole: this.whole,
+      rangeGuards: this.rangeGuards,
       insertedRanges: [...this.#insertedRanges.values()],
       drop: [...this.drop],
     };

@@ -49,7 +49,8 @@ export function encodeValue(cell: Cell, column: TableColumn): EncodedValue {
   if (type === "numeric") return encodeNumeric(cell, modifiers);
   if (type === "float4") return encodeFloat(Math.fround(Number(cell)));
   if (type === "float8") return encodeFloat(Number(cell));
-  if (typeof cell !== "bigint") throw new SqlError("22003", `${typeInfo(type).title} out of range`);
+  if (typeof cell !== "bigint")
+    throw new SqlError("22003", `${typeInfo(type).displayName} out of range`);
   return String(type.startsWith("time") ? rounded(cell, modifiers[0]) : cell);
 }
 
@@ -61,7 +62,10 @@ function limitLength(text: string, lengthMax: number | undefined, type: SqlType)
   const characters = [...text];
   if (characters.slice(lengthMax).every((one) => one === " "))
     return characters.slice(0, lengthMax).join("");
-  throw new SqlError("22001", `value too long for type ${typeInfo(type).title}(${lengthMax})`);
+  throw new SqlError(
+    "22001",
+    `value too long for type ${typeInfo(type).displayName}(${lengthMax})`,
+  );
 }
 
 function rounded(micros: bigint, digits = 6): bigint {
@@ -100,5 +104,5 @@ const NON_CANONICAL_TYPES = new Set<SqlType>(["json", "jsonb", "interval"]);
 /** @throws SqlError `0A000` if the column's type has no canonical encoding to use in a key */
 export function checkKeyColumn({ name, type }: TableColumn): void {
   if (!NON_CANONICAL_TYPES.has(type) && !isArray(type)) return;
-  throw unsupported(`A unique column of the type ${typeInfo(type).title} ("${name}")`);
+  throw unsupported(`A unique column of the type ${typeInfo(type).displayName} ("${name}")`);
 }

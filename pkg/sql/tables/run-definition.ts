@@ -93,7 +93,7 @@ export function executeDdl(command: DdlCommand, ddl: DdlContext): string {
  * Resolves the schema and stored name for a relation.
  * @throws SqlError `3F000` if the schema does not exist
  */
-function named(
+function resolveTarget(
   path: readonly Name[],
   position: number,
   { schemas, changes, relations }: DdlContext,
@@ -162,7 +162,7 @@ function findTables(
     const isSchemaMissing = ifExists && path.length > 1 && !schemaExists(path.at(-2), ddl);
     if (isSchemaMissing) return [];
     const { name } =
-      path.length > 1 ? named(path, position, ddl) : { name: resolveName(path, ddl) };
+      path.length > 1 ? resolveTarget(path, position, ddl) : { name: resolveName(path, ddl) };
     const table = tables.find((one) => one.name === name);
     if (table !== undefined && (table.view !== undefined) !== isView) {
       const message = `"${name}" is not a ${isView ? "view" : "table"}`;
@@ -196,7 +196,7 @@ const schemaExists = (schema: Name | undefined, { schemas }: DdlContext) =>
 
 function createTable(command: Of<"create-table">, ddl: DdlContext): void {
   const { position, ifNotExists, constraints } = command;
-  const own = named(command.path, position, ddl);
+  const own = resolveTarget(command.path, position, ddl);
   const { name } = own;
   if (isIndexName(name, ddl.tables) || relationExists(name, ddl)) {
     if (ifNotExists) return;
@@ -261,7 +261,7 @@ function createIndex(command: Of<"create-index">, ddl: DdlContext): void {
 
 function createView(command: CreateView, ddl: DdlContext): void {
   const { position, isReplacing } = command;
-  const own = named(command.path, position, ddl);
+  const own = resolveTarget(command.path, position, ddl);
   const { name } = own;
   const before = ddl.tables.find((table) => table.name === name);
   const mayReplace = isReplacing && before?.view !== undefined;
@@ -318,7 +318,7 @@ function dropTables(command: DropCommand, ddl: DdlContext): void {
   // Guard all definitions, to conflict with a dependent object that is created concurrently.
   const { changes, source } = ddl;
   if (named.length > 0)
-    changes.whole.push({ space: TABLES, prefix: "", ...source.many(TABLES, "") });
+    changes.rangeGuards.push({ space: TABLES, prefix: "", ...source.many(TABLES, "") });
   const tables = [...named, ...views];
   const dropped = new Set(tables.map(({ name }) => name));
   const shape = constraintContext(ddl);

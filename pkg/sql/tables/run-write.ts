@@ -73,7 +73,7 @@ class DmlExecutor {
   }
 
   #updateOrDelete(): readonly Row[] {
-    const { places: ordinals, kind } = this.#write;
+    const { assignedColumns: ordinals, kind } = this.#write;
     const before = new Map<string, Row>();
     const after: KeyedRow[] = [];
     for (const [key, data, ...cells] of this.#sourceRows()) {
@@ -94,7 +94,7 @@ class DmlExecutor {
   }
 
   #insert(): readonly Row[] {
-    const { places: ordinals, conflict } = this.#write;
+    const { assignedColumns: ordinals, conflict } = this.#write;
     const given: Row[] = [];
     for (const cells of this.#sourceRows()) given.push(this.#set([], ordinals, cells));
     this.#check(given);
@@ -130,7 +130,7 @@ class DmlExecutor {
     const rows = { old: `[${encodeRow(old)}]`, rows: `[${encodeRow(row)}]` };
     const [cells] = source.query(conflict.update, { ...given, ...rows });
     if (cells === undefined) return undefined;
-    const result = this.#set(old, conflict.places, cells);
+    const result = this.#set(old, conflict.assignedColumns, cells);
     this.#check([result]);
     this.#rowWriter.remove(this.#table, key, old, result);
     this.#writtenKeys.add(this.#rowWriter.add(this.#table, result, key));

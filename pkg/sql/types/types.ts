@@ -7,7 +7,7 @@ export interface TypeInfo {
   /** The one-letter `typcategory`, used to resolve casts. */
   readonly category: string;
   /** The name that `format_type` shows. */
-  readonly title: string;
+  readonly displayName: string;
 }
 
 const TYPES = {
@@ -67,8 +67,8 @@ const ALIASES: Readonly<Record<string, BaseType>> = {
 export function typeInfo(type: SqlType): TypeInfo {
   const base = type === "unknown" ? "text" : elementOf(type);
   const [oid, arrayOid, size, category, displayName] = TYPES[base];
-  if (!isArray(type)) return { oid, arrayOid, size, category, title: displayName };
-  return { oid: arrayOid, arrayOid: 0, size: -1, category: "A", title: `${displayName}[]` };
+  if (!isArray(type)) return { oid, arrayOid, size, category, displayName };
+  return { oid: arrayOid, arrayOid: 0, size: -1, category: "A", displayName: `${displayName}[]` };
 }
 
 export const isArray = (type: SqlType): type is `${BaseType}[]` => type.endsWith("[]");

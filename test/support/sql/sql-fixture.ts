@@ -168,7 +168,7 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
       const { columns } = unwrapResponse(host.describe(request));
       return (columns ?? []).map(({ name, typeOid }) => {
         const type = typeOfOid(typeOid);
-        return { name, type: type === undefined ? "?" : typeInfo(type).title };
+        return { name, type: type === undefined ? "?" : typeInfo(type).displayName };
       });
     },
     /** Formats the result with one row per line, `|` between fields, and `NULL` for null. */
