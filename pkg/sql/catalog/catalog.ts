@@ -145,7 +145,7 @@ export class Catalog implements Relations {
   }
 
   /** Generates the rows of a system catalog. */
-  *rows(table: string, source: Omit<CatalogSource, "views" | "parts" | "schemas">) {
+  *rows(table: string, source: Omit<CatalogSource, "views" | "objects" | "schemas">) {
     const [schema, name] = table.split(".") as [string, string];
     const found = catalogTable(schema, name);
     const make = CATALOG_ROWS[table];

@@ -274,7 +274,10 @@ class WriteCompiler {
     from,
     where,
     ...rest
-  }: Exclude<WriteCommand, { kind: "insert" }>): Pick<PreparedWrite, "sources" | "places"> {
+  }: Exclude<WriteCommand, { kind: "insert" }>): Pick<
+    PreparedWrite,
+    "sources" | "assignedColumns"
+  > {
     const { position } = into;
     const set = "set" in rest ? rest.set : [];
     const ordinals = set.map((one) => this.#ordinal(one.column, one.position));
