@@ -20,18 +20,21 @@ export { parseSearchPath } from "./catalog/search-path.js";
 export { COLUMNS_MAX as CATALOG_COLUMNS_MAX } from "./catalog/tables.js";
 export { UnknownColumn } from "./compile/scope.js";
 export type { Column } from "./compile/typed.js";
+export { executeDdl } from "./ddl/execute.js";
+export { viewRelation } from "./ddl/views.js";
 export { copyAsInsert, decodeCopyInput } from "./dml/copy-from.js";
+export { executeDml } from "./dml/execute.js";
+export { type WriteSet, WriteSetBuilder } from "./dml/write-set.js";
 export { SqlError, type SqlErrorDetails } from "./errors.js";
 export { AGGREGATE_FUNCTIONS } from "./functions/aggregates.js";
 export type { FunctionContext } from "./functions/function.js";
 export { functionLibrary } from "./functions/library.js";
+export { TABLE_FUNCTIONS } from "./functions/set-returning.js";
 export { FUNCTION_NAMES } from "./functions/signatures.js";
-export { TABLE_FUNCTIONS } from "./functions/tables.js";
+export { LabelSchema } from "./graph/label-schema.js";
 export { propertyFunctions } from "./graph/property-functions.js";
 export { ColumnTooNarrow } from "./graph/property-types.js";
-export { LabelSchema } from "./graph/shape.js";
 export { graphViews } from "./graph/views.js";
-export { ISOLATION_LEVELS, parseStatements, type Statement } from "./parser/commands.js";
 export type {
   Command,
   CopyIn,
@@ -39,7 +42,8 @@ export type {
   DdlCommand,
   TransactionModes,
   WriteCommand,
-} from "./parser/tree.js";
+} from "./parser/ast.js";
+export { ISOLATION_LEVELS, parseStatements, type Statement } from "./parser/commands.js";
 export {
   type PreparedDml,
   type PreparedQuery,
@@ -63,13 +67,9 @@ export {
 } from "./tables/definition.js";
 export { decodeDefinition } from "./tables/definition-codec.js";
 export { tableRelation } from "./tables/relation.js";
-export { type WriteSet, WriteSetBuilder } from "./tables/row-changes.js";
-export { executeDdl } from "./tables/run-definition.js";
-export { executeDml } from "./tables/run-write.js";
-export { viewRelation } from "./tables/views.js";
+export type { Cell } from "./types/arrays.js";
 export { fromBinary } from "./types/binary.js";
 export { ENCODINGS_HINT, type Encoding, encodingNamed, UTF8 } from "./types/encodings.js";
-export type { Cell } from "./types/items.js";
 export { typeModifier } from "./types/modifiers.js";
 export { fromText } from "./types/text.js";
 export { type SqlType, typeInfo, typeOfOid } from "./types/types.js";

@@ -2,9 +2,9 @@ import type { CastContext } from "./compile/casts.js";
 import type { Relations } from "./compile/relations.js";
 import { SelectCompiler } from "./compile/selects.js";
 import { type Column, columnOf, quoteText, scaleOf } from "./compile/typed.js";
+import { type PreparedWrite, prepareWrite } from "./dml/compile.js";
 import { SqlError } from "./errors.js";
-import type { Command, Select, WriteCommand } from "./parser/tree.js";
-import { type PreparedWrite, prepareWrite } from "./tables/prepare-write.js";
+import type { Command, Select, WriteCommand } from "./parser/ast.js";
 import type { TextContext } from "./types/text.js";
 import type { SqlType } from "./types/types.js";
 

@@ -1,8 +1,8 @@
 import type { Column } from "./compile/typed.js";
-import type { CopyOptions } from "./parser/tree.js";
+import type { CopyOptions } from "./parser/ast.js";
+import type { Cell } from "./types/arrays.js";
 import { toBinary } from "./types/binary.js";
 import { type Encoding, encodingNamed } from "./types/encodings.js";
-import type { Cell } from "./types/items.js";
 import { padScale } from "./types/numbers.js";
 import { type TextContext, toText } from "./types/text.js";
 

@@ -2,14 +2,14 @@ import { DEFAULT_PATH, type Relation, type Relations } from "../compile/relation
 import { oneNamed } from "../compile/scope.js";
 import { quoteText } from "../compile/typed.js";
 import { SqlError } from "../errors.js";
-import type { Name } from "../parser/tree.js";
+import type { Name } from "../parser/ast.js";
 import { type TableDefinition, unqualifiedName } from "../tables/definition.js";
 import { type SqlType, typeInfo, typeNamed, typeOfOid } from "../types/types.js";
 import { CATALOG_OIDS } from "./oids.js";
 import { CATALOG_ROWS } from "./rows.js";
 import { quoteName } from "./search-path.js";
 import type { CatalogSource, TableObject } from "./source.js";
-import { objectDefinition, objectsOf } from "./table-parts.js";
+import { objectDefinition, objectsOf } from "./table-objects.js";
 import { catalogTable, type Row, toCells } from "./tables.js";
 
 const CATALOG_NAMES = new Map([...CATALOG_OIDS].map(([name, oid]) => [oid, name]));

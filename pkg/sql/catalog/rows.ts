@@ -22,7 +22,7 @@ import {
   sequences,
   tableConstraints,
   usedColumns,
-} from "./table-parts.js";
+} from "./table-objects.js";
 import type { Row } from "./tables.js";
 
 const PG_CATALOG = 11;

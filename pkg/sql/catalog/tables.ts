@@ -1,5 +1,5 @@
 import type { Column } from "../compile/typed.js";
-import type { Cell } from "../types/items.js";
+import type { Cell } from "../types/arrays.js";
 import type { SqlType } from "../types/types.js";
 import { CATALOG_COLUMNS } from "./columns.js";
 

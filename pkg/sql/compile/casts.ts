@@ -1,6 +1,6 @@
 import { SqlError, unsupported } from "../errors.js";
-import type { TypeRef } from "../parser/tree.js";
-import type { Cell } from "../types/items.js";
+import type { TypeRef } from "../parser/ast.js";
+import type { Cell } from "../types/arrays.js";
 import { fromText, type TextContext } from "../types/text.js";
 import {
   categoryOf,

@@ -1,6 +1,6 @@
 import { SqlError, unsupported } from "../errors.js";
 import { resolveCall } from "../functions/signatures.js";
-import type { Expression, FunctionCall, Name, Ordering, Select, Window } from "../parser/tree.js";
+import type { Expression, FunctionCall, Name, Ordering, Select, Window } from "../parser/ast.js";
 import {
   elementOf,
   isArray,

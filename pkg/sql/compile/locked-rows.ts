@@ -1,5 +1,5 @@
 import { unsupported } from "../errors.js";
-import type { Lock, Name, Select, SelectCore, Source, Target } from "../parser/tree.js";
+import type { Lock, Name, Select, SelectCore, Source, Target } from "../parser/ast.js";
 import { unqualifiedName } from "../tables/definition.js";
 import { ROW_KEY, targetRelation } from "../tables/relation.js";
 import type { Relations } from "./relations.js";

@@ -1,4 +1,4 @@
-import type { Name, Select } from "../parser/tree.js";
+import type { Name, Select } from "../parser/ast.js";
 import type { RelationName, TableDefinition } from "../tables/definition.js";
 import type { Column } from "./typed.js";
 

@@ -1,5 +1,5 @@
 import { SqlError } from "../errors.js";
-import type { Name } from "../parser/tree.js";
+import type { Name } from "../parser/ast.js";
 import type { Column, Typed } from "./typed.js";
 
 /** A property may be there all the same: who knows the graph looks for it. */

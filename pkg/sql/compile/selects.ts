@@ -13,7 +13,7 @@ import type {
   Target,
   Values,
   Window,
-} from "../parser/tree.js";
+} from "../parser/ast.js";
 import { type CastContext, cast } from "./casts.js";
 import { direction, ExpressionCompiler, type Query } from "./expressions.js";
 import { lockedRows, withKeyed } from "./locked-rows.js";

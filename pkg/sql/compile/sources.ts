@@ -1,5 +1,5 @@
 import { SqlError, unsupported } from "../errors.js";
-import type { Alias, Expression, Name, Select, Source } from "../parser/tree.js";
+import type { Alias, Expression, Name, Select, Source } from "../parser/ast.js";
 import { unqualifiedName } from "../tables/definition.js";
 import { isNumber, isOid } from "../types/types.js";
 import type { ExpressionCompiler, Query } from "./expressions.js";

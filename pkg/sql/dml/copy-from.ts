@@ -1,10 +1,10 @@
 import { CsvError, type Dialect, decodeRecords } from "../../csv/index.js";
 import type { Relation, Relations } from "../compile/relations.js";
 import { SqlError } from "../errors.js";
-import type { CopyIn, CopyOptions, Expression, WriteCommand } from "../parser/tree.js";
-import { resolveWritable } from "../tables/prepare-write.js";
+import type { CopyIn, CopyOptions, Expression, WriteCommand } from "../parser/ast.js";
 import { decodeByteEscapes, type Encoding } from "../types/encodings.js";
 import { elementOf, isArray } from "../types/types.js";
+import { resolveWritable } from "./compile.js";
 
 type CopyRow = readonly (string | null)[];
 

@@ -1,5 +1,5 @@
+import type { Cell } from "../types/arrays.js";
 import { addIntervals, packInterval, unpackInterval } from "../types/interval.js";
-import type { Cell } from "../types/items.js";
 
 /** An aggregate function in the form that is registered with SQLite. */
 export interface Aggregate<State = never> {

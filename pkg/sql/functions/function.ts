@@ -1,4 +1,4 @@
-import type { Cell } from "../types/items.js";
+import type { Cell } from "../types/arrays.js";
 import type { TextContext } from "../types/text.js";
 
 /** A strict scalar function: a NULL argument yields NULL without a call. */

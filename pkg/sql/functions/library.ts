@@ -1,11 +1,11 @@
+import type { Cell } from "../types/arrays.js";
 import { checkWellFormed } from "../types/encodings.js";
-import type { Cell } from "../types/items.js";
+import { TIME_FUNCTIONS } from "./datetime.js";
 import type { FunctionContext, SqlFunction } from "./function.js";
-import { JSON_UPDATE_FUNCTIONS } from "./json-changes.js";
+import { JSON_UPDATE_FUNCTIONS } from "./json-updates.js";
 import { NUMBER_FUNCTIONS } from "./numbers.js";
+import { TEXT_FUNCTIONS } from "./strings.js";
 import { systemFunctions } from "./system.js";
-import { TEXT_FUNCTIONS } from "./texts.js";
-import { TIME_FUNCTIONS } from "./times.js";
 
 /** Volatile functions, which can return different results for the same arguments. */
 const VOLATILE = new Set([

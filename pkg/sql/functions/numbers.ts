@@ -1,8 +1,8 @@
 import { SqlError } from "../errors.js";
-import type { Cell } from "../types/items.js";
+import type { Cell } from "../types/arrays.js";
 import { checkInteger } from "../types/numbers.js";
+import { numberText } from "./format-number.js";
 import type { SqlFunction } from "./function.js";
-import { numberText } from "./number-text.js";
 
 /** Rounds half to even, like `rint`. */
 function roundEven(value: number): number {

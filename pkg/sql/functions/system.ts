@@ -1,6 +1,6 @@
 import { SqlError } from "../errors.js";
-import type { Cell } from "../types/items.js";
-import { unpackItems } from "../types/items.js";
+import type { Cell } from "../types/arrays.js";
+import { unpackItems } from "../types/arrays.js";
 import { jsonbText } from "../types/json.js";
 import { modifierText } from "../types/modifiers.js";
 import { fromText, toText } from "../types/text.js";

@@ -10,9 +10,9 @@ import {
   toNumber,
   type Value,
 } from "../../values/index.js";
+import type { Cell } from "../types/arrays.js";
+import { DAY_MICROS } from "../types/datetime.js";
 import { packInterval } from "../types/interval.js";
-import type { Cell } from "../types/items.js";
-import { DAY_MICROS } from "../types/moments.js";
 import type { SqlType } from "../types/types.js";
 
 const TAGGED: Readonly<Record<string, SqlType>> = {

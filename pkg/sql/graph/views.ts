@@ -1,6 +1,6 @@
 import type { Relation } from "../compile/relations.js";
 import { type Column, quoteText } from "../compile/typed.js";
-import type { LabelSchema } from "./shape.js";
+import type { LabelSchema } from "./label-schema.js";
 
 const columns = (text: string): readonly Column[] =>
   text.split(", ").map((one) => {

@@ -1,8 +1,8 @@
 import { quoteName } from "../catalog/search-path.js";
 import { SqlError, syntaxError, unsupported } from "../errors.js";
 import { ENCODINGS_HINT, encodingNamed } from "../types/encodings.js";
-import { DefinitionParser } from "./definition-parser.js";
-import type { Command, CopyOptions, Expression, Name, Select, TransactionModes } from "./tree.js";
+import type { Command, CopyOptions, Expression, Name, Select, TransactionModes } from "./ast.js";
+import { DefinitionParser } from "./ddl-parser.js";
 
 export interface Statement {
   readonly command: Command;

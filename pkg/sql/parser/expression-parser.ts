@@ -1,6 +1,6 @@
 import { unsupported } from "../errors.js";
+import type { Expression, FunctionCall, Ordering, Select, TypeRef, Window } from "./ast.js";
 import { TokenCursor } from "./token-cursor.js";
-import type { Expression, FunctionCall, Ordering, Select, TypeRef, Window } from "./tree.js";
 
 /** PostgreSQL's operator precedence; a higher number binds more tightly. */
 const PRECEDENCE = {

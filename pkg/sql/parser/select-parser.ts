@@ -1,5 +1,4 @@
 import { unsupported } from "../errors.js";
-import { ExpressionParser } from "./expression-parser.js";
 import type {
   Alias,
   CommonTableExpression,
@@ -10,7 +9,8 @@ import type {
   SetOperation,
   Source,
   Target,
-} from "./tree.js";
+} from "./ast.js";
+import { ExpressionParser } from "./expression-parser.js";
 
 const WRITES = ["insert", "update", "delete", "merge"];
 

@@ -1,6 +1,6 @@
 import { SqlError, syntaxError } from "../errors.js";
-import { type Token, tokenize } from "./tokens.js";
-import type { Name } from "./tree.js";
+import type { Name } from "./ast.js";
+import { type Token, tokenize } from "./lexer.js";
 
 /** PostgreSQL's reserved keywords, which must be quoted to be identifiers. */
 export const RESERVED: ReadonlySet<string> = new Set(

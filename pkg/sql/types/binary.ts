@@ -1,6 +1,6 @@
 import { SqlError, unsupported } from "../errors.js";
+import { packItems, unpackItems } from "./arrays.js";
 import { packInterval, unpackInterval } from "./interval.js";
-import { packItems, unpackItems } from "./items.js";
 import { checkInteger, numericText, padScale } from "./numbers.js";
 import { type Cell, fromText, notNaN, type TextContext, toText } from "./text.js";
 import { elementOf, isArray, type SqlType, typeInfo, typeOfOid } from "./types.js";

@@ -1,9 +1,9 @@
 import { SqlError, unsupported } from "../errors.js";
+import { type Cell, type Item, packItems, unpackItems } from "./arrays.js";
+import { dateText, parseTime, parseTimestamp, splitMicros, timestampText } from "./datetime.js";
 import type { Encoding } from "./encodings.js";
 import { intervalText, packInterval, parseInterval, timeText, unpackInterval } from "./interval.js";
-import { type Cell, type Item, packItems, unpackItems } from "./items.js";
 import { jsonbText, parseJson } from "./json.js";
-import { dateText, parseTime, parseTimestamp, splitMicros, timestampText } from "./moments.js";
 import {
   checkInteger,
   floatText,
@@ -15,7 +15,7 @@ import {
 } from "./numbers.js";
 import { type BaseType, elementOf, isArray, type SqlType } from "./types.js";
 
-export type { Cell } from "./items.js";
+export type { Cell } from "./arrays.js";
 
 /** The session state that text conversion needs: the encoding, OID names and the current time. */
 export interface TextContext {

@@ -1,15 +1,15 @@
 import { SqlError } from "../errors.js";
-import type { Cell } from "../types/items.js";
 import {
   errorFieldsOf,
   TABLES,
   type TableDefinition,
   type TableIndex,
   type VersionedTable,
-} from "./definition.js";
-import type { PreparedWrite } from "./prepare-write.js";
-import { UPDATED_MARKER } from "./relation.js";
-import type { RowSource } from "./row-changes.js";
+} from "../tables/definition.js";
+import { UPDATED_MARKER } from "../tables/relation.js";
+import { ENCODED_NULL, encodeRow, encodeValue, indexKey, splitRow } from "../tables/row-codec.js";
+import type { Cell } from "../types/arrays.js";
+import type { PreparedWrite } from "./compile.js";
 import {
   checkNotNull,
   formatRow,
@@ -17,8 +17,8 @@ import {
   RowWriter,
   type RowWriterContext,
   withMissingValues,
-} from "./row-keeper.js";
-import { ENCODED_NULL, encodeRow, encodeValue, indexKey, splitRow } from "./row-text.js";
+} from "./row-writer.js";
+import type { RowSource } from "./write-set.js";
 
 export interface DmlContext extends RowWriterContext {
   readonly source: RowSource;

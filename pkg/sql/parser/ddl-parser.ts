@@ -1,8 +1,8 @@
 import { unsupported } from "../errors.js";
 import type { ReferentialAction } from "../tables/definition.js";
-import { tokenize } from "./tokens.js";
-import type { AlterAction, ColumnSpec, ConstraintSpec, DdlCommand, Name } from "./tree.js";
-import { WriteParser } from "./write-parser.js";
+import type { AlterAction, ColumnSpec, ConstraintSpec, DdlCommand, Name } from "./ast.js";
+import { WriteParser } from "./dml-parser.js";
+import { tokenize } from "./lexer.js";
 
 type CreateTable = Extract<DdlCommand, { readonly kind: "create-table" }>;
 

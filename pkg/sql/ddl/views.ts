@@ -2,9 +2,9 @@ import type { CastContext } from "../compile/casts.js";
 import type { Relation, Relations } from "../compile/relations.js";
 import { SelectCompiler } from "../compile/selects.js";
 import { SqlError } from "../errors.js";
+import type { CreateView, Select } from "../parser/ast.js";
 import { parseStatements } from "../parser/commands.js";
-import type { CreateView, Select } from "../parser/tree.js";
-import type { TableDefinition } from "./definition.js";
+import type { TableDefinition } from "../tables/definition.js";
 import { type Binding, withQualifiedRelations } from "./qualified-names.js";
 
 function selectOf(text: string): Select {

@@ -1,18 +1,18 @@
 import type { Catalog } from "../catalog/catalog.js";
 import type { CastContext } from "../compile/casts.js";
+import { resolveWritable } from "../dml/compile.js";
+import type { RowSource, WriteSetBuilder } from "../dml/write-set.js";
 import { SqlError } from "../errors.js";
-import type { Name } from "../parser/tree.js";
-import type { ConstraintContext } from "./constraints.js";
+import type { Name } from "../parser/ast.js";
 import {
   indexesOf,
   storedName,
   TABLES,
   type TableDefinition,
   type VersionedTable,
-} from "./definition.js";
-import { decodeDefinition } from "./definition-codec.js";
-import { resolveWritable } from "./prepare-write.js";
-import type { RowSource, WriteSetBuilder } from "./row-changes.js";
+} from "../tables/definition.js";
+import { decodeDefinition } from "../tables/definition-codec.js";
+import type { ConstraintContext } from "./constraints.js";
 
 export interface DdlContext extends Pick<ConstraintContext, "newKeyspace"> {
   readonly relations: Catalog;

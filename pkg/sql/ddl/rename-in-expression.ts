@@ -1,6 +1,6 @@
+import type { Expression, Name } from "../parser/ast.js";
 import { parseExpression } from "../parser/commands.js";
-import { tokenize } from "../parser/tokens.js";
-import type { Expression, Name } from "../parser/tree.js";
+import { tokenize } from "../parser/lexer.js";
 
 type ColumnPath = Extract<Expression, { readonly kind: "column" }>;
 

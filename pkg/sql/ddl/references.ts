@@ -1,7 +1,7 @@
 import { SqlError } from "../errors.js";
+import type { TableDefinition, UniqueIndex } from "../tables/definition.js";
 import { withReferrer } from "./constraints.js";
-import type { TableDefinition, UniqueIndex } from "./definition.js";
-import { constraintContext, type DdlContext } from "./definition-world.js";
+import { constraintContext, type DdlContext } from "./context.js";
 import { putTable } from "./put-table.js";
 
 /**

@@ -1,8 +1,16 @@
 import { assign } from "../compile/casts.js";
 import { isSpelled } from "../compile/scope.js";
+import { defaultOf } from "../dml/compile.js";
 import { SqlError } from "../errors.js";
+import type { AlterAction, Name } from "../parser/ast.js";
 import { parseExpression } from "../parser/commands.js";
-import type { AlterAction, Name } from "../parser/tree.js";
+import {
+  storedName,
+  type TableColumn,
+  type TableDefinition,
+  type VersionedTable,
+} from "../tables/definition.js";
+import { checkKeyColumn, ENCODED_NULL, encodeValue } from "../tables/row-codec.js";
 import { typeInfo } from "../types/types.js";
 import {
   checkComparable,
@@ -14,26 +22,18 @@ import {
   withPrimary,
 } from "./constraints.js";
 import {
-  storedName,
-  type TableColumn,
-  type TableDefinition,
-  type VersionedTable,
-} from "./definition.js";
-import {
   constraintContext,
   type DdlContext,
   duplicateRelation,
   isIndexName,
   relationExists,
-} from "./definition-world.js";
-import { checkExpressions, validateExistingRows } from "./fit-rows.js";
-import { defaultOf } from "./prepare-write.js";
+} from "./context.js";
 import { putTable } from "./put-table.js";
 import { withQualifiedSequences } from "./qualified-names.js";
 import { checkUnreferenced, registerReferences, unregisterReferences } from "./references.js";
-import { renamedExpression } from "./renamed-expression.js";
+import { renamedExpression } from "./rename-in-expression.js";
 import { type RewrittenColumn, rewriteRows } from "./rewrite-rows.js";
-import { checkKeyColumn, ENCODED_NULL, encodeValue } from "./row-text.js";
+import { checkExpressions, validateExistingRows } from "./validate-rows.js";
 
 type Of<K extends AlterAction["kind"]> = Extract<AlterAction, { readonly kind: K }>;
 

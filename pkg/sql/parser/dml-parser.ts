@@ -1,5 +1,4 @@
 import { unsupported } from "../errors.js";
-import { SelectParser, type With } from "./select-parser.js";
 import type {
   Assignment,
   Expression,
@@ -8,7 +7,8 @@ import type {
   Target,
   TargetTable,
   WriteCommand,
-} from "./tree.js";
+} from "./ast.js";
+import { SelectParser, type With } from "./select-parser.js";
 
 const WRITES = ["insert", "update", "delete"];
 

@@ -1,9 +1,9 @@
+import { prepareWrite } from "../dml/compile.js";
+import { withMissingValues } from "../dml/row-writer.js";
 import { SqlError } from "../errors.js";
-import { errorFieldsOf, type TableDefinition } from "./definition.js";
-import type { DdlContext } from "./definition-world.js";
-import { prepareWrite } from "./prepare-write.js";
-import { withMissingValues } from "./row-keeper.js";
-import { ENCODED_NULL, encodeRow, indexKey, splitRow } from "./row-text.js";
+import { errorFieldsOf, type TableDefinition } from "../tables/definition.js";
+import { ENCODED_NULL, encodeRow, indexKey, splitRow } from "../tables/row-codec.js";
+import type { DdlContext } from "./context.js";
 
 type Expressions = Pick<DdlContext, "context" | "relations">;
 

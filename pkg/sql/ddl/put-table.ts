@@ -1,3 +1,4 @@
+import type { WriteSetBuilder } from "../dml/write-set.js";
 import {
   INDEX_DEFINITIONS,
   indexesOf,
@@ -5,9 +6,8 @@ import {
   SEQUENCES,
   TABLES,
   type TableDefinition,
-} from "./definition.js";
-import { encodeDefinition } from "./definition-codec.js";
-import type { WriteSetBuilder } from "./row-changes.js";
+} from "../tables/definition.js";
+import { encodeDefinition } from "../tables/definition-codec.js";
 
 /** The storage's definitions of a table's keyspaces and secondary indexes, by name. */
 function storageDefinitions(table: TableDefinition): ReadonlyMap<string, string> {

@@ -5,7 +5,6 @@ import { oneNamed } from "../compile/scope.js";
 import { SelectCompiler } from "../compile/selects.js";
 import type { Column } from "../compile/typed.js";
 import { SqlError, unsupported } from "../errors.js";
-import { parseExpression } from "../parser/commands.js";
 import type {
   Alias,
   Assignment,
@@ -18,7 +17,8 @@ import type {
   Target,
   TargetTable,
   WriteCommand,
-} from "../parser/tree.js";
+} from "../parser/ast.js";
+import { parseExpression } from "../parser/commands.js";
 import {
   qualifiedPath,
   type TableColumn,
@@ -26,8 +26,8 @@ import {
   type TableIndex,
   type UniqueIndex,
   unqualifiedName,
-} from "./definition.js";
-import { parameterRelation, ROW_DATA, ROW_KEY, targetRelation } from "./relation.js";
+} from "../tables/definition.js";
+import { parameterRelation, ROW_DATA, ROW_KEY, targetRelation } from "../tables/relation.js";
 
 /** A compiled ON CONFLICT clause. */
 export interface PreparedConflict {

@@ -1,7 +1,7 @@
 import { SqlError } from "../errors.js";
+import type { Cell } from "../types/arrays.js";
 import { unpackInterval } from "../types/interval.js";
-import type { Cell } from "../types/items.js";
-import { shiftMicros } from "./times.js";
+import { shiftMicros } from "./datetime.js";
 
 /** A set-returning function as an SQLite virtual table, whose hidden columns are the arguments. */
 export interface TableFunction {

@@ -7,9 +7,15 @@ import {
   type TableDefinition,
   type TableIndex,
   type VersionedTable,
-} from "./definition.js";
-import type { WriteSetBuilder } from "./row-changes.js";
-import { ENCODED_NULL, type EncodedValue, encodeRow, indexKey, splitRow } from "./row-text.js";
+} from "../tables/definition.js";
+import {
+  ENCODED_NULL,
+  type EncodedValue,
+  encodeRow,
+  indexKey,
+  splitRow,
+} from "../tables/row-codec.js";
+import type { WriteSetBuilder } from "./write-set.js";
 
 export type Row = readonly EncodedValue[];
 

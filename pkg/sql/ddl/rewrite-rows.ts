@@ -1,10 +1,10 @@
+import { selectRows } from "../dml/compile.js";
+import { executeDml } from "../dml/execute.js";
 import { SqlError } from "../errors.js";
-import type { Expression } from "../parser/tree.js";
-import { SEQUENCES, type TableDefinition, type VersionedTable } from "./definition.js";
-import type { DdlContext } from "./definition-world.js";
-import { checkExpressions } from "./fit-rows.js";
-import { selectRows } from "./prepare-write.js";
-import { executeDml } from "./run-write.js";
+import type { Expression } from "../parser/ast.js";
+import { SEQUENCES, type TableDefinition, type VersionedTable } from "../tables/definition.js";
+import type { DdlContext } from "./context.js";
+import { checkExpressions } from "./validate-rows.js";
 
 /** A column whose value is recomputed for every row. */
 export interface RewrittenColumn {

@@ -1,7 +1,6 @@
 import { typeOf } from "../compile/casts.js";
 import { SqlError, unsupported } from "../errors.js";
-import type { ColumnSpec, ConstraintSpec, Name, TypeRef } from "../parser/tree.js";
-import type { SqlType } from "../types/types.js";
+import type { ColumnSpec, ConstraintSpec, Name, TypeRef } from "../parser/ast.js";
 import {
   type ForeignKey,
   indexesOf,
@@ -9,8 +8,9 @@ import {
   type TableDefinition,
   type TableIndex,
   unqualifiedName,
-} from "./definition.js";
-import { checkKeyColumn } from "./row-text.js";
+} from "../tables/definition.js";
+import { checkKeyColumn } from "../tables/row-codec.js";
+import type { SqlType } from "../types/types.js";
 
 export interface ConstraintContext {
   /** Generates a name that no keyspace has ever had. */

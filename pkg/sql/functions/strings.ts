@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import { SqlError, unsupported } from "../errors.js";
-import { packItems } from "../types/items.js";
+import { packItems } from "../types/arrays.js";
 import { jsonbText } from "../types/json.js";
 import type { SqlFunction } from "./function.js";
 

@@ -1,13 +1,6 @@
+import { resolveWritable } from "../dml/compile.js";
 import { SqlError } from "../errors.js";
-import type { CommentCommand, CreateView, DdlCommand, DropCommand, Name } from "../parser/tree.js";
-import { alterTable } from "./alter-table.js";
-import {
-  columnOrdinals,
-  newColumn,
-  newIndexStorageName,
-  unusedName,
-  withConstraint,
-} from "./constraints.js";
+import type { CommentCommand, CreateView, DdlCommand, DropCommand, Name } from "../parser/ast.js";
 import {
   qualifiedPath,
   schemaDefinition,
@@ -18,8 +11,17 @@ import {
   type TableIndex,
   unqualifiedName,
   type VersionedTable,
-} from "./definition.js";
-import { encodeDefinition } from "./definition-codec.js";
+} from "../tables/definition.js";
+import { encodeDefinition } from "../tables/definition-codec.js";
+import { checkKeyColumn } from "../tables/row-codec.js";
+import { alterTable } from "./alter-table.js";
+import {
+  columnOrdinals,
+  newColumn,
+  newIndexStorageName,
+  unusedName,
+  withConstraint,
+} from "./constraints.js";
 import {
   constraintContext,
   type DdlContext,
@@ -28,14 +30,12 @@ import {
   relationExists,
   resolveName,
   tableOfIndex,
-} from "./definition-world.js";
-import { truncateTables } from "./empty-tables.js";
-import { checkExpressions, validateExistingRows } from "./fit-rows.js";
-import { resolveWritable } from "./prepare-write.js";
+} from "./context.js";
 import { putTable } from "./put-table.js";
 import { withQualifiedSequences } from "./qualified-names.js";
 import { checkUnreferenced, registerReferences, unregisterReferences } from "./references.js";
-import { checkKeyColumn } from "./row-text.js";
+import { truncateTables } from "./truncate.js";
+import { checkExpressions, validateExistingRows } from "./validate-rows.js";
 import { newView } from "./views.js";
 
 type Of<K extends DdlCommand["kind"]> = Extract<DdlCommand, { readonly kind: K }>;

@@ -1,6 +1,6 @@
 import { SqlError, unsupported } from "../errors.js";
 import { roundTo } from "../functions/numbers.js";
-import type { Cell } from "../types/items.js";
+import type { Cell } from "../types/arrays.js";
 import { checkInteger } from "../types/numbers.js";
 import { isArray, type SqlType, typeInfo } from "../types/types.js";
 import type { TableColumn } from "./definition.js";

@@ -1,6 +1,6 @@
 import { SqlError } from "../errors.js";
-import type { TableDefinition, TableIndex, VersionedTable } from "./definition.js";
-import type { DdlContext } from "./definition-world.js";
+import type { TableDefinition, TableIndex, VersionedTable } from "../tables/definition.js";
+import type { DdlContext } from "./context.js";
 import { putTable } from "./put-table.js";
 
 /**

@@ -1,6 +1,13 @@
 import { civilOf, dayOfWeek, dayOfYear, daysOf, plusMonths, weekOf } from "../../values/index.js";
 import { SqlError, unsupported } from "../errors.js";
 import {
+  DAY_MICROS,
+  floorDiv,
+  splitMicros,
+  zoneOffset,
+  zoneOffsetOfLocal,
+} from "../types/datetime.js";
+import {
   addIntervals,
   type Interval,
   intervalMicros,
@@ -8,15 +15,8 @@ import {
   scaleInterval,
   unpackInterval,
 } from "../types/interval.js";
-import {
-  DAY_MICROS,
-  floorDiv,
-  splitMicros,
-  zoneOffset,
-  zoneOffsetOfLocal,
-} from "../types/moments.js";
 import type { SqlFunction } from "./function.js";
-import { parseByTemplate } from "./read-moment.js";
+import { parseByTemplate } from "./to-timestamp.js";
 
 const SECOND = 1_000_000n;
 
