@@ -48,7 +48,17 @@ module.exports = {
     layer("sql", "^pkg/sql/", [base, values, "^pkg/csv/"]),
     layer("wal", "^pkg/wal/", [base, runtime, ports]),
     layer("csv", "^pkg/csv/", [base, values]),
-    layer("session", "^pkg/session/", [base, "^pkg/csv/", "^pkg/runtime/", values, "^pkg/cypher/", sql, replication, storage, service]),
+    layer("session", "^pkg/session/", [
+      base,
+      "^pkg/csv/",
+      "^pkg/runtime/",
+      values,
+      "^pkg/cypher/",
+      sql,
+      replication,
+      storage,
+      service,
+    ]),
     layer("storage", "^pkg/storage/", [base, runtime, ports, values], {
       except: ["^pkg/storage/(sqlite|threads)/"],
     }),
@@ -62,7 +72,8 @@ module.exports = {
     {
       name: "sqlite-does-not-import-crdt",
       severity: "error",
-      comment: "crdt/ builds on sqlite/. Code that needs both belongs in threads/ or in an open-*.ts file.",
+      comment:
+        "crdt/ builds on sqlite/. Code that needs both belongs in threads/ or in an open-*.ts file.",
       from: { path: "^pkg/storage/sqlite/", pathNot: tests },
       to: { path: "^pkg/storage/(crdt|threads)/" },
     },
@@ -103,7 +114,10 @@ module.exports = {
     {
       name: "sockets-live-in-runtime-node",
       severity: "error",
-      from: { path: "^pkg/(base|replication|storage|transport|service)/", pathNot: "\\.test\\.ts$" },
+      from: {
+        path: "^pkg/(base|replication|storage|transport|service)/",
+        pathNot: "\\.test\\.ts$",
+      },
       to: { path: "^(net|tls|http|dgram)$" },
     },
   ],

@@ -135,7 +135,7 @@ const COMMANDS = {
   format: async () => runTool("biome", ["check", "--write", "."]),
   lint: async () => {
     runTool("biome", ["ci", "."]);
-    runTool("tsc", ["-p", "tsconfig.json"]);
+    runTool("tsc", ["-p", "tsconfig.lint.json"]);
     runTool("depcruise", ["pkg", "cmd", "examples"]);
     runTool("knip", []);
   },
