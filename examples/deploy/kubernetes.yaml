@@ -1,4 +1,4 @@
-# Three nodes, each with a disk of its own. README.md says how to make the secret, and how to grow.
+# Three nodes, each with its own volume. See docs/operations/deploy.md for the secret and for scaling.
 apiVersion: v1
 kind: Service
 metadata:
@@ -66,7 +66,7 @@ spec:
             matchLabels: {app: nornicdb}
       containers:
         - name: nornicd
-          image: registry.example/nornicdb:0.1.0
+          image: registry.example/nornicdb:0.3.0
           ports:
             - {name: http, containerPort: 7474}
             - {name: bolt, containerPort: 7687}

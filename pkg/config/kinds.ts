@@ -222,7 +222,7 @@ export const peer: Kind<PeerAddress> = {
 
 export const secret: Kind<Secret> = {
   name: "secret",
-  allowed: "a string of 1 to 4096 characters",
+  allowed: "a string of at least 16 bytes and at most 4096 characters",
   schema: { type: "string", minLength: 1, maxLength: 4096 },
   parse: (given) => (given.length <= 4096 ? new Secret(given) : undefined),
   format: String,

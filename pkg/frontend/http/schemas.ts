@@ -127,7 +127,10 @@ export const SHARED_SCHEMAS: readonly Schema[] = [
         title: string,
         status: nonNegativeInteger,
         detail: string,
-        code: { ...string, description: "Stable error code; docs/errors.md lists them all." },
+        code: {
+          ...string,
+          description: "Stable error code; docs/reference/errors.md lists them all.",
+        },
         outcome: { enum: ["not_applied", "unknown", "applied", "partial"] },
         field: string,
         hint: string,

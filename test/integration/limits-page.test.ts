@@ -1,0 +1,116 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { expect, it } from "vitest";
+import { CYPHER_LIMITS as cypher } from "../../pkg/cypher/limits.js";
+import { BOLT_LIMITS as bolt } from "../../pkg/frontend/bolt/limits.js";
+import { HTTP_LIMITS as http } from "../../pkg/frontend/http/limits.js";
+import { POSTGRES_LIMITS as postgres } from "../../pkg/frontend/postgres/limits.js";
+import { DEFAULT_LIMITS as replication } from "../../pkg/replication/limits.js";
+import { MEMBERS_MAX } from "../../pkg/replication/raft/core/membership.js";
+import { SERVICE_LIMITS as service } from "../../pkg/service/limits.js";
+import { QUERY_LIMITS as query } from "../../pkg/session/limits.js";
+import { SQL_LIMITS as sql } from "../../pkg/session/sql/limits.js";
+import { REGION_LIMITS as region } from "../../pkg/storage/crdt/limits.js";
+import { STORAGE_LIMITS as storage } from "../../pkg/storage/limits.js";
+
+const PAGE = new URL("../../docs/reference/limits.md", import.meta.url);
+const GENERATED = /(?<=<!-- limits: generated, do not edit -->\n)[\s\S]*(?=<!-- end of limits -->)/;
+const MIB = 1024 * 1024;
+
+const count = (value: number) => value.toLocaleString("en-US");
+const bytes = (value: number) => (value < MIB ? `${count(value)} bytes` : `${value / MIB} MiB`);
+const seconds = (ms: number) => `${count(ms / 1000)} s`;
+
+type Row = readonly [limit: string, value: string, whenExceeded: string];
+
+const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
+  Data: [
+    ["id of a node or edge", bytes(storage.idBytesMax), "`TOO_LARGE`"],
+    ["label, edge type or property key", bytes(storage.nameBytesMax), "`TOO_LARGE`"],
+    ["labels per node", count(storage.labelsMax), "`TOO_LARGE`"],
+    ["properties of one entity", bytes(storage.commandBytesMax), "`TOO_LARGE`"],
+    ["nesting depth of a value", count(storage.valueDepthMax), "`INVALID`"],
+    ["SQL primary or unique key", bytes(storage.rowKeyBytesMax), "`54000`"],
+    [
+      "log entries with retained changes and request ids",
+      count(storage.rememberedRequestsMax),
+      "`COMPACTED`; see [retries](../concepts/durability.md#retries)",
+    ],
+  ],
+  Writes: [
+    ["size of a batch or write set", bytes(storage.commandBytesMax), "`TOO_LARGE`"],
+    ["operations per batch", count(storage.operationsMax), "`TOO_LARGE`"],
+    ["edges removed with one node", count(storage.detachEdgesMax), "`TOO_LARGE`"],
+    [
+      "characters of the changed entities, before plus after",
+      count(storage.changedCharsMax),
+      "`TOO_LARGE`",
+    ],
+    [
+      "default timeout (`NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT`), longer for large writes",
+      seconds(replication.commitTimeoutMs),
+      "`COMMIT_UNKNOWN`",
+    ],
+    [
+      "minimum free disk space (`NORNICDB_DISK_RESERVE_BYTES`)",
+      bytes(replication.freeBytesMin),
+      "`OVERLOADED`",
+    ],
+  ],
+  openCypher: [
+    ["entities changed per transaction", count(query.operationsMax), "`ArgumentError`"],
+    ["buffered result of a writing statement", bytes(query.keptBytesMax), "`ArgumentError`"],
+    ["open transactions per node", count(query.transactionsMax), "`OVERLOADED`"],
+    ["idle time of a transaction", seconds(query.idleMs), "rollback"],
+    ["lock wait", seconds(query.lockWaitMs), "transient error"],
+    ["retries after write conflicts", count(query.replaysMax), "transient error"],
+    ["nesting depth of a statement", count(cypher.syntaxDepthMax), "`SyntaxError`"],
+    ["elements of `range()`", count(cypher.listItemsMax), "`ArgumentError`"],
+    ["one regular expression match, tried twice", seconds(cypher.matchMs), "`ArgumentError`"],
+    ["characters per CSV record", count(query.csvRecordCharsMax), "`ExternalResourceFailed`"],
+  ],
+  SQL: [
+    ["rows and unique-index entries per transaction", count(storage.rowStepsMax), "`54000`"],
+    ["statements executing at once", count(sql.threadsMax), "the next one waits"],
+    ["idle time of a REPEATABLE READ transaction", seconds(sql.idleViewMs), "`25P03`"],
+    ["lock wait", seconds(sql.lockWaitMs), "`55P03`"],
+    ["executions of a statement under write conflicts", count(sql.attemptsMax), "`40001`"],
+    [
+      "prepared statements, portals or savepoints per connection",
+      count(postgres.statementsMax),
+      "`53000`",
+    ],
+  ],
+  "Requests and connections": [
+    ["HTTP request body", bytes(http.bodyBytesMax), "413"],
+    ["Bolt message", bytes(bolt.messageBytesMax), "`Neo.ClientError.Request.Invalid`"],
+    ["PostgreSQL message", bytes(postgres.messageBytesMax), "`08P01`"],
+    ["items per page", count(storage.pageMax), "`INVALID`"],
+    ["`where.` predicates per HTTP search", count(http.conditionsMax), "`INVALID`"],
+    ["`?timeout=`", seconds(service.timeoutMsMax), "`INVALID`"],
+    ["requests in flight per node", count(service.requestsInFlightMax), "`OVERLOADED`"],
+    ["bytes in flight per node", bytes(service.bytesInFlightMax), "`OVERLOADED`"],
+    ["change streams per node", count(service.changeStreamsMax), "`OVERLOADED`"],
+    ["HTTP connections", count(http.connectionsMax), "the new one is closed"],
+    ["Bolt connections", count(bolt.connectionsMax), "the new one is closed"],
+    ["SQL connections", count(postgres.connectionsMax), "`53300`"],
+    ["idle time of an HTTP connection", seconds(http.keepAliveTimeoutMs), "it is closed"],
+    ["idle time of a Bolt connection", seconds(bolt.idleTimeoutMs), "it is closed"],
+  ],
+  Clusters: [
+    ["members of a Raft cluster", count(MEMBERS_MAX), "the change is refused"],
+    ["remote regions", count(region.othersMax), "invalid configuration"],
+    ["ended conflicts listed", count(region.closedConflictsMax), "the oldest is dropped"],
+  ],
+};
+
+function render([title, rows]: readonly [string, readonly Row[]]): string {
+  const lines = rows.map((row) => `| ${row.join(" | ")} |\n`).join("");
+  return `\n## ${title}\n\n| limit | value | when exceeded |\n|---|---|---|\n${lines}`;
+}
+
+it("docs/reference/limits.md is up to date; UPDATE=1 regenerates it", () => {
+  const page = readFileSync(PAGE, "utf8");
+  const tables = `${Object.entries(SECTIONS).map(render).join("")}\n`;
+  if (process.env.UPDATE === "1") writeFileSync(PAGE, page.split(GENERATED).join(tables));
+  else expect(GENERATED.exec(page)?.[0]).toBe(tables);
+});
