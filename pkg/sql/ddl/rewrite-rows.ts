@@ -37,7 +37,7 @@ export function rewriteRows(
     kind: "update",
     table: { ...after, columns, version: before.version },
     sources: [withUsingHint(() => selectRows(before, values, relations, context))],
-    places: ordinals,
+    assignedColumns: ordinals,
     checks: checkExpressions(after, ddl).checks,
     conflict: null,
     returning: null,

@@ -220,7 +220,7 @@ class WriteCompiler {
             ).sql,
           ]
         : this.#sources(withOuter(rows, into), completeRow, ordinals ?? all);
-    return { sources, places: this.#table.columns.map((_, ordinal) => ordinal) };
+    return { sources, assignedColumns: this.#table.columns.map((_, ordinal) => ordinal) };
   }
 
   #sources(
