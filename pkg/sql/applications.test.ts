@@ -73,11 +73,11 @@ function answerOfPostgres(statement: string): string {
 
 if (process.env.UPDATE === "1") {
   psql("drop schema public cascade; create schema public;", TABLES);
-  const asked = blocks.map(
+  const results = blocks.map(
     ({ statement, reason = "", here = "" }) =>
       `> ${statement}\n${answerOfPostgres(statement)}${reason}${here}`,
   );
-  writeFileSync(FILE, `${asked.join("\n\n")}\n`);
+  writeFileSync(FILE, `${results.join("\n\n")}\n`);
 }
 
 it("SQ-1 application queries return PostgreSQL's columns, types and rows", () => {

@@ -36,8 +36,8 @@ function answerOf(statement: string): string {
 }
 
 if (process.env.UPDATE === "1") {
-  const asked = blocks.map(({ statement }) => `> ${statement}\n${answerOfPostgres(statement)}`);
-  writeFileSync(FILE, `${asked.join("\n\n")}\n`);
+  const results = blocks.map(({ statement }) => `> ${statement}\n${answerOfPostgres(statement)}`);
+  writeFileSync(FILE, `${results.join("\n\n")}\n`);
 }
 
 function answerOfPostgres(statement: string): string {

@@ -39,7 +39,7 @@ it("HB-5 a refused connection counts only if the peer has sent no request since"
   await world.run(standby.listen());
   await world.time.advance(100);
   await world.run(primary.listen(() => expect.unreachable()));
-  const hello = helloMessage({ id: id("a"), role: "primary", wallMs: 1, heardLast: 0 }, 0);
+  const hello = helloMessage({ id: id("a"), role: "primary", wallMs: 1, primaryLastIndex: 0 }, 0);
   const link = primary.connect({ id: id("b"), address: "b:7688" });
   await world.run(link.call(hello, { timeoutMs: 1_000, priority: "urgent" }));
   expect(await probe()).toEqual(["unreachable"]);

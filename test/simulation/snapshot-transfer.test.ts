@@ -271,7 +271,7 @@ describe("a faulty sender", () => {
     const chunk = (index: number, more: { sum?: number; bytes?: Uint8Array } = {}) => {
       const bytes = more.bytes ?? piece(index);
       const sum = more.sum ?? crc32(content.subarray(0, index * 4 + bytes.length));
-      return ask({ kind: "chunk", id: "a", index, crc: crc32(bytes), sum, bytes });
+      return ask({ kind: "chunk", id: "a", index, crc: crc32(bytes), runningCrc: sum, bytes });
     };
     const finish = (of: Uint8Array) =>
       ask({ kind: "finish", id: "a", sha256: hash("sha256", of, "hex") });

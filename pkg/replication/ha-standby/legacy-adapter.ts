@@ -86,7 +86,7 @@ export class LegacyAdapter {
         received: durable,
         durable,
         applied: durable,
-        promise: false,
+        leasePromise: false,
       };
     }
     if (request.kind === "wal_batch" && response.type === MessageType.walBatchResponse) {

@@ -67,9 +67,9 @@ export interface HaHeartbeatResponse {
    * The standby promises not to become primary for one lease TTL. Only these promises let a primary
    * accept writes while its arbiter is unreachable.
    */
-  readonly promise: boolean;
+  readonly leasePromise: boolean;
   /** The standby is out of disk space, so it is a poor switchover target. */
-  readonly full?: true;
+  readonly diskFull?: true;
 }
 
 /**

@@ -207,7 +207,7 @@ export class HaPeers {
   #sender(to: NodeId): HaSender {
     const { nodeId, role, clock } = this.#deps;
     const heardLast = this.#lastHeartbeatIndex.get(to) ?? 0;
-    return { id: nodeId, role: role(), wallMs: clock.wallMs(), heardLast };
+    return { id: nodeId, role: role(), wallMs: clock.wallMs(), primaryLastIndex: heardLast };
   }
 
   async #call(

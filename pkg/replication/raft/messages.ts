@@ -135,7 +135,7 @@ export interface HeartbeatResponse {
   /** False if this follower lost entries that it had acknowledged. */
   readonly intact: boolean;
   /** The sender's disk is too full for writes, so it should not become leader. */
-  readonly full?: true;
+  readonly diskFull?: true;
   readonly disk: string;
 }
 

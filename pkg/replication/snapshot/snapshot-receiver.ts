@@ -247,7 +247,7 @@ export class SnapshotReceiver {
 
   /** Verifies the chunk's checksums, but only if it is the next expected chunk. */
   #check(request: Extract<SnapshotRequest, { kind: "chunk" }>): "intact" | "corrupt" | "foreign" {
-    const { index, bytes, crc, sum } = request;
+    const { index, bytes, crc, runningCrc: sum } = request;
     const transfer = this.#state.transfer;
     const stage = this.#staged;
     if (stage === undefined || transfer?.offer.id !== request.id) return "intact";

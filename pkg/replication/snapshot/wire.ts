@@ -21,7 +21,7 @@ export function requestToPeer(request: SnapshotRequest): PeerMessage {
   const type = MessageType.installSnapshot;
   if (kind === "offer") return { type, payload: { kind, ...offerToJson(request.offer) } };
   if (kind !== "chunk") return { type, payload: { ...request } };
-  const { id, index, crc, sum, bytes } = request;
+  const { id, index, crc, runningCrc: sum, bytes } = request;
   return { type, payload: { kind, id, index, crc, sum, data: bytes } };
 }
 
@@ -86,7 +86,7 @@ export function requestFromPeer(message: PeerMessage): SnapshotRequest {
     id,
     index: fields.count("index"),
     crc: crc(fields, "crc"),
-    sum: crc(fields, "sum"),
+    runningCrc: crc(fields, "sum"),
     bytes,
   };
 }

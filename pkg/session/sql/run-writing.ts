@@ -50,7 +50,7 @@ export function runWriting(
   const changes = new WriteSetBuilder(source);
   const { tables } = view.look();
   const newKey = () => newName("");
-  const { count, rows } = executeDml(write, { source, changes, given, newKey, tables });
+  const { count, rows } = executeDml(write, { source, changes, parameters: given, newKey, tables });
   const tag = `${write.kind === "insert" ? "INSERT 0" : write.kind.toUpperCase()} ${count}`;
   const { returning } = write;
   const shown =

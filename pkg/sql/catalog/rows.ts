@@ -202,7 +202,7 @@ function* informationColumns(source: CatalogSource): Iterable<Row> {
   for (const one of source.views)
     for (const [at, { name, type }] of one.view.columns.entries()) {
       if (name.startsWith("\0")) continue;
-      const { displayName: title } = typeInfo(type);
+      const { displayName } = typeInfo(type);
       const column = one.view.table?.columns[at];
       yield {
         ...view(source, one.view),
@@ -213,7 +213,7 @@ function* informationColumns(source: CatalogSource): Iterable<Row> {
           column === undefined ? null : defaultOf(one.view.table as TableDefinition, column),
         character_maximum_length:
           type === "varchar" || type === "bpchar" ? (column?.modifiers[0] ?? null) : null,
-        data_type: isArray(type) ? "ARRAY" : title,
+        data_type: isArray(type) ? "ARRAY" : displayName,
         ...numericColumns(type, column?.modifiers),
         datetime_precision: /^(time|interval)/.test(type) ? 6 : type === "date" ? 0 : null,
         udt_catalog: source.database,

@@ -17,8 +17,8 @@ const TABLES = new Map<string, CatalogTable>(
       const [full, list] = line.split(": ") as [string, string];
       const [schema, name] = full.split(".") as [string, string];
       const columns = list.split(", ").map((column) => {
-        const [title, type] = column.split(" ") as [string, string];
-        return { name: title, type: type as SqlType };
+        const [columnName, type] = column.split(" ") as [string, string];
+        return { name: columnName, type: type as SqlType };
       });
       return [full, { schema, name, columns }];
     }),

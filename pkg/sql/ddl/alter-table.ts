@@ -239,8 +239,8 @@ function checkDefault(existing: TableColumn, next: TableColumn, { context }: Ddl
     assign({ sql: "", type: existing.type }, next, context);
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
-    const { displayName: localName } = typeInfo(next.type);
-    const message = `default for column "${existing.name}" cannot be cast automatically to type ${localName}`;
+    const { displayName } = typeInfo(next.type);
+    const message = `default for column "${existing.name}" cannot be cast automatically to type ${displayName}`;
     throw new SqlError("42804", message, {
       hint: "drop the default first, and set it again afterwards",
     });

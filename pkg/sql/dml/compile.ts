@@ -392,10 +392,10 @@ export function selectRows(
   const { isChanged } = resolveWritable(relations, { path: qualifiedPath(table), position });
   const own = targetRelation(table, isChanged);
   const from = [relation(TARGET, unqualifiedName(table), position)];
-  const ordinals = [ROW_KEY, ROW_DATA].map((name) =>
+  const hiddenColumns = [ROW_KEY, ROW_DATA].map((name) =>
     column(position, unqualifiedName(table), name),
   );
-  const targets = [...ordinals, ...values].map((value) => ({ value, alias: null }));
+  const targets = [...hiddenColumns, ...values].map((value) => ({ value, alias: null }));
   const find: Relations["find"] = (path, at) =>
     path[0]?.text === TARGET ? own : relations.find(path, at);
   const core: SelectCore = { ...CORE, targets, from, where: null, position };

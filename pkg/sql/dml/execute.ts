@@ -23,7 +23,7 @@ import type { RowSource } from "./write-set.js";
 export interface DmlContext extends RowWriterContext {
   readonly source: RowSource;
   /** The bound parameter values, by their names in the compiled SQL. */
-  readonly given: Readonly<Record<string, Cell>>;
+  readonly parameters: Readonly<Record<string, Cell>>;
 }
 
 /** The number of affected rows, and the encoded rows for RETURNING. */
@@ -68,12 +68,12 @@ class DmlExecutor {
   }
 
   *#sourceRows(): Iterable<readonly Cell[]> {
-    const { source, given } = this.#context;
+    const { source, parameters: given } = this.#context;
     for (const sql of this.#write.sources) yield* source.query(sql, given);
   }
 
   #updateOrDelete(): readonly Row[] {
-    const { assignedColumns: ordinals, kind } = this.#write;
+    const { assignedColumns, kind } = this.#write;
     const before = new Map<string, Row>();
     const after: KeyedRow[] = [];
     for (const [key, data, ...cells] of this.#sourceRows()) {
@@ -82,7 +82,7 @@ class DmlExecutor {
       const row = withMissingValues(this.#table, splitRow(data as string));
       before.set(key as string, row);
       if (kind === "update")
-        after.push({ key: key as string, row: this.#set(row, ordinals, cells) });
+        after.push({ key: key as string, row: this.#set(row, assignedColumns, cells) });
     }
     this.#check(after.map(({ row }) => row));
     // Remove all old rows first, so that an update can swap unique values between rows.
@@ -94,9 +94,9 @@ class DmlExecutor {
   }
 
   #insert(): readonly Row[] {
-    const { assignedColumns: ordinals, conflict } = this.#write;
+    const { assignedColumns, conflict } = this.#write;
     const given: Row[] = [];
-    for (const cells of this.#sourceRows()) given.push(this.#set([], ordinals, cells));
+    for (const cells of this.#sourceRows()) given.push(this.#set([], assignedColumns, cells));
     this.#check(given);
     const written: Row[] = [];
     for (const row of given) {
@@ -121,7 +121,7 @@ class DmlExecutor {
    */
   #resolveConflict({ key, row: old }: KeyedRow, row: Row): Row | undefined {
     const { conflict } = this.#write;
-    const { source, given } = this.#context;
+    const { source, parameters: given } = this.#context;
     if (conflict === null || conflict.update === null) return undefined;
     if (this.#writtenKeys.has(key))
       throw new SqlError("21000", "ON CONFLICT DO UPDATE command cannot affect row a second time", {

@@ -8,29 +8,29 @@ export function numberText(value: number | bigint, pattern: string): string {
   const isFillMode = /^FM/i.test(pattern);
   const shape = (isFillMode ? pattern.slice(2) : pattern).replace(/D/gi, ".").replace(/G/gi, ",");
   if (!/^[90,]*(\.[90]*)?$/.test(shape)) throw unsupported(`to_char of a number with "${pattern}"`);
-  const [places = "", decimals = ""] = shape.split(".");
+  const [slotsPattern = "", decimals = ""] = shape.split(".");
   const [digits = "", fraction = ""] = Math.abs(Number(value)).toFixed(decimals.length).split(".");
   const isNegative = Number(value) < 0 && /[1-9]/.test(digits + fraction);
   // A leading zero before the decimal point is omitted.
   const shown = digits === "0" && shape.includes(".") ? "" : digits;
-  const whole = integerPart(shown, places, isFillMode);
+  const integer = integerPart(shown, slotsPattern, isFillMode);
   const rest = isFillMode ? withoutOptional(fraction, decimals) : fraction;
-  const text = shape.includes(".") ? `${whole}.${rest}` : whole;
+  const text = shape.includes(".") ? `${integer}.${rest}` : integer;
   if (isFillMode) return `${isNegative ? "-" : ""}${text.trimStart()}`;
   // The sign goes directly before the first digit, after the padding.
   const blank = /^ */.exec(text)?.[0] ?? "";
   return `${blank}${isNegative ? "-" : " "}${text.slice(blank.length)}`;
 }
 
-function integerPart(digits: string, places: string, isFillMode: boolean): string {
-  const slots = places.replaceAll(",", "").length;
-  if (digits.length > slots) return places.replace(/[90]/g, "#");
+function integerPart(digits: string, slotsPattern: string, isFillMode: boolean): string {
+  const slots = slotsPattern.replaceAll(",", "").length;
+  if (digits.length > slots) return slotsPattern.replace(/[90]/g, "#");
   const all = digits.padStart(slots);
-  const firstZero = places.replaceAll(",", "").indexOf("0");
+  const firstZero = slotsPattern.replaceAll(",", "").indexOf("0");
   let at = 0;
   let text = "";
-  for (const place of places) {
-    if (place === ",") {
+  for (const slot of slotsPattern) {
+    if (slot === ",") {
       text += /\d/.test(text) ? "," : isFillMode ? "" : " ";
       continue;
     }

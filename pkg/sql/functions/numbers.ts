@@ -13,19 +13,19 @@ function roundEven(value: number): number {
 /** Rounds half away from zero, based on the 15 decimal digits that are displayed. */
 export function roundTo(value: number | bigint, digits: bigint): number | bigint {
   if (typeof value === "bigint" && digits >= 0n) return value;
-  const places = Number(digits);
+  const scale = Number(digits);
   const number = Number(value);
-  const shifted = Number(`${Math.abs(number).toPrecision(15)}e${places}`);
-  const size = Number.isNaN(shifted) ? Math.abs(number) * 10 ** places : shifted;
-  const rounded = Number(`${Math.floor(size + 0.5)}e${-places}`);
-  return whole(Math.sign(number) * (Number.isNaN(rounded) ? Math.abs(number) : rounded));
+  const shifted = Number(`${Math.abs(number).toPrecision(15)}e${scale}`);
+  const size = Number.isNaN(shifted) ? Math.abs(number) * 10 ** scale : shifted;
+  const rounded = Number(`${Math.floor(size + 0.5)}e${-scale}`);
+  return toIntegerIfExact(Math.sign(number) * (Number.isNaN(rounded) ? Math.abs(number) : rounded));
 }
 
-const whole = (value: number): number | bigint =>
+const toIntegerIfExact = (value: number): number | bigint =>
   Number.isSafeInteger(value) ? BigInt(value) : value;
 
-function notBelow(value: number, least: number, message: string): number {
-  if (value < least) throw new SqlError("2201F", message);
+function notBelow(value: number, min: number, message: string): number {
+  if (value < min) throw new SqlError("2201F", message);
   return value;
 }
 
@@ -66,8 +66,8 @@ export const NUMBER_FUNCTIONS: Readonly<Record<string, SqlFunction>> = {
   width_bucket: (value: number, low: number, high: number, count: bigint) => {
     if (count <= 0n) throw new SqlError("2201G", "count must be greater than zero");
     if (low === high) throw new SqlError("2201G", "lower bound cannot equal upper bound");
-    const place = Math.floor(((value - low) / (high - low)) * Number(count)) + 1;
-    return BigInt(Math.min(Math.max(place, 0), Number(count) + 1));
+    const bucket = Math.floor(((value - low) / (high - low)) * Number(count)) + 1;
+    return BigInt(Math.min(Math.max(bucket, 0), Number(count) + 1));
   },
   real: (value: bigint | number) => Math.fround(Number(value)),
   integer: toInteger,
@@ -75,7 +75,7 @@ export const NUMBER_FUNCTIONS: Readonly<Record<string, SqlFunction>> = {
   round_to: roundTo,
   trunc_to: (value: number | bigint, digits: bigint) => {
     const scale = 10 ** Number(digits);
-    return whole(Math.trunc(Number((Number(value) * scale).toPrecision(15))) / scale);
+    return toIntegerIfExact(Math.trunc(Number((Number(value) * scale).toPrecision(15))) / scale);
   },
   sqrt: (value: number) =>
     Math.sqrt(notBelow(value, 0, "cannot take square root of a negative number")),

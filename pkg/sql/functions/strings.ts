@@ -41,12 +41,12 @@ const PATTERN_CACHE_MAX = 200;
 const regExpCache = new Map<string, RegExp>();
 
 function cachedRegExp(key: string, make: () => RegExp): RegExp {
-  const known = regExpCache.get(key);
-  if (known !== undefined) return known;
+  const cached = regExpCache.get(key);
+  if (cached !== undefined) return cached;
   if (regExpCache.size >= PATTERN_CACHE_MAX) regExpCache.clear();
-  const made = make();
-  regExpCache.set(key, made);
-  return made;
+  const compiled = make();
+  regExpCache.set(key, compiled);
+  return compiled;
 }
 
 const ANY = Symbol("any text");
@@ -57,8 +57,8 @@ const likeCache = new Map<string, Pattern>();
 /** Compiles a LIKE pattern: `%` matches any sequence and `_` one character. */
 function likePattern(pattern: string, escaping: string): Pattern {
   const key = `${escaping}\0${pattern}`;
-  const known = likeCache.get(key);
-  if (known !== undefined) return known;
+  const cached = likeCache.get(key);
+  if (cached !== undefined) return cached;
   const all = characters(pattern);
   const parts: (string | typeof ANY | typeof ONE)[] = [];
   for (let at = 0; at < all.length; at += 1) {

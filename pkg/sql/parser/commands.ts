@@ -2,7 +2,7 @@ import { quoteName } from "../catalog/search-path.js";
 import { SqlError, syntaxError, unsupported } from "../errors.js";
 import { ENCODINGS_HINT, encodingNamed } from "../types/encodings.js";
 import type { Command, CopyOptions, Expression, Name, Select, TransactionModes } from "./ast.js";
-import { DefinitionParser } from "./ddl-parser.js";
+import { DdlParser } from "./ddl-parser.js";
 
 export interface Statement {
   readonly command: Command;
@@ -26,7 +26,7 @@ export function parseStatements(text: string): readonly Statement[] {
   return parser.statements();
 }
 
-class CommandParser extends DefinitionParser {
+class CommandParser extends DdlParser {
   statements(): readonly Statement[] {
     const statements: Statement[] = [];
     for (;;) {
@@ -241,21 +241,21 @@ class CommandParser extends DefinitionParser {
 
   #copyOptions(): CopyOptions {
     this.takeWord("with");
-    const given = new Map<string, string>();
+    const options = new Map<string, string>();
     const isList = this.takeSymbol("(");
     while (this.token.kind === "word" || this.isSymbol(",")) {
       if (this.takeSymbol(",")) continue;
       const { text, position } = this.next();
-      if (text === "csv" || text === "binary") given.set("format", text);
+      if (text === "csv" || text === "binary") options.set("format", text);
       else if (text === "header")
-        given.set(text, this.takeOneOf("true", "on", "false", "off") ?? "true");
+        options.set(text, this.takeOneOf("true", "on", "false", "off") ?? "true");
       else if (COPY_OPTIONS.has(text)) {
         this.takeWord("as");
-        given.set(text, this.#value());
+        options.set(text, this.#value());
       } else throw unsupported(`COPY … ${text.toUpperCase()}`, position);
     }
     if (isList) this.expectSymbol(")");
-    return toCopyOptions(given);
+    return toCopyOptions(options);
   }
 
   #declare(): Command {
@@ -320,21 +320,21 @@ const BACKWARD = ["prior", "first", "last", "absolute", "relative", "backward"];
 /** `freeze` is accepted and ignored: there is no tuple freezing. */
 const COPY_OPTIONS = new Set(["freeze", "format", "delimiter", "null", "quote", "encoding"]);
 
-function toCopyOptions(given: ReadonlyMap<string, string>): CopyOptions {
-  const format = given.get("format") ?? "text";
+function toCopyOptions(options: ReadonlyMap<string, string>): CopyOptions {
+  const format = options.get("format") ?? "text";
   if (format !== "text" && format !== "csv")
     throw unsupported(`COPY in the format ${format}`, undefined, "use text or csv");
-  const encoding = given.get("encoding") ?? null;
+  const encoding = options.get("encoding") ?? null;
   if (encoding !== null && encodingNamed(encoding) === undefined)
     throw unsupported(`The encoding ${encoding}`, undefined, ENCODINGS_HINT);
-  const delimiter = given.get("delimiter") ?? (format === "csv" ? "," : "\t");
-  const quote = given.get("quote") ?? '"';
+  const delimiter = options.get("delimiter") ?? (format === "csv" ? "," : "\t");
+  const quote = options.get("quote") ?? '"';
   if (delimiter.length !== 1 || quote.length !== 1)
     throw syntaxError("COPY delimiter and quote must be a single one-byte character", 1);
   const reserved = format === "csv" ? `\r\n${quote}` : "\r\n\\";
   if (reserved.includes(delimiter))
     throw new SqlError("22023", `COPY delimiter cannot be ${JSON.stringify(delimiter)}`);
-  const header = given.get("header") ?? "false";
+  const header = options.get("header") ?? "false";
   if (header !== "false" && header !== "off" && format === "text")
     throw new SqlError("0A000", "COPY … HEADER: supported only with FORMAT csv");
   return {
@@ -342,7 +342,7 @@ function toCopyOptions(given: ReadonlyMap<string, string>): CopyOptions {
     encoding,
     delimiter,
     quote,
-    null: given.get("null") ?? (format === "csv" ? "" : "\\N"),
+    null: options.get("null") ?? (format === "csv" ? "" : "\\N"),
     hasHeader: header !== "false" && header !== "off",
   };
 }

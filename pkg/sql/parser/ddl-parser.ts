@@ -1,7 +1,7 @@
 import { unsupported } from "../errors.js";
 import type { ReferentialAction } from "../tables/definition.js";
 import type { AlterAction, ColumnSpec, ConstraintSpec, DdlCommand, Name } from "./ast.js";
-import { WriteParser } from "./dml-parser.js";
+import { DmlParser } from "./dml-parser.js";
 import { tokenize } from "./lexer.js";
 
 type CreateTable = Extract<DdlCommand, { readonly kind: "create-table" }>;
@@ -10,7 +10,7 @@ type CreateTable = Extract<DdlCommand, { readonly kind: "create-table" }>;
 const EXTENSIONS = new Set(["uuid-ossp", "pgcrypto"]);
 
 /** Parses DDL statements. */
-export class DefinitionParser extends WriteParser {
+export class DdlParser extends DmlParser {
   /** Parses the rest of a statement after CREATE. */
   create(): DdlCommand {
     const { position } = this.token;
@@ -303,8 +303,8 @@ export class DefinitionParser extends WriteParser {
       if (kind === "symbol") depth += sign === "(" ? 1 : sign === ")" ? -1 : 0;
       return depth === 0;
     });
-    const isWhole = end > 1 && end === tokens.length - 2;
-    return isWhole ? text.slice(1, -1).trim() : text;
+    const isParenthesized = end > 1 && end === tokens.length - 2;
+    return isParenthesized ? text.slice(1, -1).trim() : text;
   }
 
   #references(columns: readonly string[]) {

@@ -13,7 +13,7 @@ import { SelectParser, type With } from "./select-parser.js";
 const WRITES = ["insert", "update", "delete"];
 
 /** Parses INSERT, UPDATE and DELETE. */
-export class WriteParser extends SelectParser {
+export class DmlParser extends SelectParser {
   isWrite(): boolean {
     return this.token.kind === "word" && WRITES.includes(this.token.text);
   }

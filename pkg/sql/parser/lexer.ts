@@ -53,9 +53,9 @@ class Lexer {
   }
 
   #take(pattern: RegExp): string | undefined {
-    const found = this.#match(pattern);
-    if (found !== undefined) this.#at += found.length;
-    return found;
+    const match = this.#match(pattern);
+    if (match !== undefined) this.#at += match.length;
+    return match;
   }
 
   #push(kind: Token["kind"], text: string, start: number, raw = text): void {
@@ -194,9 +194,9 @@ class Lexer {
    * if it contains a non-standard operator character.
    */
   #operator(): string | undefined {
-    const found = this.#match(OPERATOR);
-    if (found === undefined) return undefined;
-    let operator = found.split(/--|\/\*/)[0] as string;
+    const match = this.#match(OPERATOR);
+    if (match === undefined) return undefined;
+    let operator = match.split(/--|\/\*/)[0] as string;
     while (operator.length > 1 && /[+-]$/.test(operator) && !/[~!@#%^&|`?]/.test(operator))
       operator = operator.slice(0, -1);
     this.#at += operator.length;

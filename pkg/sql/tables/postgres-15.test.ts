@@ -42,8 +42,8 @@ function answerOfPostgres(statement: string): string {
 if (process.env.UPDATE === "1") {
   answerOfPostgres("drop schema public cascade");
   answerOfPostgres("create schema public");
-  const asked = blocks.map(({ statement }) => `> ${statement}\n${answerOfPostgres(statement)}`);
-  writeFileSync(FILE, `${asked.join("\n\n")}\n`);
+  const results = blocks.map(({ statement }) => `> ${statement}\n${answerOfPostgres(statement)}`);
+  writeFileSync(FILE, `${results.join("\n\n")}\n`);
 }
 
 it("SQ-1 DDL and DML return the same results as PostgreSQL", async () => {

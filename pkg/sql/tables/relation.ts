@@ -34,7 +34,7 @@ const ROW_COLUMNS: readonly Column[] = [
  * snapshot
  */
 export function tableRelation(table: TableDefinition, isChanged: boolean): Relation {
-  return relationOf(table, isChanged, { places: [], more: [], free: "" });
+  return relationOf(table, isChanged, { hiddenColumnSql: [], hiddenColumns: [], lockFilter: "" });
 }
 
 /**
@@ -47,34 +47,34 @@ export function targetRelation(
   skipsLocked = false,
 ): Relation {
   const [first, second] = [1, 2].map((ordinal) => table.columns.length + ordinal);
-  const places = [`r.key AS c${first}`, `r.data AS c${second}`];
-  const free = skipsLocked ? ` AND _is_free(${quoteText(table.keyspace)}, r.key)` : "";
-  return relationOf(table, isChanged, { places, more: ROW_COLUMNS, free });
+  const hiddenColumnSql = [`r.key AS c${first}`, `r.data AS c${second}`];
+  const lockFilter = skipsLocked ? ` AND _is_free(${quoteText(table.keyspace)}, r.key)` : "";
+  return relationOf(table, isChanged, { hiddenColumnSql, hiddenColumns: ROW_COLUMNS, lockFilter });
 }
 
 function relationOf(
   table: TableDefinition,
   isChanged: boolean,
   {
-    places,
-    more,
-    free,
+    hiddenColumnSql,
+    hiddenColumns,
+    lockFilter,
   }: {
-    readonly places: readonly string[];
-    readonly more: readonly Column[];
+    readonly hiddenColumnSql: readonly string[];
+    readonly hiddenColumns: readonly Column[];
     /** An additional predicate on committed rows. */
-    readonly free: string;
+    readonly lockFilter: string;
   },
 ): Relation {
-  const all = [...columnsOf(table, "r.data"), ...places];
+  const all = [...columnsOf(table, "r.data"), ...hiddenColumnSql];
   const list = all.length === 0 ? "NULL AS c1" : all.join(", ");
   const [rows, own] = [tableOf(table.keyspace), `own_${table.keyspace}`];
   const isValid = `_sound_row(${quoteText(table.keyspace)}, r.key, r.data, r.version, r.hash)`;
-  const committed = `SELECT ${list} FROM ${rows} r WHERE ${isValid}${free}`;
+  const committed = `SELECT ${list} FROM ${rows} r WHERE ${isValid}${lockFilter}`;
   return {
     name: table.name,
     schema: table.schema,
-    columns: [...table.columns, ...more],
+    columns: [...table.columns, ...hiddenColumns],
     sql: isChanged
       ? `${committed} AND r.key NOT IN (SELECT key FROM ${own})
          UNION ALL SELECT ${list} FROM ${own} r WHERE r.data IS NOT NULL AND _watch(r.key)`

@@ -80,8 +80,8 @@ function intervalToBinary(packed: string): Buffer {
 /** Encodes a `numeric` as base-10000 digits; `weight` is the exponent of the first digit. */
 function numericToBinary(text: string): Buffer {
   if (!/^-?\d/.test(text)) throw unsupported("Infinite numerics");
-  const [whole = "", fraction = ""] = text.replace("-", "").split(".");
-  const left = whole.replace(/^0+/, "");
+  const [integer = "", fraction = ""] = text.replace("-", "").split(".");
+  const left = integer.replace(/^0+/, "");
   const padded = left.padStart(Math.ceil(left.length / 4) * 4, "0");
   const digits = (padded + fraction.padEnd(Math.ceil(fraction.length / 4) * 4, "0")).match(/.{4}/g);
   const groups = (digits ?? []).map(Number);
@@ -106,16 +106,16 @@ function numericFromBinary(bytes: Buffer): string {
   const weight = bytes.readInt16BE(2);
   const sign = bytes.readUInt16BE(4);
   if (sign !== 0 && sign !== 0x4000) throw unsupported("Infinite numerics and NaN");
-  let whole = "";
+  let integer = "";
   let fraction = "";
   for (let at = 0; at < count; at += 1) {
     const digits = String(bytes.readInt16BE(8 + at * 2)).padStart(4, "0");
-    if (weight - at >= 0) whole += digits;
+    if (weight - at >= 0) integer += digits;
     else fraction += digits;
   }
-  if (weight >= count) whole += "0000".repeat(weight - count + 1);
+  if (weight >= count) integer += "0000".repeat(weight - count + 1);
   if (weight < -1) fraction = "0000".repeat(-1 - weight) + fraction;
-  return `${sign === 0 ? "" : "-"}${whole || "0"}.${fraction || "0"}`.replace(/\.0*$/, "");
+  return `${sign === 0 ? "" : "-"}${integer || "0"}.${fraction || "0"}`.replace(/\.0*$/, "");
 }
 
 function arrayToBinary(json: string, type: `${string}[]` & SqlType, context: TextContext): Buffer {

@@ -56,8 +56,8 @@ const SPECIAL: Readonly<Record<string, number>> = { today: 0, tomorrow: 1, yeste
  * @throws SqlError `22007` for invalid syntax, `22008` for a field out of range
  */
 export function parseTimestamp(text: string, type: string, now: bigint): Parsed {
-  const given = text.trim();
-  const word = given.toLowerCase();
+  const input = text.trim();
+  const word = input.toLowerCase();
   if (word === "now") return { micros: now, offsetSeconds: 0 };
   if (word === "epoch") return { micros: 0n, offsetSeconds: 0 };
   const dayShift = SPECIAL[word];
@@ -67,11 +67,11 @@ export function parseTimestamp(text: string, type: string, now: bigint): Parsed 
   }
   if (/^[+-]?infinity$/.test(word))
     throw new SqlError("0A000", "Infinite dates and timestamps: not supported");
-  const date = DATE.exec(given);
+  const date = DATE.exec(input);
   const invalid = () => new SqlError("22007", `invalid input syntax for type ${type}: "${text}"`);
   if (date === null) throw invalid();
-  const isBc = / BC$/i.test(given);
-  const rest = given.slice(date[0].length).replace(/ BC$/i, "");
+  const isBc = / BC$/i.test(input);
+  const rest = input.slice(date[0].length).replace(/ BC$/i, "");
   const [year, month, day] = date.slice(date[1] === undefined ? 4 : 1).map(Number);
   const days = checkedDays({ year, month, day, isBefore: isBc, text });
   const clock = CLOCK.exec(rest);
@@ -80,14 +80,14 @@ export function parseTimestamp(text: string, type: string, now: bigint): Parsed 
   return { micros, offsetSeconds: offsetOf(zone, micros, invalid) };
 }
 
-function checkedDays(given: {
+function checkedDays(input: {
   readonly year: number | undefined;
   readonly month: number | undefined;
   readonly day: number | undefined;
   readonly isBefore: boolean;
   readonly text: string;
 }): number {
-  const { year = 0, month = 0, day = 0, isBefore: isBc, text } = given;
+  const { year = 0, month = 0, day = 0, isBefore: isBc, text } = input;
   const days = daysOf(isBc ? 1 - year : year, month, day);
   const civil = civilOf(days);
   if (year > 0 && civil.month === month && civil.day === day && year < 290_000) return days;

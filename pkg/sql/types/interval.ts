@@ -70,11 +70,11 @@ const CLOCK = /^([+-]?)(\d+):(\d\d?)(?::(\d\d?(?:\.\d+)?))?$/;
 
 /** @throws SqlError `22007` */
 export function parseInterval(text: string): Interval {
-  const given = text.trim().toLowerCase();
+  const input = text.trim().toLowerCase();
   const invalid = () => new SqlError("22007", `invalid input syntax for type interval: "${text}"`);
-  if (/^[+-]?p/.test(given)) return parseIso(given, invalid);
-  const isAgo = / ago$/.test(given);
-  const spaced = given
+  if (/^[+-]?p/.test(input)) return parseIso(input, invalid);
+  const isAgo = / ago$/.test(input);
+  const spaced = input
     .replace(/ ago$/, "")
     .replace(/^@ ?/, "")
     .replace(/(\d)([a-z])/g, "$1 $2");
@@ -96,8 +96,9 @@ export function parseInterval(text: string): Interval {
 }
 
 function clockMicros([, sign, hours, minutes, seconds = "0"]: RegExpExecArray): bigint {
-  const whole = BigInt(hours as string) * 3_600_000_000n + BigInt(minutes as string) * 60_000_000n;
-  const micros = whole + BigInt(Math.round(Number(seconds) * 1e6));
+  const integer =
+    BigInt(hours as string) * 3_600_000_000n + BigInt(minutes as string) * 60_000_000n;
+  const micros = integer + BigInt(Math.round(Number(seconds) * 1e6));
   return sign === "-" ? -micros : micros;
 }
 

@@ -53,10 +53,10 @@ function decimalDigits(text: string): string {
   const [digits, power] = text.split("e") as [string, string?];
   if (power === undefined) return digits;
   const sign = digits.startsWith("-") ? "-" : "";
-  const [whole = "", fraction = ""] = digits.replace("-", "").split(".");
+  const [integer = "", fraction = ""] = digits.replace("-", "").split(".");
   const exponent = Number(power);
-  if (exponent < 0) return `${sign}0.${"0".repeat(-exponent - 1)}${whole}${fraction}`;
-  return `${sign}${whole}${fraction.padEnd(exponent, "0")}`;
+  if (exponent < 0) return `${sign}0.${"0".repeat(-exponent - 1)}${integer}${fraction}`;
+  return `${sign}${integer}${fraction.padEnd(exponent, "0")}`;
 }
 
 const BOUNDS = {
@@ -84,12 +84,12 @@ export function parseInteger(text: string, type: "int2" | "int4" | "int8"): bigi
 
 /** @throws SqlError `22P02` */
 export function parseFloatText(text: string, typeName: string): number {
-  const given = text.trim().toLowerCase();
-  if (/^[+-]?inf(inity)?$/.test(given))
-    return given.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
-  if (given === "nan") return Number.NaN;
-  if (!/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/.test(given)) throw invalidInput(text, typeName);
-  return Number(given);
+  const input = text.trim().toLowerCase();
+  if (/^[+-]?inf(inity)?$/.test(input))
+    return input.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+  if (input === "nan") return Number.NaN;
+  if (!/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/.test(input)) throw invalidInput(text, typeName);
+  return Number(input);
 }
 
 export const invalidInput = (text: string, typeName: string) =>

@@ -131,19 +131,19 @@ function oidFrom(text: string, type: BaseType, context: TextContext): bigint {
 
 /** Accepts PostgreSQL's boolean spellings and their unambiguous prefixes. */
 function boolFrom(text: string): bigint {
-  const given = text.trim().toLowerCase();
-  if (given === "1" || given === "on") return 1n;
-  if (given === "0" || given === "off" || given === "of") return 0n;
-  if (given !== "" && ("true".startsWith(given) || "yes".startsWith(given))) return 1n;
-  if (given !== "" && ("false".startsWith(given) || "no".startsWith(given))) return 0n;
+  const input = text.trim().toLowerCase();
+  if (input === "1" || input === "on") return 1n;
+  if (input === "0" || input === "off" || input === "of") return 0n;
+  if (input !== "" && ("true".startsWith(input) || "yes".startsWith(input))) return 1n;
+  if (input !== "" && ("false".startsWith(input) || "no".startsWith(input))) return 0n;
   throw invalidInput(text, "boolean");
 }
 
 function numericFrom(text: string): bigint | number {
   const value = notNaN(parseFloatText(text, "numeric"));
   if (!/^\s*[+-]?\d+\s*$/.test(text)) return value;
-  const whole = BigInt(text.trim().replace("+", ""));
-  return BigInt.asIntN(64, whole) === whole ? whole : value;
+  const integer = BigInt(text.trim().replace("+", ""));
+  return BigInt.asIntN(64, integer) === integer ? integer : value;
 }
 
 /** Rejects NaN, which SQLite would turn into NULL. */

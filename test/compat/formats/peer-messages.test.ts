@@ -189,7 +189,7 @@ it("Raft messages keep their bytes", () => {
       matchIndex: toLogIndex(9),
       verified: toLogIndex(11),
       intact: true,
-      full: true,
+      diskFull: true,
       disk: "d1",
     },
     "read index": { kind: "read_index", term, id: 5 },
@@ -205,7 +205,12 @@ it("Raft messages keep their bytes", () => {
   );
 });
 
-const HA_SENDER: HaSender = { id: N1, role: "standby", wallMs: 1_767_323_045_000, heardLast: 12 };
+const HA_SENDER: HaSender = {
+  id: N1,
+  role: "standby",
+  wallMs: 1_767_323_045_000,
+  primaryLastIndex: 12,
+};
 
 it("primary and standby messages keep their bytes", () => {
   const [received, durable, commit] = [toLogIndex(11), toLogIndex(10), toLogIndex(8)];
@@ -237,8 +242,8 @@ it("primary and standby messages keep their bytes", () => {
       received,
       durable,
       applied: commit,
-      promise: false,
-      full: true,
+      leasePromise: false,
+      diskFull: true,
     },
     "WAL batch": { kind: "wal_batch", epoch, prev: position, entries: ENTRIES, commit },
     "WAL ack": { kind: "wal_ack", epoch, disk, aligned: true, received, durable, gapAt: commit },
@@ -303,7 +308,7 @@ it("snapshot transfer messages keep their bytes", () => {
       kind: "offer",
       offer: { id, term, position, sizeBytes: 5, chunkBytes: 3, force: false, config: null },
     },
-    chunk: { kind: "chunk", id, index: 1, crc: 22, sum: 33, bytes: bytes("ab") },
+    chunk: { kind: "chunk", id, index: 1, crc: 22, runningCrc: 33, bytes: bytes("ab") },
     finish: { kind: "finish", id, sha256: "ab".repeat(32) },
     abort: { kind: "abort", id },
   };

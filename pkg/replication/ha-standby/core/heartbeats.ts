@@ -55,8 +55,8 @@ export function onHeartbeatResponse(turn: Turn, from: NodeId, response: HaHeartb
   const peer = leadershipOf(turn).peers.get(from) as StandbyProgress;
   setPeer(turn, from, {
     applied: response.applied,
-    full: response.full === true,
-    promisedAt: response.promise ? Math.max(peer.promisedAt, response.at) : peer.promisedAt,
+    full: response.diskFull === true,
+    promisedAt: response.leasePromise ? Math.max(peer.promisedAt, response.at) : peer.promisedAt,
   });
   recordPositions(turn, from, response);
   const now = leadershipOf(turn).peers.get(from) as StandbyProgress;

@@ -12,7 +12,7 @@ export interface HaSender {
   readonly role: string;
   readonly wallMs: number;
   /** The last index in the receiver's latest heartbeat; the `Lag` field is computed from it. */
-  readonly heardLast: number;
+  readonly primaryLastIndex: number;
 }
 
 const { diskIdLengthMax, reasonLengthMax, runsMax } = HA_WIRE_LIMITS;
@@ -94,13 +94,23 @@ function before(runs: EpochTable["runs"], kept: EpochTable["runs"]): number {
 }
 
 function heartbeatResponse(body: HaHeartbeatResponse, sender: HaSender): PeerPayload {
-  const { epoch, at, round, disk, aligned, received, durable, applied, promise } = body;
-  const full = body.full === true ? { full: true } : {};
+  const {
+    epoch,
+    at,
+    round,
+    disk,
+    aligned,
+    received,
+    durable,
+    applied,
+    leasePromise: promise,
+  } = body;
+  const full = body.diskFull === true ? { full: true } : {};
   return {
     NodeID: sender.id,
     Role: sender.role,
     WALPosition: durable,
-    Lag: Math.max(0, sender.heardLast - durable),
+    Lag: Math.max(0, sender.primaryLastIndex - durable),
     x: { epoch, at, round, disk, aligned, received, applied, promise, ...full },
   };
 }
@@ -239,8 +249,8 @@ function toHeartbeatResponse(payload: PeerPayload, authenticated: NodeId | null)
     received: x.index("received"),
     durable: fields.index("WALPosition"),
     applied: x.index("applied"),
-    promise: x.flag("promise"),
-    ...(x.value("full") !== undefined && x.flag("full") ? { full: true as const } : {}),
+    leasePromise: x.flag("promise"),
+    ...(x.value("full") !== undefined && x.flag("full") ? { diskFull: true as const } : {}),
   };
 }
 

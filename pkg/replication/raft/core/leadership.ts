@@ -121,7 +121,7 @@ export function onHeartbeatResponse(turn: Turn, from: NodeId, response: Heartbea
   const progress = onHeartbeatAcknowledged(known, { at, verified }, lossTicks);
   setPeer(turn, from, {
     lost: peer.lost || !response.intact,
-    full: response.full === true,
+    full: response.diskFull === true,
     round: Math.max(peer.round, response.round),
     askedAt: Math.max(peer.askedAt, response.at),
     progress,

@@ -60,7 +60,7 @@ export function toPeerMessage(body: RaftMessage, sender: WireSender): PeerMessag
       return appendResponse(body, sender);
     case "heartbeat_response": {
       const { round, at, matchIndex, verified, disk, intact } = body;
-      const x = { round, at, verified, disk, ...(body.full === true ? { full: true } : {}) };
+      const x = { round, at, verified, disk, ...(body.diskFull === true ? { full: true } : {}) };
       return response({
         term,
         success: intact,
@@ -297,7 +297,7 @@ function toResponse(from: NodeId, payload: PeerPayload): AppendResponse | Heartb
       verified: x.index("verified"),
       intact: success,
       disk,
-      ...(x.value("full") !== undefined && x.flag("full") ? { full: true as const } : {}),
+      ...(x.value("full") !== undefined && x.flag("full") ? { diskFull: true as const } : {}),
     };
   }
   const kind = "append_response";

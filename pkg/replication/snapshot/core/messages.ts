@@ -27,7 +27,7 @@ export type SnapshotRequest =
       /** CRC32 of `bytes`. */
       readonly crc: number;
       /** Running CRC32 of the snapshot up to the end of this chunk. */
-      readonly sum: number;
+      readonly runningCrc: number;
       readonly bytes: Uint8Array;
     }
   /** `sha256` is the hexadecimal digest of the whole snapshot. */
