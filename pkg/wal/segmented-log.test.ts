@@ -52,7 +52,7 @@ describe("durability", () => {
     const first = log.sync();
     await expect(first).rejects.toMatchObject({ code: "LOG_FAILED" });
     await expect(log.sync()).rejects.toMatchObject({ code: "LOG_FAILED" });
-    expect(() => log.append(some(2, 1))).toThrow(/must end/);
+    expect(() => log.append(some(2, 1))).toThrow(/must exit/);
     expect(log.durableIndex).toBe(0);
     await expect(log.close()).rejects.toMatchObject({ code: "LOG_FAILED" });
   });
@@ -177,7 +177,7 @@ describe("refusals", () => {
     const header = decodeHeader(original) as SegmentHeader;
     const newer = original.slice();
     encodeHeader({ ...header, version: 2 }, newer);
-    await refused(newer, /version 2.*knows 1/);
+    await refused(newer, /version 2.*supports 1/);
     const batch = new RecordBatch();
     batch.add(99, 3, 1, original.length, new Uint8Array(5));
     await refused(new Uint8Array(Buffer.concat([original, batch.bytes()])), /record type 99/);

@@ -161,7 +161,9 @@ test("DG-2 a check terminates on a table with swapped pages", async () => {
   kept.copy(pageAt(other));
   writeFileSync(path, bytes);
   storage = await open();
-  expect((await checkOf(storage)).other).toEqual([expect.stringContaining("the order of nodes")]);
+  expect((await checkOf(storage)).other).toEqual([
+    expect.stringContaining("the key order of nodes"),
+  ]);
   await storage.close();
 });
 
