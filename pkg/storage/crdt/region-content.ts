@@ -95,7 +95,7 @@ export class RegionContent implements ContentSource<RegionThing> {
       const rows = slice.all(after) as (TextRecord & { readonly rowid: number })[];
       const last = rows.at(-1);
       if (last === undefined) return;
-      if (last.rowid <= after) throw corruptionError(`the order of ${TABLES[kind]}`);
+      if (last.rowid <= after) throw corruptionError(`the key order of ${TABLES[kind]}`);
       after = last.rowid;
       yield rows.map(({ rowid: _, ...row }) => ({ kind, row }));
     }
