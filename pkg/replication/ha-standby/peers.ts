@@ -206,8 +206,8 @@ export class HaPeers {
 
   #sender(to: NodeId): HaSender {
     const { nodeId, role, clock } = this.#deps;
-    const heardLast = this.#lastHeartbeatIndex.get(to) ?? 0;
-    return { id: nodeId, role: role(), wallMs: clock.wallMs(), primaryLastIndex: heardLast };
+    const primaryLastIndex = this.#lastHeartbeatIndex.get(to) ?? 0;
+    return { id: nodeId, role: role(), wallMs: clock.wallMs(), primaryLastIndex };
   }
 
   async #call(

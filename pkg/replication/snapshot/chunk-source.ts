@@ -7,7 +7,7 @@ export interface SourceChunk {
   readonly bytes: Uint8Array;
   readonly crc: number;
   /** Running CRC32 of the snapshot up to the end of this chunk. */
-  readonly sum: number;
+  readonly runningCrc: number;
 }
 
 /** Splits a snapshot stream into fixed-size chunks and computes their checksums. */
@@ -43,7 +43,7 @@ export class ChunkSource {
     }
     this.#hash.update(bytes);
     this.#sum = crc32(bytes, this.#sum);
-    return { bytes, crc: crc32(bytes), sum: this.#sum };
+    return { bytes, crc: crc32(bytes), runningCrc: this.#sum };
   }
 
   /** Stops the stream, even if it is only partly read. */

@@ -44,7 +44,7 @@ const request: fc.Arbitrary<SnapshotRequest> = fc.oneof(
     id,
     index: count,
     crc,
-    sum: crc,
+    runningCrc: crc,
     bytes: fc.uint8Array({ maxLength: 100 }),
   }),
   fc.record({

@@ -43,7 +43,7 @@ export function rewriteRows(
     returning: null,
   } as const;
   // Existing rows keep their row keys.
-  const dml = { source, changes, tables, given: {}, newKey: () => newKeyspace("t") };
+  const dml = { source, changes, tables, parameters: {}, newKey: () => newKeyspace("t") };
   const { count } = executeDml(update, dml);
   for (const { sequence } of after.columns.slice(before.columns.length))
     if (sequence !== undefined)

@@ -15,7 +15,7 @@ import {
 } from "./index.js";
 
 const ID = "n1" as NodeId;
-const SENDER = { id: ID, role: "standby", wallMs: 1_767_193_757_123, heardLast: 10 };
+const SENDER = { id: ID, role: "standby", wallMs: 1_767_193_757_123, primaryLastIndex: 10 };
 
 function cross(message: PeerMessage): PeerMessage {
   const { type, payload } = decodeEnvelope(encodeFrame(message).subarray(4));
@@ -95,7 +95,7 @@ const message: fc.Arbitrary<HaMessage> = fc.oneof(
     received: index,
     durable: index,
     applied: index,
-    promise: flag,
+    leasePromise: flag,
   }),
   fc.record({
     kind: fc.constant("wal_ack" as const),

@@ -150,7 +150,7 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void 
     verified: s.verified,
     intact: !s.lost,
     disk: options.disk,
-    ...(diskPressureReason(s.obstacles) === null ? {} : { full: true as const }),
+    ...(diskPressureReason(s.obstacles) === null ? {} : { diskFull: true as const }),
   });
 }
 

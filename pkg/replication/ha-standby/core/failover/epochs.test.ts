@@ -124,7 +124,7 @@ describe("messages from an older epoch", () => {
     const prev = { index: at(2), term: inEpoch(4) };
     const stale = { kind: "wal_batch", epoch: inEpoch(3), prev, commit: at(3) } as const;
     cluster.message("a", "b", { ...stale, entries: [{ ...entry, kind: "command" }] });
-    expect(cluster.queued("heartbeat_response")).toMatchObject([{ epoch: 4, promise: false }]);
+    expect(cluster.queued("heartbeat_response")).toMatchObject([{ epoch: 4, leasePromise: false }]);
     expect(cluster.queued("wal_ack")).toMatchObject([{ epoch: 4, aligned: false }]);
     expect(cluster.state("b")).toMatchObject({ follow: null, hard: { commit: 0 } });
     expect(cluster.terms("b")).toEqual([4, 4]);

@@ -76,8 +76,8 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
     disk: options.disk,
     ...reportedPositions(turn, from),
     applied: s.applied,
-    promise,
-    ...(diskPressureReason(s.obstacles) === null ? {} : { full: true as const }),
+    leasePromise: promise,
+    ...(diskPressureReason(s.obstacles) === null ? {} : { diskFull: true as const }),
   });
 }
 
