@@ -35,11 +35,11 @@ it.each([
   ["a cluster", openThree],
   ["a pair", openPair],
 ])(
-  "jobs are taken once, additions add up and merged things are one while the leader of %s is killed",
+  "jobs are taken once, additions add up and merged keys are one while the leader of %s is killed",
   async (_, open) => {
     await using cluster = await open();
     const driver = driverOf(cluster);
-    const amounts = { jobs: 10 * ROUNDS, additions: ROUNDS, things: 10 * ROUNDS };
+    const amounts = { jobs: 10 * ROUNDS, additions: ROUNDS, keys: 10 * ROUNDS };
     let isDone = false;
     const progress = { completed: 0 };
     const work = contend(driver, amounts, progress).finally(() => {
@@ -60,8 +60,8 @@ it.each([
     expect(counts).toEqual({
       sum: CLIENTS * amounts.additions,
       done: amounts.jobs,
-      things: amounts.things,
-      different: amounts.things,
+      keys: amounts.keys,
+      different: amounts.keys,
     });
     await driver.close();
   },

@@ -4,7 +4,7 @@ import type { Driver, QueryConfig } from "neo4j-driver";
 export interface WorkloadSize {
   readonly jobs: number;
   readonly additions: number;
-  readonly things: number;
+  readonly keys: number;
 }
 
 /** Adds a request id, so that retrying a transaction after a lost response is idempotent. */
@@ -23,7 +23,7 @@ export interface Progress {
  */
 export async function contend(
   driver: Driver,
-  { jobs, additions, things }: WorkloadSize,
+  { jobs, additions, keys }: WorkloadSize,
   progress: Progress,
 ) {
   const change = async (text: string, parameters: Record<string, unknown>, requestId: string) => {
@@ -31,7 +31,7 @@ export async function contend(
     progress.completed += 1;
     return records;
   };
-  await driver.executeQuery("CREATE CONSTRAINT FOR (t:Thing) REQUIRE t.number IS UNIQUE");
+  await driver.executeQuery("CREATE CONSTRAINT FOR (t:Key) REQUIRE t.number IS UNIQUE");
   await driver.executeQuery("CREATE INDEX FOR (j:Job) ON (j.state)");
   await driver.executeQuery("CREATE (:Counter {sum: 0})");
   await driver.executeQuery(
@@ -58,8 +58,8 @@ export async function contend(
     }
   };
   const merge = async (_: unknown, client: number) => {
-    for (let number = 0; number < things; number += 1) {
-      const text = "MERGE (t:Thing {number: $number}) ON CREATE SET t.by = $client";
+    for (let number = 0; number < keys; number += 1) {
+      const text = "MERGE (t:Key {number: $number}) ON CREATE SET t.by = $client";
       await change(text, { number, client }, `merge-${client}-${number}`);
     }
   };
@@ -70,7 +70,7 @@ export async function contend(
   ]);
   const { records } = await driver.executeQuery(
     `MATCH (c:Counter) MATCH (j:Job) WITH c, count(j.by) AS done
-     MATCH (t:Thing) RETURN c.sum AS sum, done, count(t) AS things, count(DISTINCT t.number) AS different`,
+     MATCH (t:Key) RETURN c.sum AS sum, done, count(t) AS keys, count(DISTINCT t.number) AS different`,
   );
   return { taken, ...records[0]?.toObject() };
 }

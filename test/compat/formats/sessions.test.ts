@@ -27,7 +27,7 @@ it("the cached results of idempotent Cypher requests keep their bytes", async ()
     else await result.fetch(10);
     const note = session.entries.at(-1)?.find((operation) => operation.op === "note");
     // The plan is for display only, and changes with the planner; its keys are the format.
-    cases[name] = (note?.text as string).replace(/("operator"|"details"):"[^"]*"/g, '$1:""');
+    cases[name] = String(note?.text).replace(/("operator"|"details"):"[^"]*"/g, '$1:""');
   }
   expectFixture("idempotency-notes", cases);
 });
