@@ -59,7 +59,9 @@ describe("configured files", () => {
     expect(secret("/not/there")).toContain(
       "NORNICDB_CLUSTER_SECRET_FILE: /not/there cannot be read",
     );
-    expect(secret(file("short", "too short\n"))).toContain("holds 9 bytes; at least 16 are needed");
+    expect(secret(file("short", "too short\n"))).toContain(
+      "contains 9 bytes; at least 16 are needed",
+    );
     expect(secret(file("long", "0123456789abcdef\n"))).toBe("");
   });
 

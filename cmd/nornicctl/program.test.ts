@@ -145,7 +145,7 @@ describe("online subcommands", () => {
     );
     const verified = await run(["verify", "--endpoint", url]);
     expect(verified.exit).toBe(2);
-    expect(verified.out).toContain("different at index 5: 1 of 1024 parts");
+    expect(verified.out).toContain("different at index 5: 1 of 1024 shards");
     const nodes = [
       { id: "n1", status: "equal", reason: null, action: "none" },
       { id: "n2", status: "different", reason: null, action: "repair" },
@@ -184,7 +184,7 @@ describe("online subcommands", () => {
     const url = await serve(node({ "/admin/history": [200, { failovers, events: [] }] }));
     const { out } = await run(["history", "--limit", "1", "--endpoint", url]);
     expect(out).toBe(
-      "1970-01-01T00:00:00.000Z  writes set aside  not in b's log; 7 entries (epoch 3)\n" +
+      "1970-01-01T00:00:00.000Z  writes salvaged  not in b's log; 7 entries (epoch 3)\n" +
         "\nsince the start\nno events yet\n",
     );
     const json = await run(["history", "--json", "--endpoint", url]);
@@ -206,7 +206,7 @@ describe("online subcommands", () => {
     const env = { NORNICDB_HTTP_ADDR: "127.0.0.1:0", NORNICDB_BOLT_ENABLED: "false" };
     const args = ["report", file, "--endpoint", await nobody(), "--data-dir", join(folder, "no")];
     const { exit, out } = await run(args, env);
-    expect([exit, out]).toEqual([0, expect.stringContaining("it lacks /health, ")]);
+    expect([exit, out]).toEqual([0, expect.stringContaining("unavailable: /health, ")]);
     const { pages } = JSON.parse(readFileSync(file, "utf8"));
     expect(pages["/health"].unavailable).toMatch(/^UNREACHABLE: /);
     expect((await run(args, env)).exit).toBe(1);
@@ -283,7 +283,7 @@ describe("online subcommands", () => {
       const asked = client.json("/admin/verify", { method: "POST", timeoutMs: 50 });
       await expect(asked).rejects.toMatchObject({
         exit: 3,
-        message: `${endpoint}: no answer within 0.05 s`,
+        message: `${endpoint}: no response within 0.05 s`,
       });
     }
   });
@@ -375,8 +375,8 @@ describe("cluster admin commands", () => {
     const { exit, out } = await run(["member", "list", "--endpoint", url]);
     expect(exit).toBe(0);
     expect(out.split("\n").slice(1)).toEqual([
-      "n1      h:1      leader    yes      9    0",
-      "n2      h:2      follower  no       -    -",
+      "n1      h:1      leader    yes      9      0",
+      "n2      h:2      follower  no       -      -",
       "no leader: writes are blocked",
       "",
     ]);

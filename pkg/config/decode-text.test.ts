@@ -17,7 +17,7 @@ describe("text file decoding", () => {
   });
 
   it.each([
-    ["Latin-1", Buffer.from(TEXT, "latin1"), "is not UTF-8; save it as UTF-8 text"],
+    ["Latin-1", Buffer.from(TEXT, "latin1"), "is not valid UTF-8; save it as UTF-8 text"],
     ["UTF-16 without a mark", Buffer.from(TEXT, "utf16le"), "without a byte-order mark"],
     ["UTF-32", Buffer.from([0xff, 0xfe, 0, 0, 65, 0, 0, 0]), "UTF-32"],
   ])("CF-17 rejects %s with a hint", (_form, bytes, reason) => {

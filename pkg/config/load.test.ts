@@ -249,9 +249,9 @@ describe("loadConfig", () => {
     expect(values["cluster.ha.sync_mode"]).toBe("sync");
     expect(values["cluster.secret"]?.reveal()).toBe(secret);
     expect(renderProblems(warnings)).toContain(
-      "NORNICDB_CLUSTER_REPLICATION_SECRET: is taken as NORNICDB_CLUSTER_SECRET",
+      "NORNICDB_CLUSTER_REPLICATION_SECRET: is an alias of NORNICDB_CLUSTER_SECRET",
     );
-    expect(renderProblems(warnings)).toContain("quorum is taken as sync");
+    expect(renderProblems(warnings)).toContain("quorum is an alias of sync");
     const both = (own: string) => sentences({ ...env, NORNICDB_CLUSTER_SECRET: own });
     expect(both(secret)).toBe("");
     expect(both(`${secret}!`)).toContain("differs from NORNICDB_CLUSTER_SECRET");
@@ -298,7 +298,7 @@ describe("loadConfig", () => {
     const env = { NORNICDB_WITNESS: "true", NORNICDB_CLUSTER_BIND_ADDR: "127.0.0.1:0" };
     expect(loadConfig({ env }).config.witness).toBe(true);
     expect(sentences({ ...env, NORNICDB_CLUSTER_MODE: "raft" })).toContain(
-      "NORNICDB_WITNESS: excludes",
+      "NORNICDB_WITNESS: cannot be combined with",
     );
   });
 
@@ -378,7 +378,7 @@ describe("loadConfig", () => {
     const bomb = "a: &a [x, x]\nb: &b [*a, *a]\nc: [*b, *b, *b]";
     expect(problemsOf({ file: { path: "n.yaml", text: bomb } }).length).toBeGreaterThan(0);
     const long = problemsOf({ file: { path: "n.yaml", text: "#".repeat(300_000) } });
-    expect(renderProblems(long)).toContain("at most 262144");
+    expect(renderProblems(long)).toContain("the limit is 262144");
     const deep = { path: "n.yaml", text: `a: ${"[".repeat(100_000)}` };
     expect(problemsOf({ file: deep }).length).toBeGreaterThan(0);
     expect(problemsOf({ file: { path: "n.yaml", text: "cluster: {mode: raft" } })).toHaveLength(1);

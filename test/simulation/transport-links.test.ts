@@ -304,7 +304,7 @@ describe("dialling", () => {
     expect(a.connect({ address: "b:7688" })).toBe(second);
     expect((await world.run(second.call(request(1), { timeoutMs: 900 }))).payload).toBe(1);
     for (const address of ["b", "b:70000", ":1", "a b:1", "[::1:1"]) {
-      expect(() => a.connect({ address })).toThrow(/write host:port/);
+      expect(() => a.connect({ address })).toThrow(/use host:port/);
     }
   });
 

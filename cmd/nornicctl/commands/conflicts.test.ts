@@ -15,7 +15,7 @@ it("NC-1 lists conflicts with their versions and the next page", async () => {
   const { requests, ctl } = await node({ conflicts: [CONFLICT], after: "n:a/b" });
   const { exit, out } = await ctl("conflicts", "list", "--limit", "1", "--after", "n:a");
   expect(exit).toBe(0);
-  expect(out).toContain(`${ID}  n:a/b  property:x  value  us (see show)  eu (deleted)\n`);
+  expect(out).toContain(`${ID}  n:a/b   property:x  value  us (see show)  eu (deleted)\n`);
   expect(out).toContain("next page: --after 'n:a/b'\n");
   await ctl("conflicts", "list", "--ended");
   expect(requests.map(([, url]) => url)).toEqual([

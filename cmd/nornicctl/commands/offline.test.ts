@@ -398,7 +398,7 @@ describe("doctor", () => {
     const well = await examine(["--data-dir", target], FREE);
     expect(well.of("sqlite")?.status).toBe("ok");
     expect(well.of("log")?.detail).toContain("up to index 1");
-    expect(well.of("sync")?.detail).toMatch(/p50 [\d.]+ ms, p99 [\d.]+ ms of 50/);
+    expect(well.of("sync")?.detail).toMatch(/p50 [\d.]+ ms, p99 [\d.]+ ms over 50/);
     const failed = well.findings.filter(({ status }) => status === "fail");
     expect(well.exit).toBe(failed.length === 0 ? 0 : 2);
     expect(
@@ -439,7 +439,7 @@ describe("doctor", () => {
     const { of } = await examine(["--data-dir", newFolder()], env);
     expect(of("http port")).toMatchObject({
       status: "ok",
-      detail: `${address}: node n1 serves there`,
+      detail: `${address}: node n1 is listening`,
     });
     server.closeAllConnections();
     await new Promise((resolve) => server.close(resolve));

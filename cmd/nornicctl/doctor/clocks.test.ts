@@ -6,7 +6,7 @@ const roundTrip = { sentMs: 100_000, receivedMs: 103_000 };
 it("NC-51 reports clock skew, and does not mistake a slow response for it", () => {
   const members = { n1: { at: 100_000 }, n2: { at: 102_900 }, n3: { at: 103_900 } };
   expect(clockFindings(members, roundTrip)).toEqual([
-    { name: "clocks", status: "ok", detail: "equal on n1, n2, n3" },
+    { name: "clocks", status: "ok", detail: "in sync on n1, n2, n3" },
   ]);
   const off = clockFindings({ ...members, n2: { at: 145_000 }, n3: { at: 70_000 } }, roundTrip);
   expect(off.map(({ status, detail }) => [status, detail])).toEqual([

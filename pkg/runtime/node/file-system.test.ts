@@ -67,7 +67,7 @@ describe("makeDirectory", () => {
     const make = (path: string) => fs.makeDirectory(join(folder, path));
     await expect(make("link/data")).rejects.toThrow("is a link to /nowhere/volume, which does not");
     await expect(make("link")).rejects.toThrow("is a link to /nowhere/volume, which does not");
-    await expect(make("file/data")).rejects.toThrow("file is a file, not a folder");
+    await expect(make("file/data")).rejects.toThrow("file is a file, not a directory");
     await expect(fs.makeDirectory("/proc/data/a")).rejects.toThrow("mkdir '/proc/data'");
   });
 

@@ -64,9 +64,9 @@ const explained = async (accounts: object, topic: string) =>
 
 describe("nornicctl explain", () => {
   it("NC-50 reports the leader and reconstructs the last failover from all members' histories", async () => {
-    const { ctl, asked } = await stubNode(ACCOUNTS);
+    const { ctl, requests } = await stubNode(ACCOUNTS);
     const { exit, out } = await ctl("explain");
-    expect([exit, asked]).toEqual([0, [["GET", "/admin/accounts", ""]]]);
+    expect([exit, requests]).toEqual([0, [["GET", "/admin/accounts", ""]]]);
     expect(out).toMatch(/^ {2}n2 leads since \S+, for 10 min: n3 has been silent for 1\.2 s\.$/m);
     expect(out).toMatch(/^ {2}\S+: n2 became leader: n3 has been silent for 1\.2 s\.$/m);
     expect(out).toContain("n3 says: the previous process was killed or crashed (");
@@ -187,6 +187,6 @@ describe("nornicctl explain", () => {
     });
     const busy = await explained({ ...ACCOUNTS, n2: { ...ACCOUNTS.n2, pace: [slow] } }, "writes");
     expect(busy).toContain("4 writes took 500 ms on average, the slowest 900 ms.");
-    expect(busy).toContain("the disk of n2 took 850 ms for one sync");
+    expect(busy).toContain("the disk of n2 took 850 ms for one fsync");
   });
 });
