@@ -135,7 +135,7 @@ describe("what a pair tells its operators", () => {
     const shown = await nornicctl("a", "history");
     expect(shown.out).toMatch(
       new RegExp(
-        `writes set aside .*\\d+ entries; nornicctl salvage show ${file.id} .epoch ${term}`,
+        `writes salvaged .*\\d+ entries; nornicctl salvage show ${file.id} .epoch ${term}`,
       ),
     );
   });

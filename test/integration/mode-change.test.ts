@@ -67,7 +67,7 @@ it("WI-5 the same directories are served alone, then by a pair, then by a raft c
   await pair.kill("a", "SIGTERM");
 
   await expect(startAs("a", { NORNICDB_CLUSTER_MODE: "standalone" })).rejects.toThrow(
-    /one of a primary and its standbys/,
+    /a node of a standby pair/,
   );
   await expect(join("b", true)).rejects.toThrow(/does not belong to the last primary/);
 

@@ -149,7 +149,7 @@ describe("nornicctl with a real node", () => {
     const env = { NORNICDB_HTTP_ADDR: new URL(node.url).host, NORNICDB_BOLT_ENABLED: "false" };
     const { out } = await ctl(["doctor", "--data-dir", dataDir], env);
     expect(out).toMatch(/^ok +log +in use by a running node$/m);
-    expect(out).toMatch(/^ok +http port +\S+: node node-\w+ serves there$/m);
+    expect(out).toMatch(/^ok +http port +\S+: node node-\w+ is listening$/m);
     await stop(node);
   });
 });

@@ -65,7 +65,7 @@ describe("a cluster of three", () => {
     const { host } = new URL(cluster.node("n1").url);
     const settings = { ...cluster.environment("n1", FOUNDERS), NORNICDB_HTTP_ADDR: host };
     const { out } = await runNode([NORNICCTL, "doctor"], settings);
-    expect(out).toMatch(/ok +clocks +equal on n1, n2, n3/);
+    expect(out).toMatch(/ok +clocks +in sync on n1, n2, n3/);
   });
 
   it("NC-52 a pause of failover is refused with what to do instead", async () => {

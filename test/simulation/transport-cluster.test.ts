@@ -269,7 +269,7 @@ describe("handshake", () => {
     expect(world.logged).toHaveLength(3);
     await world.time.advance(3_540_000);
     expect(world.logged.length).toBeLessThan(13);
-    const told = world.logged.map((line) => Number(/; (\d+) more/.exec(line)?.[1] ?? 0) + 1);
+    const told = world.logged.map((line) => Number(/; (\d+) similar/.exec(line)?.[1] ?? 0) + 1);
     const sum = told.reduce((all, count) => all + count, 0);
     expect(timeouts() - sum).toBeGreaterThanOrEqual(0);
     expect(sum).toBeGreaterThan(timeouts() * 0.7);

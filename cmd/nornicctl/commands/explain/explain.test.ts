@@ -67,9 +67,11 @@ describe("nornicctl explain", () => {
     const { ctl, requests } = await stubNode(ACCOUNTS);
     const { exit, out } = await ctl("explain");
     expect([exit, requests]).toEqual([0, [["GET", "/admin/accounts", ""]]]);
-    expect(out).toMatch(/^ {2}n2 leads since \S+, for 10 min: n3 has been silent for 1\.2 s\.$/m);
+    expect(out).toMatch(
+      /^ {2}n2 has been the leader since \S+, for 10 min: n3 has been silent for 1\.2 s\.$/m,
+    );
     expect(out).toMatch(/^ {2}\S+: n2 became leader: n3 has been silent for 1\.2 s\.$/m);
-    expect(out).toContain("n3 says: the previous process was killed or crashed (");
+    expect(out).toContain("n3 reports: the previous process was killed or crashed (");
     expect(out).toContain("  Writes paused for 1.3 s.\n");
     expect(out).toContain("  No acknowledged write was lost: a majority had each of them.\n");
     const json = JSON.parse((await ctl("explain", "failover", "--json")).out);
