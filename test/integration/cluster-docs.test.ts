@@ -24,12 +24,10 @@ const page = new Runbook(PAGE, {
   cwd: folder,
   attemptsMax: 100,
   shells: (step) =>
-    machines
-      .shells(step)
-      .map((place) => ({
-        ...place,
-        substitutions: [...(place.substitutions ?? []), HOST_OF_CERTIFICATE],
-      })),
+    machines.shells(step).map((place) => ({
+      ...place,
+      substitutions: [...(place.substitutions ?? []), HOST_OF_CERTIFICATE],
+    })),
 });
 const [settings] = page.of("yaml") as [CodeBlock];
 
@@ -198,7 +196,7 @@ it(
   `${PAGE}: explain reports node names, durations and the next command`,
   requires("curl", "openssl"),
   () => {
-    expect(story).toMatch(/^ {2}n\d leads since \S+, for \d+ (s|min): /m);
+    expect(story).toMatch(/^ {2}n\d has been the leader since \S+, for \d+ (s|min): /m);
     expect(story).toMatch(/^ {2}\S+: n\d became leader: n\d has been silent for [\d.]+ s\.$/m);
     expect(story).toMatch(/^ {2}Writes paused for [\d.]+ s\.$/m);
     expect(story).toContain("  No acknowledged write was lost: ");

@@ -125,7 +125,7 @@ describe("what a pair tells its operators", () => {
     expect(founded?.cause).toBe("first primary of the pair");
     const story = (await nornicctl("b", "explain", "failover")).out;
     expect(story).toContain("b became primary: promoted by an operator; writes that only ");
-    expect(story).toMatch(/^ {2}a says: the previous process was killed or crashed/m);
+    expect(story).toMatch(/^ {2}a reports: the previous process was killed or crashed/m);
     expect(story).toMatch(/^ {2}\d+ entries that only a had are kept in a salvage file\.$/m);
     expect(story).toMatch(new RegExp(`^ {2}next: nornicctl .*salvage show ${file.id}$`, "m"));
 
@@ -154,7 +154,7 @@ describe("what a pair tells its operators", () => {
     await until("b holds back", async () => pair.node("b").log().includes(held));
     expect((await pair.health("b")).role).toBe("standby");
     const resumed = await nornicctl("b", "failover", "resume");
-    expect([resumed.code, resumed.out]).toEqual([2, expect.stringContaining("not on a: ")]);
+    expect([resumed.code, resumed.out]).toEqual([2, expect.stringContaining("failed on a: ")]);
     await pair.leads("b");
     expect(await pair.has("b", "x")).toBe(true);
   });
