@@ -112,7 +112,7 @@ describe("what a pair tells its operators", () => {
 
     const onB = await failovers("b");
     const promotion = onB.find(({ event }) => event === "became_primary");
-    expect(promotion).toMatchObject({ epoch: term, cause: expect.stringContaining("order") });
+    expect(promotion).toMatchObject({ epoch: term, cause: expect.stringContaining("operator") });
     expect(promotion?.at).toBeGreaterThanOrEqual(startMs);
     expect(promotion?.at).toBeLessThanOrEqual(Date.now());
     const onA = await failovers("a");
@@ -167,7 +167,7 @@ describe("what a pair tells its operators", () => {
     expect(out, err).toContain("b was reseeded from a snapshot");
     expect(await pair.has("b", "x")).toBe(true);
     const refused = await nornicctl("a", "reseed", "a");
-    expect(refused.err).toMatch(/a leads, .*\nnext: .*nornicctl step-down/);
+    expect(refused.err).toMatch(/a is the leader .*\nnext: .*nornicctl step-down/);
   });
 
   it("HB-22 a read at ALL waits for every node, and names the one that does not answer", async () => {

@@ -131,7 +131,7 @@ describe("nornicd --witness", () => {
     const env = { NORNICDB_CLUSTER_BIND_ADDR: "127.0.0.1:0", NORNICDB_HTTP_ENABLED: "false" };
     const { code, err } = await runNornicd(["--witness", "--data-dir", witness.folder], env);
     expect(code).toBe(1);
-    expect(err).toContain("broken.json is damaged");
+    expect(err).toContain("broken.json is corrupt");
   });
 });
 

@@ -69,7 +69,7 @@ export function becomePrimary(
   advanceCommit(turn);
 }
 
-/** The cause of this promotion, for the failover history and metrics. */
+/** The cause for history and metrics. `nornicctl explain` matches "first " and "handed over". */
 function causeOf(
   turn: Turn,
   { grounds: promotionReason, ticket }: PromotionAttempt,
