@@ -17,6 +17,7 @@ import type { Marker } from "../../../pkg/replication/verification/core/messages
 import { decodeMarker, encodeMarker } from "../../../pkg/replication/verification/wire.js";
 import { type FileSystem, noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import { encodeCommand } from "../../../pkg/transport/codec/command.js";
+import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { loadOrCreateIdentity } from "../../../pkg/wiring/node-identity.js";
 import { SimDisk, seededRandom, VirtualTime } from "../../support/index.js";
 import { type Cases, expectFixture, readFixture } from "./fixture.js";
@@ -101,6 +102,31 @@ it("the small files of a data directory keep their names and bytes", async () =>
     return { ...withJournal, ...readFiles(fileSystem, directory) };
   };
   expectFixture("data-directory", await time.run(write(), { ticksMax: 10_000 }));
+});
+
+it("a WAL segment keeps its bytes", async () => {
+  const clock = new VirtualTime();
+  const fileSystem = new SimDisk({ time: clock, random: seededRandom(3) });
+  const write = async () => {
+    const deps = { fileSystem, clock, logger: silentLogger, metrics: noMetrics };
+    const wal = await openSegmentedLog({ ...deps, directory: "/wal", clusterId: "c1" });
+    const kinds = ["noop", "command", "config", "marker", "level"] as const;
+    wal.append(
+      kinds.map((kind, at) => ({
+        index: toLogIndex(at + 1),
+        term: epoch,
+        kind,
+        payload: Buffer.from(kind),
+      })),
+    );
+    wal.saveHardState({ term: epoch, votedFor: N1, commit: toLogIndex(2), epoch: 1 });
+    await wal.sync();
+    wal.truncateSuffix(toLogIndex(5));
+    await wal.sync();
+    await wal.close();
+  };
+  await clock.run(write(), { ticksMax: 10_000 });
+  expectFixture("wal-segment", readFiles(fileSystem, "/wal"));
 });
 
 it("the snapshot container keeps its bytes", async () => {

@@ -5,6 +5,7 @@
 
 import { it } from "vitest";
 import {
+  createMemoryStorage,
   encodeOperations,
   openObjectCatalogue,
   openRegionStorage,
@@ -126,7 +127,8 @@ it("malformed entries are rejected with the released texts", async () => {
 });
 
 it("commands that conflict with the state are rejected with the released texts", async () => {
-  const state = await openGraph();
+  // The rules are those of the SQLite store, but 100,000 edges load much faster in memory.
+  const state = await openStateLog(async () => createMemoryStorage());
   const { cases, send, operations } = recorder(state);
   await state.raiseLevel(3);
   const schema = (type: string) => ({
