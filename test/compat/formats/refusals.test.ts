@@ -5,7 +5,6 @@
 
 import { it } from "vitest";
 import {
-  createMemoryStorage,
   encodeOperations,
   openObjectCatalogue,
   openRegionStorage,
@@ -127,8 +126,7 @@ it("malformed entries are rejected with the released texts", async () => {
 });
 
 it("commands that conflict with the state are rejected with the released texts", async () => {
-  // The rules are those of the SQLite store, but 100,000 edges load much faster in memory.
-  const state = await openStateLog(async () => createMemoryStorage());
+  const state = await openGraph();
   const { cases, send, operations } = recorder(state);
   await state.raiseLevel(3);
   const schema = (type: string) => ({
