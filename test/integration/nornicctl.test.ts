@@ -119,7 +119,7 @@ describe("nornicctl with a real node", () => {
     const saved = await ctl(["snapshot", "save", file, "--json", "--endpoint", source.url]);
     expect(saved.exit, saved.err).toBe(0);
     expect(JSON.parse(saved.out).manifest.position.index).toBe(3);
-    expect((await ctl(["snapshot", "info", file])).out).toMatch(/^whole +yes$/m);
+    expect((await ctl(["snapshot", "info", file])).out).toMatch(/^valid +yes$/m);
     const dirty = join(folder, "dirty");
     const other = await start(dirty);
     for (const id of ["x", "y"]) await put(other.url, id);

@@ -143,7 +143,7 @@ it("NC-50 a snapshot begins a cluster of a new name, whose node may have a new n
     const restored = await runNode(restore, copy.environment("x", []));
     expect(restored.code, restored.err).toBe(0);
     expect(restored.out).toMatch(/node +x\ncluster +copy\n/);
-    expect(restored.out).toContain("next: start the node; for each other one");
+    expect(restored.out).toContain("next: start the node; start each other node");
 
     await copy.start("x", []);
     expect(await copy.leader()).toBe("x");
