@@ -48,10 +48,10 @@ describe("configured files", () => {
     ].entries()) {
       expect(tokens(file(`good-${at}`, bytes))).toEqual({ problems: "", warnings: "" });
     }
-    const place = "NORNICDB_AUTH_TOKENS_FILE: ";
-    expect(tokens("/not/there").problems).toContain(`${place}/not/there cannot be read: ENOENT`);
+    const prefix = "NORNICDB_AUTH_TOKENS_FILE: ";
+    expect(tokens("/not/there").problems).toContain(`${prefix}/not/there cannot be read: ENOENT`);
     const wrong = file("wrong", "prometheus 0123456789abcdef\n");
-    expect(tokens(wrong).problems).toContain(`${place}${wrong}: tokens file, line 1: the role`);
+    expect(tokens(wrong).problems).toContain(`${prefix}${wrong}: tokens file, line 1: the role`);
   });
 
   it("CF-22 reports a missing or too short secret file", () => {

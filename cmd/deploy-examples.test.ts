@@ -66,9 +66,9 @@ describe("examples/deploy", () => {
       const { config, warnings } = loadSettings({ env: { ...IMAGE, ...node }, flags: {} });
       const { nodeId, cluster } = config;
       expect(warnings.map(({ setting }) => setting)).toEqual(["NORNICDB_CLUSTER_SECRET"]);
-      const founders = node.NORNICDB_CLUSTER_RAFT_PEERS?.split(",");
-      expect(founders).toHaveLength(3);
-      expect(founders).toContain(`${nodeId}:${formatHostPort(cluster.advertise)}`);
+      const initialVoters = node.NORNICDB_CLUSTER_RAFT_PEERS?.split(",");
+      expect(initialVoters).toHaveLength(3);
+      expect(initialVoters).toContain(`${nodeId}:${formatHostPort(cluster.advertise)}`);
     }
   });
 

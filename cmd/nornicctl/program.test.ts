@@ -36,7 +36,7 @@ function node(answers: Record<string, readonly [number, unknown]>): RequestListe
 }
 
 /** An address without a listener, obtained by binding a port and closing it. */
-async function nobody(): Promise<string> {
+async function closedAddress(): Promise<string> {
   const url = await serve(() => {});
   const server = servers.pop();
   await new Promise((resolve) => server?.close(resolve));
@@ -44,7 +44,7 @@ async function nobody(): Promise<string> {
 }
 
 const HEALTH = { status: "ok", replication: { node_id: "n1", mode: "standalone", lag_ms: 0 } };
-const WELL = {
+const HEALTHY = {
   "/health": [200, HEALTH],
   "/cluster/status": [200, { cluster_id: "c", leader: { id: "n1" }, members: [{ id: "n1" }] }],
   "/admin/raft/state": [200, { first_index: 1, last_index: 9, log_bytes: 2048 }],
@@ -55,7 +55,9 @@ describe("untrusted responses", () => {
   it("NC-20 escapes terminal control sequences and line breaks", async () => {
     const evil = "n1\u001b[2J\nhealthy yes\u202e\u009b";
     const own = { ...HEALTH.replication, node_id: evil };
-    const url = await serve(node({ ...WELL, "/health": [200, { ...HEALTH, replication: own }] }));
+    const url = await serve(
+      node({ ...HEALTHY, "/health": [200, { ...HEALTH, replication: own }] }),
+    );
     const { out } = await run(["status", "--endpoint", url]);
     expect(out.split("\n")[0]).toContain("n1\\u{1b}[2J\\nhealthy yes\\u{202e}\\u{9b}");
     const problem = { code: "CONFLICT\n", detail: "\u001b[31mred", hint: "x\ry".repeat(9_000) };
@@ -126,12 +128,12 @@ describe("usage", () => {
 
 describe("online subcommands", () => {
   it("NC-5 status prints an aligned table and exits 2 for an unhealthy node", async () => {
-    const url = await serve(node(WELL));
+    const url = await serve(node(HEALTHY));
     const good = await run(["status", "--endpoint", url]);
     expect(good.exit).toBe(0);
     expect(good.out).toContain("log        1..9, 2.0 KiB\n");
     expect(good.err).toBe("");
-    const ill = { ...WELL, "/health": [503, { ...HEALTH, status: "unhealthy" }] } as const;
+    const ill = { ...HEALTHY, "/health": [503, { ...HEALTH, status: "unhealthy" }] } as const;
     const bad = await run(["status", "--json"], { NORNICDB_ENDPOINT: await serve(node(ill)) });
     expect(bad.exit).toBe(2);
     expect(JSON.parse(bad.out)).toMatchObject({ healthy: false, cluster: { cluster_id: "c" } });
@@ -163,8 +165,11 @@ describe("online subcommands", () => {
     expect(repaired.exit).toBe(0);
     expect(repaired.out).toContain("replicas: equal after repairs at index 7\n");
     expect(repaired.out).toMatch(/^n2 {2}different {2}repair$/m);
-    const nobody = await replicated({ equal: false, reason: "no leader is known" }, false);
-    expect([nobody.exit, nobody.out]).toEqual([2, expect.stringContaining("not compared: no")]);
+    const leaderless = await replicated({ equal: false, reason: "no leader is known" }, false);
+    expect([leaderless.exit, leaderless.out]).toEqual([
+      2,
+      expect.stringContaining("not compared: no"),
+    ]);
     expect((await run(["lag", "--endpoint", url])).exit).toBe(0);
     expect((await run(["lag", "--endpoint", url, "--max", "11"])).exit).toBe(0);
     expect((await run(["lag", "--endpoint", url, "--max", "10"])).exit).toBe(2);
@@ -192,11 +197,11 @@ describe("online subcommands", () => {
   });
 
   it("NC-2 uses the first endpoint that responds, and exits 3 if none does", async () => {
-    const [gone, url] = [await nobody(), await serve(node(WELL))];
+    const [gone, url] = [await closedAddress(), await serve(node(HEALTHY))];
     const { exit, out } = await run(["status", "--json", "--endpoint", `${gone}, ${url}/`]);
     expect(exit).toBe(0);
     expect(JSON.parse(out).endpoint).toBe(url);
-    const none = await run(["status", "--endpoint", `${gone},${await nobody()}`]);
+    const none = await run(["status", "--endpoint", `${gone},${await closedAddress()}`]);
     expect(none.exit).toBe(3);
     expect(none.err).toContain(`UNREACHABLE: ${gone}: connection refused`);
   });
@@ -204,7 +209,14 @@ describe("online subcommands", () => {
   it("NC-51 writes a report while the node is down, notes that, and overwrites no file", async () => {
     const file = join(folder, "report.json");
     const env = { NORNICDB_HTTP_ADDR: "127.0.0.1:0", NORNICDB_BOLT_ENABLED: "false" };
-    const args = ["report", file, "--endpoint", await nobody(), "--data-dir", join(folder, "no")];
+    const args = [
+      "report",
+      file,
+      "--endpoint",
+      await closedAddress(),
+      "--data-dir",
+      join(folder, "no"),
+    ];
     const { exit, out } = await run(args, env);
     expect([exit, out]).toEqual([0, expect.stringContaining("unavailable: /health, ")]);
     const { pages } = JSON.parse(readFileSync(file, "utf8"));
@@ -217,7 +229,7 @@ describe("online subcommands", () => {
       [503, { code, detail: "not now", ...more }] as const;
     for (const code of ["OVERLOADED", "SHUTTING_DOWN", "NO_LEADER", "NO_QUORUM"]) {
       const url = await serve(node({ "/admin/verify": problem(code) }));
-      const { exit, err } = await run(["verify", "--endpoint", `${url},${await nobody()}`]);
+      const { exit, err } = await run(["verify", "--endpoint", `${url},${await closedAddress()}`]);
       expect([exit, err.split(":")[0]]).toEqual([75, code]);
     }
     const busy = problem("CONFLICT", { retryAfterMs: 1000, hint: "later" });
@@ -235,7 +247,7 @@ describe("online subcommands", () => {
       keyType: "ec",
       extensions: [{ name: "subjectAltName", altNames: [{ type: 7, ip: "127.0.0.1" }] }],
     });
-    const url = await serve(node(WELL), { cert, key });
+    const url = await serve(node(HEALTHY), { cert, key });
     const caFile = join(folder, "ca.pem");
     writeFileSync(caFile, cert);
     expect((await run(["status", "--endpoint", url, "--ca-file", caFile])).exit).toBe(0);
@@ -250,7 +262,7 @@ describe("online subcommands", () => {
     const secure = await run([
       "status",
       "--endpoint",
-      (await serve(node(WELL))).replace("p", "ps"),
+      (await serve(node(HEALTHY))).replace("p", "ps"),
     ]);
     expect(secure.err).toContain("try --endpoint with http://");
   });
@@ -280,8 +292,8 @@ describe("online subcommands", () => {
     });
     for (const endpoint of [silent, endless]) {
       const client = new Client({ endpoint }, {});
-      const asked = client.json("/admin/verify", { method: "POST", timeoutMs: 50 });
-      await expect(asked).rejects.toMatchObject({
+      const pending = client.json("/admin/verify", { method: "POST", timeoutMs: 50 });
+      await expect(pending).rejects.toMatchObject({
         exit: 3,
         message: `${endpoint}: no response within 0.05 s`,
       });
@@ -309,11 +321,11 @@ describe("online subcommands", () => {
 
 describe("cluster admin commands", () => {
   it("NC-13 sends the arguments and reports the outcome", async () => {
-    const asked: [string, unknown][] = [];
+    const requests: [string, unknown][] = [];
     const url = await serve(async (request, reply) => {
       let body = "";
       for await (const chunk of request) body += chunk;
-      asked.push([request.url ?? "", body && JSON.parse(body)]);
+      requests.push([request.url ?? "", body && JSON.parse(body)]);
       const leader = { id: "n2", address: "h:2" };
       reply.end(JSON.stringify({ index: 7, term: 2, leader, members: [] }));
     });
@@ -332,7 +344,7 @@ describe("cluster admin commands", () => {
       const json = await run([...args, "--json", "--endpoint", url]);
       expect(JSON.parse(json.out)).toMatchObject({ endpoint: url, index: 7 });
     }
-    const posted = asked.filter(([path]) => path !== "/cluster/status");
+    const posted = requests.filter(([path]) => path !== "/cluster/status");
     expect(posted.filter((_, at) => at % 2 === 0)).toEqual([
       ["/admin/cluster/add", { node_id: "n4", address: "h:4", learner: true }],
       ["/admin/cluster/add", { node_id: "n4", address: "h:4" }],

@@ -35,9 +35,9 @@ it("LI-1 writes are visible to reads and the change stream, also after reopening
   });
   expect(people.items.map(({ id }) => id)).toEqual(["charles"]);
   expect((await graph.edges("ada", { direction: "out" })).items).toHaveLength(1);
-  const told: number[] = [];
-  for await (const change of graph.changes({ after: 1 })) told.push(change.index);
-  expect(told).toHaveLength(3);
+  const indexes: number[] = [];
+  for await (const change of graph.changes({ after: 1 })) indexes.push(change.index);
+  expect(indexes).toHaveLength(3);
 });
 
 it("LI-6 finds nodes by range and by ids, sorts and counts them", async () => {
@@ -145,13 +145,13 @@ it("LI-3 a query with a request id is idempotent", async () => {
 });
 
 it("LI-4 a temporary graph leaves no files behind", async () => {
-  const place = mkdtempSync(join(folder, "temporary-"));
-  vi.stubEnv("TMPDIR", place);
+  const tempRoot = mkdtempSync(join(folder, "temporary-"));
+  vi.stubEnv("TMPDIR", tempRoot);
   const temporary = await openGraph({ settings }).finally(() => vi.unstubAllEnvs());
   await temporary.put("a");
-  expect(readdirSync(place)).toHaveLength(1);
+  expect(readdirSync(tempRoot)).toHaveLength(1);
   await temporary.close();
-  expect(readdirSync(place)).toEqual([]);
+  expect(readdirSync(tempRoot)).toEqual([]);
 });
 
 it("LI-5 Neo4j drivers see the same graph and need the configured password", async () => {
@@ -160,15 +160,15 @@ it("LI-5 Neo4j drivers see the same graph and need the configured password", asy
     settings: { ...settings, auth: "ada:secret" },
   });
   await served.put("ada", { labels: ["Person"], properties: { name: "Ada" } });
-  const ask = async (auth?: Parameters<typeof neo4j.driver>[1]) => {
+  const query = async (auth?: Parameters<typeof neo4j.driver>[1]) => {
     const driver = neo4j.driver(served.boltUrl ?? "", auth);
     const { records } = await driver
       .executeQuery("MATCH (p:Person) RETURN p.name")
       .finally(() => driver.close());
     return records[0]?.get(0);
   };
-  expect(await ask(neo4j.auth.basic("ada", "secret"))).toBe("Ada");
-  await expect(ask()).rejects.toThrow();
+  expect(await query(neo4j.auth.basic("ada", "secret"))).toBe("Ada");
+  await expect(query()).rejects.toThrow();
   const taken = openGraph({ bolt: served.boltUrl?.replace("bolt://", ""), settings });
   await expect(taken).rejects.toThrow(/Bolt cannot listen: .*EADDRINUSE/);
   await served.close();

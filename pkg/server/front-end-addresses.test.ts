@@ -108,14 +108,14 @@ describe("client addresses of members", () => {
   });
 
   it("HT-8 a lookup during a refresh triggers another refresh", async () => {
-    const answers: ((response: JsonValue) => void)[] = [];
-    const order = () => new Promise<JsonValue>((settle) => void answers.push(settle));
+    const resolvers: ((response: JsonValue) => void)[] = [];
+    const order = () => new Promise<JsonValue>((settle) => void resolvers.push(settle));
     const addresses = new FrontEndAddresses({ onEvent: () => () => {}, order }, new VirtualTime());
     addresses.start({ http: "http://n1:7474", bolt: null });
     const found = addresses.find("n2");
-    answers[0]?.({ n2: {} });
-    await expect.poll(() => answers.length).toBe(2);
-    answers[1]?.({ n2: { http: "http://n2:1" } });
+    resolvers[0]?.({ n2: {} });
+    await expect.poll(() => resolvers.length).toBe(2);
+    resolvers[1]?.({ n2: { http: "http://n2:1" } });
     expect(await found).toBe("http://n2:1");
     addresses.close();
   });

@@ -12,22 +12,22 @@ import {
 import { codeOf, frame, TransportSimulation } from "./transport-simulation.js";
 
 const legacy = { secret: undefined, insecure: true, legacyPeers: true };
-let world = new TransportSimulation();
+let sim = new TransportSimulation();
 afterEach(async () => {
-  await world.end();
-  world = new TransportSimulation();
+  await sim.end();
+  sim = new TransportSimulation();
 });
 
 describe("outbound connections to NornicDB peers", () => {
   /** A peer without handshake or correlation ids that answers each vote request after `delayMs`. */
   async function nornicdb(delayMs: (term: number) => number) {
     const seen = { open: 0, openMax: 0 };
-    const { connections } = await world.rawListener("n", (message, write) => {
+    const { connections } = await sim.rawListener("n", (message, write) => {
       if (message.type !== MessageType.voteRequest) return;
       const { term } = message.payload as { term: number };
       seen.open += 1;
       seen.openMax = Math.max(seen.openMax, seen.open);
-      world.time.after(delayMs(term), () => {
+      sim.time.after(delayMs(term), () => {
         seen.open -= 1;
         write(frame(MessageType.voteResponse, { term, vote_granted: true, voter_id: "n" }));
       });
@@ -44,46 +44,46 @@ describe("outbound connections to NornicDB peers", () => {
 
   it("TR-51 a peer that ignores the hello gets one call at a time, each matched to its response", async () => {
     const { seen } = await nornicdb((term) => 100 - term * 10);
-    const peer = world.node("a", legacy).connect({ address: "n:7688" });
-    await world.time.advance(6000);
+    const peer = sim.node("a", legacy).connect({ address: "n:7688" });
+    await sim.time.advance(6000);
     expect(peer.isConnected()).toBe(true);
     const terms = [1, 2, 3, 4, 5, 6, 7, 8];
-    const answers = await world.run(Promise.all(terms.map((term) => vote(peer, term, 5000))));
-    expect(answers.map((answer) => answer.term)).toEqual(terms);
+    const responses = await sim.run(Promise.all(terms.map((term) => vote(peer, term, 5000))));
+    expect(responses.map((response) => response.term)).toEqual(terms);
     expect(seen.openMax).toBe(1);
   });
 
   it("TR-51 an unsupported call fails immediately and blocks no other", async () => {
     await nornicdb(() => 10);
-    const peer = world.node("a", legacy).connect({ address: "n:7688" });
+    const peer = sim.node("a", legacy).connect({ address: "n:7688" });
     const order = { type: MessageType.order, payload: { action: "format", args: {} } };
     const early = codeOf(peer.call(order, { timeoutMs: 60_000 }));
     const behind = vote(peer, 1, 60_000);
-    expect(await world.run(early)).toBe("INVALID");
-    expect((await world.run(behind)).term).toBe(1);
-    const startMs = world.time.monotonicMs();
-    expect(await world.run(codeOf(peer.call(order, { timeoutMs: 60_000 })))).toBe("INVALID");
-    expect((await world.run(vote(peer, 2, 60_000))).term).toBe(2);
-    expect(world.time.monotonicMs() - startMs).toBeLessThan(1000);
+    expect(await sim.run(early)).toBe("INVALID");
+    expect((await sim.run(behind)).term).toBe(1);
+    const startMs = sim.time.monotonicMs();
+    expect(await sim.run(codeOf(peer.call(order, { timeoutMs: 60_000 })))).toBe("INVALID");
+    expect((await sim.run(vote(peer, 2, 60_000))).term).toBe(2);
+    expect(sim.time.monotonicMs() - startMs).toBeLessThan(1000);
   });
 
   it("TR-51 a timed-out response closes the connection, so no later call receives it", async () => {
     const { connections } = await nornicdb((term) => (term === 1 ? 300 : 10));
-    const peer = world.node("a", legacy).connect({ address: "n:7688" });
-    await world.time.advance(6000);
+    const peer = sim.node("a", legacy).connect({ address: "n:7688" });
+    await sim.time.advance(6000);
     const before = connections();
     const first = codeOf(vote(peer, 1, 100));
     const second = codeOf(vote(peer, 2, 5000));
-    expect(await world.run(first)).toBe("TIMEOUT");
-    expect(await world.run(second)).toBe("DISCONNECTED");
-    await world.time.advance(6000);
+    expect(await sim.run(first)).toBe("TIMEOUT");
+    expect(await sim.run(second)).toBe("DISCONNECTED");
+    await sim.time.advance(6000);
     expect(connections()).toBeGreaterThan(before);
-    expect((await world.run(vote(peer, 3, 5000))).term).toBe(3);
+    expect((await sim.run(vote(peer, 3, 5000))).term).toBe(3);
   });
 });
 
 describe("typed calls with NornicDB's codes", () => {
-  const answers = new Map<number, PeerMessage>([
+  const responses = new Map<number, PeerMessage>([
     [1, { type: 2, payload: { term: 1, vote_granted: true, voter_id: "b" } }],
     [3, { type: 4, payload: { term: 1, success: true, match_index: 7, responder_id: "b" } }],
     [5, { type: 6, payload: { AckedPosition: 3, ReceivedPosition: 4 } }],
@@ -121,22 +121,22 @@ describe("typed calls with NornicDB's codes", () => {
   ];
 
   it.each(calls)("TR-52 code %i accepts only its own response type", async (type, send) => {
-    let answer = answers.get(type) as PeerMessage;
-    const b = world.node("b");
-    await world.run(
+    let response = responses.get(type) as PeerMessage;
+    const b = sim.node("b");
+    await sim.run(
       b.listen(async (_, message) => {
         expect(message.type).toBe(type);
-        return answer;
+        return response;
       }),
     );
-    const peer = world.node("a").connect({ address: "b:7688" });
-    expect(await world.run(send(peer))).toEqual(answer.payload);
+    const peer = sim.node("a").connect({ address: "b:7688" });
+    expect(await sim.run(send(peer))).toEqual(response.payload);
     for (const wrong of [
-      { type: 37, payload: answer.payload },
+      { type: 37, payload: response.payload },
       { type: type + 1, payload: null },
     ]) {
-      answer = wrong;
-      expect(await world.run(codeOf(send(peer)))).toBe("REMOTE protocol");
+      response = wrong;
+      expect(await sim.run(codeOf(send(peer)))).toBe("REMOTE protocol");
     }
   });
 });

@@ -182,8 +182,8 @@ describe("snapshot restore", () => {
     for (const bytes of bad) {
       const file = `${newFolder()}.snap`;
       writeFileSync(file, bytes);
-      for (const place of [target, newFolder()]) {
-        const args = ["snapshot", "restore", file, "--force", "--data-dir", place];
+      for (const location of [target, newFolder()]) {
+        const args = ["snapshot", "restore", file, "--force", "--data-dir", location];
         const { exit, err } = await run(args);
         expect([exit, err.split(":")[0]]).toEqual([1, "SNAPSHOT_INVALID"]);
       }
@@ -197,8 +197,8 @@ describe("snapshot restore", () => {
     const target = await makeNode(["x"]);
     const snapshot = await snapshotOf(target);
     const args = ["snapshot", "restore", snapshot, "--force", "--data-dir", target];
-    for (const place of [target, join(target, "replication/wal")]) {
-      const lock = fileSystem.lock(join(place, "LOCK"));
+    for (const location of [target, join(target, "replication/wal")]) {
+      const lock = fileSystem.lock(join(location, "LOCK"));
       const before = contents(target);
       const { exit, err } = await run(args);
       expect([exit, err.split(":")[0]]).toEqual([1, "ELOCKED"]);
@@ -352,10 +352,10 @@ describe("wal", () => {
     const found = await run(verify);
     expect(found.exit).toBe(2);
     const { problems } = JSON.parse(found.out);
-    const place = `${segment}:${problems[0].offset}`;
-    const told = await run(["wal", "verify", "--data-dir", target]);
-    expect(told.out).toContain(`nornicctl wal verify --cut ${place}`);
-    const cut = await run(["wal", "verify", "--cut", place, "--data-dir", target]);
+    const location = `${segment}:${problems[0].offset}`;
+    const printed = await run(["wal", "verify", "--data-dir", target]);
+    expect(printed.out).toContain(`nornicctl wal verify --cut ${location}`);
+    const cut = await run(["wal", "verify", "--cut", location, "--data-dir", target]);
     expect(cut.exit).toBe(0);
     expect(cut.out).toContain(".cut\n");
     expect((await run(verify)).exit).toBe(0);
@@ -369,8 +369,8 @@ describe("wal", () => {
   it("NC-6 refuses a log in use, and reports a directory without a log", async () => {
     const target = await makeNode(["x"]);
     const lock = fileSystem.lock(join(target, "replication/wal/LOCK"));
-    for (const verb of ["info", "verify"]) {
-      const { exit, err } = await run(["wal", verb, "--data-dir", target]);
+    for (const subcommand of ["info", "verify"]) {
+      const { exit, err } = await run(["wal", subcommand, "--data-dir", target]);
       expect([exit, err.split(":")[0]]).toEqual([1, "LOG_LOCKED"]);
     }
     lock.release();

@@ -14,8 +14,8 @@ afterEach(() => {
   }
 });
 
-async function serve(answer: RequestListener): Promise<HttpRequest> {
-  const server = createServer(answer).listen(0, "127.0.0.1");
+async function serve(result: RequestListener): Promise<HttpRequest> {
+  const server = createServer(result).listen(0, "127.0.0.1");
   servers.push(server);
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
@@ -33,8 +33,8 @@ describe("send", () => {
       response.writeHead(418).end(`${incoming.headers.authorization} sent ${body}`);
     });
     for (let n = 0; n < 3; n += 1) {
-      const answer = await client.send({ ...request, headers: { authorization: "me" } });
-      expect(answer).toEqual({ status: 418, text: "me sent {}" });
+      const result = await client.send({ ...request, headers: { authorization: "me" } });
+      expect(result).toEqual({ status: 418, text: "me sent {}" });
     }
     expect(sockets.size).toBe(1);
   });
@@ -43,16 +43,16 @@ describe("send", () => {
     const silent = await serve((_incoming, response) => response.write("half"));
     await expect(client.send({ ...silent, timeoutMs: 20 })).rejects.toThrow();
     const stop = new AbortController();
-    const asked = client.send({ ...silent, signal: stop.signal });
+    const pending = client.send({ ...silent, signal: stop.signal });
     stop.abort();
-    await expect(asked).rejects.toThrow();
+    await expect(pending).rejects.toThrow();
     const cut = await serve((_incoming, response) => {
       response.write("half");
       response.socket?.end();
     });
     await expect(client.send(cut)).rejects.toThrow();
-    const nobody = { ...silent, url: "http://127.0.0.1:1/" };
-    await expect(client.send(nobody)).rejects.toMatchObject({ code: "ECONNREFUSED" });
+    const refused = { ...silent, url: "http://127.0.0.1:1/" };
+    await expect(client.send(refused)).rejects.toMatchObject({ code: "ECONNREFUSED" });
   });
 
   it("RT-40 fails on a response over the size limit", async () => {

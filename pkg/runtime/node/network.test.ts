@@ -113,11 +113,11 @@ describe("nodeNetwork", () => {
 });
 
 /** A server whose accept backlog holds only two connections. It prints its port. */
-const NARROW_SERVER = `
+const SMALL_BACKLOG_SERVER = `
 const server = require("node:net").createServer((socket) => setTimeout(() => socket.end("served"), 600));
 server.listen({ port: 0, host: "127.0.0.1", backlog: 1 }, () => console.log(server.address().port));
 `;
-const PLACES = 2;
+const BACKLOG_SLOTS = 2;
 
 describe("a lost SYN", () => {
   const ended: (() => void)[] = [];
@@ -127,28 +127,28 @@ describe("a lost SYN", () => {
   });
 
   /** A stalled server with a full backlog, so that the kernel drops further SYNs. */
-  async function deafServer() {
-    const child = spawn(process.execPath, ["-e", NARROW_SERVER]);
+  async function stalledServer() {
+    const child = spawn(process.execPath, ["-e", SMALL_BACKLOG_SERVER]);
     ended.push(() => child.kill("SIGKILL"));
     const [line] = (await once(child.stdout, "data")) as [Buffer];
     child.kill("SIGSTOP");
     const address = { host: "127.0.0.1", port: Number(String(line)) };
     let taken = 0;
-    for (let place = 0; place < 2 * PLACES; place += 1) {
+    for (let slot = 0; slot < 2 * BACKLOG_SLOTS; slot += 1) {
       const socket = connect(address.port, address.host, () => {
         taken += 1;
       });
       socket.on("error", () => {});
       ended.push(() => socket.destroy());
     }
-    await expect.poll(() => taken, waiting).toBe(PLACES);
+    await expect.poll(() => taken, waiting).toBe(BACKLOG_SLOTS);
     return { address, hear: () => child.kill("SIGCONT") };
   }
 
   const sockets = () => process.getActiveResourcesInfo().filter((name) => /^TCP/.test(name)).length;
 
   test("RT-42 starts parallel attempts and uses the first that connects", async () => {
-    const { address, hear } = await deafServer();
+    const { address, hear } = await stalledServer();
     const before = sockets();
     const dialled = network.connect(address, { timeoutMs: 30_000 });
     await expect.poll(sockets, waiting).toBeGreaterThan(before + 3);
@@ -160,7 +160,7 @@ describe("a lost SYN", () => {
   });
 
   test("RT-14 RT-42 times out and leaves no socket behind", async () => {
-    const { address } = await deafServer();
+    const { address } = await stalledServer();
     const before = sockets();
     const dialled = network.connect(address, { timeoutMs: 700 });
     expect(sockets()).toBeGreaterThan(before);

@@ -45,7 +45,7 @@ class Pipe implements Stream {
 }
 
 const SECRET = new Uint8Array(16);
-const seals = (): RecordMacs => ({
+const macs = (): RecordMacs => ({
   secret: SECRET,
   outbound: new RecordMac(Buffer.alloc(32, 1)),
   inbound: new RecordMac(Buffer.alloc(32, 2)),
@@ -94,7 +94,7 @@ function record(peer: RecordMac, content: Uint8Array): Buffer {
 describe("link", () => {
   it("TR-35 coalesces the small frames of one tick into one write and tag, in order", async () => {
     const { link, pipe } = make();
-    link.open({ onBody: () => {} }, seals());
+    link.open({ onBody: () => {} }, macs());
     for (let id = 1; id <= 100; id++) link.send(message(id, "small"));
     expect(pipe.written).toHaveLength(0);
     await turn();
@@ -114,7 +114,7 @@ describe("link", () => {
     expect(pipe.frames().map(idOf)).toEqual([1]);
   });
 
-  it.each([seals, () => undefined])(
+  it.each([macs, () => undefined])(
     "TR-44 queues and counts frames under backpressure, and sends them in order (FC-136)",
     async (keys) => {
       const { link, pipe } = make();
@@ -128,12 +128,12 @@ describe("link", () => {
       pipe.takes = true;
       pipe.handlers?.onDrain();
       expect(link.unsentBytes).toBe(0);
-      const opening = keys() && new RecordMac(Buffer.alloc(32, 1));
+      const inbound = keys() && new RecordMac(Buffer.alloc(32, 1));
       const ids: unknown[] = [];
       for (const body of pipe.frames()) {
-        if (opening === undefined) ids.push(idOf(body));
+        if (inbound === undefined) ids.push(idOf(body));
         else {
-          const text = opening.verify(body) as Uint8Array;
+          const text = inbound.verify(body) as Uint8Array;
           new FrameParser().push(text, (json) => ids.push(idOf(json)));
         }
       }
@@ -147,7 +147,7 @@ describe("link", () => {
     link.send(message(1, "first"));
     await turn();
     link.send(message(2, "still open"));
-    link.open({ onBody: () => {} }, seals());
+    link.open({ onBody: () => {} }, macs());
     link.send(message(3, "sealed"));
     pipe.takes = true;
     pipe.handlers?.onDrain();
@@ -164,7 +164,7 @@ describe("link", () => {
   ])("TR-35 a sealed frame %s closes the link", (_, reason, spoil) => {
     const { link, pipe, rejected } = make();
     let delivered = 0;
-    link.open({ onBody: () => delivered++ }, seals());
+    link.open({ onBody: () => delivered++ }, macs());
     const whole = message(1, "x");
     const frame = whole.subarray(4, whole.length - TAG_BYTES);
     const peer = new RecordMac(Buffer.alloc(32, 2));
@@ -176,7 +176,7 @@ describe("link", () => {
   });
 
   it("TR-3 delivers no frames after one that closes the link, whatever record carries them", () => {
-    for (const keys of [seals(), undefined]) {
+    for (const keys of [macs(), undefined]) {
       const { link, pipe } = make();
       const ids: unknown[] = [];
       const onBody = (json: Uint8Array) => {
@@ -238,8 +238,8 @@ describe("link", () => {
   it("TR-41 needs no ping in an interval with traffic in both directions", () => {
     const { link, pipe, timers } = make();
     const quiet: boolean[] = [];
-    const sealable = message(2, "x");
-    const heard = sealable.subarray(4, sealable.length - TAG_BYTES);
+    const padded = message(2, "x");
+    const received = padded.subarray(4, padded.length - TAG_BYTES);
     link.open({ onBody: () => {}, onInterval: (is) => void quiet.push(is) }, undefined);
     for (const [sends, hears] of [
       [true, true],
@@ -248,7 +248,7 @@ describe("link", () => {
       [false, false],
     ]) {
       if (sends) link.send(message(1, "x".repeat(20_000)));
-      if (hears) pipe.handlers?.onData(heard);
+      if (hears) pipe.handlers?.onData(received);
       timers.shift()?.();
     }
     expect(link.closedBy).toBe("");

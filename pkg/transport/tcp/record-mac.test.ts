@@ -7,14 +7,14 @@ function record(text: string): Buffer {
   return Buffer.concat([Buffer.from(text), Buffer.alloc(TAG_BYTES)]);
 }
 
-function sealed(seal: RecordMac, text: string): Buffer {
+function signed(mac: RecordMac, text: string): Buffer {
   const bytes = record(text);
-  seal.sign(bytes);
+  mac.sign(bytes);
   return bytes;
 }
 
-const opened = (seal: RecordMac, bytes: Uint8Array) => {
-  const text = seal.verify(bytes);
+const opened = (mac: RecordMac, bytes: Uint8Array) => {
+  const text = mac.verify(bytes);
   return text === undefined ? undefined : Buffer.from(text).toString();
 };
 
@@ -22,12 +22,12 @@ describe("record MAC", () => {
   it("TR-35 verifies any number of records in the order they were signed", () => {
     const [near, far] = [new RecordMac(key), new RecordMac(key)];
     for (let n = 0; n < 300; n++)
-      expect(opened(far, sealed(near, `record ${n}`))).toBe(`record ${n}`);
+      expect(opened(far, signed(near, `record ${n}`))).toBe(`record ${n}`);
   });
 
   it("TR-35 rejects a replayed, dropped or reordered record (FC-174)", () => {
     const near = new RecordMac(key);
-    const [first, second, third] = ["a", "b", "c"].map((text) => sealed(near, text));
+    const [first, second, third] = ["a", "b", "c"].map((text) => signed(near, text));
     const repeated = new RecordMac(key);
     expect(opened(repeated, first as Buffer)).toBe("a");
     expect(opened(repeated, first as Buffer)).toBeUndefined();
@@ -38,7 +38,7 @@ describe("record MAC", () => {
   });
 
   it("TR-35 detects every flipped bit and every truncated record (FC-140)", () => {
-    const good = sealed(new RecordMac(key), "{}");
+    const good = signed(new RecordMac(key), "{}");
     for (let bit = 0; bit < good.length * 8; bit++) {
       const bent = Buffer.from(good);
       bent[bit >> 3] = (bent[bit >> 3] as number) ^ (1 << (bit & 7));
@@ -60,7 +60,7 @@ describe("record MAC", () => {
       derive(Buffer.from("another secret of a cluster"), "dial key", transcript),
     ];
     expect(new Set(keys.map(String)).size).toBe(4);
-    const bytes = sealed(new RecordMac(keys[0] as Buffer), "a");
+    const bytes = signed(new RecordMac(keys[0] as Buffer), "a");
     expect(keys.map((k) => opened(new RecordMac(k), bytes))).toEqual([
       "a",
       undefined,

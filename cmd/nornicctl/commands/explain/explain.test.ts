@@ -38,7 +38,7 @@ const minute = (at: number, more = {}) => ({
 });
 
 /** n3 was the leader, was killed and has restarted; n2 took over. */
-const ACCOUNTS = {
+const DIAGNOSTICS = {
   n1: { health: health("n1"), failovers: [], pace: [] },
   n2: {
     health: health("n2", { isLeader: true }),
@@ -64,7 +64,7 @@ const explained = async (accounts: object, topic: string) =>
 
 describe("nornicctl explain", () => {
   it("NC-50 reports the leader and reconstructs the last failover from all members' histories", async () => {
-    const { ctl, requests } = await stubNode(ACCOUNTS);
+    const { ctl, requests } = await stubNode(DIAGNOSTICS);
     const { exit, out } = await ctl("explain");
     expect([exit, requests]).toEqual([0, [["GET", "/admin/accounts", ""]]]);
     expect(out).toMatch(
@@ -87,7 +87,7 @@ describe("nornicctl explain", () => {
       failovers: [...seen, event(-5, "became_leader", 4, "n1 has been silent for 1.1 s")],
     };
     const handed = event(-12 * MINUTE, "became_follower", 3, "handed over to n1");
-    const n3 = { ...ACCOUNTS.n3, failovers: [ACCOUNTS.n3.failovers[0], handed] };
+    const n3 = { ...DIAGNOSTICS.n3, failovers: [DIAGNOSTICS.n3.failovers[0], handed] };
     const out = await explained({ n1: { silent: "n1 did not answer" }, n2, n3 }, "failover");
     expect(out).toContain("  n1 does not answer; check its log.\n");
     expect(out).toContain("next: start n1\n");
@@ -96,9 +96,13 @@ describe("nornicctl explain", () => {
 
   it("NC-50 does not report a planned handover as a failover", async () => {
     const planned = event(-5, "became_leader", 4, "n2 handed over");
-    const n1 = { ...ACCOUNTS.n1, health: health("n1", { isLeader: true }), failovers: [planned] };
-    const first = { ...ACCOUNTS.n2, health: health("n2"), failovers: [] };
-    const out = await explained({ n1, n2: first, n3: ACCOUNTS.n3 }, "failover");
+    const n1 = {
+      ...DIAGNOSTICS.n1,
+      health: health("n1", { isLeader: true }),
+      failovers: [planned],
+    };
+    const first = { ...DIAGNOSTICS.n2, health: health("n2"), failovers: [] };
+    const out = await explained({ n1, n2: first, n3: DIAGNOSTICS.n3 }, "failover");
     expect(out).toContain("No member has recorded a failover.");
     expect(out).toContain("n2 handed over to n1; this was planned, and nothing was lost.");
   });
@@ -142,12 +146,15 @@ describe("nornicctl explain", () => {
       { id: "n1", lag: 7, lastContactMs: 0, state: "snapshot" },
       { id: "n3", lag: null, lastContactMs: 4_000 },
     ];
-    const n2 = { ...ACCOUNTS.n2, health: health("n2", { isLeader: true, peers }) };
-    const away = await explained({ ...ACCOUNTS, n2, n3: { silent: "no" } }, "lag");
+    const n2 = { ...DIAGNOSTICS.n2, health: health("n2", { isLeader: true, peers }) };
+    const away = await explained({ ...DIAGNOSTICS, n2, n3: { silent: "no" } }, "lag");
     expect(away).toContain("n1 is 7 entries behind: it is receiving a snapshot.");
     expect(away).toContain("n3 has not answered for 4 s: it is stopped or unreachable.");
     const lags = (more: object, pace: readonly object[] = []) =>
-      explained({ ...ACCOUNTS, n1: { ...ACCOUNTS.n1, health: health("n1", more), pace } }, "lag");
+      explained(
+        { ...DIAGNOSTICS, n1: { ...DIAGNOSTICS.n1, health: health("n1", more), pace } },
+        "lag",
+      );
     expect(await lags({})).toContain("No node is lagging.");
     const slow = await lags({ lagEntries: 5 }, [minute(-1, { syncs: 2, syncMs: 800 })]);
     expect(slow).toContain("n1 is 5 entries behind: its disk is slow, an fsync takes 400 ms.");
@@ -175,7 +182,7 @@ describe("nornicctl explain", () => {
   });
 
   it("NC-50 attributes the slowest writes to a leader change or a slow disk", async () => {
-    const paused = await explained(ACCOUNTS, "writes");
+    const paused = await explained(DIAGNOSTICS, "writes");
     expect(paused).toContain("There were no writes in the last 5 min.");
     expect(paused).toMatch(
       /took 1\.3 s, at \S+Z: the leader changed then, writes paused for 1\.3 s/,
@@ -187,7 +194,10 @@ describe("nornicctl explain", () => {
       syncs: 4,
       syncMsMax: 850,
     });
-    const busy = await explained({ ...ACCOUNTS, n2: { ...ACCOUNTS.n2, pace: [slow] } }, "writes");
+    const busy = await explained(
+      { ...DIAGNOSTICS, n2: { ...DIAGNOSTICS.n2, pace: [slow] } },
+      "writes",
+    );
     expect(busy).toContain("4 writes took 500 ms on average, the slowest 900 ms.");
     expect(busy).toContain("the disk of n2 took 850 ms for one fsync");
   });

@@ -138,11 +138,11 @@ it("NC-31 verifies Bolt over TLS against the given CA", async () => {
   });
   const secure = await startServer(config, silentLogger);
   try {
-    const ask = ["cypher", "RETURN 1", "--format", "plain"];
+    const args = ["cypher", "RETURN 1", "--format", "plain"];
     for (const endpoint of [secure.httpUrl ?? "", secure.boltUrl ?? ""]) {
-      const trusted = await run([...ask, "--endpoint", endpoint, "--ca-file", files.cert]);
+      const trusted = await run([...args, "--endpoint", endpoint, "--ca-file", files.cert]);
       expect([trusted.err, trusted.out]).toEqual(["", "1\n"]);
-      expect((await run([...ask, "--endpoint", endpoint])).exit).toBe(3);
+      expect((await run([...args, "--endpoint", endpoint])).exit).toBe(3);
     }
   } finally {
     await secure.close();
