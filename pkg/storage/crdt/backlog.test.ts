@@ -6,7 +6,7 @@ import { AP, closeAll, EU, MANY, Node, put, settingsOf, US } from "./testing.js"
 
 afterEach(closeAll);
 
-/** Not a multiple of the rows of one insert statement. */
+/** Deliberately not a multiple of the rows per INSERT statement. */
 const CHANGES = 201;
 
 function committedRows({ folder }: Node, table: string): unknown {

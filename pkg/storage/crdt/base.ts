@@ -6,14 +6,14 @@ import type { Stamp } from "./stamp.js";
 import { emptyThing, isEdgeKey, isNodeKey, type Thing } from "./thing.js";
 
 /**
- * The write that brought in what had been there before the region was founded. Nothing is stored
- * for it: what has no origins of its own, and is there, is as this write left it.
+ * The synthetic write that stands for all data from before the region was bootstrapped. It has no
+ * rows of its own: a graph record without CRDT metadata is attributed to this write.
  */
 export interface Base extends Stamp {
   readonly seq: number;
 }
 
-/** @returns undefined when it is not there */
+/** @returns undefined if the graph has no such record */
 export function baseThing(view: GraphView, base: Base | undefined, key: string): Thing | undefined {
   if (base === undefined) return undefined;
   const id = key.slice(2);

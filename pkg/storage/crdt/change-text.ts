@@ -13,7 +13,7 @@ const KINDS = ["value", "update_delete", "edge_end", "increment"] as const;
 const GRAPH_KEY = /^[ne]:./s;
 const GRAPH_OR_SCHEMA_KEY = /^[nedi]:./s;
 
-/** As JSON, with lists where names come from outside. */
+/** Encodes a change as JSON. User-supplied names are stored in arrays, never as object keys. */
 export function changeText(change: Change): string {
   const { origin, seq, ms, counter, seen, things, closed } = change;
   return JSON.stringify({
@@ -56,9 +56,9 @@ function runData({ origin, since, seq, ms, counter, total }: Run) {
 }
 
 /**
- * A change as another region sent it, every field looked at.
- * @param level - the format level at which it is applied
- * @throws ReplicationError `INVALID` naming what is wrong
+ * Decodes and validates a change from another region.
+ * @param level - the format level at which the change is applied
+ * @throws ReplicationError `INVALID` naming the bad field
  */
 export function parseChange(data: unknown, level: number = LEVEL_NEWEST): Change {
   const keys = isFeatureEnabled("regionSchema", level) ? GRAPH_OR_SCHEMA_KEY : GRAPH_KEY;
@@ -98,7 +98,7 @@ function toThing(data: unknown, keys: RegExp): ThingChange {
   };
 }
 
-/** @param data - a list that may be missing */
+/** @param data - an optional array */
 function addAll<T>(items: T[], data: unknown, field: string, parse: (item: unknown) => T): T[] {
   if (data === undefined || data === null) return items;
   for (const item of toList(data, field)) items.push(parse(item));

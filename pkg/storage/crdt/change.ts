@@ -4,20 +4,22 @@ import type { Run } from "./register.js";
 import type { ClockReading } from "./stamp.js";
 import type { Dot, VersionVector } from "./version-vector.js";
 
-/** What one command did in the region that took it, as every other region is told. */
+/** The replicated effect of one command, as its origin region sends it to the others. */
 export interface Change extends Dot, ClockReading {
-  /** What that region knew of the others' writes when it made this one. */
+  /** Causal context: the origin's version vector at the time of the write. */
   readonly seen: VersionVector;
   readonly things: readonly ThingChange[];
-  /** Conflicts that this write has put an end to, because its region knew all sides. */
+  /** Conflicts that this write closed, because its region had observed all their versions. */
   readonly closed: readonly ClosedConflict[];
 }
 
-/** Only what was written: a place that is not named stays as it is. */
+/** A delta: fields that are not listed stay unchanged. */
 export interface ThingChange {
   readonly key: string;
   readonly life: boolean;
-  /** It was not there before: what its writer knew of an earlier life is over. */
+  /**
+   * Starts a new incarnation: drops the versions of the previous one that the writer had observed.
+   */
   readonly fresh?: boolean | undefined;
   readonly shape?: JsonValue | undefined;
   readonly labels: readonly (readonly [label: string, present: boolean])[];
@@ -27,7 +29,7 @@ export interface ThingChange {
 
 export interface PropertyWrite {
   readonly name: string;
-  /** undefined: the property is gone. */
+  /** undefined removes the property. */
   readonly value: JsonValue | undefined;
   readonly contains?: readonly Run[] | undefined;
 }

@@ -3,15 +3,15 @@ import type { ClosedConflict } from "./conflict.js";
 import type { RegionRules } from "./rules.js";
 import { type Stamp, stampText } from "./stamp.js";
 
-/** A conflict that is over, with the write that ended it. */
+/** A closed conflict and the write that closed it. */
 export interface ClosedEntry {
   readonly by: Stamp & { readonly seq: number };
   readonly conflict: ClosedConflict;
 }
 
 /**
- * Conflicts that are over, the latest `entriesMax` of them by the clocks of the writes that ended
- * them. Which ones these are does not depend on the order they came in.
+ * The latest `entriesMax` closed conflicts, by the HLC timestamp of the closing write. The retained
+ * set is independent of delivery order.
  */
 export class ClosedConflicts {
   readonly #entriesMax: number;
@@ -54,13 +54,13 @@ export class ClosedConflicts {
   }
 }
 
-/** The latest first; 0 for the same one only. */
+/** Sorts latest first. Returns 0 only for the same entry. */
 export function orderClosed(a: ClosedEntry, b: ClosedEntry, { compare }: RegionRules): number {
   const [one, other] = [a.conflict.id, b.conflict.id];
   return compare(b.by, a.by) || (one < other ? -1 : one > other ? 1 : 0);
 }
 
-/** What two lists in that order do not share; an entry that both have is the same object in both. */
+/** Diffs two lists sorted by `compareClosed`. Entries in both lists must be the same object. */
 export function closedBetween(
   before: readonly ClosedEntry[],
   after: readonly ClosedEntry[],

@@ -6,24 +6,24 @@ import type { Told } from "./region-work.js";
 import type { ThingDraft } from "./thing-draft.js";
 import type { Dot } from "./version-vector.js";
 
-/** That a conflict came up; all of it is read under its id. */
+/** Announces a new conflict. The details can be read by its id. */
 export type ConflictNotice = Pick<Conflict, "id" | "key" | "field" | "kind">;
 
-/** Conflicts that came up here since the file was opened, numbered from 1. */
+/** Conflicts detected on this node since the file was opened, numbered from 1. */
 export interface ConflictNews {
   readonly total: number;
-  /** Of the region; undefined until it is founded. */
+  /** The region's conflict strategy; undefined before bootstrap. */
   readonly strategy: StrategyName | undefined;
-  /** The latest of those behind the number that was asked for. */
+  /** The most recent conflicts after the requested number. */
   readonly notices: readonly ConflictNotice[];
 }
 
-/** Keeps what is new until somebody asks. It is no part of the state: every node has its own. */
+/** A bounded buffer of new conflicts for listeners to poll. Local to the node, not replicated. */
 export class ConflictNewsKeeper {
   readonly #kept: ConflictNotice[] = [];
   #total = 0;
 
-  /** After changes took effect; a conflict is of those that it is between. */
+  /** Records the conflicts that involve one of the changes just applied. */
   note(told: readonly Told[], things: ThingDraft, state: RegionState): void {
     if (told.length === 0) return;
     const keys = things.disputedKeys();

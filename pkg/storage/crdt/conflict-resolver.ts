@@ -3,7 +3,7 @@ import { disagrees, faceOf, type Register, type Version } from "./register.js";
 import type { RegionRules } from "./rules.js";
 import type { Thing } from "./thing.js";
 
-/** One side of a conflict as a resolver sees it; the earliest comes first. */
+/** One concurrent version as passed to a resolver. Versions are ordered oldest first. */
 export interface ResolverVersion {
   readonly value: JsonValue | null;
   readonly origin: RegionId;
@@ -11,9 +11,8 @@ export interface ResolverVersion {
 }
 
 /**
- * Makes one value of several that regions wrote without knowing of each other. Every node of every
- * region calls it for itself, so it must give the same for the same arguments: no clock, no
- * randomness, nothing from outside. If it throws, the latest version counts.
+ * Merges concurrent versions into one value. Every node of every region calls it independently, so
+ * it must be deterministic: no clock, randomness or I/O. If it throws, the latest version wins.
  */
 export type Resolver = (place: {
   readonly key: string;
@@ -22,8 +21,8 @@ export type Resolver = (place: {
 }) => JsonValue;
 
 /**
- * Which version of a place counts when regions wrote it without knowing of each other. With
- * `manual` the latest counts until somebody resolves the conflict.
+ * Selects the winner among concurrent versions of a field. With `manual`, the latest version is
+ * visible until an operator resolves the conflict.
  */
 export type Strategy =
   | "last_write_wins"
@@ -31,7 +30,7 @@ export type Strategy =
   | "manual"
   | { readonly resolve: Resolver };
 
-/** What a thing is for those who read it. */
+/** The merged value of an entity, as readers see it. */
 export interface Image {
   readonly labels: readonly string[];
   readonly properties: JsonObject;
@@ -51,7 +50,7 @@ export class ConflictResolver {
     this.#rules = rules;
   }
 
-  /** The winner first, then the losers in the order in which they would win. */
+  /** The versions in strategy order, winner first. */
   ranked(register: Register): readonly Version[] {
     const sign = this.strategy === "first_write_wins" ? 1 : -1;
     return [...register.versions].sort((a, b) => sign * this.#rules.compare(a, b));
@@ -65,7 +64,7 @@ export class ConflictResolver {
     return this.winner(thing.life)?.value === true;
   }
 
-  /** What the thing is, or would be were it not deleted. */
+  /** The merged value of the entity, ignoring whether it is deleted. */
   image(thing: Thing): Image {
     const labels: string[] = [];
     for (const [label, { versions }] of thing.labels) {

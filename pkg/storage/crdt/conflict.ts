@@ -13,22 +13,22 @@ import { type Stamp, stampText } from "./stamp.js";
 import type { Thing } from "./thing.js";
 import type { Dot } from "./version-vector.js";
 
-/** One side of a conflict, with where and when it was written. */
+/** One version in a conflict, with its dot and HLC timestamp. */
 export interface ConflictVersion {
   readonly origin: RegionId;
   readonly seq: number;
-  /** As `stampText` writes it. */
+  /** The HLC timestamp, as `formatHlc` prints it. */
   readonly clock: string;
-  /** Of an update against a deletion: the whole thing. Missing: it was taken away. */
+  /** For an update that conflicts with a delete, the whole entity. Absent for a removal. */
   readonly value?: JsonValue | undefined;
 }
 
 /**
- * Concurrent writes of several regions that disagree on one field, or together violate a constraint.
- * The same writes make the same conflict in every region, whatever order they came in.
+ * Concurrent writes of several regions that disagree on one field, or together violate a
+ * constraint. The same writes produce the same conflict in every region, in any delivery order.
  */
 export interface Conflict {
-  /** From the place and the writes. */
+  /** Derived from the key, the field and the dots of the writes. */
   readonly id: string;
   /** `n:` or `e:` and the id; `d:` and the name of an index or constraint; `i:` for an unnamed index. */
   readonly key: string;
@@ -42,19 +42,19 @@ export interface Conflict {
     | "unique_violation"
     | "not_null_violation";
   readonly winner: ConflictVersion;
-  /** In the order in which they would have won. */
+  /** In strategy order. */
   readonly losers: readonly ConflictVersion[];
 }
 
-/** A conflict whose place was written by somebody who knew all sides of it. */
+/** A conflict superseded by a write that had observed all its versions. */
 export interface ClosedConflict extends Conflict {
-  /** `overwritten`: an ordinary write came after it; `resolved`: somebody decided. */
+  /** `overwritten`: by an ordinary write. `resolved`: by an explicit resolution. */
   readonly how: "overwritten" | "resolved";
 }
 
 /**
- * What stands in conflict in the thing itself. What is deleted, and nobody says otherwise, has no
- * conflicts: whoever deletes a thing puts an end to those that he knows.
+ * The conflicts among the entity's own registers. An entity whose deletion is uncontested has none:
+ * a delete closes all conflicts that its writer had observed.
  */
 export function conflictsOf(thing: Thing, conflictResolver: ConflictResolver): readonly Conflict[] {
   const found: Conflict[] = [];
@@ -85,8 +85,8 @@ export function hasConflicts(thing: Thing, conflictResolver: ConflictResolver): 
 }
 
 /**
- * An edge that is there while an end of it was deleted by somebody who did not know the edge. The
- * deletion counts: the edge cannot be seen until the node is there again.
+ * The conflict between a live edge and a concurrent delete of one of its endpoints. The delete
+ * wins: the edge is hidden until the node exists again.
  */
 export function endConflict(
   edge: Thing,
@@ -147,7 +147,7 @@ function valueConflict(
   };
 }
 
-/** Increments of what somebody else made into something that is not a number. */
+/** Increments that are concurrent with the assignment of a non-numeric value. */
 function incrementConflict(
   key: string,
   field: string,

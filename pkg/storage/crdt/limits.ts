@@ -1,16 +1,19 @@
-/** Bounds of what a region's state accepts. Those that decide what applying does are part of the format. */
+/**
+ * Limits of the CRDT state. Those that affect the result of applying an entry are part of the
+ * format.
+ */
 export const REGION_LIMITS = {
   othersMax: 15,
-  /** Conflicts that are over and still listed. */
+  /** Closed conflicts that stay listed. */
   closedConflictsMax: 1_000,
-  /** Fading things that one command looks at. */
+  /** Entities with tombstones that one GC command scans. */
   forgetMax: 500,
-  /** Changes that one command takes from another region. */
+  /** Remote changes per command. */
   receiveMax: 1_000,
-  /** Text of changes gathered in memory before it goes to disk. */
+  /** Characters of encoded changes buffered in memory before they are written. */
   pendingCharsMax: 4 * 1024 * 1024,
-  /** Conflicts that came up and that listeners may still be told of. */
+  /** Conflict notifications buffered for listeners. */
   noticesMax: 256,
-  /** Text of conflicts from which on a page of them is full. */
+  /** A page of conflicts ends once its JSON exceeds this many characters. */
   pageCharsMax: 4 * 1024 * 1024,
 } as const;

@@ -13,20 +13,20 @@ import type { ThingDraft } from "./thing-draft.js";
 export interface Session {
   readonly state: RegionState;
   readonly things: ThingDraft;
-  /** What is stored, without the changes of this session. */
+  /** The stored state, without this session's changes. */
   readonly view: RegionStore;
 }
 
 interface Shown {
-  /** Of a command of this region's clients: what it did to the graph. */
+  /** The graph write set, if the command came from a local client. */
   readonly own: WriteSet | undefined;
-  /** Of what looks different from before. */
+  /** The version given to records that change. */
   readonly version: number;
 }
 
 /**
- * What readers see of the things with these keys, and of edges that can be seen, or can no longer,
- * because a node came or went.
+ * Computes the graph records of the entities with these keys, and of the edges that become visible
+ * or hidden because an endpoint was created or deleted.
  */
 export function materialize(
   { state, things, view }: Session,
@@ -109,7 +109,10 @@ function edgeOf(
 
 interface Looks {
   readonly marks: number;
-  /** Every part has one version and nothing on top: it is as whoever wrote to it last has seen it. */
+  /**
+   * No register has concurrent versions or counter runs, so the last writer's record is the merged
+   * one.
+   */
   readonly isPlain: boolean;
 }
 
@@ -117,7 +120,7 @@ function looksOf(thing: Thing | undefined, conflictResolver: ConflictResolver): 
   if (thing === undefined) return { marks: 0, isPlain: true };
   let isFading = false;
   let isPlain = true;
-  // Not a generator: this is looked at for every thing that any command changes.
+  // A callback, not a generator: this runs for every entity that any command changes.
   const look = ({ versions, runs }: Register) => {
     if (versions.length > 1 || runs !== undefined) isPlain = false;
     for (const { value } of versions) if (value === undefined || value === false) isFading = true;

@@ -1,7 +1,6 @@
 import type { ThingStore } from "./region-state.js";
 import { endsOf, isEdgeKey, type Thing } from "./thing.js";
 
-/** Things in a map. */
 export class MemoryThings implements ThingStore {
   readonly #things = new Map<string, Thing>();
 

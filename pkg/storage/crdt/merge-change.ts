@@ -13,8 +13,8 @@ import type { Thing } from "./thing.js";
 type Registers = ReadonlyMap<string, Register>;
 
 /**
- * What a thing is after a change, of this region or another. The order of two changes that did not
- * know of each other makes no difference: each takes away only what its writer knew.
+ * Merges a local or remote change into an entity. Concurrent changes commute, because each removes
+ * only the versions that its writer had observed.
  */
 export function mergeThing(
   thing: Thing,
@@ -76,7 +76,7 @@ function copyOf(registers: Registers): Map<string, Register> {
   return registers.size === 0 ? new Map() : new Map(registers);
 }
 
-/** A new life begins: versions of the old one that its writer knew are gone. */
+/** Starts a new incarnation by dropping the versions that the writer had observed. */
 function withoutKnown(thing: Thing, change: Change, rules: RegionRules): Thing {
   if (thing.life.versions.length === 0) return thing;
   const drop = (register: Register) => dropKnown(register, change, change.seen, rules);

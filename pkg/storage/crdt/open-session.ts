@@ -12,11 +12,13 @@ import { type FadingSlice, ThingDraft } from "./thing-draft.js";
 
 export interface RegionalOptions {
   readonly rules: RegionRules;
-  /** For the strategy `resolver`; the same in every node of every region. */
+  /**
+   * Required by the `resolver` strategy. Must be the same function on every node of every region.
+   */
   readonly resolver: Resolver | undefined;
 }
 
-/** A region's state in front of its store, for one command or one look at it. */
+/** Opens the CRDT state over its store, for one command or one read. */
 export function openSession(
   store: RegionStore,
   region: Region,
@@ -33,17 +35,19 @@ export function openSession(
   return { state, things, view: store };
 }
 
-/** @throws StateMachineError `STORAGE_FAILED` when it was to be given a resolver and was not */
+/**
+ * @throws StateMachineError `STORAGE_FAILED` if the strategy needs a resolver and none was given
+ */
 export function strategyOf({ strategy }: RegionSettings, resolver: Resolver | undefined): Strategy {
   if (strategy !== "resolver") return strategy;
   if (resolver !== undefined) return { resolve: resolver };
   throw new StateMachineError(
     "STORAGE_FAILED",
-    "the region resolves conflicts by a function of its user's: open the storage with it",
+    "the region uses a custom conflict resolver, but none was given: open the storage with it",
   );
 }
 
-/** @returns undefined for a region that is not founded yet */
+/** @returns undefined before the region is bootstrapped */
 export function regionOfNotes(
   notes: ReadonlyMap<string, TextRecord>,
   rules: RegionRules,

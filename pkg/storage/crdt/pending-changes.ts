@@ -2,7 +2,7 @@ import type { RegionId } from "../../base/index.js";
 import type { Change } from "./change.js";
 import type { ChangeRun } from "./region-store.js";
 
-/** Changes that are applied and not written down yet, so that many of them cost one insert. */
+/** Buffers applied changes, so that many are written with one insert. */
 export class PendingChanges {
   readonly #runs = new Map<RegionId, { readonly firstSeq: number; readonly texts: string[] }>();
   #chars = 0;
@@ -11,12 +11,12 @@ export class PendingChanges {
     return this.#chars;
   }
 
-  /** Of one region; undefined when there are none. */
+  /** The buffered changes of one region, or undefined. */
   of(origin: RegionId): Omit<ChangeRun, "origin"> | undefined {
     return this.#runs.get(origin);
   }
 
-  /** Each region's come in order, without gaps. */
+  /** Each region's changes must be added in sequence, without gaps. */
   add({ origin, seq }: Change, text: string): void {
     const run = this.#runs.get(origin);
     if (run === undefined) this.#runs.set(origin, { firstSeq: seq, texts: [text] });
@@ -24,7 +24,7 @@ export class PendingChanges {
     this.#chars += text.length;
   }
 
-  /** In runs that are short enough to be read as a whole for a few of their changes. */
+  /** Drains the buffer into rows small enough to read whole when only a few changes are needed. */
   take(): readonly ChangeRun[] {
     const taken: ChangeRun[] = [];
     for (const [origin, { firstSeq, texts }] of this.#runs) {
@@ -48,5 +48,5 @@ export class PendingChanges {
   }
 }
 
-/** Text of a run from which on it is one of its own. */
+/** A row ends once its changes reach this many characters. */
 const ROW_CHARS = 32 * 1024;

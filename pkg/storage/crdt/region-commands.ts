@@ -11,34 +11,37 @@ import { type RegionSettings, toRegion, toRegionSettings } from "./region-settin
 import type { Choice } from "./resolve-conflict.js";
 import { type VersionVector, vectorPairs } from "./version-vector.js";
 
-/** From the range for state machines beside the graph. */
+/** Command type, from the range reserved for state machines other than the graph. */
 export const REGION_COMMAND = 140;
 
-/** What a region's leader does beside its clients' writes. */
+/** The commands that a region's leader appends in addition to client writes. */
 export type RegionOperation =
-  /** Founds the region or gives it other settings; its own name never changes by it. */
+  /** Bootstraps the region or updates its settings. It cannot rename the region. */
   | { readonly op: "settle"; readonly settings: RegionSettings }
-  /** Makes the copy of another region that this is into a region of its own. */
+  /** Turns a restored snapshot of another region into a region of its own. */
   | { readonly op: "adopt"; readonly settings: RegionSettings }
-  /** Changes that another region sent, of its own and of others, in the order they were made. */
+  /** Applies changes sent by another region, its own or relayed, in causal order. */
   | {
       readonly op: "receive";
       readonly from: RegionId;
-      /** All of its own changes up to there came before or are among these. */
+      /**
+       * The sender's own latest sequence number. `contains` takes effect only once it is applied
+       * here.
+       */
       readonly upTo: number;
-      /** What it contained then. */
+      /** The sender's version vector when it sent the changes. */
       readonly contains: VersionVector;
       readonly changes: readonly Change[];
-      /** The same changes as text, in the same order. */
+      /** The encoded form of `changes`, in the same order. */
       readonly texts: readonly string[];
     }
   | { readonly op: "resolve"; readonly id: string; readonly choice: Choice }
-  /** Tombstones from before then, behind the key `after`. */
+  /** Collects tombstones older than `beforeMs`, scanning from the key `after`. */
   | { readonly op: "forget"; readonly beforeMs: number; readonly after: string }
   /** Announces the indexes and constraints that the other regions have not been sent. */
   | { readonly op: "publish_schema" }
   | { readonly op: "give_up"; readonly region: RegionId }
-  /** That region was promoted, here or elsewhere. */
+  /** Records a promotion, made locally or learned from another region. */
   | { readonly op: "promote"; readonly region: RegionId; readonly epoch: number }
   | { readonly op: "readmit"; readonly region: RegionId; readonly contains: VersionVector };
 
@@ -48,7 +51,7 @@ interface EncodedCommand {
 }
 
 /**
- * The command for an operation, for `Replicator.apply`: a line of JSON, and one for each change.
+ * Encodes an operation for `Replicator.apply`: one JSON header line, then one line per change.
  * @throws ReplicationError `TOO_LARGE`
  */
 export function encodeRegionOperation(
@@ -84,7 +87,7 @@ function headOf(
   }
 }
 
-/** @throws ReplicationError `INVALID` naming what is wrong */
+/** @throws ReplicationError `INVALID` naming the bad field */
 export function readRegionOperation(envelope: Envelope, level: number): RegionOperation {
   const [head = "", ...texts] = asText(envelope.data).split("\n");
   const fields = toObject(Buffer.from(head));

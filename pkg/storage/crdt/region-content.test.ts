@@ -9,7 +9,9 @@ import { closeAll, EU, exchange, link, MANY, Node, pair, put, settingsOf, US } f
 
 afterEach(closeAll);
 
-/** Two nodes of one region that hold the same: things, tombstones, a conflict and one that is over. */
+/**
+ * Two identical replicas of one region, with entities, tombstones, an open and a closed conflict.
+ */
 async function twins(): Promise<readonly [Node, Node, Node]> {
   const [eu, us] = await pair("manual");
   const twin = await Node.founded(settingsOf(EU, [EU, US], "manual"));
@@ -47,7 +49,7 @@ async function damage(node: Node, ...statements: readonly string[]): Promise<voi
   await node.reopen();
 }
 
-/** Keys that differ, found as replicas do it: by sums, then by buckets, then by keys. */
+/** Finds the differing keys as replicas do: by shard sums, then buckets, then keys. */
 async function differing(one: Node, other: Node): Promise<readonly string[]> {
   const [left, right] = [one, other].map(({ storage }) => storage.content) as [
     ComparableContent,
@@ -84,7 +86,7 @@ async function recordsOf(node: Node, keys: readonly string[]): Promise<readonly 
   })) as readonly ContentRecord[];
 }
 
-test("ST-36 ST-38 MR-20 what differs of origins, notes and graph is named, and put right from a replica", async () => {
+test("ST-36 ST-38 MR-20 divergent CRDT metadata and graph records are found and repaired from a replica", async () => {
   const [eu, twin, us] = await twins();
   await damage(
     twin,
@@ -120,7 +122,7 @@ test("ST-36 ST-38 MR-20 what differs of origins, notes and graph is named, and p
   expect(await us.seen(["a", "b", "c", "e"])).toEqual(await twin.seen(["a", "b", "c", "e"]));
 });
 
-test("ST-38 MR-20 a region's own note is put right, and counts from then on", async () => {
+test("ST-38 MR-20 a repaired region record takes effect immediately", async () => {
   const [eu, twin] = await twins();
   await damage(
     twin,

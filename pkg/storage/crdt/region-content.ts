@@ -26,7 +26,7 @@ import {
 } from "./region-store.js";
 import { NOTE_COLUMNS, type SqliteRegionStore, THING_COLUMNS } from "./sqlite-regions.js";
 
-/** Whatever the digest covers: the graph, where its parts came from, and what the region knows. */
+/** A record covered by the digest: a graph record, an entity's CRDT metadata or a region note. */
 export type RegionThing =
   | { readonly kind: "graph"; readonly thing: GraphThing }
   | { readonly kind: "thing" | "note"; readonly row: TextRecord };
@@ -66,7 +66,7 @@ function textKindOf(key: string): TextKind | undefined {
   return key.startsWith("r:") ? "thing" : key.startsWith("s:") ? "note" : undefined;
 }
 
-/** What a connection sees, as things; statements are over before a slice is handed out. */
+/** Reads the records visible to a connection. No statement is left open when a slice is yielded. */
 export class RegionContent implements ContentSource<RegionThing> {
   readonly shape = regionShape;
   readonly #connection: Connection;
@@ -178,7 +178,7 @@ function toRecord(make: typeof thingRecord, id: string, value: JsonValue): TextR
   if (value === null) return undefined;
   const { text, version } = value as { readonly [name: string]: JsonValue };
   if (typeof text !== "string" || typeof version !== "number") {
-    throw new Error(`the record of ${id} is wrong`);
+    throw new Error(`the repair record for ${id} is malformed`);
   }
   return make(id, text, version);
 }

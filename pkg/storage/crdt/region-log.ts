@@ -10,7 +10,7 @@ import type { Connection, Statement } from "../sqlite/connection.js";
 import type { ChangeRun } from "./region-store.js";
 import type { RegionalRules } from "./regional-rules.js";
 
-/** The writer's end of `RegionLog`: sees what is applied, committed or not. */
+/** The writer's `RegionLog`. It includes applied changes that SQLite has not committed yet. */
 export class WriterRegionLog implements RegionLog {
   readonly resolves: boolean;
   readonly #rules: RegionalRules;
@@ -41,7 +41,7 @@ export class WriterRegionLog implements RegionLog {
     return { firstSeq: after + 1, texts: page.texts };
   }
 
-  /** What was written down, then what was not yet. */
+  /** Yields the stored changes, then the buffered ones. */
   *#runs(origin: RegionId, after: number): Iterable<Omit<ChangeRun, "origin">> {
     const pending = this.#rules.pendingChanges(origin);
     if (pending === undefined || after + 1 < pending.firstSeq) {
@@ -55,7 +55,7 @@ export class WriterRegionLog implements RegionLog {
   }
 }
 
-/** Changes from a seq on, until it is full. */
+/** Collects consecutive changes up to the count and size limits. */
 class Page {
   readonly texts: string[] = [];
   readonly #origin: RegionId;
@@ -69,7 +69,7 @@ class Page {
     this.#next = after + 1;
   }
 
-  /** @returns false when it is full */
+  /** @returns false once the page is full */
   add({ firstSeq, texts }: Omit<ChangeRun, "origin">): boolean {
     if (firstSeq > this.#next) throw notKept(this.#origin, this.#next);
     const { countMax, charsMax } = this.#limits;
@@ -88,7 +88,7 @@ class Page {
 function notKept(origin: string, seq: number): ReplicationError {
   return new ReplicationError(
     "COMPACTED",
-    `change ${seq} of region "${origin}" is not kept any more`,
-    { hint: "the region that needs it must be given a full copy" },
+    `change ${seq} of region "${origin}" is no longer retained`,
+    { hint: "seed the region that needs it from a snapshot" },
   );
 }

@@ -9,7 +9,7 @@ import { WriterRegionLog } from "./region-log.js";
 import { RegionalRules } from "./regional-rules.js";
 import { REGION_TABLES, SqliteRegionStore } from "./sqlite-regions.js";
 
-/** The graph of a region in a SQLite file; a file that holds a graph becomes one. */
+/** The SQLite model of a region. A plain graph file is upgraded in place. */
 export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules> {
   return {
     name: "region",

@@ -18,7 +18,7 @@ import {
 
 afterEach(closeAll);
 
-test("MR-21 conflicts are listed, shown and resolved, and what was decided travels", async () => {
+test("MR-21 conflicts can be listed, read and resolved, and the resolution replicates", async () => {
   const [eu, us] = await pair("manual");
   await eu.write([put("a/b", { x: 0 })]);
   await exchange(eu, us);
@@ -44,7 +44,7 @@ test("MR-21 conflicts are listed, shown and resolved, and what was decided trave
   }
 });
 
-test("MR-16 a place of what is deleted for now cannot be resolved before the deletion is", async () => {
+test("MR-16 a field conflict of a deleted entity cannot be resolved before the delete conflict", async () => {
   const [eu, us] = await pair();
   const time = (second: number) => `2026-01-02T03:04:0${second}Z`;
   await eu.write([put("a")], time(1));
@@ -73,7 +73,7 @@ test("MR-16 a place of what is deleted for now cannot be resolved before the del
   expect(items).toMatchObject([{ id: "e", from: "a", properties: { x: "eu" } }]);
 });
 
-test("MR-14 tombstones are forgotten slice by slice", async () => {
+test("MR-14 tombstones are collected in batches", async () => {
   const [eu, us] = await pair();
   await eu.write([put("a"), put("b")]);
   await eu.write([{ op: "delete_node", id: "a" }]);
@@ -86,7 +86,7 @@ test("MR-14 tombstones are forgotten slice by slice", async () => {
   await eu.isConsistent();
 });
 
-test("MR-6 increments add up over regions; what cannot be added to is refused (FC-116)", async () => {
+test("MR-6 increments from several regions add up; invalid increments are refused (FC-116)", async () => {
   const [eu, us] = await pair();
   await eu.write([put("a", { n: 1, t: "text", f: 0.5 }), put("b"), link("e", "a", "b")]);
   await exchange(eu, us);
@@ -113,7 +113,7 @@ test("MR-6 increments add up over regions; what cannot be added to is refused (F
   }
 });
 
-test("MR-6 in one command with an assignment to the same place it is an assignment", async () => {
+test("MR-6 an increment and an assignment to one field in one command replicate as an assignment", async () => {
   const [eu, us] = await pair();
   await eu.write([put("a", { n: 1, m: 1 })]);
   await exchange(eu, us);
@@ -148,7 +148,7 @@ test("MR-6 in one command with an assignment to the same place it is an assignme
   }
 });
 
-test("MR-6 what a region adds in all must be a whole number, whatever it shows", async () => {
+test("MR-6 a region's increment total must be a safe integer, even if the merged value is small", async () => {
   const [eu, us] = await pair();
   const most = Number.MAX_SAFE_INTEGER;
   await eu.write([put("a", { n: 0 })]);
@@ -168,7 +168,7 @@ test("MR-6 what a region adds in all must be a whole number, whatever it shows",
   expect(await us.seen(["a"])).toMatchObject([{ properties: { n: 2 } }, null]);
 });
 
-test("MR-23 settings change by command; another strategy shows what is in conflict anew", async () => {
+test("MR-23 a command changes the settings, and a new strategy re-evaluates open conflicts", async () => {
   const [eu, us] = await pair();
   await eu.write([put("a", { x: 0 })]);
   await exchange(eu, us);
@@ -189,7 +189,7 @@ test("MR-23 settings change by command; another strategy shows what is in confli
   await eu.isConsistent();
 });
 
-test("MR-17 an operation that makes no sense does nothing and says what is wrong", async () => {
+test("MR-17 a malformed operation is INVALID and changes nothing", async () => {
   const [eu] = await pair();
   const before = await eu.storage.digest();
   const wrong = [
@@ -215,7 +215,7 @@ test("MR-17 an operation that makes no sense does nothing and says what is wrong
   expect((await eu.storage.digest()).shards).toEqual(before.shards);
 });
 
-test("MR-15 a region that was given up holds nothing up, and is let in again with a full copy", async () => {
+test("MR-15 a given-up region retains no changes, and is readmitted only once it has caught up", async () => {
   const [eu, us] = await pair();
   await eu.write([put("a")]);
   const run = (operation: Parameters<typeof encodeRegionOperation>[0]) =>
@@ -233,7 +233,7 @@ test("MR-15 a region that was given up holds nothing up, and is let in again wit
   expect(await run({ op: "readmit", region: US, contains })).toMatchObject({ ok: true });
 });
 
-test("MR-15 what another region has of one that was given up is taken from it", async () => {
+test("MR-15 changes of a given-up region are still accepted when relayed", async () => {
   const all = [EU, US, AP];
   const [eu, us, ap] = [
     await Node.founded(settingsOf(EU, all)),
@@ -252,7 +252,7 @@ test("MR-15 what another region has of one that was given up is taken from it", 
   expect(await eu.seen(["a"])).toEqual(await ap.seen(["a"]));
 });
 
-test("MR-24 a write that no command of another region could hold is refused, and nothing has happened", async () => {
+test("MR-24 a write too large to replicate is refused and changes nothing", async () => {
   const [eu, us] = await pair();
   const value = "x".repeat(16 * 1024 * 1024 - 200);
   const result = await eu.write([put("a", { value })]);
@@ -262,7 +262,7 @@ test("MR-24 a write that no command of another region could hold is refused, and
   expect(await us.seen(["a"])).toEqual(await eu.seen(["a"]));
 });
 
-test("MR-50 the promotion with the highest number counts everywhere, whatever came first", async () => {
+test("MR-50 the promotion with the highest epoch wins, in any delivery order", async () => {
   const [eu, us] = await pair();
   const promote = (region: RegionId, epoch: number) =>
     encodeRegionOperation({ op: "promote", region, epoch });

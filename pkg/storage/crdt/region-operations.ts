@@ -20,10 +20,9 @@ import { includes, type VersionVector, vectorPairs } from "./version-vector.js";
 
 type Step<Op extends RegionOperation["op"]> = Extract<RegionOperation, { readonly op: Op }>;
 
-/** What an operation is run on. */
 export interface OperationContext {
   readonly region: Region | undefined;
-  /** The leader's wall clock, out of the log entry. */
+  /** The leader's wall clock, from the log entry. */
   readonly wallMs: number;
   readonly counts: Counts;
   readonly rules: RegionRules;
@@ -37,8 +36,8 @@ interface Founded extends OperationContext {
 }
 
 /**
- * Runs what a region's leader does beside its clients' writes; nothing is stored by this.
- * @throws ReplicationError for a refusal
+ * Executes a region operation in memory. The caller commits the result.
+ * @throws ReplicationError if the operation is refused
  */
 export function runRegionOperation(
   operation: RegionOperation,
@@ -83,7 +82,10 @@ function settle(settings: RegionSettings, context: OperationContext): RegionWork
   return settled(settings, known, context, region);
 }
 
-/** What is there already counts as one write, which no change tells anybody. */
+/**
+ * Existing data counts as the region's first write. It has no change, so only a snapshot transfers
+ * it.
+ */
 function found(settings: RegionSettings, context: OperationContext): RegionWork {
   const hasContent = Object.values(context.counts).some((count) => count > 0);
   const clock = hasContent ? context.rules.nextReading(CLOCK_START, context.wallMs) : CLOCK_START;
@@ -96,7 +98,7 @@ function found(settings: RegionSettings, context: OperationContext): RegionWork 
   return { ...context.open(region), told: [], region, value: { op: "settle", outcome: "created" } };
 }
 
-/** Places in conflict may look different under another strategy. */
+/** A change of strategy can change winners, so entities in conflict are materialized again. */
 function settled(
   settings: RegionSettings,
   known: ReadonlyMap<RegionId, VersionVector>,
@@ -219,7 +221,7 @@ function giveUp(region: RegionId, context: Founded): RegionWork {
   return { ...session, told: [], value: { op: "give_up", region } };
 }
 
-/** The highest number counts, and of two with the same one the later name: so all end alike. */
+/** The highest epoch wins and the greater region name breaks ties, so all regions converge. */
 function promote({ region, epoch }: Step<"promote">, context: Founded): RegionWork {
   const { settings, promotion: before, meta } = context.region;
   if (region !== settings.self && !meta.known.has(region)) {

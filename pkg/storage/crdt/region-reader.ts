@@ -15,16 +15,16 @@ import type { Dot } from "./version-vector.js";
 
 export interface ConflictPage<C extends Conflict = Conflict> {
   readonly conflicts: readonly C[];
-  /** Go on behind it; undefined on the last page. */
+  /** The cursor for the next page; undefined on the last page. */
   readonly next: string | undefined;
 }
 
-/** A conflict that is over, with the write that ended it. */
+/** A closed conflict and the write that closed it. */
 export interface EndedConflict extends ClosedConflict {
   readonly endedBy: Dot & { readonly clock: string };
 }
 
-/** Reads of a region's file, beside those of the graph. */
+/** Adds reads of conflicts and region metadata to the graph reader. */
 export class RegionFileReader extends SqliteReader {
   readonly #connection: Connection;
   readonly #options: RegionalOptions;
@@ -35,14 +35,17 @@ export class RegionFileReader extends SqliteReader {
     this.#options = options;
   }
 
-  /** undefined: not founded yet. */
+  /** undefined before bootstrap. */
   region(): Region | undefined {
     const { rules } = this.#options;
     const notes = [...this.#store().notes()].map((note) => [note.id, note] as const);
     return regionOfNotes(new Map(notes), rules);
   }
 
-  /** Open conflicts by key, those of one thing together; as many things as `limit` allows. */
+  /**
+   * Open conflicts in key order. `limit` counts entities, and an entity's conflicts stay on one
+   * page.
+   */
   conflicts(after: string, limit: number): ConflictPage {
     checkLimit(limit);
     return this.#atOnce(() => {
@@ -71,7 +74,7 @@ export class RegionFileReader extends SqliteReader {
     });
   }
 
-  /** Conflicts that are over, the latest first, as far as they are still listed. */
+  /** The retained closed conflicts, latest first. */
   endedConflicts(after: string, limit: number): ConflictPage<EndedConflict> {
     checkLimit(limit);
     const entries = this.#atOnce(() => this.region())?.meta.closed ?? [];
@@ -82,7 +85,7 @@ export class RegionFileReader extends SqliteReader {
     return { conflicts: page.map(toEnded), next: last && closedName(last) };
   }
 
-  /** Over everything as it is stored. */
+  /** Hashes every stored record, including the CRDT metadata. */
   override recomputeShards(read?: Int32Array): readonly number[] {
     return this.#atOnce(() => {
       const totals = new ContentTotals();

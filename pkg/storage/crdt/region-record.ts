@@ -6,17 +6,17 @@ import type { RegionSettings } from "./region-settings.js";
 import type { RegionMeta } from "./region-state.js";
 import { type VersionVector, vectorPairs } from "./version-vector.js";
 
-/** All that a founded region keeps beside its things and changes. */
+/** The metadata of a bootstrapped region, apart from its entities and changes. */
 export interface Region {
   readonly settings: RegionSettings;
   readonly base: Base | undefined;
   readonly meta: RegionMeta;
-  /** Changes up to there are not kept any more: every region has them. */
+  /** Changes up to this version vector have been dropped, because every region has them. */
   readonly floor: VersionVector;
   readonly promotion?: Promotion | undefined;
 }
 
-/** Under which the region's own note stands; those of conflicts that are over have longer ids. */
+/** The id of the region's row in `region_notes`. Closed conflicts use the prefix `CLOSED_NOTE`. */
 export const REGION_NOTE = "region";
 export const CLOSED_NOTE = "closed:";
 
@@ -33,7 +33,7 @@ interface RegionData {
   readonly promotion?: Promotion | undefined;
 }
 
-/** Without the conflicts that are over: each of those is a note of its own. */
+/** Omits the closed conflicts, which are stored in one note each. */
 export function regionText({ settings, base, meta, floor, promotion }: Region): string {
   const known = [...meta.known].sort(([a], [b]) => (a < b ? -1 : 1));
   return JSON.stringify({
@@ -48,7 +48,7 @@ export function regionText({ settings, base, meta, floor, promotion }: Region): 
   } satisfies RegionData);
 }
 
-/** @param text - what `regionText` made */
+/** @param text - the output of `encodeRegion` */
 export function readRegion(text: string, closed: readonly ClosedEntry[]): Region {
   const data = JSON.parse(text) as RegionData;
   const [ms, counter] = data.clock;

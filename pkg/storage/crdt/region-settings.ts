@@ -3,21 +3,21 @@ import { type Fields, invalid } from "../apply/envelope.js";
 import { REGION_LIMITS } from "./limits.js";
 
 export const STRATEGIES = ["last_write_wins", "first_write_wins", "manual", "resolver"] as const;
-/** `resolver`: a function of the user's, which every node of every region must have been given. */
+/** `resolver` uses a custom function, which must be supplied on every node of every region. */
 export type StrategyName = (typeof STRATEGIES)[number];
 
-/** What decides how commands are applied, so that it stands in the log and not in a file. */
+/** Settings that affect how commands are applied, and are therefore stored in the log. */
 export interface RegionSettings {
   readonly self: RegionId;
   /** All regions but this one, ascending. */
   readonly others: readonly RegionId[];
   readonly strategy: StrategyName;
-  /** How far another region's clock may be ahead. */
+  /** Maximum tolerated lead of another region's clock, in milliseconds. */
   readonly driftMsMax: number;
 }
 
 /**
- * Settings as a command holds them.
+ * Validates the settings in a command.
  * @throws ReplicationError `INVALID` naming the field
  */
 export function toRegionSettings(fields: Fields): RegionSettings {

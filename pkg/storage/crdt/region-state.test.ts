@@ -45,20 +45,20 @@ const edge = (id: string, from: string, to: string): ThingWrite =>
 const shownBy = (state: RegionState, key: string, name: string) =>
   (state.image(key) as Image | undefined)?.properties[name];
 
-/** Both are told what the other did. */
+/** Delivers each region's change to the other. */
 function exchange(a: RegionState, fromA: Change, b: RegionState, fromB: Change, atMs = 5): void {
   expect(b.receive(fromA, atMs).outcome).toBe("applied");
   expect(a.receive(fromB, atMs).outcome).toBe("applied");
 }
 
-/** Both have the node, with `x` at 0. */
+/** Two regions that both have node `a` with `x` = 0. */
 function shared(strategy?: Strategy) {
   const [eu, us] = pair(strategy);
   us.receive(eu.write([set("n:a", { x: 0 })], 1), 1);
   return [eu, us] as const;
 }
 
-test("MR-1 a clock that went on from what was stored does not go back (FC-111)", () => {
+test("MR-1 a clock restored from stored state does not go back (FC-111)", () => {
   const before = region(EU);
   const first = before.write([set("n:a", { x: 1 })], 9_000);
   const after = region(EU);
@@ -68,7 +68,7 @@ test("MR-1 a clock that went on from what was stored does not go back (FC-111)",
   expect([second.seq, first.seq]).toEqual([2, 1]);
 });
 
-test("MR-3 a region an hour ahead is reported; who knows its writes still overwrites them", () => {
+test("MR-3 a clock one hour ahead is reported, and causally later writes still win", () => {
   const [eu, us] = shared();
   const ahead = eu.write([set("n:a", { x: "future" })], HOUR_MS);
   expect(us.receive(ahead, 10)).toEqual({ outcome: "applied", clockAheadMs: HOUR_MS - 10 });
@@ -80,7 +80,7 @@ test("MR-3 a region an hour ahead is reported; who knows its writes still overwr
   expect([...eu.conflicts(), ...us.conflicts()]).toEqual([]);
 });
 
-test("MR-3 after the clock is right again, a write that loses to the future is listed", () => {
+test("MR-3 a write that loses to a future timestamp is listed as a conflict", () => {
   const [eu, us] = shared();
   const ahead = eu.write([set("n:a", { x: "future" })], HOUR_MS);
   const later = us.write([set("n:a", { x: "later" })], 40);
@@ -97,7 +97,7 @@ test.each([
   ["last_write_wins", "late"],
   ["first_write_wins", "early"],
   ["manual", "late"],
-] as const)("MR-5 %s lets the %s version count, and lists the other (FC-119)", (strategy, wins) => {
+] as const)("MR-5 %s picks the %s version and lists the other (FC-119)", (strategy, wins) => {
   const [eu, us] = shared(strategy);
   const early = eu.write([set("n:a", { x: "early" })], 10);
   const late = us.write([set("n:a", { x: "late" })], 11);
@@ -117,7 +117,7 @@ test.each([
   }
 });
 
-test("MR-5 different properties, and equal values, are no conflict", () => {
+test("MR-5 writes to different properties, or of equal values, do not conflict", () => {
   const [eu, us] = shared();
   const a = eu.write([set("n:a", { y: 1, z: { k: [1] } })], 10);
   const b = us.write([set("n:a", { x: 2, z: { k: [1] } })], 10);
@@ -126,7 +126,7 @@ test("MR-5 different properties, and equal values, are no conflict", () => {
   expect(eu.conflicts()).toEqual([]);
 });
 
-test("MR-5 a resolver makes one value of all versions; if it throws the latest counts", () => {
+test("MR-5 a resolver merges all versions; if it throws, the latest wins", () => {
   const joined: Strategy = { resolve: ({ versions }) => versions.map(({ value }) => value) };
   const broken: Strategy = {
     resolve: () => {
@@ -145,7 +145,7 @@ test("MR-5 a resolver makes one value of all versions; if it throws the latest c
   }
 });
 
-test("MR-6 a label that one region adds while another takes it away stays", () => {
+test("MR-6 adding a label wins over a concurrent removal", () => {
   const [eu, us] = pair();
   us.receive(eu.write([{ key: "n:a", life: true, labels: new Map([["L", true]]) }], 1), 1);
   const away = eu.write([{ key: "n:a", life: true, labels: new Map([["L", false]]) }], 9);
@@ -154,7 +154,7 @@ test("MR-6 a label that one region adds while another takes it away stays", () =
   for (const state of [eu, us]) expect(state.image("n:a")?.labels).toEqual(["L"]);
 });
 
-test("MR-6 increments of all regions add up, on top of whatever value counts (FC-116)", () => {
+test("MR-6 increments from all regions add up on top of the winning value (FC-116)", () => {
   const [eu, us] = shared();
   exchange(eu, eu.write([add("n:a", "x", 3)], 2), us, us.write([add("n:a", "x", 4)], 2));
   expect([shownBy(eu, "n:a", "x"), shownBy(us, "n:a", "x")]).toEqual([7, 7]);
@@ -163,7 +163,7 @@ test("MR-6 increments of all regions add up, on top of whatever value counts (FC
   expect(eu.conflicts()).toEqual([]);
 });
 
-test("MR-6 increments of what another region made into a text are listed", () => {
+test("MR-6 increments concurrent with a string assignment are listed as a conflict", () => {
   const [eu, us] = shared();
   exchange(eu, eu.write([add("n:a", "x", 3)], 2), us, us.write([set("n:a", { x: "text" })], 2));
   for (const state of [eu, us]) {
@@ -174,7 +174,7 @@ test("MR-6 increments of what another region made into a text are listed", () =>
   }
 });
 
-test("MR-9 what a region made itself, or a stranger did, is refused (FC-113)", () => {
+test("MR-9 an echoed change, or one from an unknown region, is refused (FC-113)", () => {
   const [eu, us] = pair();
   const change = eu.write([set("n:a", { x: 1 })], 1);
   expect(eu.receive(change, 1)).toEqual({ outcome: "echo" });
@@ -182,7 +182,7 @@ test("MR-9 what a region made itself, or a stranger did, is refused (FC-113)", (
   expect(us.image("n:a")).toBeUndefined();
 });
 
-test("MR-10 a change is taken once, and none is left out (FC-114)", () => {
+test("MR-10 changes are applied exactly once and without gaps (FC-114)", () => {
   const [eu, us] = pair();
   const [first, second] = [1, 2].map((x) => eu.write([set("n:a", { x })], x)) as [Change, Change];
   expect(us.receive(second, 1)).toEqual({ outcome: "gap", missing: new Map([[EU, 1]]) });
@@ -192,7 +192,7 @@ test("MR-10 a change is taken once, and none is left out (FC-114)", () => {
   expect(shownBy(us, "n:a", "x")).toBe(2);
 });
 
-test("MR-11 a change waits for what its writer knew, and is taken whole (FC-117)", () => {
+test("MR-11 a change waits for its causal dependencies and is applied atomically (FC-117)", () => {
   const all = [EU, US, AP];
   const [eu, us, ap] = all.map((self) => region(self, "last_write_wins", all));
   const nodes = eu!.write([set("n:a", {}), set("n:b", {})], 1);
@@ -206,7 +206,7 @@ test("MR-11 a change waits for what its writer knew, and is taken whole (FC-117)
   expect(shownBy(ap!, "n:a", "x")).toBe(1);
 });
 
-test("MR-12 an update against a deletion goes by the strategy, and nothing of it is lost", () => {
+test("MR-12 the strategy decides between an update and a delete, and the update is preserved", () => {
   for (const [deletedMs, updatedMs] of [
     [10, 20],
     [20, 10],
@@ -227,7 +227,7 @@ test("MR-12 an update against a deletion goes by the strategy, and nothing of it
   }
 });
 
-test("MR-12 what is made again after a deletion is new, and has a later stamp (FC-112)", () => {
+test("MR-12 an entity recreated after a delete starts empty, with a later timestamp (FC-112)", () => {
   const [eu, us] = shared();
   us.receive(eu.write([remove("n:a")], 9_000), 9_000);
   const again = us.write([set("n:a", { y: 1 })], 10);
@@ -239,7 +239,7 @@ test("MR-12 what is made again after a deletion is new, and has a later stamp (F
   }
 });
 
-test("MR-13 an edge to a node deleted elsewhere is hidden, listed, and back with the node (FC-122)", () => {
+test("MR-13 an edge to a concurrently deleted node is hidden, listed and restored with the node (FC-122)", () => {
   const [eu, us] = shared();
   us.receive(eu.write([set("n:b", {})], 2), 2);
   const deletion = eu.write([remove("n:b")], 3);
@@ -262,7 +262,7 @@ test("MR-13 an edge to a node deleted elsewhere is hidden, listed, and back with
   }
 });
 
-test("MR-14 a tombstone goes once every region is known to have it, not before", () => {
+test("MR-14 a tombstone is collected only once it is causally stable", () => {
   const all = [EU, US, AP];
   const [eu, us, ap] = all.map((self) => region(self, "last_write_wins", all)) as [
     RegionState,
@@ -285,7 +285,7 @@ test("MR-14 a tombstone goes once every region is known to have it, not before",
   expect(eu.forget(HOUR_MS)).toBe(1);
 });
 
-test("MR-14 a tombstone that is in conflict, or that an edge hangs on, stays", () => {
+test("MR-14 a tombstone that is in conflict, or referenced by an edge, is retained", () => {
   const [eu, us] = shared();
   us.receive(eu.write([set("n:b", {}), set("n:c", {})], 2), 2);
   const deletion = eu.write([remove("n:a"), remove("n:b")], 3);
@@ -296,7 +296,7 @@ test("MR-14 a tombstone that is in conflict, or that an edge hangs on, stays", (
   expect(eu.conflicts()).toHaveLength(2);
 });
 
-test("MR-15 tombstones wait for a region that was given up: what it wrote before may still come", () => {
+test("MR-15 a given-up region still blocks tombstone GC, since its older writes may yet arrive", () => {
   const [eu, us] = shared();
   const old = us.write([set("n:a", { x: 7 })], 1);
   const deletion = eu.write([remove("n:a")], 2);
@@ -316,23 +316,26 @@ const CHOICES: readonly (readonly [string, Choice, JsonValue])[] = [
   ["something else", { value: 42 }, 42],
 ];
 
-test.each(CHOICES)("MR-16 %s can be chosen, and counts in every region", (_, choice, expected) => {
-  const [eu, us] = shared("manual");
-  const early = eu.write([set("n:a", { x: "early" })], 10);
-  exchange(eu, early, us, us.write([set("n:a", { x: "late" })], 11));
-  const [conflict] = eu.conflicts();
-  const write = resolveConflict(conflict!, choice);
-  us.receive(eu.write([write!], 12, "resolved"), 12);
-  for (const state of [eu, us]) {
-    expect(shownBy(state, "n:a", "x")).toBe(expected);
-    expect(state.conflicts()).toEqual([]);
-    expect(state.meta.closed).toMatchObject([
-      { by: { origin: EU, seq: 3 }, conflict: { id: conflict!.id, how: "resolved" } },
-    ]);
-  }
-});
+test.each(CHOICES)(
+  "MR-16 %s can be chosen, and the choice applies in every region",
+  (_, choice, expected) => {
+    const [eu, us] = shared("manual");
+    const early = eu.write([set("n:a", { x: "early" })], 10);
+    exchange(eu, early, us, us.write([set("n:a", { x: "late" })], 11));
+    const [conflict] = eu.conflicts();
+    const write = resolveConflict(conflict!, choice);
+    us.receive(eu.write([write!], 12, "resolved"), 12);
+    for (const state of [eu, us]) {
+      expect(shownBy(state, "n:a", "x")).toBe(expected);
+      expect(state.conflicts()).toEqual([]);
+      expect(state.meta.closed).toMatchObject([
+        { by: { origin: EU, seq: 3 }, conflict: { id: conflict!.id, how: "resolved" } },
+      ]);
+    }
+  },
+);
 
-test("MR-16 a deletion is decided for the thing as it was or against it; other choices are none", () => {
+test("MR-16 a delete conflict is resolved by restoring or deleting; other choices are invalid", () => {
   for (const isKept of [true, false]) {
     const [eu, us] = shared();
     const deletion = eu.write([remove("n:a")], 30);
@@ -350,7 +353,7 @@ test("MR-16 a deletion is decided for the thing as it was or against it; other c
   }
 });
 
-test("MR-17 a change says the same after it was sent; one that makes no sense is INVALID", () => {
+test("MR-17 a change round-trips through its codec, and a malformed one is INVALID", () => {
   const [eu] = shared();
   eu.write([add("n:a", "x", 2)], 3);
   const writes = [set("n:a", { x: 1, __proto__x: null, y: undefined }), remove("n:b")];

@@ -1,3 +1,17 @@
+/**
+ * The CRDT that merges the writes of several regions. Each field of an entity is a multi-value
+ * register whose versions are identified by dots; increments form a PN-counter on top of it. A
+ * change carries the version vector of its writer and is delivered in causal order, so it replaces
+ * exactly the versions that its writer had observed. Hybrid logical clocks only rank concurrent
+ * versions.
+ *
+ * Invariants: regions that applied the same changes have the same state and conflicts, in any
+ * delivery order; a tombstone is collected only once it is causally stable.
+ *
+ * A local write goes from `RegionalRules` through `RegionState.write` and `mergeEntity` to
+ * `materialize`, which updates the graph tables. A remote change enters at `RegionState.receive`.
+ */
+
 import { invariant, type RegionId } from "../../base/index.js";
 import type { Change } from "./change.js";
 import { ClosedConflicts, type ClosedEntry } from "./closed-conflicts.js";
@@ -11,15 +25,17 @@ import { emptyThing, isEdgeKey, isNodeKey, type Thing } from "./thing.js";
 import { covers, type Dot, join, type VersionVector } from "./version-vector.js";
 import { makeChange, type ThingWrite } from "./write-change.js";
 
-/** Where things are kept. Answers and changes are at once: they belong to one transaction. */
+/** Entity storage. All calls are synchronous and belong to one transaction. */
 export interface ThingStore {
   get(key: string): Thing | undefined;
   set(key: string, thing: Thing | undefined): void;
-  /** Edges of which any version hangs on the node, deleted ones too, each once. */
+  /** Edges, including deleted ones, with a version that references the node. No duplicates. */
   edgesAt(nodeId: string): Iterable<Thing>;
-  /** Things in which anything was taken away, each once; may hold others. */
+  /** A superset of the entities that contain tombstones. No duplicates. */
   fading(): Iterable<Thing>;
-  /** Things in conflict, and edges without an end of theirs, each once; may hold others. */
+  /**
+   * A superset of the entities in conflict and the edges with a deleted endpoint. No duplicates.
+   */
   disputed(): Iterable<Thing>;
 }
 
@@ -28,37 +44,40 @@ export interface RegionOptions {
   /** All regions but this one. */
   readonly others: readonly RegionId[];
   readonly strategy: Strategy;
-  /** How far another region's clock may be ahead. */
+  /** Maximum tolerated lead of another region's clock, in milliseconds. */
   readonly driftMsMax: number;
   readonly closedConflictsMax: number;
 }
 
-/** Why a change of another region did or did not take effect. */
+/** The outcome of delivering a remote change. */
 export type Received =
   | { readonly outcome: "applied"; readonly clockAheadMs: number }
-  /** It has been here before. */
+  /** A duplicate. */
   | { readonly outcome: "known" }
-  /** `missing` must come first. */
+  /**
+   * `missing` must be applied first: earlier changes of the origin (`gap`) or of a third region
+   * (`early`).
+   */
   | { readonly outcome: "gap" | "early"; readonly missing: VersionVector }
-  /** It was made here, or by a region that is none of ours. */
+  /** The change originated here (`echo`), or in an unknown region (`stranger`). */
   | { readonly outcome: "echo" | "stranger" };
 
 const NOBODY: ReadonlySet<RegionId> = new Set();
 
-/** What stands beside the things and changes together with them. */
+/** Region-wide state that is committed atomically with the entities. */
 export interface RegionMeta {
   readonly clock: ClockReading;
-  /** Changes of each region that are contained, its own too. */
+  /** This region's version vector, including its own changes. */
   readonly have: VersionVector;
-  /** What each other region is known to contain. */
+  /** The latest known version vector of each other region. */
   readonly known: ReadonlyMap<RegionId, VersionVector>;
   readonly lost: ReadonlySet<RegionId>;
   readonly closed: readonly ClosedEntry[];
 }
 
 /**
- * One region's part of a store that several regions write. Everything it does depends on what was
- * applied before and on its arguments alone, so that all nodes of the region do the same.
+ * One region's replica of the CRDT. Every method depends only on the prior state and its arguments,
+ * so all nodes of the region stay identical.
  */
 export class RegionState {
   readonly #options: RegionOptions;
@@ -68,13 +87,13 @@ export class RegionState {
   readonly conflictResolver: ConflictResolver;
   #clock: ClockReading = CLOCK_START;
   #have: VersionVector = new Map();
-  /** Vectors made here and not handed out yet: a batch of changes advances them in place. */
+  /** Vectors that no caller has seen yet. A batch of changes advances them in place. */
   readonly #unshared = new Set<VersionVector>();
   #known = new Map<RegionId, VersionVector>();
   #lost: ReadonlySet<RegionId> = new Set();
 
   constructor(options: RegionOptions, store: ThingStore, rules: RegionRules) {
-    invariant(!options.others.includes(options.self), "a region is not among the others");
+    invariant(!options.others.includes(options.self), "a region is not listed in its own others");
     this.#options = options;
     this.#rules = rules;
     this.#store = store;
@@ -103,9 +122,9 @@ export class RegionState {
   }
 
   /**
-   * Takes a write of this region.
-   * @param wallMs - the leader's wall clock, out of the log entry
-   * @returns what the other regions must be told
+   * Applies a local write.
+   * @param wallMs - the leader's wall clock, from the log entry
+   * @returns the change to send to the other regions
    */
   write(
     writes: readonly ThingWrite[],
@@ -128,8 +147,8 @@ export class RegionState {
   }
 
   /**
-   * Takes a change of another region, or says why not; then nothing has happened.
-   * @param wallMs - this region's leader's wall clock, out of the log entry
+   * Applies a remote change. Any outcome other than `applied` leaves the state unchanged.
+   * @param wallMs - the local leader's wall clock, from the log entry
    */
   receive(change: Change, wallMs: number): Received {
     const { origin, seq } = change;
@@ -151,10 +170,10 @@ export class RegionState {
   }
 
   /**
-   * Another region says what it contains. Only what it says behind its own changes counts: what it
-   * may still send was made later, and knows all of this.
-   * @param upTo - its changes that went before
-   * @returns false when some of those are not here yet
+   * Records another region's version vector. It takes effect only after that region's earlier
+   * changes are applied here: any change still to come from it then causally follows the vector.
+   * @param upTo - the region's own sequence number when it reported the vector
+   * @returns false if some of those changes are missing
    */
   learn(origin: RegionId, upTo: number, contains: VersionVector): boolean {
     const known = this.#known.get(origin);
@@ -164,14 +183,15 @@ export class RegionState {
   }
 
   /**
-   * Nothing is kept for the region any more, and it may not send until `readmit`. What others have
-   * of it is still taken from them, and tombstones wait until it is none of the others.
+   * Stops retaining changes for the region and refuses its messages until `readmit`. Its changes
+   * are still accepted when relayed, and it blocks tombstone GC until it is removed from the
+   * settings.
    */
   giveUp(region: RegionId): void {
     if (this.#known.has(region)) this.#lost = new Set([...this.#lost, region]);
   }
 
-  /** Whether the region lacks nothing that is not kept is for the caller to see. */
+  /** The caller must check that the region needs no change that has been dropped. */
   readmit(region: RegionId): void {
     this.#lost = new Set([...this.#lost].filter((other) => other !== region));
   }
@@ -180,12 +200,15 @@ export class RegionState {
     return this.#lost.has(region);
   }
 
-  /** What everybody has for whom changes are kept. */
+  /** The changes that every region has, ignoring given-up regions. */
   stable(): VersionVector {
     return stableVector(this.#have, this.#known, this.#lost);
   }
 
-  /** Drops tombstones from before `beforeMs` that every region knows. @returns how many things changed */
+  /**
+   * Collects causally stable tombstones older than `beforeMs`.
+   * @returns the number of entities changed
+   */
   forget(beforeMs: number): number {
     const stable = stableVector(this.#have, this.#known, NOBODY);
     const retention = { stable, beforeMs, rules: this.#rules };
@@ -202,7 +225,7 @@ export class RegionState {
     return changed;
   }
 
-  /** What readers see of it; an edge can be seen while both its ends can. */
+  /** The entity as readers see it. An edge is visible only while both endpoints are. */
   image(key: string): Image | undefined {
     const thing = this.#store.get(key);
     if (thing === undefined || !this.conflictResolver.isAlive(thing)) return undefined;
@@ -212,7 +235,7 @@ export class RegionState {
     return this.#isNode(from) && this.#isNode(to) ? image : undefined;
   }
 
-  /** What is in conflict now. */
+  /** All open conflicts. */
   conflicts(): readonly Conflict[] {
     return [...this.#store.disputed()].flatMap((thing) => this.conflictsOf(thing));
   }
@@ -252,7 +275,7 @@ export class RegionState {
     return node !== undefined && this.conflictResolver.isAlive(node);
   }
 
-  /** A deleted node stays as long as any edge, deleted or not, hangs on it. */
+  /** A node's tombstone is retained while any edge, even a deleted one, references it. */
   #isHeld(thing: Thing): boolean {
     if (!isNodeKey(thing.key)) return false;
     for (const _edge of this.#store.edgesAt(thing.key.slice(2))) return true;

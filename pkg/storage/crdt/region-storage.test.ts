@@ -70,7 +70,7 @@ const operations: fc.Arbitrary<Operation> = fc.oneof(
 );
 const commands = fc.array(fc.array(operations, { minLength: 1, maxLength: 3 }), { maxLength: 25 });
 
-test("MR-18 a region alone answers every command as a graph does, founded or not", async () => {
+test("MR-18 a single region behaves like a plain graph, before and after bootstrap", async () => {
   await fc.assert(
     fc.asyncProperty(commands, fc.boolean(), async (list, isFounded) => {
       const node = await Node.open();
@@ -109,7 +109,7 @@ function isWrite({ effects }: { readonly effects: readonly unknown[] }): boolean
   return effects.length > 0;
 }
 
-test("MR-19 what another region wrote is there, once, with all that it did", async () => {
+test("MR-19 a remote write is applied once, with all its effects", async () => {
   const [eu, us] = await pair();
   await eu.write([put("a", { x: 1 }, ["L"]), put("b"), link("e", "a", "b")]);
   await eu.write([{ op: "patch_node", id: "a", properties: { y: [2] } }]);
@@ -128,7 +128,7 @@ test("MR-19 what another region wrote is there, once, with all that it did", asy
   for (const node of [eu, us]) await node.isConsistent();
 });
 
-test("MR-19 clock, positions, conflicts and changes survive a restart and travel in a copy", async () => {
+test("MR-19 clock, version vectors, conflicts and changes survive a restart and a snapshot restore", async () => {
   const [eu, us] = await pair("manual");
   await eu.write([put("a", { x: 0 })]);
   await exchange(eu, us);
@@ -155,7 +155,7 @@ test("MR-19 clock, positions, conflicts and changes survive a restart and travel
   await copy.isConsistent();
 });
 
-test("MR-20 nodes of a region have the same digest, however entries fall into batches", async () => {
+test("MR-20 nodes of a region have the same digest, however entries are batched", async () => {
   const [eu, us] = await pair();
   const entries = new Entries();
   const log = [entries.plain(encodeRegionOperation({ op: "settle", settings: settingsOf(US) }))];
@@ -173,7 +173,7 @@ test("MR-20 nodes of a region have the same digest, however entries fall into ba
   expect(other.storage.region()).toEqual(us.storage.region());
 });
 
-test("MR-13 an edge is hidden with its node and comes back with it, and goes with its deletion (FC-122)", async () => {
+test("MR-13 an edge is hidden and restored with its node, and removed by a detach delete (FC-122)", async () => {
   const [eu, us] = await pair();
   await eu.write([put("a"), put("b")]);
   await exchange(eu, us);
@@ -203,7 +203,7 @@ test("MR-13 an edge is hidden with its node and comes back with it, and goes wit
   }
 });
 
-test("MR-22 what was there before is one write of its region, and travels as a copy alone (FC-120)", async () => {
+test("MR-22 data from before bootstrap counts as one write, transferred only by snapshot (FC-120)", async () => {
   const folder = mkdtempSync(join(tmpdir(), "region-"));
   const path = join(folder, "graph.db");
   const graph = await openSqliteStorage({ path, threads: "single" });
@@ -261,7 +261,7 @@ test("MR-22 what was there before is one write of its region, and travels as a c
   for (const node of [eu, us]) await node.isConsistent();
 });
 
-test("MR-14 changes that every region has are dropped, and asking for them says so (FC-121)", async () => {
+test("MR-14 changes that every region has are dropped, and reading them is COMPACTED (FC-121)", async () => {
   const [eu, us] = await pair();
   for (let n = 0; n < 3; n += 1) await eu.write([put(`n${n}`)]);
   expect(eu.storage.regions.changes(EU, 1, { countMax: 1, charsMax: 1 })).toMatchObject({
@@ -279,7 +279,7 @@ test("MR-14 changes that every region has are dropped, and asking for them says 
   expect(eu.storage.regions.changes(EU, 3, MANY).texts).toHaveLength(1);
 });
 
-test("MR-25 facts and changes are as of what is applied, written down or not, through a port too", async () => {
+test("MR-25 the region log includes uncommitted changes, also through a message port", async () => {
   const node = await Node.founded(settingsOf(EU), new VirtualTime());
   const { port1, port2 } = new MessageChannel();
   serveStateMachine(port1, node.storage);
@@ -311,7 +311,7 @@ test("MR-25 facts and changes are as of what is applied, written down or not, th
   port1.close();
 });
 
-test("MR-25 a graph, and a region that is not founded, have nothing to tell", async () => {
+test("MR-25 a plain graph, or a region before bootstrap, has no region log entries", async () => {
   const { storage } = await Node.open();
   expect(storage.regions.facts()).toBeUndefined();
   expect(storage.regions.changes(EU, 0, MANY).texts).toEqual([]);
@@ -323,7 +323,7 @@ test("MR-25 a graph, and a region that is not founded, have nothing to tell", as
   port1.close();
 });
 
-test("MR-21 conflicts that are over are listed, the latest first, with the write that ended them", async () => {
+test("MR-21 closed conflicts are listed latest first, with the closing write", async () => {
   const [eu, us] = await pair();
   for (const id of ["a", "b", "c"]) {
     await eu.write([put(id, { x: "eu" })]);
@@ -343,7 +343,7 @@ test("MR-21 conflicts that are over are listed, the latest first, with the write
   expect(() => eu.storage.endedConflicts("", 0)).toThrow("limit");
 });
 
-test("MR-23 a resolver beside threads is refused before anything is touched", async () => {
+test("MR-23 a resolver combined with worker threads is refused before the file is opened", async () => {
   const path = join(mkdtempSync(join(tmpdir(), "region-")), "graph.db");
   const resolver = () => 1;
   await expect(openRegionStorage({ path, threads: "worker", resolver })).rejects.toMatchObject({
@@ -352,7 +352,7 @@ test("MR-23 a resolver beside threads is refused before anything is touched", as
   });
 });
 
-test("MR-21 each node notes the conflicts that came up, once, and not those that went on", async () => {
+test("MR-21 each node reports a new conflict once, and not again on later writes", async () => {
   const [eu, us] = await pair("manual");
   const news = (node: Node, after: number) => {
     const { total, notices } = node.storage.conflictNews(after);
@@ -377,7 +377,7 @@ test("MR-21 each node notes the conflicts that came up, once, and not those that
   expect(eu.storage.conflictNews(0).strategy).toBe("manual");
 });
 
-test("MR-18 a graph's copy takes the place of what a region held, and becomes a region again", async () => {
+test("MR-18 a plain graph snapshot can be restored over a region and bootstrapped again", async () => {
   const entries = new Entries();
   const folder = mkdtempSync(join(tmpdir(), "region-"));
   const graph = await openSqliteStorage({ path: join(folder, "graph.db"), threads: "single" });
@@ -401,7 +401,7 @@ test("MR-18 a graph's copy takes the place of what a region held, and becomes a 
   await graph.close();
 });
 
-test("MR-5 MR-23 a resolver decides on every node; without it the region is not opened, nor goes on", async () => {
+test("MR-5 MR-23 a resolver runs on every node, and a node without it fails to open or apply", async () => {
   const resolver: Resolver = ({ versions }) => versions.map(({ value }) => value);
   const settings = (self: RegionId) => settingsOf(self, [EU, US], "resolver");
   const open = () => mkdtempSync(join(tmpdir(), "region-"));
@@ -427,7 +427,7 @@ test("MR-5 MR-23 a resolver decides on every node; without it the region is not 
   await expect(plain.run(settle)).rejects.toMatchObject({ code: "STORAGE_FAILED" });
 });
 
-test("MR-7 MR-20 of conflicts that are over only so many are listed, the same on all nodes", async () => {
+test("MR-7 MR-20 the list of closed conflicts is bounded and identical on all nodes", async () => {
   const entries = new Entries();
   const log = [entries.plain(encodeRegionOperation({ op: "settle", settings: settingsOf(EU) }))];
   const count = REGION_LIMITS.closedConflictsMax + 30;

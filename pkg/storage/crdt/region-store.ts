@@ -2,7 +2,7 @@ import { contentHash } from "../canonical.js";
 import type { GraphStore } from "../graph/graph-rules.js";
 import type { IndexRecord } from "../graph/records.js";
 
-/** A text as stored beside the graph, with the hash that the digest counts. */
+/** A row of encoded CRDT metadata, with the hash that the digest includes. */
 export interface TextRecord {
   readonly id: string;
   readonly text: string;
@@ -12,30 +12,30 @@ export interface TextRecord {
 }
 
 /**
- * What a thing is looked up by beside its key. It follows from the things, and may stand where it
- * does not hold any more, but is never missing.
+ * Flags by which entities are indexed. They are derived from the entities and may be set
+ * spuriously, but are never missing.
  */
 export const Mark = {
-  /** Something in it was taken away, and may be forgotten one day. */
+  /** Contains a tombstone, so it is a candidate for GC. */
   fading: 1,
-  /** Versions in it are in conflict. */
+  /** Has conflicting versions. */
   disputed: 2,
-  /** An edge that is there, but cannot be seen because one of its ends is not. */
+  /** A live edge that is invisible because an endpoint is deleted. */
   hidden: 4,
   /** A node that violates a constraint. */
   violating: 8,
 } as const;
 
 export interface ThingPlace {
-  /** Sum of `Mark`s. */
+  /** A bit mask of `Mark` values. */
   readonly marks: number;
-  /** Of an edge: nodes that a version of it hangs on now, and did not before. */
+  /** For an edge: the nodes that its versions newly reference. */
   readonly newEnds: readonly string[];
-  /** Nodes that none of its versions hangs on any more. */
+  /** For an edge: the nodes that no version references any longer. */
   readonly oldEnds: readonly string[];
 }
 
-/** Changes of one region, without gaps, each as its text. */
+/** Consecutive encoded changes of one region. */
 export interface ChangeRun {
   readonly origin: string;
   readonly firstSeq: number;
@@ -43,8 +43,8 @@ export interface ChangeRun {
 }
 
 /**
- * The graph as readers see it, with where each part of it came from, what the region knows, and
- * the changes that others may still need.
+ * Stores the materialized graph, the CRDT metadata of its entities, the region's own metadata and
+ * the changes that other regions may still need.
  */
 export interface RegionStore extends GraphStore {
   /** Named and unnamed indexes and constraints, in no particular order. */
@@ -58,18 +58,20 @@ export interface RegionStore extends GraphStore {
   /** Runs `body`, which changes each entity once at most, reads none and changes no index. */
   batchInserts?(body: () => void): void;
   markThing(key: string, marks: number): void;
-  /** Keys of edges of which any version hangs on the node, deleted and hidden ones too. */
+  /**
+   * Keys of the edges, including deleted and hidden ones, with a version that references the node.
+   */
   edgeKeysAt(nodeId: string): readonly string[];
-  /** Keys that have any of the marks, in ascending order behind `after`. */
+  /** Keys greater than `after` that have any of the marks, ascending. */
   markedKeys(marks: number, after: string, limit: number): readonly string[];
   notes(): Iterable<TextRecord>;
   changeNote(before: TextRecord | undefined, after: TextRecord | undefined): void;
   appendChanges(run: ChangeRun): void;
-  /** Changes up to there may be dropped. */
+  /** Allows changes up to `upTo` to be dropped. */
   dropChanges(origin: string, upTo: number): void;
 }
 
-/** The key under which the digest and comparisons know a thing's origins. */
+/** The key of an entity's CRDT metadata in the digest and in replica comparisons. */
 export function thingDigestKey(key: string): string {
   return `r:${key}`;
 }

@@ -7,33 +7,33 @@ import { changeText } from "./change-text.js";
 import type { Session } from "./materialize.js";
 import type { Region } from "./region-record.js";
 
-/** A change that took effect, with its text. */
+/** An applied change with its encoded form. */
 export interface Told {
   readonly change: Change;
   readonly text: string;
 }
 
-/** What one command has done so far to a founded region. */
+/** The uncommitted result of one command in a bootstrapped region. */
 export interface RegionWork extends Session {
   readonly told: readonly Told[];
-  /** Those of `told` that announce an index or constraint which existed before. */
+  /** The changes that announce an existing index or constraint. */
   readonly published?: readonly Told[] | undefined;
   readonly value: JsonValue;
-  /** Where its settings are others than before. */
+  /** Set if the command changed the region's settings or promotion. */
   readonly region?: Region | undefined;
-  /** Looked at anew beside what was changed. */
+  /** Unchanged entities that must also be materialized again. */
   readonly keys?: readonly string[] | undefined;
-  /** Of a command of clients, for what is not a thing. */
+  /** The graph write set of a client command. */
   readonly draft?: WriteSet | undefined;
 }
 
-/** What is left of a command's bytes for the line before its changes. */
+/** Bytes of a `receive` command reserved for its header line. */
 const HEAD_BYTES = 64 * 1024;
 
 /**
- * A change of this region as the others will be told.
- * @throws ReplicationError `TOO_LARGE` when no command of theirs could hold it; `CONFLICT` when a
- * region has added more to a number than a whole number can hold
+ * Encodes a local change for replication.
+ * @throws ReplicationError `TOO_LARGE` if it would not fit in a `receive` command; `CONFLICT` if
+ * the region's increment total is no longer a safe integer
  */
 export function tell(change: Change): Told {
   for (const { key, runs } of change.things) {

@@ -40,12 +40,12 @@ import { ViolationMarks } from "./violation-marks.js";
 import type { ThingWrite } from "./write-change.js";
 import { writesOfDraft } from "./writes-of-draft.js";
 
-/** Another region's changes have happened and must be applied, however long what they did is. */
+/** Replaces effects that are too large for the change stream. Remote changes cannot be refused. */
 const OMITTED = '[{"kind":"omitted"}]';
 
 /**
- * The graph's rules in a region: every write also says where each part came from, and writes of
- * other regions are merged in. Until the region is founded these are the graph's rules alone.
+ * The graph's state rules in a region: every write also records CRDT metadata, and remote changes
+ * are merged in. Before bootstrap, they behave as the plain graph rules.
  */
 export class RegionalRules implements StateRules {
   readonly #store: RegionStore;
@@ -55,7 +55,7 @@ export class RegionalRules implements StateRules {
   readonly #news = new ConflictNewsKeeper();
   #region: Region | undefined;
   #note: TextRecord | undefined;
-  /** The region was changed by the entry with this index, and its note was not made anew yet. */
+  /** The index of the entry that last changed the region, while its note is not yet re-encoded. */
   #noteDue: number | undefined;
   #closed = new Map<string, TextRecord>();
   #droppedTo: Region["floor"] = new Map();
@@ -85,7 +85,7 @@ export class RegionalRules implements StateRules {
     this.#graph.counts = counts;
   }
 
-  /** undefined: not founded yet. */
+  /** undefined before bootstrap. */
   get region(): Region | undefined {
     return this.#region;
   }
@@ -98,12 +98,12 @@ export class RegionalRules implements StateRules {
     return { ...this.#news.since(after), strategy: this.#region?.settings.strategy };
   }
 
-  /** Changes of a region, its own or another's, that are not written down yet. */
+  /** Buffered changes of one origin, local or remote. */
   pendingChanges(origin: RegionId): Omit<ChangeRun, "origin"> | undefined {
     return this.#pending.of(origin);
   }
 
-  /** Reads again what is kept in memory. */
+  /** Discards the in-memory state and reloads it from the store. */
   reload(): void {
     this.#pending.clear();
     this.#isSchemaPublished = false;
@@ -116,7 +116,7 @@ export class RegionalRules implements StateRules {
     this.#closed = notes;
   }
 
-  /** Writes down what is kept in memory, once it was settled; before every commit. */
+  /** Writes the buffered changes and the region note. Runs before every commit, after `settle`. */
   flush(): void {
     this.#writeChanges();
     if (this.#note !== undefined) this.#store.changeNote(undefined, this.#note);
@@ -130,7 +130,7 @@ export class RegionalRules implements StateRules {
   #writeChanges(): void {
     const region = this.#region;
     for (const run of this.#pending.take()) {
-      // Remote changes are kept only to relay them; with two regions nobody else needs them.
+      // Remote changes are kept only to relay them, which is unnecessary with two regions.
       const isRelayed = run.origin !== region?.settings.self;
       const floor = isRelayed ? (region?.floor.get(run.origin as RegionId) ?? 0) : 0;
       if (run.firstSeq + run.texts.length - 1 > floor) this.#store.appendChanges(run);
@@ -155,7 +155,7 @@ export class RegionalRules implements StateRules {
     });
   }
 
-  /** @param version - of what the command writes */
+  /** @param version - the version given to the records that the command writes */
   prepareCommand(command: DecodedCommand, version: number): Prepared {
     const region = this.#region;
     if (region === undefined) return this.#graph.prepareCommand(command, version);
@@ -247,7 +247,9 @@ export class RegionalRules implements StateRules {
     new ViolationMarks({ store, withSession, report }, draft).update(isUnchecked, isLocal);
   }
 
-  /** Every change is counted in the note, so that it is another one; its text is made once asked for. */
+  /**
+   * Applying a change always alters the region note, so its encoding is then deferred until needed.
+   */
   #keep(region: Region, { digest, version, isOther }: Keeping): void {
     if (this.#region?.meta.closed !== region.meta.closed) {
       this.#keepClosed(region.meta.closed, digest, version);
@@ -302,6 +304,6 @@ function noteOf(entry: ClosedEntry): string {
 interface Keeping {
   readonly digest: DigestSums;
   readonly version: number;
-  /** Something was changed for certain. */
+  /** The region note is known to have changed. */
   readonly isOther: boolean;
 }

@@ -4,16 +4,16 @@ import type { RegionRules } from "./rules.js";
 import type { ClockReading } from "./stamp.js";
 import type { Dot, VersionVector } from "./version-vector.js";
 
-/** What one write put into one place; `value` undefined: it took the value away. */
+/** The value that one write assigned to a register. An undefined `value` is a tombstone. */
 export interface Version extends Dot, ClockReading {
   readonly value: JsonValue | undefined;
-  /** The runs of increments that are contained in `value`, as far as there were any. */
+  /** The counter runs that `value` already includes, if any. */
   readonly contains?: readonly Run[] | undefined;
 }
 
 /**
- * What one region has added to a number since it began to count. `since` names the run: the seq of
- * its first increment. A later `seq` of the same region replaces an earlier one.
+ * One region's component of a PN-counter: its net increments since the sequence number `since`,
+ * which identifies the run. A later `seq` of the same region supersedes an earlier one.
  */
 export interface Run extends Dot, ClockReading {
   readonly since: number;
@@ -21,9 +21,9 @@ export interface Run extends Dot, ClockReading {
 }
 
 /**
- * One place that is decided by itself: a property, a label, the ends of an edge, the existence of
- * a thing. It holds the versions that no other version was written in knowledge of: one, or one of
- * each region that wrote without knowing of the others. By region, so that equal sets are equal.
+ * A multi-value register for a property, a label, an edge's endpoints or an entity's existence. It
+ * holds the versions that no other version causally follows, at most one per region. They are
+ * sorted by region, so that equal sets encode identically.
  */
 export interface Register {
   readonly versions: readonly Version[];
@@ -32,7 +32,7 @@ export interface Register {
 
 export const EMPTY_REGISTER: Register = { versions: [] };
 
-/** Adds a version in place of those that its writer knew. */
+/** Adds a version and drops those that its writer had observed. */
 export function addVersion(
   register: Register,
   version: Version,
@@ -46,8 +46,8 @@ export function addVersion(
 }
 
 /**
- * Runs that the writer knew to their present end are contained, named by it or not: it may have
- * forgotten them, while here they still are.
+ * Marks every run that the writer had fully observed as included, even if the change does not list
+ * it: the writer may have collected a run that still exists here.
  */
 function containing(version: Version, runs: readonly Run[]): Version {
   if (runs.length === 0) return version;
@@ -57,7 +57,7 @@ function containing(version: Version, runs: readonly Run[]): Version {
   return { ...version, contains: byOrigin([...named, ...runs]) };
 }
 
-/** Drops the versions and runs that a writer knew, without putting anything in their place. */
+/** Drops the versions and runs that a writer had observed, without adding a version. */
 export function dropKnown(
   register: Register,
   writer: Dot,
@@ -74,7 +74,7 @@ export function setRun(register: Register, run: Run): Register {
   return { ...register, runs: byOrigin([...others, run]) };
 }
 
-/** The version's value has the whole run in it. */
+/** Whether the version's value includes the whole run. */
 export function isContained(run: Run, version: Version): boolean {
   const known = version.contains?.find(({ origin }) => origin === run.origin);
   return known !== undefined && known.since === run.since && known.seq >= run.seq;
@@ -82,7 +82,7 @@ export function isContained(run: Run, version: Version): boolean {
 
 const NO_RUNS: readonly Run[] = [];
 
-/** The increments that a version does not contain yet. */
+/** The increments that a version does not include. */
 export function missingRuns(register: Register, version: Version | undefined): readonly Run[] {
   if (register.runs === undefined) return NO_RUNS;
   const missing = register.runs.map((run) => {
@@ -95,8 +95,8 @@ export function missingRuns(register: Register, version: Version | undefined): r
 }
 
 /**
- * What the place shows if this version is the one that counts: increments that it does not contain
- * come on top of a number, or of nothing.
+ * The visible value if this version wins. Increments that it does not include are added to a
+ * number, or to 0 if there is no value.
  */
 export function faceOf(register: Register, version: Version | undefined): JsonValue | undefined {
   const value = version?.value;
@@ -106,7 +106,7 @@ export function faceOf(register: Register, version: Version | undefined): JsonVa
   return missing.reduce((sum, { total }) => sum + total, value ?? 0);
 }
 
-/** True when the versions do not all show the same. */
+/** Whether the versions have different effective values. */
 export function disagrees(register: Register): boolean {
   const { versions } = register;
   if (versions.length < 2) return false;
@@ -114,7 +114,7 @@ export function disagrees(register: Register): boolean {
   return versions.some((version, at) => at > 0 && faceText(register, version) !== text);
 }
 
-/** Equal for equal faces and for nothing else. */
+/** A canonical encoding of the effective value, for equality tests. */
 export function faceText(register: Register, version: Version): string {
   const face = faceOf(register, version);
   return face === undefined ? "" : canonicalText(face);

@@ -2,17 +2,18 @@ import type { JsonValue } from "../../base/index.js";
 import type { Conflict } from "./conflict.js";
 import type { ThingWrite } from "./write-change.js";
 
-/** How somebody decides a conflict. */
+/** An operator's resolution of a conflict. */
 export type Choice =
   | { readonly keep: "winner" }
-  /** One of the losers, by where it came from. */
+  /** Keeps a losing version, identified by its dot. */
   | { readonly keep: "loser"; readonly origin: string; readonly seq: number }
-  /** Something else; for properties only. */
+  /** Assigns a new value. Only valid for properties. */
   | { readonly value: JsonValue };
 
 /**
- * The write that decides it: made in knowledge of all sides, it takes their place in every region.
- * @returns undefined for a choice that the conflict does not offer
+ * Builds the resolving write. It causally follows all versions, so it replaces them in every
+ * region.
+ * @returns undefined if the choice is not valid for this conflict
  */
 export function resolveConflict(conflict: Conflict, choice: Choice): ThingWrite | undefined {
   const { key, field, kind, winner, losers } = conflict;

@@ -3,18 +3,18 @@ import type { RegionRules } from "./rules.js";
 import type { Thing } from "./thing.js";
 import { meet, type VersionVector } from "./version-vector.js";
 
-/** What forgetting is decided by. */
+/** The criteria for tombstone GC. */
 export interface Retention {
-  /** What every region is known to know, so that nothing that does not know it can still come. */
+  /** The causally stable changes: no concurrent write can still arrive. */
   readonly stable: VersionVector;
-  /** Tombstones made before it, by the clocks of those who made them, may go. */
+  /** Only tombstones with an HLC timestamp before this time are collected. */
   readonly beforeMs: number;
   readonly rules: RegionRules;
 }
 
 /**
- * What all regions know, by what each said last in its own stream. A region that is unreachable
- * holds it where it was; only those in `lost` do not count.
+ * The pointwise minimum of the version vectors that all regions last reported. An unreachable
+ * region keeps it from advancing; only regions in `lost` are ignored.
  */
 export function stableVector(
   own: VersionVector,
@@ -26,8 +26,8 @@ export function stableVector(
 }
 
 /**
- * The thing without what nobody needs any more; undefined when that is all of it.
- * @param isHeld - something else still refers to it
+ * Removes the collectable tombstones of an entity. Returns undefined if the whole entity can go.
+ * @param isReferenced - whether an edge still references the entity
  */
 export function withoutForgotten(
   thing: Thing,
@@ -50,8 +50,8 @@ function keep(
 }
 
 /**
- * All versions say that there is nothing, everybody knows them, and they are old enough.
- * @param nothing - what a version holds that says so
+ * Whether all versions are tombstones that are causally stable and old enough.
+ * @param tombstone - the value that denotes a tombstone in this register
  */
 function isOver(
   { versions, runs }: Register,

@@ -3,24 +3,23 @@ import { type ClockReading, compareStamps, type Stamp, tick } from "./stamp.js";
 import { covers, type Dot, type VersionVector } from "./version-vector.js";
 
 /**
- * The decisions on which convergence rests, one function each, so that each can be read by itself
- * and so that tests can plant a wrong one and see the checkers find it. Production uses
- * `REGION_RULES`.
+ * The decisions that convergence depends on, one function each, so that tests can inject a wrong
+ * one and verify that the checkers detect it. Production uses `REGION_RULES`.
  */
 export interface RegionRules {
-  /** MR-1: the reading of the next write. */
+  /** MR-1: the clock reading for the next write. */
   nextReading(clock: ClockReading, wallMs: number): ClockReading;
-  /** MR-2: which of two stamps is later; 0 for the same stamp only. */
+  /** MR-2: a total order of HLC timestamps. Returns 0 only for the same timestamp. */
   compare(a: Stamp, b: Stamp): number;
-  /** MR-4: whoever wrote `writer` knew `other`. */
+  /** MR-4: whether `other` happened before `writer`. */
   knew(seen: VersionVector, writer: Dot, other: Dot): boolean;
-  /** MR-9: a change that came back to where it was made. */
+  /** MR-9: whether a change has returned to its origin. */
   isEcho(origin: RegionId, self: RegionId): boolean;
-  /** MR-10: the changes of a region are taken one after the other. */
+  /** MR-10: a region's changes are applied in sequence. */
   order(have: number, seq: number): "next" | "known" | "gap";
-  /** MR-11: all that the writer knew is here. */
+  /** MR-11: whether all causal dependencies have been applied. */
   isReady(have: VersionVector, seen: VersionVector): boolean;
-  /** MR-14: no region can still send anything that does not know this. */
+  /** MR-14: whether the dot is causally stable. */
   mayForget(stable: VersionVector, dot: Dot): boolean;
 }
 

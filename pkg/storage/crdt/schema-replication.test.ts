@@ -120,7 +120,7 @@ test("MR-27 MR-28 a constraint that local data violates does not stop the stream
   }
 });
 
-test("MR-27 violations are found beyond one page of nodes from before the founding", async () => {
+test("MR-27 violations are found beyond the first page of nodes from before bootstrap", async () => {
   const eu = await Node.open();
   await eu.raise(3);
   const ids = Array.from({ length: 1_100 }, (_, at) => `n${1_000 + at}`);

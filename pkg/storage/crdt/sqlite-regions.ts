@@ -39,7 +39,7 @@ export const REGION_TABLE_NAMES = [
 export const THING_COLUMNS = "key AS id, text, version, hash";
 export const NOTE_COLUMNS = "id, text, version, hash";
 
-/** The graph and where each part of it came from, in SQLite. */
+/** The graph and its CRDT metadata in SQLite. */
 export class SqliteRegionStore extends SqliteStore implements RegionStore {
   readonly #connection: Connection;
   readonly #thing: Statement;
@@ -131,7 +131,7 @@ export class SqliteRegionStore extends SqliteStore implements RegionStore {
     this.#run("DELETE FROM region_changes WHERE origin = ? AND last_seq <= ?", origin, upTo);
   }
 
-  /** Puts a thing in its place whatever is there. */
+  /** Overwrites an entity's row unconditionally, for repair. */
   replaceThing(key: string, after: TextRecord | undefined): void {
     this.#run("DELETE FROM region_things WHERE key = ?", key);
     if (after === undefined) return;

@@ -18,7 +18,7 @@ const stamps = fc.record({
   origin: fc.constantFrom("1", "eu", "us", "us-2").map(region),
 });
 
-test("MR-1 a reading is above the one before, whatever the wall clock says (FC-110)", () => {
+test("MR-1 the clock is strictly monotonic, regardless of the wall clock (FC-110)", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(5)), (walls) => {
       let clock = CLOCK_START;
@@ -34,7 +34,7 @@ test("MR-1 a reading is above the one before, whatever the wall clock says (FC-1
   expect(tick({ ms: 7, counter: COUNTER_MAX }, 3)).toEqual({ ms: 8, counter: 0 });
 });
 
-test("MR-2 equal times are told apart by region; as text stamps sort the same and keep every digit (FC-109)", () => {
+test("MR-2 the region breaks ties, and formatted timestamps sort the same and round-trip (FC-109)", () => {
   fc.assert(
     fc.property(stamps, stamps, (a, b) => {
       const order = Math.sign(compareStamps(a, b));
@@ -49,7 +49,7 @@ test("MR-2 equal times are told apart by region; as text stamps sort the same an
   }
 });
 
-test("MR-3 a stamp within bounds is followed, one beyond is not, and says by how much", () => {
+test("MR-3 a timestamp within the drift bound advances the clock; one beyond it is reported", () => {
   const clock = { ms: 1_000, counter: 4 };
   const bounds = { wallMs: 1_000, driftMsMax: 500 };
   expect(observe(clock, { ms: 1_500, counter: 2 }, bounds)).toEqual({

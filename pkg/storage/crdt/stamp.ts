@@ -1,8 +1,8 @@
 import { invariant, parseRegionId, type RegionId } from "../../base/index.js";
 
 /**
- * When a write was made, by the hybrid clock of the region that made it. No two writes have the
- * same one: a region's clock never repeats a reading, and the region's name is part of it.
+ * The hybrid logical clock (HLC) timestamp of a write. It is unique: a region's clock never repeats
+ * a reading, and the timestamp includes the region.
  */
 export interface Stamp {
   readonly ms: number;
@@ -13,19 +13,19 @@ export interface Stamp {
 export const COUNTER_MAX = 999_999;
 const TEXT = /^(\d{16})\.(\d{6})\.(.+)$/;
 
-/** A total order: milliseconds, counter, region. The same everywhere, also for equal times. */
+/** A total order, by milliseconds, then counter, then region. */
 export function compareStamps(a: Stamp, b: Stamp): number {
   if (a.ms !== b.ms) return a.ms - b.ms;
   if (a.counter !== b.counter) return a.counter - b.counter;
   return a.origin < b.origin ? -1 : a.origin > b.origin ? 1 : 0;
 }
 
-/** As text that sorts as the stamps do, with nothing a double would round. */
+/** Formats a timestamp as a string that sorts in timestamp order and loses no precision. */
 export function stampText({ ms, counter, origin }: Stamp): string {
   return `${String(ms).padStart(16, "0")}.${String(counter).padStart(6, "0")}.${origin}`;
 }
 
-/** @returns undefined for a text that `stampText` did not make */
+/** @returns undefined unless `formatHlc` produced the string */
 export function parseStamp(text: string): Stamp | undefined {
   const [, ms, counter, name] = TEXT.exec(text) ?? [];
   const origin = name === undefined ? undefined : parseRegionId(name);
@@ -33,7 +33,7 @@ export function parseStamp(text: string): Stamp | undefined {
   return { ms: Number(ms), counter: Number(counter), origin };
 }
 
-/** What a region's hybrid clock has reached. Part of the replicated state, so a restart keeps it. */
+/** The current value of a region's HLC. It is replicated state, so it survives a restart. */
 export interface ClockReading {
   readonly ms: number;
   readonly counter: number;
@@ -42,27 +42,30 @@ export interface ClockReading {
 export const CLOCK_START: ClockReading = { ms: 0, counter: 0 };
 
 /**
- * The next reading: above the last one whatever the wall clock says.
- * @param wallMs - the leader's wall clock, as the log entry holds it
+ * Returns a reading greater than `clock`, even if the wall clock went back.
+ * @param wallMs - the leader's wall clock, from the log entry
  */
 export function tick(clock: ClockReading, wallMs: number): ClockReading {
-  invariant(Number.isSafeInteger(wallMs) && wallMs >= 0, "a wall clock is a safe integer from 0");
+  invariant(
+    Number.isSafeInteger(wallMs) && wallMs >= 0,
+    "the wall clock is a non-negative safe integer",
+  );
   if (wallMs > clock.ms) return { ms: wallMs, counter: 0 };
   if (clock.counter < COUNTER_MAX) return { ms: clock.ms, counter: clock.counter + 1 };
   return { ms: clock.ms + 1, counter: 0 };
 }
 
-/** What came of looking at another region's stamp. */
+/** The result of observing a remote timestamp. */
 export interface Observed {
   readonly clock: ClockReading;
-  /** How far the other clock is ahead of what is allowed for; 0: it is not. A human must look. */
+  /** The remote clock's lead in milliseconds if it exceeds the drift bound, otherwise 0. */
   readonly aheadMs: number;
 }
 
 /**
- * Moves the clock up to another region's stamp, so that what is written next has a later one. A
- * stamp further ahead than `driftMsMax` is not followed: one wrong clock must not become everybody's.
- * Versions that the writer knew are still overwritten: that is decided by what it knew, not by time.
+ * Advances the clock to a remote timestamp, so that the next local write is later. A timestamp more
+ * than `driftMsMax` ahead is ignored, so that one wrong clock does not spread to all regions. Later
+ * writes still replace such a version, because version vectors decide causality.
  */
 export function observe(
   clock: ClockReading,

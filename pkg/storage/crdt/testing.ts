@@ -26,7 +26,7 @@ export const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name)
 export const MANY = { countMax: 1_000, charsMax: 1_000_000 };
 const opened: { readonly storage: SingleThreadRegion; readonly folder: string }[] = [];
 
-/** Closes and removes what a test has opened. */
+/** Closes and deletes every storage that the test opened. */
 export async function closeAll(): Promise<void> {
   for (const { storage, folder } of opened.splice(0)) {
     await storage.close();
@@ -42,7 +42,7 @@ export function settingsOf(
   return { self, others: all.filter((other) => other !== self), strategy, driftMsMax: 1_000 };
 }
 
-/** One node of a region, with the log that drives it. */
+/** One node of a region, driven by a synthetic log. */
 export class Node {
   #index = 0;
   storage: SingleThreadRegion;
@@ -54,7 +54,7 @@ export class Node {
     opened.push(this);
   }
 
-  /** @param timers - without them every batch is committed at once */
+  /** @param timers - if omitted, every batch is committed immediately */
   static async open(timers?: Timers): Promise<Node> {
     const folder = mkdtempSync(join(tmpdir(), "region-"));
     return new Node(await openRegionStorage({ path: join(folder, "graph.db"), timers }), folder);
@@ -99,7 +99,7 @@ export class Node {
     return this.run(encodeOperations(operations), at);
   }
 
-  /** All that `from` has and this one has not. */
+  /** Applies the changes of `from` that this node lacks. */
   async hear(from: Node): Promise<JsonValue> {
     const there = from.storage.region();
     const here = this.storage.region();
@@ -113,7 +113,7 @@ export class Node {
     return resultOf(await this.run(encodeRegionOperation(operation)));
   }
 
-  /** What readers see, without the versions, which count entries of this region's log. */
+  /** The visible records, with versions zeroed because they are indexes of the local log. */
   async seen(ids: readonly string[]): Promise<JsonValue> {
     const nodes = await Promise.all(ids.map((id) => this.storage.getNode(id, NO_POSITION)));
     const edges = await Promise.all(ids.map((id) => this.storage.getEdge(id, NO_POSITION)));

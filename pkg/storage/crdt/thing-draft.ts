@@ -15,22 +15,21 @@ import { readThing, thingText } from "./thing-text.js";
 interface Drafted {
   readonly key: string;
   readonly before: TextRecord | undefined;
-  /** Before the command. */
+  /** The entity before the command. */
   readonly was: Thing | undefined;
   thing: Thing | undefined;
   changed: boolean;
   marks: number;
 }
 
-/** Which of the fading things one command looks at, so that it stays short. */
+/** The range of keys that one tombstone GC command scans, which bounds its duration. */
 export interface FadingSlice {
   readonly after: string;
   readonly limit: number;
 }
 
 /**
- * Things as one command sees and changes them, in front of what is stored. Dropping it leaves
- * nothing behind.
+ * One command's uncommitted entity changes, layered over the store. Discarding it has no effect.
  */
 export class ThingDraft implements ThingStore {
   readonly #store: RegionStore;
@@ -49,7 +48,7 @@ export class ThingDraft implements ThingStore {
     return this.#look(key).thing;
   }
 
-  /** As it was before the command. */
+  /** The entity before the command. */
   was(key: string): Thing | undefined {
     return this.#look(key).was;
   }
@@ -84,19 +83,21 @@ export class ThingDraft implements ThingStore {
     yield* this.#marked(Mark.disputed | Mark.hidden, "", Number.MAX_SAFE_INTEGER);
   }
 
-  /** Keys of what the command has changed. */
   changedKeys(): readonly string[] {
     return this.#keysWhere(({ changed }) => changed);
   }
 
-  /** Notes what it is to be found by; one that can no longer be made from the graph is stored. */
+  /**
+   * Sets the entity's marks. An entity without a row gets one if it is hidden or violates a
+   * constraint.
+   */
   mark(key: string, marks: number): void {
     const drafted = this.#look(key);
     drafted.marks = marks;
     if (drafted.before === undefined && (marks & NEEDS_ROW) !== 0) drafted.changed = true;
   }
 
-  /** Of what the command has looked at: what is in conflict, or hidden by one, after it. */
+  /** The keys that the command marked as in conflict or hidden. */
   disputedKeys(): readonly string[] {
     return this.#keysWhere(
       ({ marks }) => marks !== UNKNOWN && (marks & (Mark.disputed | Mark.hidden)) !== 0,

@@ -3,10 +3,12 @@ import { quoted } from "../canonical.js";
 import type { Register, Run, Version } from "./register.js";
 import type { Thing } from "./thing.js";
 
-/** `[origin, seq, ms, counter]`; most parts of a thing share one of a few. */
+/**
+ * `[origin, seq, ms, counter]`. Versions refer to these by index, since most share a few writes.
+ */
 type WriteData = readonly [origin: RegionId, seq: number, ms: number, counter: number];
 type RunData = readonly [write: number, since: number, total: number];
-/** Value missing: it was taken away; a 0 behind the runs says so where they must be named. */
+/** A tombstone omits the value. If it must list runs, a trailing 0 marks it instead. */
 type VersionData =
   | readonly [write: number]
   | readonly [write: number, value: JsonValue]
@@ -22,14 +24,14 @@ type ThingData = readonly [
   properties: NamedData,
 ];
 
-/** A thing as it is stored: equal for things that came about in the same way. */
+/** The stored form of an entity. Entities with the same history encode identically. */
 export function thingText({ life, shape, labels, properties }: Thing): string {
   const writer = new Writer();
   const registers = `${writer.register(life)},${writer.register(shape)}`;
   return `[${writer.close(`${registers},${writer.named(labels)},${writer.named(properties)}`)}]`;
 }
 
-/** @param text - what `thingText` made */
+/** @param text - the output of `encodeEntity` */
 export function readThing(key: string, text: string): Thing {
   const [writes, life, shape, labels, properties] = JSON.parse(text) as ThingData;
   return {
@@ -41,11 +43,13 @@ export function readThing(key: string, text: string): Thing {
   };
 }
 
-/** Gives each write a number. Text is put together by hand: it is made for every write of everybody. */
+/**
+ * Numbers the distinct writes while encoding. Builds the JSON by hand, because every write runs it.
+ */
 class Writer {
   readonly #writes: (Version | Run)[] = [];
 
-  /** @returns the writes, and what refers to them */
+  /** @returns the table of writes followed by `body` */
   close(body: string): string {
     let writes = "";
     for (const { origin, seq, ms, counter } of this.#writes) {
@@ -89,7 +93,7 @@ class Writer {
   }
 }
 
-/** As `JSON.stringify`, whose set-up costs more than a short scalar does. */
+/** Equivalent to `JSON.stringify`, but avoids its overhead for short scalars. */
 function valueText(value: JsonValue): string {
   if (typeof value === "boolean") return value ? "true" : "false";
   return typeof value === "string" ? quoted(value) : JSON.stringify(value);

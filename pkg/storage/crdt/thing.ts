@@ -1,14 +1,15 @@
 import { EMPTY_REGISTER, type Register } from "./register.js";
 
 /**
- * A node (`n:id`), an edge (`e:id`), or an index or constraint (see `schema-replication.ts`), with the
- * origin of each part. It stays after its deletion, as a tombstone, until every region has seen that.
+ * The CRDT state of a node (`n:id`), an edge (`e:id`), or an index or constraint (see
+ * `schema-replication.ts`). After a delete it remains as a tombstone until the delete is causally
+ * stable.
  */
 export interface Thing {
   readonly key: string;
-  /** true: somebody wrote to it; false: somebody deleted it. */
+  /** Every write assigns true, and a delete assigns false. */
   readonly life: Register;
-  /** Of an edge: `{from, to, type}`; of an index or constraint: its definition. */
+  /** For an edge, `{from, to, type}`. For an index or constraint, its definition. */
   readonly shape: Register;
   readonly labels: ReadonlyMap<string, Register>;
   readonly properties: ReadonlyMap<string, Register>;
@@ -28,7 +29,7 @@ export function isEdgeKey(key: string): boolean {
   return key.startsWith("e:");
 }
 
-/** Ids of the nodes that any version of the edge hangs on. */
+/** Ids of the nodes that any version of the edge references. */
 export function endsOf(thing: Thing): readonly string[] {
   const ends = new Set<string>();
   for (const { value } of thing.shape.versions) {

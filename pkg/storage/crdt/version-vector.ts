@@ -1,9 +1,9 @@
 import type { RegionId } from "../../base/index.js";
 
-/** For each region how many of its writes are known, from the first on; a missing region is 0. */
+/** The highest contiguous sequence number applied from each region. A missing region means 0. */
 export type VersionVector = ReadonlyMap<RegionId, number>;
 
-/** One write: the `seq`-th of its region. */
+/** Identifies one write by its region and sequence number. */
 export interface Dot {
   readonly origin: RegionId;
   readonly seq: number;
@@ -13,13 +13,13 @@ export function covers(vector: VersionVector, dot: Dot): boolean {
   return (vector.get(dot.origin) ?? 0) >= dot.seq;
 }
 
-/** True when everything `smaller` knows is known to `larger`. */
+/** Whether `larger` dominates or equals `smaller`. */
 export function includes(larger: VersionVector, smaller: VersionVector): boolean {
   for (const [origin, seq] of smaller) if (!covers(larger, { origin, seq })) return false;
   return true;
 }
 
-/** What all of them know; nothing when there is none. */
+/** The pointwise minimum. Empty if there are no vectors. */
 export function meet(vectors: readonly VersionVector[]): VersionVector {
   const [first, ...rest] = vectors;
   const met = new Map<RegionId, number>();
@@ -30,7 +30,7 @@ export function meet(vectors: readonly VersionVector[]): VersionVector {
   return met;
 }
 
-/** What any of them knows. */
+/** The pointwise maximum. */
 export function join(a: VersionVector, b: VersionVector): VersionVector {
   let isMore = false;
   for (const [origin, seq] of b) isMore ||= (a.get(origin) ?? -1) < seq;
@@ -40,7 +40,7 @@ export function join(a: VersionVector, b: VersionVector): VersionVector {
   return joined;
 }
 
-/** As JSON, by region. */
+/** The JSON form: pairs sorted by region. */
 export function vectorPairs(vector: VersionVector): (readonly [RegionId, number])[] {
   return [...vector].sort(([a], [b]) => (a < b ? -1 : 1));
 }

@@ -12,7 +12,7 @@ export interface ViolationMarksDeps {
   readonly store: RegionStore;
   /** Runs `body` on the committed state and stores the marks that it sets. */
   withSession(body: (session: Session) => void): void;
-  /** A violation that did not exist before the command. */
+  /** Reports a violation that did not exist before the command. */
   report(notice: ConflictNotice): void;
 }
 
@@ -24,15 +24,18 @@ export class ViolationMarks {
   readonly #deps: ViolationMarksDeps;
   readonly #draft: WriteSet;
 
-  /** @param draft - what the command did to the graph; its nodes have lost the mark */
+  /**
+   * @param writeSet - the command's graph changes; committing them cleared the mark on its nodes
+   */
   constructor(deps: ViolationMarksDeps, draft: WriteSet) {
     this.#deps = deps;
     this.#draft = draft;
   }
 
   /**
-   * @param isUnchecked - existing nodes have never been checked against that constraint
-   * @param isLocal - a client of this region wrote it, so its new nodes passed the constraint check
+   * @param isUnchecked - whether existing nodes have never been checked against a constraint
+   * @param isLocal - whether a local client wrote the command, so its new nodes passed the
+   * constraint check
    */
   update(isUnchecked: (constraint: IndexRecord) => boolean, isLocal: boolean): void {
     for (const constraint of this.#deps.store.definitions()) {
@@ -100,7 +103,7 @@ export class ViolationMarks {
     if (former !== undefined) this.#mark(former, constraint, "unique_violation");
   }
 
-  /** @param kind - undefined: the violation is not new */
+  /** @param kind - undefined if the violation is not new */
   #mark(id: string, constraint: IndexRecord, kind: ConflictNotice["kind"] | undefined): void {
     this.#deps.withSession((session) => setMark(id, Mark.violating, session));
     if (kind !== undefined) this.#deps.report({ ...violationName(id, constraint), kind });

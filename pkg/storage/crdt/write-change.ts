@@ -8,22 +8,22 @@ import type { ClockReading } from "./stamp.js";
 import { emptyThing, type Thing } from "./thing.js";
 import type { Dot, VersionVector } from "./version-vector.js";
 
-/** What a command of this region wants of one thing: only the places that it writes. */
+/** A local command's write to one entity. It lists only the fields that change. */
 export interface ThingWrite {
   readonly key: string;
-  /** false: delete it. */
+  /** false deletes the entity. */
   readonly life: boolean;
-  /** A deleted thing comes back as it was, instead of anew. */
+  /** Restores a deleted entity with its fields, instead of starting a new incarnation. */
   readonly revive?: boolean | undefined;
   readonly shape?: JsonValue | undefined;
   readonly labels?: ReadonlyMap<string, boolean> | undefined;
-  /** undefined: take it away. */
+  /** undefined removes the property. */
   readonly properties?: ReadonlyMap<string, JsonValue | undefined> | undefined;
-  /** Whole numbers to add. */
+  /** Integers to add. */
   readonly increments?: ReadonlyMap<string, number> | undefined;
 }
 
-/** The places in which two images differ; undefined for an image: it is not there. */
+/** Diffs two images into a write. An undefined image means that the entity does not exist. */
 export function writeBetween(
   key: string,
   before: Image | undefined,
@@ -61,7 +61,7 @@ export interface WriteContext {
   lookUp(key: string): Thing | undefined;
 }
 
-/** The change that the writes of one command make. Nothing is stored by this. */
+/** Builds the change for one command's writes, without storing anything. */
 export function makeChange(writes: readonly ThingWrite[], context: WriteContext): Change {
   const closed: ClosedConflict[] = [];
   const things = writes.map((write) => {
@@ -76,7 +76,7 @@ export function makeChange(writes: readonly ThingWrite[], context: WriteContext)
   return { origin: dot.origin, seq: dot.seq, ms, counter, seen, things, closed };
 }
 
-/** Every write says that the thing is there or not; a deletion ends whatever stands in conflict. */
+/** Every write assigns the existence register, and a delete closes all conflicts of the entity. */
 function ends(write: ThingWrite, field: string): boolean {
   if (!write.life || field === "life") return true;
   if (field === "shape") return write.shape !== undefined;
@@ -107,7 +107,7 @@ function changeThing(write: ThingWrite, thing: Thing, context: WriteContext): Th
   };
 }
 
-/** Increments of an earlier life must not show in the new one. */
+/** Cancels the increments of an earlier incarnation, so that they do not show in the new one. */
 function countedBefore(thing: Thing, write: ThingWrite): PropertyWrite[] {
   return [...thing.properties]
     .filter(([name, { runs }]) => runs !== undefined && !write.properties?.has(name))
@@ -115,8 +115,8 @@ function countedBefore(thing: Thing, write: ThingWrite): PropertyWrite[] {
 }
 
 /**
- * A run that every version contains is over: a region that has forgotten it must not count it
- * again, so the next increment begins another one.
+ * Once every version includes a run, the next increment starts a new one. Otherwise a region that
+ * has collected the old run would count it twice.
  */
 function runOf(register: Register, by: number, { dot, reading }: WriteContext): Run {
   invariant(Number.isSafeInteger(by), "an increment is a safe integer");

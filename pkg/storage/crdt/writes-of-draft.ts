@@ -6,8 +6,8 @@ import type { Session } from "./materialize.js";
 import { type ThingWrite, writeBetween } from "./write-change.js";
 
 /**
- * What a command of this region's clients wants of each thing, by what it would do to the graph as
- * it can be seen. Edges that cannot be seen go with the node that is deleted.
+ * Converts a client command's graph write set into entity writes. Deleting a node also deletes its
+ * hidden edges.
  */
 export function writesOfDraft(draft: WriteSet, session: Session): ThingWrite[] {
   const writes: ThingWrite[] = [];
@@ -38,8 +38,8 @@ export function writesOfDraft(draft: WriteSet, session: Session): ThingWrite[] {
 }
 
 /**
- * A number that was only added to takes what was added, so that what other regions add meanwhile
- * is not lost. One that was also assigned in the same command is an assignment.
+ * Replicates a property that was only incremented as a delta, so that concurrent increments are not
+ * lost. A property that the same command also assigned stays an assignment.
  */
 function withIncrements(
   write: ThingWrite,
@@ -61,7 +61,7 @@ function withIncrements(
   return { ...write, properties, increments: added };
 }
 
-/** Of an edge that is there, but without one of its ends. */
+/** The image of a live edge, even if an endpoint is deleted. */
 function hiddenImage({ state, things }: Session, key: string): Image | undefined {
   const thing = things.get(key);
   const isThere = thing !== undefined && state.conflictResolver.isAlive(thing);
