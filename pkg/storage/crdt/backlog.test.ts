@@ -19,7 +19,7 @@ function committedRows({ folder }: Node, table: string): unknown {
 }
 
 async function withBacklog(): Promise<Node> {
-  const eu = await Node.founded(settingsOf(EU), new VirtualTime());
+  const eu = await Node.bootstrapped(settingsOf(EU), new VirtualTime());
   for (let at = 0; at < CHANGES; at += 1) await eu.write([put(`n${at}`, { at }, ["L"])]);
   return eu;
 }
@@ -28,11 +28,11 @@ test("a backlog is committed after 500 ms, or as soon as it is read", async () =
   const eu = await withBacklog();
   const [time, stopped] = [new VirtualTime(), new VirtualTime()];
   const [idle, read] = [
-    await Node.founded(settingsOf(US), time),
-    await Node.founded(settingsOf(US), stopped),
+    await Node.bootstrapped(settingsOf(US), time),
+    await Node.bootstrapped(settingsOf(US), stopped),
   ];
   await time.advance(100);
-  for (const us of [idle, read]) await us.hear(eu);
+  for (const us of [idle, read]) await us.pullFrom(eu);
   await time.advance(499);
   expect(committedRows(idle, "nodes")).toBe(0);
   await time.advance(1);
@@ -45,11 +45,11 @@ test("a backlog is committed after 500 ms, or as soon as it is read", async () =
 
 test("MR-19 remote changes are stored only while a third region may need them", async () => {
   const [ofTwo, ofThree] = [
-    await Node.founded(settingsOf(US)),
-    await Node.founded(settingsOf(US, [AP, EU, US])),
+    await Node.bootstrapped(settingsOf(US)),
+    await Node.bootstrapped(settingsOf(US, [AP, EU, US])),
   ];
   const eu = await withBacklog();
-  for (const us of [ofTwo, ofThree]) await us.hear(eu);
+  for (const us of [ofTwo, ofThree]) await us.pullFrom(eu);
   expect(committedRows(ofTwo, "region_changes")).toBe(0);
   expect(ofThree.storage.regions.changes(EU, 0, MANY)).toEqual(
     eu.storage.regions.changes(EU, 0, MANY),

@@ -1,11 +1,11 @@
 import { isSafeCount, type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
 import { invalid } from "../apply/envelope.js";
 import { isFeatureEnabled, LEVEL_NEWEST } from "../apply/format-level.js";
-import type { Change, PropertyWrite, ThingChange } from "./change.js";
+import type { Change, EntityChange, PropertyWrite } from "./change.js";
 import type { ClosedConflict, ConflictVersion } from "./conflict.js";
-import type { Run } from "./register.js";
+import type { CounterRun } from "./register.js";
 import { isSchemaKey, isShapeOf } from "./schema-replication.js";
-import { COUNTER_MAX, parseStamp } from "./stamp.js";
+import { COUNTER_MAX, parseHlc } from "./stamp.js";
 import { type VersionVector, vectorPairs } from "./version-vector.js";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -14,19 +14,27 @@ const GRAPH_KEY = /^[ne]:./s;
 const GRAPH_OR_SCHEMA_KEY = /^[nedi]:./s;
 
 /** Encodes a change as JSON. User-supplied names are stored in arrays, never as object keys. */
-export function changeText(change: Change): string {
-  const { origin, seq, ms, counter, seen, things, closed } = change;
+export function encodeChange(change: Change): string {
+  const { origin, seq, ms, counter, seen, entities: things, closed } = change;
   return JSON.stringify({
     origin,
     seq,
     clock: [ms, counter],
     seen: vectorPairs(seen),
-    things: things.map(thingData),
+    things: things.map(entityData),
     closed,
   });
 }
 
-function thingData({ key, life, fresh, shape, labels, properties, runs }: ThingChange) {
+function entityData({
+  key,
+  existence: life,
+  fresh,
+  shape,
+  labels,
+  properties,
+  runs,
+}: EntityChange) {
   return {
     key,
     life,
@@ -34,7 +42,7 @@ function thingData({ key, life, fresh, shape, labels, properties, runs }: ThingC
     shape,
     labels: labels.length === 0 ? undefined : labels,
     put: nonEmpty(properties.filter(({ value }) => value !== undefined).map(propertyData)),
-    gone: nonEmpty(properties.filter(({ value }) => value === undefined).map(goneData)),
+    gone: nonEmpty(properties.filter(({ value }) => value === undefined).map(removalData)),
     runs: nonEmpty(runs.map(([name, run]) => [name, runData(run)])),
   };
 }
@@ -47,11 +55,11 @@ function propertyData({ name, value, contains }: PropertyWrite) {
   return contains === undefined ? [name, value] : [name, value, contains.map(runData)];
 }
 
-function goneData({ name, contains }: PropertyWrite) {
+function removalData({ name, contains }: PropertyWrite) {
   return contains === undefined ? [name] : [name, contains.map(runData)];
 }
 
-function runData({ origin, since, seq, ms, counter, total }: Run) {
+function runData({ origin, since, seq, ms, counter, total }: CounterRun) {
   return [origin, since, seq, ms, counter, total];
 }
 
@@ -74,12 +82,12 @@ export function parseChange(data: unknown, level: number = LEVEL_NEWEST): Change
     ms,
     counter,
     seen: toVector(fields.seen),
-    things: toList(fields.things, "things").map((thing) => toThing(thing, keys)),
+    entities: toList(fields.things, "things").map((thing) => toEntityChange(thing, keys)),
     closed: toList(fields.closed, "closed").map((closed) => toClosed(closed, keys)),
   };
 }
 
-function toThing(data: unknown, keys: RegExp): ThingChange {
+function toEntityChange(data: unknown, keys: RegExp): EntityChange {
   const { key, life, fresh, shape, labels, put, gone, runs } = toFields(data, "things[]");
   check(typeof key === "string" && keys.test(key), "key");
   check(typeof life === "boolean", "life");
@@ -89,11 +97,11 @@ function toThing(data: unknown, keys: RegExp): ThingChange {
   // Every field is always set: one object shape keeps the code that merges changes monomorphic.
   return {
     key,
-    life,
+    existence: life,
     fresh: fresh === true ? fresh : undefined,
     shape: shape as JsonValue | undefined,
     labels: addAll([], labels, "labels", toLabel),
-    properties: addAll(addAll([], put, "put", toPut), gone, "gone", toGone),
+    properties: addAll(addAll([], put, "put", toPut), gone, "gone", toRemoval),
     runs: addAll([], runs, "runs", toNamedRun),
   };
 }
@@ -124,7 +132,7 @@ function toPut(data: unknown): PropertyWrite {
   return withRuns({ name, value: value as JsonValue }, contains);
 }
 
-function toGone(data: unknown): PropertyWrite {
+function toRemoval(data: unknown): PropertyWrite {
   const [name, contains] = toList(data, "gone[]");
   check(typeof name === "string", "gone[]");
   return withRuns({ name, value: undefined }, contains);
@@ -135,17 +143,17 @@ function withRuns(write: PropertyWrite, contains: unknown): PropertyWrite {
   return { ...write, contains: toList(contains, "runs").map(toRun) };
 }
 
-function toNamedRun(data: unknown): readonly [string, Run] {
+function toNamedRun(data: unknown): readonly [string, CounterRun] {
   const [name, run] = toList(data, "runs[]");
   check(typeof name === "string", "runs[]");
   return [name, toRun(run)];
 }
 
-function toRun(data: unknown): Run {
+function toRun(data: unknown): CounterRun {
   const [origin, since, seq, ms, counter, total] = toList(data, "run");
   for (const part of [since, seq, ms, counter]) check(isSafeCount(part), "run");
   check(Number.isSafeInteger(total), "run");
-  return { origin: toRegion(origin, "run"), since, seq, ms, counter, total } as Run;
+  return { origin: toRegion(origin, "run"), since, seq, ms, counter, total } as CounterRun;
 }
 
 function toClosed(data: unknown, keys: RegExp): ClosedConflict {
@@ -160,16 +168,16 @@ function toClosed(data: unknown, keys: RegExp): ClosedConflict {
     key,
     field,
     kind: known,
-    winner: toSide(winner),
-    losers: toList(losers, "closed[].losers").map(toSide),
+    winner: toConflictVersion(winner),
+    losers: toList(losers, "closed[].losers").map(toConflictVersion),
     how,
   };
 }
 
-function toSide(data: unknown): ConflictVersion {
+function toConflictVersion(data: unknown): ConflictVersion {
   const { origin, seq, clock, value } = toFields(data, "closed[]");
   check(isSafeCount(seq), "closed[].seq");
-  check(typeof clock === "string" && parseStamp(clock) !== undefined, "closed[].clock");
+  check(typeof clock === "string" && parseHlc(clock) !== undefined, "closed[].clock");
   const side = { origin: toRegion(origin, "closed[].origin"), seq, clock };
   return value === undefined ? side : { ...side, value: value as JsonValue };
 }

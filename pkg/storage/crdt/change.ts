@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
 import type { ClosedConflict } from "./conflict.js";
-import type { Run } from "./register.js";
+import type { CounterRun } from "./register.js";
 import type { ClockReading } from "./stamp.js";
 import type { Dot, VersionVector } from "./version-vector.js";
 
@@ -8,15 +8,15 @@ import type { Dot, VersionVector } from "./version-vector.js";
 export interface Change extends Dot, ClockReading {
   /** Causal context: the origin's version vector at the time of the write. */
   readonly seen: VersionVector;
-  readonly things: readonly ThingChange[];
+  readonly entities: readonly EntityChange[];
   /** Conflicts that this write closed, because its region had observed all their versions. */
   readonly closed: readonly ClosedConflict[];
 }
 
 /** A delta: fields that are not listed stay unchanged. */
-export interface ThingChange {
+export interface EntityChange {
   readonly key: string;
-  readonly life: boolean;
+  readonly existence: boolean;
   /**
    * Starts a new incarnation: drops the versions of the previous one that the writer had observed.
    */
@@ -24,12 +24,12 @@ export interface ThingChange {
   readonly shape?: JsonValue | undefined;
   readonly labels: readonly (readonly [label: string, present: boolean])[];
   readonly properties: readonly PropertyWrite[];
-  readonly runs: readonly (readonly [property: string, run: Run])[];
+  readonly runs: readonly (readonly [property: string, run: CounterRun])[];
 }
 
 export interface PropertyWrite {
   readonly name: string;
   /** undefined removes the property. */
   readonly value: JsonValue | undefined;
-  readonly contains?: readonly Run[] | undefined;
+  readonly contains?: readonly CounterRun[] | undefined;
 }

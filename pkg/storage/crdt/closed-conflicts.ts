@@ -1,11 +1,11 @@
 import type { Change } from "./change.js";
 import type { ClosedConflict } from "./conflict.js";
 import type { RegionRules } from "./rules.js";
-import { type Stamp, stampText } from "./stamp.js";
+import { formatHlc, type HlcTimestamp } from "./stamp.js";
 
 /** A closed conflict and the write that closed it. */
 export interface ClosedEntry {
-  readonly by: Stamp & { readonly seq: number };
+  readonly by: HlcTimestamp & { readonly seq: number };
   readonly conflict: ClosedConflict;
 }
 
@@ -45,7 +45,7 @@ export class ClosedConflicts {
     let [from, to] = [0, entries.length];
     while (from < to) {
       const middle = (from + to) >> 1;
-      const order = orderClosed(entries[middle] as ClosedEntry, entry, this.#rules);
+      const order = compareClosed(entries[middle] as ClosedEntry, entry, this.#rules);
       if (order === 0) return;
       if (order < 0) from = middle + 1;
       else to = middle;
@@ -55,13 +55,13 @@ export class ClosedConflicts {
 }
 
 /** Sorts latest first. Returns 0 only for the same entry. */
-export function orderClosed(a: ClosedEntry, b: ClosedEntry, { compare }: RegionRules): number {
+export function compareClosed(a: ClosedEntry, b: ClosedEntry, { compare }: RegionRules): number {
   const [one, other] = [a.conflict.id, b.conflict.id];
   return compare(b.by, a.by) || (one < other ? -1 : one > other ? 1 : 0);
 }
 
 /** Diffs two lists sorted by `compareClosed`. Entries in both lists must be the same object. */
-export function closedBetween(
+export function diffClosed(
   before: readonly ClosedEntry[],
   after: readonly ClosedEntry[],
   rules: RegionRules,
@@ -74,7 +74,7 @@ export function closedBetween(
     if (old === now) {
       at += 1;
       to += 1;
-    } else if (now === undefined || (old !== undefined && orderClosed(old, now, rules) < 0)) {
+    } else if (now === undefined || (old !== undefined && compareClosed(old, now, rules) < 0)) {
       gone.push(old as ClosedEntry);
       at += 1;
     } else {
@@ -86,5 +86,5 @@ export function closedBetween(
 }
 
 export function closedName({ by, conflict }: ClosedEntry): string {
-  return `${conflict.id}<${stampText(by)}`;
+  return `${conflict.id}<${formatHlc(by)}`;
 }

@@ -2,8 +2,8 @@ import type { Conflict } from "./conflict.js";
 import { REGION_LIMITS } from "./limits.js";
 import type { StrategyName } from "./region-settings.js";
 import type { RegionState } from "./region-state.js";
-import type { Told } from "./region-work.js";
-import type { ThingDraft } from "./thing-draft.js";
+import type { EncodedChange } from "./region-work.js";
+import type { EntityWriteSet } from "./thing-draft.js";
 import type { Dot } from "./version-vector.js";
 
 /** Announces a new conflict. The details can be read by its id. */
@@ -19,17 +19,17 @@ export interface ConflictNews {
 }
 
 /** A bounded buffer of new conflicts for listeners to poll. Local to the node, not replicated. */
-export class ConflictNewsKeeper {
-  readonly #kept: ConflictNotice[] = [];
+export class ConflictNotificationBuffer {
+  readonly #notices: ConflictNotice[] = [];
   #total = 0;
 
   /** Records the conflicts that involve one of the changes just applied. */
-  note(told: readonly Told[], things: ThingDraft, state: RegionState): void {
-    if (told.length === 0) return;
-    const keys = things.disputedKeys();
+  note(changes: readonly EncodedChange[], things: EntityWriteSet, state: RegionState): void {
+    if (changes.length === 0) return;
+    const keys = things.conflictedKeys();
     if (keys.length === 0) return;
     const firstSeqs = new Map<string, number>();
-    for (const { change } of told) {
+    for (const { change } of changes) {
       if (!firstSeqs.has(change.origin)) firstSeqs.set(change.origin, change.seq);
     }
     const isNew = ({ origin, seq }: Dot) => seq >= (firstSeqs.get(origin) ?? Infinity);
@@ -43,13 +43,16 @@ export class ConflictNewsKeeper {
   }
 
   since(after: number): Omit<ConflictNews, "strategy"> {
-    const behind = Math.max(0, this.#total - after);
-    return { total: this.#total, notices: behind === 0 ? [] : this.#kept.slice(-behind) };
+    const unreadCount = Math.max(0, this.#total - after);
+    return {
+      total: this.#total,
+      notices: unreadCount === 0 ? [] : this.#notices.slice(-unreadCount),
+    };
   }
 
   add({ id, key, field, kind }: ConflictNotice): void {
     this.#total += 1;
-    this.#kept.push({ id, key, field, kind });
-    if (this.#kept.length > REGION_LIMITS.noticesMax) this.#kept.shift();
+    this.#notices.push({ id, key, field, kind });
+    if (this.#notices.length > REGION_LIMITS.noticesMax) this.#notices.shift();
   }
 }

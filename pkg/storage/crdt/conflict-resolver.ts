@@ -1,7 +1,7 @@
 import type { JsonObject, JsonValue, RegionId } from "../../base/index.js";
-import { disagrees, faceOf, type Register, type Version } from "./register.js";
+import { disagrees, effectiveValue, type Register, type Version } from "./register.js";
 import type { RegionRules } from "./rules.js";
-import type { Thing } from "./thing.js";
+import type { Entity } from "./thing.js";
 
 /** One concurrent version as passed to a resolver. Versions are ordered oldest first. */
 export interface ResolverVersion {
@@ -60,12 +60,12 @@ export class ConflictResolver {
     return register.versions.length < 2 ? register.versions[0] : this.ranked(register)[0];
   }
 
-  isAlive(thing: Thing): boolean {
-    return this.winner(thing.life)?.value === true;
+  isAlive(thing: Entity): boolean {
+    return this.winner(thing.existence)?.value === true;
   }
 
   /** The merged value of the entity, ignoring whether it is deleted. */
-  image(thing: Thing): Image {
+  image(thing: Entity): Image {
     const labels: string[] = [];
     for (const [label, { versions }] of thing.labels) {
       if (versions.some(({ value }) => value === true)) labels.push(label);
@@ -87,12 +87,12 @@ export class ConflictResolver {
   property(key: string, name: string, register: Register): JsonValue | undefined {
     const { versions: all, runs } = register;
     if (all.length === 1 && runs === undefined) return all[0]?.value;
-    const fallback = () => faceOf(register, this.winner(register));
+    const fallback = () => effectiveValue(register, this.winner(register));
     if (typeof this.strategy === "string" || !disagrees(register)) return fallback();
     const versions = [...register.versions]
       .sort((a, b) => this.#rules.compare(a, b))
       .map((version) => ({
-        value: faceOf(register, version) ?? null,
+        value: effectiveValue(register, version) ?? null,
         origin: version.origin,
         clock: { ms: version.ms, counter: version.counter },
       }));

@@ -1,16 +1,16 @@
 import type { JsonValue, RegionId } from "../../base/index.js";
 import type { ConflictResolver } from "./conflict-resolver.js";
 import {
+  type CounterRun,
   disagrees,
-  faceOf,
-  faceText,
+  effectiveValue,
+  effectiveValueKey,
   missingRuns,
   type Register,
-  type Run,
   type Version,
 } from "./register.js";
-import { type Stamp, stampText } from "./stamp.js";
-import type { Thing } from "./thing.js";
+import { formatHlc, type HlcTimestamp } from "./stamp.js";
+import type { Entity } from "./thing.js";
 import type { Dot } from "./version-vector.js";
 
 /** One version in a conflict, with its dot and HLC timestamp. */
@@ -56,9 +56,12 @@ export interface ClosedConflict extends Conflict {
  * The conflicts among the entity's own registers. An entity whose deletion is uncontested has none:
  * a delete closes all conflicts that its writer had observed.
  */
-export function conflictsOf(thing: Thing, conflictResolver: ConflictResolver): readonly Conflict[] {
+export function conflictsOf(
+  thing: Entity,
+  conflictResolver: ConflictResolver,
+): readonly Conflict[] {
   const found: Conflict[] = [];
-  const life = lifeConflict(thing, conflictResolver);
+  const life = existenceConflict(thing, conflictResolver);
   if (life !== undefined) found.push(life);
   if (life === undefined && !conflictResolver.isAlive(thing)) return found;
   const shape = valueConflict(thing.key, "shape", thing.shape, conflictResolver);
@@ -74,8 +77,8 @@ export function conflictsOf(thing: Thing, conflictResolver: ConflictResolver): r
 }
 
 /** Whether `conflictsOf` finds any, without the cost of describing them. */
-export function hasConflicts(thing: Thing, conflictResolver: ConflictResolver): boolean {
-  if (disagrees(thing.life)) return true;
+export function hasConflicts(thing: Entity, conflictResolver: ConflictResolver): boolean {
+  if (disagrees(thing.existence)) return true;
   if (!conflictResolver.isAlive(thing)) return false;
   if (disagrees(thing.shape)) return true;
   for (const register of thing.properties.values()) {
@@ -88,14 +91,14 @@ export function hasConflicts(thing: Thing, conflictResolver: ConflictResolver): 
  * The conflict between a live edge and a concurrent delete of one of its endpoints. The delete
  * wins: the edge is hidden until the node exists again.
  */
-export function endConflict(
-  edge: Thing,
-  end: Thing,
+export function endpointConflict(
+  edge: Entity,
+  end: Entity,
   conflictResolver: ConflictResolver,
 ): Conflict | undefined {
-  const deleted = conflictResolver.winner(end.life);
+  const deleted = conflictResolver.winner(end.existence);
   if (!conflictResolver.isAlive(edge) || deleted?.value !== false) return undefined;
-  const life = conflictResolver.winner(edge.life) as Version;
+  const life = conflictResolver.winner(edge.existence) as Version;
   const value = conflictResolver.image(edge) as unknown as JsonValue;
   const field = `end:${end.key.slice(2)}`;
   return {
@@ -103,21 +106,25 @@ export function endConflict(
     key: edge.key,
     field,
     kind: "edge_end",
-    winner: side(deleted, undefined),
-    losers: [side(life, value)],
+    winner: toConflictVersion(deleted, undefined),
+    losers: [toConflictVersion(life, value)],
   };
 }
 
-function lifeConflict(thing: Thing, conflictResolver: ConflictResolver): Conflict | undefined {
-  if (!disagrees(thing.life)) return undefined;
-  const [winner, ...others] = conflictResolver.ranked(thing.life) as readonly [
+function existenceConflict(
+  thing: Entity,
+  conflictResolver: ConflictResolver,
+): Conflict | undefined {
+  if (!disagrees(thing.existence)) return undefined;
+  const [winner, ...others] = conflictResolver.ranked(thing.existence) as readonly [
     Version,
     ...Version[],
   ];
   const image = conflictResolver.image(thing) as unknown as JsonValue;
-  const show = (version: Version) => side(version, version.value === true ? image : undefined);
+  const show = (version: Version) =>
+    toConflictVersion(version, version.value === true ? image : undefined);
   return {
-    id: idOf(thing.key, "life", thing.life.versions),
+    id: idOf(thing.key, "life", thing.existence.versions),
     key: thing.key,
     field: "life",
     kind: "update_delete",
@@ -134,16 +141,16 @@ function valueConflict(
 ): Conflict | undefined {
   if (!disagrees(register)) return undefined;
   const [winner, ...others] = conflictResolver.ranked(register) as readonly [Version, ...Version[]];
-  const shown = faceText(register, winner);
+  const shown = effectiveValueKey(register, winner);
   return {
     id: idOf(key, field, register.versions),
     key,
     field,
     kind: "value",
-    winner: side(winner, faceOf(register, winner)),
+    winner: toConflictVersion(winner, effectiveValue(register, winner)),
     losers: others
-      .filter((version) => faceText(register, version) !== shown)
-      .map((version) => side(version, faceOf(register, version))),
+      .filter((version) => effectiveValueKey(register, version) !== shown)
+      .map((version) => toConflictVersion(version, effectiveValue(register, version))),
   };
 }
 
@@ -163,20 +170,26 @@ function incrementConflict(
     key,
     field,
     kind: "increment",
-    winner: side(winner, winner.value),
-    losers: missing.map((run) => side(run, run.total)),
+    winner: toConflictVersion(winner, winner.value),
+    losers: missing.map((run) => toConflictVersion(run, run.total)),
   };
 }
 
-function lostIncrements(register: Register, conflictResolver: ConflictResolver): readonly Run[] {
+function lostIncrements(
+  register: Register,
+  conflictResolver: ConflictResolver,
+): readonly CounterRun[] {
   const winner = register.runs && conflictResolver.winner(register);
   const isNumeric = winner?.value === undefined || typeof winner.value === "number";
   return isNumeric ? [] : missingRuns(register, winner);
 }
 
-export function side(version: Dot & Stamp, value: JsonValue | undefined): ConflictVersion {
+export function toConflictVersion(
+  version: Dot & HlcTimestamp,
+  value: JsonValue | undefined,
+): ConflictVersion {
   const { origin, seq } = version;
-  const clock = stampText(version);
+  const clock = formatHlc(version);
   return value === undefined ? { origin, seq, clock } : { origin, seq, clock, value };
 }
 

@@ -1,11 +1,11 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
 import type { IndexRecord, NodeRecord } from "../graph/records.js";
 import { definitionOf, isConstraint, type Membership, membershipOf } from "../index/definitions.js";
-import { type Conflict, type ConflictVersion, side } from "./conflict.js";
+import { type Conflict, type ConflictVersion, toConflictVersion } from "./conflict.js";
 import type { Session } from "./materialize.js";
 import type { Version } from "./register.js";
 import { schemaKeyOf } from "./schema-replication.js";
-import { compareStamps } from "./stamp.js";
+import { compareHlc } from "./stamp.js";
 
 /**
  * The constraints that a node violates, as conflicts, by constraint name. They are derived from the
@@ -55,19 +55,23 @@ function opponentOf(
   constraint: IndexRecord,
   session: Session,
 ): ConflictVersion | undefined {
-  const { view, things, state } = session;
+  const { view, entities: things, state } = session;
   // A constraint that is not replicated, as below format level 3, has no conflicts.
   const replicated = things.get(schemaKeyOf(constraint));
   const created = replicated && state.conflictResolver.winner(replicated.shape);
   if (created === undefined) return undefined;
-  if (missing.length > 0) return side(created, created.value);
+  if (missing.length > 0) return toConflictVersion(created, created.value);
   const [first = nodeId] = key === undefined ? [] : view.nodesWithKey(constraint, key, 1);
   const other = first === nodeId ? undefined : view.node(first);
   return other && nodeSide(other, constraint, session);
 }
 
 /** The node's constrained values, with the latest write of one of them or of the label. */
-function nodeSide(node: NodeRecord, constraint: IndexRecord, { things }: Session): ConflictVersion {
+function nodeSide(
+  node: NodeRecord,
+  constraint: IndexRecord,
+  { entities: things }: Session,
+): ConflictVersion {
   const { label, properties: names } = definitionOf(constraint);
   const thing = things.get(`n:${node.id}`);
   // Removals are left out: tombstone GC drops them at different times in different regions.
@@ -75,10 +79,10 @@ function nodeSide(node: NodeRecord, constraint: IndexRecord, { things }: Session
   const assigned = names
     .flatMap((name) => thing?.properties.get(name)?.versions ?? [])
     .filter(({ value }) => value !== undefined);
-  const latest = [...labelled, ...assigned].sort(compareStamps).at(-1) as Version;
+  const latest = [...labelled, ...assigned].sort(compareHlc).at(-1) as Version;
   const all: JsonObject = JSON.parse(node.properties);
   const properties = Object.fromEntries(
     names.filter((name) => Object.hasOwn(all, name)).map((name) => [name, all[name] as JsonValue]),
   );
-  return side(latest, { id: node.id, properties });
+  return toConflictVersion(latest, { id: node.id, properties });
 }

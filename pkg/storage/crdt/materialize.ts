@@ -7,17 +7,17 @@ import type { RegionState } from "./region-state.js";
 import { Mark, type RegionStore } from "./region-store.js";
 import type { Register } from "./register.js";
 import { isSchemaKey, reconcileSchema } from "./schema-replication.js";
-import { isEdgeKey, type Thing } from "./thing.js";
-import type { ThingDraft } from "./thing-draft.js";
+import { type Entity, isEdgeKey } from "./thing.js";
+import type { EntityWriteSet } from "./thing-draft.js";
 
 export interface Session {
   readonly state: RegionState;
-  readonly things: ThingDraft;
+  readonly entities: EntityWriteSet;
   /** The stored state, without this session's changes. */
   readonly view: RegionStore;
 }
 
-interface Shown {
+interface MaterializeOptions {
   /** The graph write set, if the command came from a local client. */
   readonly own: WriteSet | undefined;
   /** The version given to records that change. */
@@ -29,11 +29,11 @@ interface Shown {
  * or hidden because an endpoint was created or deleted.
  */
 export function materialize(
-  { state, things, view }: Session,
+  { state, entities: things, view }: Session,
   keys: readonly string[],
-  { own, version }: Shown,
+  { own, version }: MaterializeOptions,
 ): WriteSet {
-  const draft = new WriteSet(view);
+  const writeSet = new WriteSet(view);
   const earlier = own?.before ?? view;
   const edges = new Set<string>();
   for (const key of keys) {
@@ -44,15 +44,15 @@ export function materialize(
     if (isSchemaKey(key)) {
       things.mark(key, marksOf(things.get(key), state.conflictResolver));
       if (own === undefined)
-        reconcileSchema(draft, key, state.image(key)?.shape, { view, version });
+        reconcileSchema(writeSet, key, state.image(key)?.shape, { view, version });
       continue;
     }
     const id = key.slice(2);
     const before = earlier.node(id);
-    const { marks, isPlain } = looksOf(things.get(key), state.conflictResolver);
+    const { marks, isPlain } = summarize(things.get(key), state.conflictResolver);
     const done = isPlain ? own?.nodes.get(id) : undefined;
     const after = done === undefined ? nodeOf(id, state.image(key), before, version) : done.after;
-    draft.setNode(id, before, after);
+    writeSet.setNode(id, before, after);
     things.mark(key, marks);
     const isOld = things.was(key) !== undefined;
     if (isOld && (before === undefined) !== (after === undefined)) {
@@ -63,21 +63,21 @@ export function materialize(
     const id = key.slice(2);
     const before = earlier.edge(id);
     const thing = things.get(key);
-    const { marks, isPlain } = looksOf(thing, state.conflictResolver);
+    const { marks, isPlain } = summarize(thing, state.conflictResolver);
     const done = isPlain ? own?.edges.get(id) : undefined;
     const after = done === undefined ? edgeOf(id, state.image(key), before, version) : done.after;
-    draft.setEdge(id, before, after);
+    writeSet.setEdge(id, before, after);
     const isHidden =
       after === undefined && thing !== undefined && state.conflictResolver.isAlive(thing);
     things.mark(key, isHidden ? marks | Mark.hidden : marks);
   }
-  for (const { before, after } of own?.indexes.values() ?? []) draft.setIndex(before, after);
-  return draft;
+  for (const { before, after } of own?.indexes.values() ?? []) writeSet.setIndex(before, after);
+  return writeSet;
 }
 
 /** The marks that follow from the entity alone. */
-export function marksOf(thing: Thing | undefined, conflictResolver: ConflictResolver): number {
-  return looksOf(thing, conflictResolver).marks;
+export function marksOf(thing: Entity | undefined, conflictResolver: ConflictResolver): number {
+  return summarize(thing, conflictResolver).marks;
 }
 
 function nodeOf(
@@ -107,7 +107,7 @@ function edgeOf(
   return edgeRecord({ id, from, to, type, properties, version });
 }
 
-interface Looks {
+interface EntitySummary {
   readonly marks: number;
   /**
    * No register has concurrent versions or counter runs, so the last writer's record is the merged
@@ -116,20 +116,21 @@ interface Looks {
   readonly isPlain: boolean;
 }
 
-function looksOf(thing: Thing | undefined, conflictResolver: ConflictResolver): Looks {
+function summarize(thing: Entity | undefined, conflictResolver: ConflictResolver): EntitySummary {
   if (thing === undefined) return { marks: 0, isPlain: true };
-  let isFading = false;
+  let hasTombstone = false;
   let isPlain = true;
   // A callback, not a generator: this runs for every entity that any command changes.
-  const look = ({ versions, runs }: Register) => {
+  const inspect = ({ versions, runs }: Register) => {
     if (versions.length > 1 || runs !== undefined) isPlain = false;
-    for (const { value } of versions) if (value === undefined || value === false) isFading = true;
+    for (const { value } of versions)
+      if (value === undefined || value === false) hasTombstone = true;
   };
-  look(thing.life);
-  look(thing.shape);
-  for (const register of thing.labels.values()) look(register);
-  for (const register of thing.properties.values()) look(register);
-  const isDisputed = !isPlain && hasConflicts(thing, conflictResolver);
-  const marks = (isFading ? Mark.fading : 0) | (isDisputed ? Mark.disputed : 0);
+  inspect(thing.existence);
+  inspect(thing.shape);
+  for (const register of thing.labels.values()) inspect(register);
+  for (const register of thing.properties.values()) inspect(register);
+  const isConflicted = !isPlain && hasConflicts(thing, conflictResolver);
+  const marks = (hasTombstone ? Mark.hasTombstone : 0) | (isConflicted ? Mark.conflicted : 0);
   return { marks, isPlain };
 }

@@ -1,29 +1,29 @@
-import type { ThingStore } from "./region-state.js";
-import { endsOf, isEdgeKey, type Thing } from "./thing.js";
+import type { EntityStore } from "./region-state.js";
+import { type Entity, endpointsOf, isEdgeKey } from "./thing.js";
 
-export class MemoryThings implements ThingStore {
-  readonly #things = new Map<string, Thing>();
+export class MemoryEntityStore implements EntityStore {
+  readonly #entities = new Map<string, Entity>();
 
-  get(key: string): Thing | undefined {
-    return this.#things.get(key);
+  get(key: string): Entity | undefined {
+    return this.#entities.get(key);
   }
 
-  set(key: string, thing: Thing | undefined): void {
-    if (thing === undefined) this.#things.delete(key);
-    else this.#things.set(key, thing);
+  set(key: string, thing: Entity | undefined): void {
+    if (thing === undefined) this.#entities.delete(key);
+    else this.#entities.set(key, thing);
   }
 
-  *edgesAt(nodeId: string): Iterable<Thing> {
-    for (const thing of this.#things.values()) {
-      if (isEdgeKey(thing.key) && endsOf(thing).includes(nodeId)) yield thing;
+  *edgesAt(nodeId: string): Iterable<Entity> {
+    for (const thing of this.#entities.values()) {
+      if (isEdgeKey(thing.key) && endpointsOf(thing).includes(nodeId)) yield thing;
     }
   }
 
-  fading(): Iterable<Thing> {
-    return [...this.#things.values()];
+  withTombstones(): Iterable<Entity> {
+    return [...this.#entities.values()];
   }
 
-  disputed(): Iterable<Thing> {
-    return this.#things.values();
+  conflicted(): Iterable<Entity> {
+    return this.#entities.values();
   }
 }

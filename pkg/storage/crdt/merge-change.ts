@@ -1,14 +1,14 @@
-import type { Change, ThingChange } from "./change.js";
+import type { Change, EntityChange } from "./change.js";
 import {
   addVersion,
-  dropKnown,
+  dropObserved,
   EMPTY_REGISTER,
   type Register,
   setRun,
   type Version,
 } from "./register.js";
 import type { RegionRules } from "./rules.js";
-import type { Thing } from "./thing.js";
+import type { Entity } from "./thing.js";
 
 type Registers = ReadonlyMap<string, Register>;
 
@@ -16,24 +16,24 @@ type Registers = ReadonlyMap<string, Register>;
  * Merges a local or remote change into an entity. Concurrent changes commute, because each removes
  * only the versions that its writer had observed.
  */
-export function mergeThing(
-  thing: Thing,
+export function mergeEntity(
+  thing: Entity,
   change: Change,
-  written: ThingChange,
+  written: EntityChange,
   rules: RegionRules,
-): Thing {
-  const start = written.fresh === true ? withoutKnown(thing, change, rules) : thing;
+): Entity {
+  const start = written.fresh === true ? withoutObserved(thing, change, rules) : thing;
   const { shape } = written;
   return {
     key: thing.key,
-    life: assign(thing.life, change, rules, written.life),
+    existence: assign(thing.existence, change, rules, written.existence),
     shape: shape === undefined ? start.shape : assign(start.shape, change, rules, shape),
     labels: mergeLabels(start.labels, change, written, rules),
     properties: mergeProperties(start.properties, change, written, rules),
   };
 }
 
-function mergeLabels(before: Registers, change: Change, written: ThingChange, rules: RegionRules) {
+function mergeLabels(before: Registers, change: Change, written: EntityChange, rules: RegionRules) {
   if (written.labels.length === 0) return before;
   const labels = copyOf(before);
   for (const [label, present] of written.labels) {
@@ -45,7 +45,7 @@ function mergeLabels(before: Registers, change: Change, written: ThingChange, ru
 function mergeProperties(
   before: Registers,
   change: Change,
-  written: ThingChange,
+  written: EntityChange,
   rules: RegionRules,
 ) {
   if (written.properties.length === 0 && written.runs.length === 0) return before;
@@ -77,18 +77,18 @@ function copyOf(registers: Registers): Map<string, Register> {
 }
 
 /** Starts a new incarnation by dropping the versions that the writer had observed. */
-function withoutKnown(thing: Thing, change: Change, rules: RegionRules): Thing {
-  if (thing.life.versions.length === 0) return thing;
-  const drop = (register: Register) => dropKnown(register, change, change.seen, rules);
+function withoutObserved(thing: Entity, change: Change, rules: RegionRules): Entity {
+  if (thing.existence.versions.length === 0) return thing;
+  const drop = (register: Register) => dropObserved(register, change, change.seen, rules);
   return {
     ...thing,
     shape: drop(thing.shape),
-    labels: kept(thing.labels, drop),
-    properties: kept(thing.properties, drop),
+    labels: pruneRegisters(thing.labels, drop),
+    properties: pruneRegisters(thing.properties, drop),
   };
 }
 
-function kept(registers: Registers, drop: (register: Register) => Register): Registers {
+function pruneRegisters(registers: Registers, drop: (register: Register) => Register): Registers {
   const left = new Map<string, Register>();
   for (const [name, register] of registers) {
     const rest = drop(register);

@@ -5,11 +5,11 @@ import { Mark } from "./region-store.js";
 import { isNodeKey } from "./thing.js";
 
 /** Every entity with an open conflict has one of these marks. */
-export const CONFLICT_MARKS = Mark.disputed | Mark.hidden | Mark.violating;
+export const CONFLICT_MARKS = Mark.conflicted | Mark.hidden | Mark.violating;
 
 /** Concurrent writes to the entity, then the constraints that it violates. */
 export function openConflictsOf(key: string, session: Session): readonly Conflict[] {
-  const thing = session.things.get(key);
+  const thing = session.entities.get(key);
   if (thing === undefined) return [];
   const concurrent = session.state.conflictsOf(thing);
   return isNodeKey(key) ? [...concurrent, ...violationsOf(key.slice(2), session)] : concurrent;

@@ -1,14 +1,14 @@
 import { StateMachineError } from "../../replication/ports/index.js";
-import { type ClosedEntry, orderClosed } from "./closed-conflicts.js";
+import { type ClosedEntry, compareClosed } from "./closed-conflicts.js";
 import type { Resolver, Strategy } from "./conflict-resolver.js";
 import { REGION_LIMITS } from "./limits.js";
 import type { Session } from "./materialize.js";
-import { REGION_NOTE, type Region, readRegion } from "./region-record.js";
+import { decodeRegion, REGION_NOTE, type Region } from "./region-record.js";
 import type { RegionSettings } from "./region-settings.js";
 import { RegionState } from "./region-state.js";
 import type { RegionStore, TextRecord } from "./region-store.js";
 import type { RegionRules } from "./rules.js";
-import { type FadingSlice, ThingDraft } from "./thing-draft.js";
+import { EntityWriteSet, type GcRange } from "./thing-draft.js";
 
 export interface RegionalOptions {
   readonly rules: RegionRules;
@@ -23,16 +23,16 @@ export function openSession(
   store: RegionStore,
   region: Region,
   { rules, resolver }: RegionalOptions,
-  slice?: FadingSlice,
+  slice?: GcRange,
 ): Session {
-  const things = new ThingDraft(store, region.base, slice);
+  const things = new EntityWriteSet(store, region.base, slice);
   const { self, others, driftMsMax } = region.settings;
   const strategy = strategyOf(region.settings, resolver);
   const { closedConflictsMax } = REGION_LIMITS;
   const options = { self, others, strategy, driftMsMax, closedConflictsMax };
   const state = new RegionState(options, things, rules);
   state.load(region.meta);
-  return { state, things, view: store };
+  return { state, entities: things, view: store };
 }
 
 /**
@@ -57,6 +57,6 @@ export function regionOfNotes(
   const closed = [...notes.values()]
     .filter(({ id }) => id !== REGION_NOTE)
     .map(({ text }) => JSON.parse(text) as ClosedEntry)
-    .sort((a, b) => orderClosed(a, b, rules));
-  return readRegion(note.text, closed);
+    .sort((a, b) => compareClosed(a, b, rules));
+  return decodeRegion(note.text, closed);
 }

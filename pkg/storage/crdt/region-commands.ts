@@ -59,7 +59,7 @@ export function encodeRegionOperation(
     | Exclude<RegionOperation, { readonly op: "receive" }>
     | Omit<Extract<RegionOperation, { readonly op: "receive" }>, "changes">,
 ): EncodedCommand {
-  const lines = [JSON.stringify(headOf(operation))];
+  const lines = [JSON.stringify(headerOf(operation))];
   if (operation.op === "receive") lines.push(...operation.texts);
   const data = Buffer.from(lines.join("\n"));
   if (data.length <= STORAGE_LIMITS.commandBytesMax) return { type: REGION_COMMAND, data };
@@ -69,7 +69,7 @@ export function encodeRegionOperation(
   );
 }
 
-function headOf(
+function headerOf(
   operation: Parameters<typeof encodeRegionOperation>[0],
 ): Readonly<Record<string, unknown>> {
   switch (operation.op) {
@@ -89,8 +89,8 @@ function headOf(
 
 /** @throws ReplicationError `INVALID` naming the bad field */
 export function readRegionOperation(envelope: Envelope, level: number): RegionOperation {
-  const [head = "", ...texts] = asText(envelope.data).split("\n");
-  const fields = toObject(Buffer.from(head));
+  const [header = "", ...texts] = asText(envelope.data).split("\n");
+  const fields = toObject(Buffer.from(header));
   if (fields.op === "publish_schema" && isFeatureEnabled("regionSchema", level))
     return { op: fields.op };
   switch (fields.op) {

@@ -12,34 +12,34 @@ afterEach(closeAll);
 /**
  * Two identical replicas of one region, with entities, tombstones, an open and a closed conflict.
  */
-async function twins(): Promise<readonly [Node, Node, Node]> {
+async function replicas(): Promise<readonly [Node, Node, Node]> {
   const [eu, us] = await pair("manual");
-  const twin = await Node.founded(settingsOf(EU, [EU, US], "manual"));
+  const twin = await Node.bootstrapped(settingsOf(EU, [EU, US], "manual"));
   const both = async (operations: readonly Operation[]) => {
     const command = encodeOperations(operations);
     for (const node of [eu, twin]) await node.run(command);
   };
-  const hear = async () => {
+  const sync = async () => {
     const after = eu.storage.region()?.meta.have.get(US) ?? 0;
     const { texts } = us.storage.regions.changes(US, after, MANY);
     const contains = us.storage.region()?.meta.have ?? new Map();
     const upTo = contains.get(US) ?? 0;
     const receive = { op: "receive", from: US, upTo, contains, texts } as const;
     for (const node of [eu, twin]) await node.run(encodeRegionOperation(receive));
-    await us.hear(eu);
+    await us.pullFrom(eu);
   };
   await both([put("a", { x: 1 }, ["L"]), put("b"), put("c"), link("e", "a", "b")]);
-  await hear();
+  await sync();
   await both([put("a", { x: "eu" }), put("c", { y: "eu" })]);
   await us.write([put("a", { x: "us" }), put("c", { y: "us" })]);
-  await hear();
+  await sync();
   await both([put("c", { y: 0 }), { op: "delete_node", id: "b", detach: true }]);
-  await hear();
+  await sync();
   expect(await twin.storage.digest()).toEqual(await eu.storage.digest());
   return [eu, twin, us];
 }
 
-async function damage(node: Node, ...statements: readonly string[]): Promise<void> {
+async function corrupt(node: Node, ...statements: readonly string[]): Promise<void> {
   await node.storage.close();
   const file = openConnection(join(node.folder, "graph.db"), "write");
   for (const statement of statements) {
@@ -87,8 +87,8 @@ async function recordsOf(node: Node, keys: readonly string[]): Promise<readonly 
 }
 
 test("ST-36 ST-38 MR-20 divergent CRDT metadata and graph records are found and repaired from a replica", async () => {
-  const [eu, twin, us] = await twins();
-  await damage(
+  const [eu, twin, us] = await replicas();
+  await corrupt(
     twin,
     "UPDATE region_things SET text = '[[[\"us\",9,9,0]],[[[0,true]]],[[]],[],[]]' WHERE key = 'n:a'",
     "DELETE FROM region_things WHERE key = 'n:b'",
@@ -123,8 +123,8 @@ test("ST-36 ST-38 MR-20 divergent CRDT metadata and graph records are found and 
 });
 
 test("ST-38 MR-20 a repaired region record takes effect immediately", async () => {
-  const [eu, twin] = await twins();
-  await damage(
+  const [eu, twin] = await replicas();
+  await corrupt(
     twin,
     `UPDATE region_notes SET text = replace(text, '"have":[["eu",3],["us",1]]', '"have":[["eu",9],["us",1]]')
      WHERE id = 'region'`,

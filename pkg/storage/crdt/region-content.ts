@@ -17,47 +17,49 @@ import { repairStore } from "../sqlite/integrity/repair.js";
 import { SqliteContent } from "../sqlite/integrity/sqlite-content.js";
 import type { Repaired } from "../sqlite/model.js";
 import {
+  entityDigestKey,
+  entityRecord,
   noteDigestKey,
   noteRecord,
   type TextRecord,
   textHash,
-  thingDigestKey,
-  thingRecord,
 } from "./region-store.js";
-import { NOTE_COLUMNS, type SqliteRegionStore, THING_COLUMNS } from "./sqlite-regions.js";
+import { ENTITY_COLUMNS, NOTE_COLUMNS, type SqliteRegionStore } from "./sqlite-regions.js";
 
 /** A record covered by the digest: a graph record, an entity's CRDT metadata or a region note. */
-export type RegionThing =
+export type RegionRecord =
   | { readonly kind: "graph"; readonly thing: GraphThing }
   | { readonly kind: "thing" | "note"; readonly row: TextRecord };
 
-const DIGEST_KEY = { thing: thingDigestKey, note: noteDigestKey } as const;
+const DIGEST_KEY = { thing: entityDigestKey, note: noteDigestKey } as const;
 const TABLES = { thing: "region_things", note: "region_notes" } as const;
-const COLUMNS = { thing: THING_COLUMNS, note: NOTE_COLUMNS } as const;
+const COLUMNS = { thing: ENTITY_COLUMNS, note: NOTE_COLUMNS } as const;
 const ID = { thing: "key", note: "id" } as const;
 const SLICE_ROWS_MAX = 256;
 const SLICE_KEYS_MAX = 1_024;
 
 type TextKind = "thing" | "note";
 
-function keyOf(thing: RegionThing): string {
-  return thing.kind === "graph" ? graphKeyOf(thing.thing) : DIGEST_KEY[thing.kind](thing.row.id);
+function keyOf(record: RegionRecord): string {
+  return record.kind === "graph"
+    ? graphKeyOf(record.thing)
+    : DIGEST_KEY[record.kind](record.row.id);
 }
 
-function hashOf(thing: RegionThing): number {
-  if (thing.kind === "graph") return graphShape.hashOf(thing.thing);
-  return textHash(keyOf(thing), thing.row.text, thing.row.version);
+function hashOf(record: RegionRecord): number {
+  if (record.kind === "graph") return graphShape.hashOf(record.thing);
+  return textHash(keyOf(record), record.row.text, record.row.version);
 }
 
-export const regionShape: ContentShape<RegionThing> = {
+export const regionShape: ContentShape<RegionRecord> = {
   keyOf,
   hashOf,
-  storedHashOf: (thing) => (thing.kind === "graph" ? thing.thing.row.hash : thing.row.hash),
-  versionOf: (thing) =>
-    thing.kind === "graph" ? graphShape.versionOf(thing.thing) : thing.row.version,
-  toValue: (thing) => {
-    if (thing.kind === "graph") return graphShape.toValue(thing.thing);
-    const { text, version } = thing.row;
+  storedHashOf: (record) => (record.kind === "graph" ? record.thing.row.hash : record.row.hash),
+  versionOf: (record) =>
+    record.kind === "graph" ? graphShape.versionOf(record.thing) : record.row.version,
+  toValue: (record) => {
+    if (record.kind === "graph") return graphShape.toValue(record.thing);
+    const { text, version } = record.row;
     return { text, version };
   },
 };
@@ -67,7 +69,7 @@ function textKindOf(key: string): TextKind | undefined {
 }
 
 /** Reads the records visible to a connection. No statement is left open when a slice is yielded. */
-export class RegionContent implements ContentSource<RegionThing> {
+export class RegionContent implements ContentSource<RegionRecord> {
   readonly shape = regionShape;
   readonly #connection: Connection;
   readonly #graph: SqliteContent;
@@ -77,15 +79,15 @@ export class RegionContent implements ContentSource<RegionThing> {
     this.#graph = new SqliteContent(connection);
   }
 
-  *records(): Iterable<readonly RegionThing[]> {
+  *records(): Iterable<readonly RegionRecord[]> {
     for (const slice of this.#graph.records()) {
-      yield slice.map((thing) => ({ kind: "graph", thing }));
+      yield slice.map((record) => ({ kind: "graph", thing: record }));
     }
     yield* this.texts("thing");
     yield* this.texts("note");
   }
 
-  *texts(kind: TextKind): Iterable<readonly (RegionThing & { readonly kind: TextKind })[]> {
+  *texts(kind: TextKind): Iterable<readonly (RegionRecord & { readonly kind: TextKind })[]> {
     const slice: Statement = this.#connection.prepare(
       `SELECT rowid AS "rowid", ${COLUMNS[kind]} FROM ${TABLES[kind]} WHERE rowid > ?
        ORDER BY rowid LIMIT ${SLICE_ROWS_MAX}`,
@@ -118,11 +120,11 @@ export class RegionContent implements ContentSource<RegionThing> {
     }
   }
 
-  record(key: string): RegionThing | undefined {
+  record(key: string): RegionRecord | undefined {
     const kind = textKindOf(key);
     if (kind === undefined) {
-      const thing = this.#graph.record(key);
-      return thing === undefined ? undefined : { kind: "graph", thing };
+      const record = this.#graph.record(key);
+      return record === undefined ? undefined : { kind: "graph", thing: record };
     }
     const row = this.#connection
       .prepare(`SELECT ${COLUMNS[kind]} FROM ${TABLES[kind]} WHERE ${ID[kind]} = ?`)
@@ -130,8 +132,8 @@ export class RegionContent implements ContentSource<RegionThing> {
     return row === undefined ? undefined : { kind, row: row as TextRecord };
   }
 
-  isFindable(thing: RegionThing): boolean {
-    return thing.kind !== "graph" || this.#graph.isFindable(thing.thing);
+  isFindable(record: RegionRecord): boolean {
+    return record.kind !== "graph" || this.#graph.isFindable(record.thing);
   }
 
   orphanedEntries(): Iterable<number> {
@@ -153,7 +155,7 @@ export function repairRegion(
   for (const { key, value } of records) {
     const kind = textKindOf(key);
     const id = key.slice(2);
-    if (kind === "thing") store.replaceThing(id, toRecord(thingRecord, id, value));
+    if (kind === "thing") store.replaceEntity(id, toRecord(entityRecord, id, value));
     if (kind === "note") store.changeNote({ ...NO_TEXT, id }, toRecord(noteRecord, id, value));
   }
   const repaired = repairStore(connection, store, graph);
@@ -162,10 +164,10 @@ export function repairRegion(
   for (const kind of ["thing", "note"] as const) {
     const set = connection.prepare(`UPDATE ${TABLES[kind]} SET hash = ? WHERE ${ID[kind]} = ?`);
     for (const slice of content.texts(kind)) {
-      for (const thing of slice) {
-        const hash = hashOf(thing);
-        totals.add(keyOf(thing), hash);
-        if (thing.row.hash !== hash) set.run(hash, thing.row.id);
+      for (const record of slice) {
+        const hash = hashOf(record);
+        totals.add(keyOf(record), hash);
+        if (record.row.hash !== hash) set.run(hash, record.row.id);
       }
     }
   }
@@ -174,7 +176,7 @@ export function repairRegion(
 
 const NO_TEXT: TextRecord = { id: "", text: "", version: 0, hash: 0 };
 
-function toRecord(make: typeof thingRecord, id: string, value: JsonValue): TextRecord | undefined {
+function toRecord(make: typeof entityRecord, id: string, value: JsonValue): TextRecord | undefined {
   if (value === null) return undefined;
   const { text, version } = value as { readonly [name: string]: JsonValue };
   if (typeof text !== "string" || typeof version !== "number") {

@@ -30,12 +30,13 @@ export class WriterRegionLog implements RegionLog {
     if (region === undefined) return undefined;
     const { settings, meta, floor, promotion } = region;
     const { have, known, lost } = meta;
-    const facts = { ...settings, have, known, lost, floor, promotion, clockMs: meta.clock.ms };
-    return this.#rules.hasUnpublishedSchema ? { ...facts, hasUnpublishedSchema: true } : facts;
+    const info = { ...settings, have, known, lost, floor, promotion, clockMs: meta.clock.ms };
+    return this.#rules.hasUnpublishedSchema ? { ...info, hasUnpublishedSchema: true } : info;
   }
 
   changes(origin: RegionId, after: number, limits: ChangeLimits): RetainedChanges {
-    if (after < (this.#rules.region?.floor.get(origin) ?? 0)) throw notKept(origin, after + 1);
+    if (after < (this.#rules.region?.floor.get(origin) ?? 0))
+      throw compactedError(origin, after + 1);
     const page = new Page(origin, after, limits);
     for (const run of this.#runs(origin, after)) if (!page.add(run)) break;
     return { firstSeq: after + 1, texts: page.texts };
@@ -71,7 +72,7 @@ class Page {
 
   /** @returns false once the page is full */
   add({ firstSeq, texts }: Omit<ChangeRun, "origin">): boolean {
-    if (firstSeq > this.#next) throw notKept(this.#origin, this.#next);
+    if (firstSeq > this.#next) throw compactedError(this.#origin, this.#next);
     const { countMax, charsMax } = this.#limits;
     for (let at = this.#next - firstSeq; at < texts.length; at += 1) {
       const text = texts[at] as string;
@@ -85,7 +86,7 @@ class Page {
   }
 }
 
-function notKept(origin: string, seq: number): ReplicationError {
+function compactedError(origin: string, seq: number): ReplicationError {
   return new ReplicationError(
     "COMPACTED",
     `change ${seq} of region "${origin}" is no longer retained`,

@@ -224,7 +224,7 @@ test("MR-15 a given-up region retains no changes, and is readmitted only once it
   expect(await run({ op: "give_up", region: US })).toMatchObject({ ok: true });
   expect(eu.storage.region()?.floor.get(EU)).toBe(1);
   await us.write([put("b")]);
-  expect(await eu.hear(us)).toMatchObject({ applied: 0, stopped: { outcome: "lost" } });
+  expect(await eu.pullFrom(us)).toMatchObject({ applied: 0, stopped: { outcome: "lost" } });
   const empty = new Map<RegionId, number>();
   expect(await run({ op: "readmit", region: US, contains: empty })).toMatchObject({
     code: "CONFLICT",
@@ -236,17 +236,17 @@ test("MR-15 a given-up region retains no changes, and is readmitted only once it
 test("MR-15 changes of a given-up region are still accepted when relayed", async () => {
   const all = [EU, US, AP];
   const [eu, us, ap] = [
-    await Node.founded(settingsOf(EU, all)),
-    await Node.founded(settingsOf(US, all)),
-    await Node.founded(settingsOf(AP, all)),
+    await Node.bootstrapped(settingsOf(EU, all)),
+    await Node.bootstrapped(settingsOf(US, all)),
+    await Node.bootstrapped(settingsOf(AP, all)),
   ];
   await ap.write([put("a")]);
-  await us.hear(ap);
+  await us.pullFrom(ap);
   await eu.run(encodeRegionOperation({ op: "give_up", region: AP }));
   const { texts } = us.storage.regions.changes(AP, 0, MANY);
   const contains = new Map([[AP, 1]]);
-  const passedOn = { op: "receive", upTo: 0, contains, texts } as const;
-  const take = (from: RegionId) => eu.run(encodeRegionOperation({ ...passedOn, from }));
+  const relayed = { op: "receive", upTo: 0, contains, texts } as const;
+  const take = (from: RegionId) => eu.run(encodeRegionOperation({ ...relayed, from }));
   expect(await take(AP)).toMatchObject({ value: { applied: 0, stopped: { outcome: "lost" } } });
   expect(await take(US)).toMatchObject({ value: { applied: 1, stopped: null } });
   expect(await eu.seen(["a"])).toEqual(await ap.seen(["a"]));
@@ -258,7 +258,7 @@ test("MR-24 a write too large to replicate is refused and changes nothing", asyn
   const result = await eu.write([put("a", { value })]);
   expect(result).toMatchObject({ ok: false, code: "TOO_LARGE" });
   expect(await eu.write([put("a", { value: value.slice(100_000) })])).toMatchObject({ ok: true });
-  expect(await us.hear(eu)).toMatchObject({ applied: 1 });
+  expect(await us.pullFrom(eu)).toMatchObject({ applied: 1 });
   expect(await us.seen(["a"])).toEqual(await eu.seen(["a"]));
 });
 
@@ -266,9 +266,9 @@ test("MR-50 the promotion with the highest epoch wins, in any delivery order", a
   const [eu, us] = await pair();
   const promote = (region: RegionId, epoch: number) =>
     encodeRegionOperation({ op: "promote", region, epoch });
-  const told = [promote(EU, 1), promote(US, 2), promote(EU, 2)];
-  for (const command of told) expect(await eu.run(command)).toMatchObject({ ok: true });
-  for (const command of [...told].reverse()) await us.run(command);
+  const commands = [promote(EU, 1), promote(US, 2), promote(EU, 2)];
+  for (const command of commands) expect(await eu.run(command)).toMatchObject({ ok: true });
+  for (const command of [...commands].reverse()) await us.run(command);
   for (const node of [eu, us]) {
     expect(await node.storage.regions.facts()).toMatchObject({
       promotion: { region: US, epoch: 2 },

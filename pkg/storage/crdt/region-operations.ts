@@ -1,7 +1,7 @@
 import { type JsonValue, type RegionId, unreachable } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Counts } from "../apply/state-engine.js";
-import type { Base } from "./base.js";
+import type { BaseWrite } from "./base.js";
 import type { Change } from "./change.js";
 import { isViolation } from "./constraint-violations.js";
 import { REGION_LIMITS } from "./limits.js";
@@ -11,11 +11,11 @@ import type { RegionOperation } from "./region-commands.js";
 import type { Region } from "./region-record.js";
 import type { RegionSettings } from "./region-settings.js";
 import type { RegionState } from "./region-state.js";
-import { type RegionWork, type Told, tell } from "./region-work.js";
+import { type CommandResult, type EncodedChange, encodeLocalChange } from "./region-work.js";
 import { resolveConflict } from "./resolve-conflict.js";
 import type { RegionRules } from "./rules.js";
 import { CLOCK_START } from "./stamp.js";
-import type { FadingSlice } from "./thing-draft.js";
+import type { GcRange } from "./thing-draft.js";
 import { includes, type VersionVector, vectorPairs } from "./version-vector.js";
 
 type Step<Op extends RegionOperation["op"]> = Extract<RegionOperation, { readonly op: Op }>;
@@ -26,12 +26,12 @@ export interface OperationContext {
   readonly wallMs: number;
   readonly counts: Counts;
   readonly rules: RegionRules;
-  open(region: Region, slice?: FadingSlice): Session;
+  open(region: Region, slice?: GcRange): Session;
   /** Writes a change for each index and constraint that none has announced yet. */
-  publishSchema(session: Session): readonly Told[];
+  publishSchema(session: Session): readonly EncodedChange[];
 }
 
-interface Founded extends OperationContext {
+interface BootstrappedContext extends OperationContext {
   readonly region: Region;
 }
 
@@ -42,78 +42,83 @@ interface Founded extends OperationContext {
 export function runRegionOperation(
   operation: RegionOperation,
   context: OperationContext,
-): RegionWork {
-  if (operation.op === "settle") return settle(operation.settings, context);
+): CommandResult {
+  if (operation.op === "settle") return configure(operation.settings, context);
   const { region } = context;
   if (region === undefined) throw refuse("CONFLICT", "the region is not founded yet");
-  const founded = { ...context, region };
+  const bootstrapped = { ...context, region };
   switch (operation.op) {
     case "adopt":
-      return adopt(operation.settings, founded);
+      return adopt(operation.settings, bootstrapped);
     case "receive":
-      return receive(operation, founded);
+      return receive(operation, bootstrapped);
     case "resolve":
-      return resolve(operation, founded);
+      return resolve(operation, bootstrapped);
     case "forget":
-      return forget(operation, founded);
+      return collectTombstones(operation, bootstrapped);
     case "publish_schema":
-      return publishSchema(founded);
+      return publishSchema(bootstrapped);
     case "give_up":
-      return giveUp(operation.region, founded);
+      return giveUp(operation.region, bootstrapped);
     case "promote":
-      return promote(operation, founded);
+      return promote(operation, bootstrapped);
     case "readmit":
-      return readmit(operation, founded);
+      return readmit(operation, bootstrapped);
     default:
       return unreachable(operation);
   }
 }
 
-function settle(settings: RegionSettings, context: OperationContext): RegionWork {
+function configure(settings: RegionSettings, context: OperationContext): CommandResult {
   const { region } = context;
-  if (region === undefined) return found(settings, context);
+  if (region === undefined) return bootstrap(settings, context);
   const { self } = region.settings;
   if (settings.self !== self) {
     throw refuse("CONFLICT", `this is region "${self}"; it cannot become "${settings.self}"`);
   }
   const known = new Map(
-    settings.others.map((other) => [other, region.meta.known.get(other) ?? NOTHING] as const),
+    settings.others.map((other) => [other, region.meta.known.get(other) ?? EMPTY_VECTOR] as const),
   );
-  return settled(settings, known, context, region);
+  return applySettings(settings, known, context, region);
 }
 
 /**
  * Existing data counts as the region's first write. It has no change, so only a snapshot transfers
  * it.
  */
-function found(settings: RegionSettings, context: OperationContext): RegionWork {
+function bootstrap(settings: RegionSettings, context: OperationContext): CommandResult {
   const hasContent = Object.values(context.counts).some((count) => count > 0);
   const clock = hasContent ? context.rules.nextReading(CLOCK_START, context.wallMs) : CLOCK_START;
   const { self } = settings;
-  const base: Base | undefined = hasContent ? { origin: self, seq: 1, ...clock } : undefined;
+  const base: BaseWrite | undefined = hasContent ? { origin: self, seq: 1, ...clock } : undefined;
   const have: VersionVector = new Map(hasContent ? [[self, 1]] : []);
-  const known = new Map(settings.others.map((other) => [other, NOTHING]));
+  const known = new Map(settings.others.map((other) => [other, EMPTY_VECTOR]));
   const meta = { clock, have, known, lost: new Set<RegionId>(), closed: [] };
   const region = { settings, base, meta, floor: have };
-  return { ...context.open(region), told: [], region, value: { op: "settle", outcome: "created" } };
+  return {
+    ...context.open(region),
+    changes: [],
+    region,
+    value: { op: "settle", outcome: "created" },
+  };
 }
 
 /** A change of strategy can change winners, so entities in conflict are materialized again. */
-function settled(
+function applySettings(
   settings: RegionSettings,
   known: ReadonlyMap<RegionId, VersionVector>,
   context: OperationContext,
   before: Region,
-): RegionWork {
+): CommandResult {
   const lost = new Set([...before.meta.lost].filter((other) => known.has(other)));
   const region = { ...before, settings, meta: { ...before.meta, known, lost } };
   const session = context.open(region);
   const isSame = settings.strategy === before.settings.strategy;
-  const keys = isSame ? [] : [...session.things.disputed()].map(({ key }) => key);
-  return { ...session, told: [], region, keys, value: { op: "settle", outcome: "updated" } };
+  const keys = isSame ? [] : [...session.entities.conflicted()].map(({ key }) => key);
+  return { ...session, changes: [], region, keys, value: { op: "settle", outcome: "updated" } };
 }
 
-function adopt(settings: RegionSettings, context: Founded): RegionWork {
+function adopt(settings: RegionSettings, context: BootstrappedContext): CommandResult {
   const { region } = context;
   const { self, others } = region.settings;
   if (!others.includes(settings.self)) {
@@ -130,23 +135,27 @@ function adopt(settings: RegionSettings, context: Founded): RegionWork {
   }
   const known = new Map(
     settings.others.map((other) => {
-      const knows = other === self ? region.meta.have : region.meta.known.get(other);
-      return [other, knows ?? NOTHING] as const;
+      const vector = other === self ? region.meta.have : region.meta.known.get(other);
+      return [other, vector ?? EMPTY_VECTOR] as const;
     }),
   );
-  return settled(settings, known, context, region);
+  return applySettings(settings, known, context, region);
 }
 
-function receive(operation: Step<"receive">, context: Founded): RegionWork {
+function receive(operation: Step<"receive">, context: BootstrappedContext): CommandResult {
   const session = context.open(context.region);
   const { from, upTo, contains } = operation;
   // First, so that a remote definition under the same name is concurrent with the local one.
   const published = context.publishSchema(session);
-  const { told, stopped, clockAheadMs } = receiveChanges(operation, session.state, context.wallMs);
+  const {
+    told: encoded,
+    stopped,
+    clockAheadMs,
+  } = receiveChanges(operation, session.state, context.wallMs);
   if (!session.state.isLost(from)) session.state.learn(from, upTo, contains);
   const have = vectorPairs(session.state.meta.have);
-  const value = { op: "receive", applied: told.length, have, stopped, clockAheadMs };
-  return { ...session, told: [...published, ...told], published, value };
+  const value = { op: "receive", applied: encoded.length, have, stopped, clockAheadMs };
+  return { ...session, changes: [...published, ...encoded], published, value };
 }
 
 /** Applies changes in order, up to the first that cannot be applied yet. */
@@ -156,7 +165,7 @@ function receiveChanges(
   wallMs: number,
 ) {
   const isLost = state.isLost(from);
-  const told: Told[] = [];
+  const encoded: EncodedChange[] = [];
   let clockAheadMs = 0;
   let stopped: JsonValue = null;
   for (let at = 0; at < changes.length && stopped === null; at += 1) {
@@ -164,24 +173,24 @@ function receiveChanges(
     const received = isLost ? LOST : state.receive(change, wallMs);
     if (received.outcome === "applied") {
       clockAheadMs = Math.max(clockAheadMs, received.clockAheadMs);
-      told.push({ change, text: texts[at] as string });
+      encoded.push({ change, text: texts[at] as string });
     } else if (received.outcome !== "known") {
       const missing = "missing" in received ? vectorPairs(received.missing) : [];
       const { origin, seq } = change;
       stopped = { outcome: received.outcome, origin, seq, missing };
     }
   }
-  return { told, stopped, clockAheadMs };
+  return { told: encoded, stopped, clockAheadMs };
 }
 
-function publishSchema(context: Founded): RegionWork {
+function publishSchema(context: BootstrappedContext): CommandResult {
   const session = context.open(context.region);
   const published = context.publishSchema(session);
   const value = { op: "publish_schema", published: published.length };
-  return { ...session, told: published, published, value };
+  return { ...session, changes: published, published, value };
 }
 
-function resolve({ id, choice }: Step<"resolve">, context: Founded): RegionWork {
+function resolve({ id, choice }: Step<"resolve">, context: BootstrappedContext): CommandResult {
   const session = context.open(context.region);
   const conflict = findConflict(id, session);
   if (conflict === undefined) throw refuse("NOT_FOUND", `there is no open conflict "${id}"`);
@@ -193,39 +202,43 @@ function resolve({ id, choice }: Step<"resolve">, context: Founded): RegionWork 
   }
   const write = resolveConflict(conflict, choice);
   if (write === undefined) throw refuse("INVALID", `conflict "${id}" does not offer that choice`);
-  if (write.life && write.revive !== true && !isAlive(write.key, session)) {
+  if (write.existence && write.revive !== true && !isAlive(write.key, session)) {
     throw refuse("CONFLICT", `"${write.key}" is deleted for now; first resolve whether it is`);
   }
-  const told = [tell(session.state.write([write], context.wallMs, "resolved"))];
-  return { ...session, told, value: { op: "resolve", id, outcome: "updated" } };
+  const encoded = [encodeLocalChange(session.state.write([write], context.wallMs, "resolved"))];
+  return { ...session, changes: encoded, value: { op: "resolve", id, outcome: "updated" } };
 }
 
-function isAlive(key: string, { state, things }: Session): boolean {
+function isAlive(key: string, { state, entities: things }: Session): boolean {
   const thing = things.get(key);
   return thing !== undefined && state.conflictResolver.isAlive(thing);
 }
 
-function forget({ beforeMs, after }: Step<"forget">, context: Founded): RegionWork {
+function collectTombstones(
+  { beforeMs, after }: Step<"forget">,
+  context: BootstrappedContext,
+): CommandResult {
   const limit = REGION_LIMITS.forgetMax;
   const session = context.open(context.region, { after, limit });
-  const looked = [...session.things.fading()].map(({ key }) => key);
-  const forgotten = session.state.forget(beforeMs);
-  const next = looked.length < limit ? null : (looked.at(-1) as string);
-  return { ...session, told: [], value: { op: "forget", forgotten, next } };
+  const scanned = [...session.entities.withTombstones()].map(({ key }) => key);
+  const forgotten = session.state.collectTombstones(beforeMs);
+  const next = scanned.length < limit ? null : (scanned.at(-1) as string);
+  return { ...session, changes: [], value: { op: "forget", forgotten, next } };
 }
 
-function giveUp(region: RegionId, context: Founded): RegionWork {
+function giveUp(region: RegionId, context: BootstrappedContext): CommandResult {
   const session = context.open(context.region);
-  if (!context.region.meta.known.has(region)) throw refuse("NOT_FOUND", strange(region));
+  if (!context.region.meta.known.has(region))
+    throw refuse("NOT_FOUND", unknownRegionMessage(region));
   session.state.giveUp(region);
-  return { ...session, told: [], value: { op: "give_up", region } };
+  return { ...session, changes: [], value: { op: "give_up", region } };
 }
 
 /** The highest epoch wins and the greater region name breaks ties, so all regions converge. */
-function promote({ region, epoch }: Step<"promote">, context: Founded): RegionWork {
+function promote({ region, epoch }: Step<"promote">, context: BootstrappedContext): CommandResult {
   const { settings, promotion: before, meta } = context.region;
   if (region !== settings.self && !meta.known.has(region)) {
-    throw refuse("NOT_FOUND", strange(region));
+    throw refuse("NOT_FOUND", unknownRegionMessage(region));
   }
   const isNewer =
     before === undefined ||
@@ -234,22 +247,26 @@ function promote({ region, epoch }: Step<"promote">, context: Founded): RegionWo
   const promotion = isNewer ? { region, epoch } : before;
   const session = context.open(context.region);
   const value = { op: "promote", region: promotion.region, epoch: promotion.epoch };
-  return { ...session, told: [], region: { ...context.region, promotion }, value };
+  return { ...session, changes: [], region: { ...context.region, promotion }, value };
 }
 
-function readmit({ region, contains }: Step<"readmit">, context: Founded): RegionWork {
+function readmit(
+  { region, contains }: Step<"readmit">,
+  context: BootstrappedContext,
+): CommandResult {
   const session = context.open(context.region);
-  if (!context.region.meta.known.has(region)) throw refuse("NOT_FOUND", strange(region));
+  if (!context.region.meta.known.has(region))
+    throw refuse("NOT_FOUND", unknownRegionMessage(region));
   session.state.readmit(region);
   if (!includes(contains, context.region.floor)) {
     throw refuse("CONFLICT", `region "${region}" needs a full copy: what it lacks is not kept`);
   }
-  return { ...session, told: [], value: { op: "readmit", region } };
+  return { ...session, changes: [], value: { op: "readmit", region } };
 }
 
 const LOST = { outcome: "lost" } as const;
 
-function strange(region: RegionId): string {
+function unknownRegionMessage(region: RegionId): string {
   return `region "${region}" is none of the others`;
 }
 
@@ -257,4 +274,4 @@ function refuse(code: ReplicationError["code"], message: string): ReplicationErr
   return new ReplicationError(code, message);
 }
 
-const NOTHING: VersionVector = new Map();
+const EMPTY_VECTOR: VersionVector = new Map();

@@ -10,7 +10,7 @@ import { openSession, type RegionalOptions, regionOfNotes } from "./open-session
 import { RegionContent, regionShape } from "./region-content.js";
 import type { Region } from "./region-record.js";
 import { SqliteRegionStore } from "./sqlite-regions.js";
-import { stampText } from "./stamp.js";
+import { formatHlc } from "./stamp.js";
 import type { Dot } from "./version-vector.js";
 
 export interface ConflictPage<C extends Conflict = Conflict> {
@@ -48,7 +48,7 @@ export class RegionFileReader extends SqliteReader {
    */
   conflicts(after: string, limit: number): ConflictPage {
     checkLimit(limit);
-    return this.#atOnce(() => {
+    return this.#inTransaction(() => {
       const store = this.#store();
       const region = this.region();
       if (region === undefined) return { conflicts: [], next: undefined };
@@ -67,7 +67,7 @@ export class RegionFileReader extends SqliteReader {
   }
 
   conflict(id: string): Conflict | undefined {
-    return this.#atOnce(() => {
+    return this.#inTransaction(() => {
       const region = this.region();
       if (region === undefined) return undefined;
       return findConflict(id, openSession(this.#store(), region, this.#options));
@@ -77,7 +77,7 @@ export class RegionFileReader extends SqliteReader {
   /** The retained closed conflicts, latest first. */
   endedConflicts(after: string, limit: number): ConflictPage<EndedConflict> {
     checkLimit(limit);
-    const entries = this.#atOnce(() => this.region())?.meta.closed ?? [];
+    const entries = this.#inTransaction(() => this.region())?.meta.closed ?? [];
     const start = after === "" ? 0 : entries.findIndex((entry) => closedName(entry) === after) + 1;
     const page = entries.slice(start, start + limit);
     const isLast = start + page.length >= entries.length;
@@ -87,10 +87,11 @@ export class RegionFileReader extends SqliteReader {
 
   /** Hashes every stored record, including the CRDT metadata. */
   override recomputeShards(read?: Int32Array): readonly number[] {
-    return this.#atOnce(() => {
+    return this.#inTransaction(() => {
       const totals = new ContentTotals();
       for (const slice of new RegionContent(this.#connection).records()) {
-        for (const thing of slice) totals.add(regionShape.keyOf(thing), regionShape.hashOf(thing));
+        for (const record of slice)
+          totals.add(regionShape.keyOf(record), regionShape.hashOf(record));
         if (read !== undefined) Atomics.add(read, 0, slice.length);
       }
       return totals.result().sums;
@@ -101,12 +102,12 @@ export class RegionFileReader extends SqliteReader {
     return new SqliteRegionStore(this.#connection);
   }
 
-  #atOnce<T>(body: () => T): T {
+  #inTransaction<T>(body: () => T): T {
     return this.#connection.transaction(body)();
   }
 }
 
 function toEnded({ by, conflict }: ClosedEntry): EndedConflict {
   const { origin, seq } = by;
-  return { ...conflict, endedBy: { origin, seq, clock: stampText(by) } };
+  return { ...conflict, endedBy: { origin, seq, clock: formatHlc(by) } };
 }

@@ -1,6 +1,6 @@
 import type { RegionId } from "../../base/index.js";
 import type { Promotion } from "../../replication/ports/index.js";
-import type { Base } from "./base.js";
+import type { BaseWrite } from "./base.js";
 import type { ClosedEntry } from "./closed-conflicts.js";
 import type { RegionSettings } from "./region-settings.js";
 import type { RegionMeta } from "./region-state.js";
@@ -9,7 +9,7 @@ import { type VersionVector, vectorPairs } from "./version-vector.js";
 /** The metadata of a bootstrapped region, apart from its entities and changes. */
 export interface Region {
   readonly settings: RegionSettings;
-  readonly base: Base | undefined;
+  readonly base: BaseWrite | undefined;
   readonly meta: RegionMeta;
   /** Changes up to this version vector have been dropped, because every region has them. */
   readonly floor: VersionVector;
@@ -24,7 +24,7 @@ type Pairs = readonly (readonly [RegionId, number])[];
 
 interface RegionData {
   readonly settings: RegionSettings;
-  readonly base?: Base | undefined;
+  readonly base?: BaseWrite | undefined;
   readonly clock: readonly [ms: number, counter: number];
   readonly have: Pairs;
   readonly known: readonly (readonly [RegionId, Pairs])[];
@@ -34,7 +34,7 @@ interface RegionData {
 }
 
 /** Omits the closed conflicts, which are stored in one note each. */
-export function regionText({ settings, base, meta, floor, promotion }: Region): string {
+export function encodeRegion({ settings, base, meta, floor, promotion }: Region): string {
   const known = [...meta.known].sort(([a], [b]) => (a < b ? -1 : 1));
   return JSON.stringify({
     settings,
@@ -49,7 +49,7 @@ export function regionText({ settings, base, meta, floor, promotion }: Region): 
 }
 
 /** @param text - the output of `encodeRegion` */
-export function readRegion(text: string, closed: readonly ClosedEntry[]): Region {
+export function decodeRegion(text: string, closed: readonly ClosedEntry[]): Region {
   const data = JSON.parse(text) as RegionData;
   const [ms, counter] = data.clock;
   return {

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
 import type { Change } from "./change.js";
-import { changeText, parseChange } from "./change-text.js";
+import { encodeChange, parseChange } from "./change-text.js";
 import type { Image, Strategy } from "./conflict-resolver.js";
-import { MemoryThings } from "./memory-things.js";
+import { MemoryEntityStore } from "./memory-things.js";
 import { RegionState } from "./region-state.js";
 import { type Choice, resolveConflict } from "./resolve-conflict.js";
 import { REGION_RULES } from "./rules.js";
-import { type ThingWrite, writeBetween } from "./write-change.js";
+import { diffImages, type EntityWrite } from "./write-change.js";
 
 const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name)) as [
   RegionId,
@@ -19,25 +19,25 @@ const HOUR_MS = 3_600_000;
 function region(self: RegionId, strategy: Strategy = "last_write_wins", all = [EU, US]) {
   const others = all.filter((other) => other !== self);
   const options = { self, others, strategy, driftMsMax: 1_000, closedConflictsMax: 100 };
-  return new RegionState(options, new MemoryThings(), REGION_RULES);
+  return new RegionState(options, new MemoryEntityStore(), REGION_RULES);
 }
 
 const pair = (strategy?: Strategy) => [region(EU, strategy), region(US, strategy)] as const;
-const properties = (values: Record<string, JsonValue | undefined>): ThingWrite["properties"] =>
+const properties = (values: Record<string, JsonValue | undefined>): EntityWrite["properties"] =>
   new Map(Object.entries(values));
-const set = (key: string, values: Record<string, JsonValue | undefined>): ThingWrite => ({
+const set = (key: string, values: Record<string, JsonValue | undefined>): EntityWrite => ({
   key,
-  life: true,
+  existence: true,
   properties: properties(values),
 });
-const add = (key: string, name: string, by: number): ThingWrite => ({
+const add = (key: string, name: string, by: number): EntityWrite => ({
   key,
-  life: true,
+  existence: true,
   increments: new Map([[name, by]]),
 });
-const remove = (key: string): ThingWrite => ({ key, life: false });
-const edge = (id: string, from: string, to: string): ThingWrite =>
-  writeBetween(`e:${id}`, undefined, {
+const remove = (key: string): EntityWrite => ({ key, existence: false });
+const edge = (id: string, from: string, to: string): EntityWrite =>
+  diffImages(`e:${id}`, undefined, {
     labels: [],
     properties: {},
     shape: { from, to, type: "KNOWS" },
@@ -147,9 +147,9 @@ test("MR-5 a resolver merges all versions; if it throws, the latest wins", () =>
 
 test("MR-6 adding a label wins over a concurrent removal", () => {
   const [eu, us] = pair();
-  us.receive(eu.write([{ key: "n:a", life: true, labels: new Map([["L", true]]) }], 1), 1);
-  const away = eu.write([{ key: "n:a", life: true, labels: new Map([["L", false]]) }], 9);
-  const again = us.write([{ key: "n:a", life: true, labels: new Map([["L", true]]) }], 2);
+  us.receive(eu.write([{ key: "n:a", existence: true, labels: new Map([["L", true]]) }], 1), 1);
+  const away = eu.write([{ key: "n:a", existence: true, labels: new Map([["L", false]]) }], 9);
+  const again = us.write([{ key: "n:a", existence: true, labels: new Map([["L", true]]) }], 2);
   exchange(eu, away, us, again);
   for (const state of [eu, us]) expect(state.image("n:a")?.labels).toEqual(["L"]);
 });
@@ -273,16 +273,16 @@ test("MR-14 a tombstone is collected only once it is causally stable", () => {
     us.receive(change, 2);
     ap.receive(change, 2);
   }
-  expect(eu.forget(HOUR_MS)).toBe(0);
+  expect(eu.collectTombstones(HOUR_MS)).toBe(0);
   expect(eu.learn(US, 0, us.meta.have)).toBe(true);
-  expect(eu.forget(HOUR_MS)).toBe(0);
+  expect(eu.collectTombstones(HOUR_MS)).toBe(0);
   const unseen = ap.write([set("n:c", {})], 3);
   expect(eu.learn(AP, 1, ap.meta.have)).toBe(false);
-  expect(eu.forget(HOUR_MS)).toBe(0);
+  expect(eu.collectTombstones(HOUR_MS)).toBe(0);
   eu.receive(unseen, 3);
   expect(eu.learn(AP, 1, ap.meta.have)).toBe(true);
-  expect(eu.forget(1)).toBe(0);
-  expect(eu.forget(HOUR_MS)).toBe(1);
+  expect(eu.collectTombstones(1)).toBe(0);
+  expect(eu.collectTombstones(HOUR_MS)).toBe(1);
 });
 
 test("MR-14 a tombstone that is in conflict, or referenced by an edge, is retained", () => {
@@ -292,7 +292,7 @@ test("MR-14 a tombstone that is in conflict, or referenced by an edge, is retain
   const writes = us.write([set("n:a", { x: 1 }), edge("e", "b", "c")], 2);
   exchange(eu, deletion, us, writes);
   eu.learn(US, 1, us.meta.have);
-  expect(eu.forget(HOUR_MS)).toBe(0);
+  expect(eu.collectTombstones(HOUR_MS)).toBe(0);
   expect(eu.conflicts()).toHaveLength(2);
 });
 
@@ -302,7 +302,7 @@ test("MR-15 a given-up region still blocks tombstone GC, since its older writes 
   const deletion = eu.write([remove("n:a")], 2);
   eu.giveUp(US);
   expect(eu.stable().get(EU)).toBe(2);
-  expect(eu.forget(HOUR_MS)).toBe(0);
+  expect(eu.collectTombstones(HOUR_MS)).toBe(0);
   exchange(eu, deletion, us, old);
   for (const state of [eu, us]) {
     expect(state.image("n:a")).toBeUndefined();
@@ -358,7 +358,7 @@ test("MR-17 a change round-trips through its codec, and a malformed one is INVAL
   eu.write([add("n:a", "x", 2)], 3);
   const writes = [set("n:a", { x: 1, __proto__x: null, y: undefined }), remove("n:b")];
   const change = eu.write([...writes, edge("e", "a", "a"), add("n:c", "k", -1)], 4);
-  const data = JSON.parse(changeText(change));
+  const data = JSON.parse(encodeChange(change));
   expect(parseChange(data)).toEqual(change);
   const wrong: readonly Record<string, unknown>[] = [
     { origin: "a b" },

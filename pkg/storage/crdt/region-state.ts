@@ -15,28 +15,28 @@
 import { invariant, type RegionId } from "../../base/index.js";
 import type { Change } from "./change.js";
 import { ClosedConflicts, type ClosedEntry } from "./closed-conflicts.js";
-import { type ClosedConflict, type Conflict, conflictsOf, endConflict } from "./conflict.js";
+import { type ClosedConflict, type Conflict, conflictsOf, endpointConflict } from "./conflict.js";
 import { ConflictResolver, type Image, type Strategy } from "./conflict-resolver.js";
-import { mergeThing } from "./merge-change.js";
-import { stableVector, withoutForgotten } from "./retention.js";
+import { mergeEntity } from "./merge-change.js";
+import { stableVector, withoutStableTombstones } from "./retention.js";
 import type { RegionRules } from "./rules.js";
 import { CLOCK_START, type ClockReading, observe } from "./stamp.js";
-import { emptyThing, isEdgeKey, isNodeKey, type Thing } from "./thing.js";
+import { type Entity, emptyEntity, isEdgeKey, isNodeKey } from "./thing.js";
 import { covers, type Dot, join, type VersionVector } from "./version-vector.js";
-import { makeChange, type ThingWrite } from "./write-change.js";
+import { type EntityWrite, makeChange } from "./write-change.js";
 
 /** Entity storage. All calls are synchronous and belong to one transaction. */
-export interface ThingStore {
-  get(key: string): Thing | undefined;
-  set(key: string, thing: Thing | undefined): void;
+export interface EntityStore {
+  get(key: string): Entity | undefined;
+  set(key: string, thing: Entity | undefined): void;
   /** Edges, including deleted ones, with a version that references the node. No duplicates. */
-  edgesAt(nodeId: string): Iterable<Thing>;
+  edgesAt(nodeId: string): Iterable<Entity>;
   /** A superset of the entities that contain tombstones. No duplicates. */
-  fading(): Iterable<Thing>;
+  withTombstones(): Iterable<Entity>;
   /**
    * A superset of the entities in conflict and the edges with a deleted endpoint. No duplicates.
    */
-  disputed(): Iterable<Thing>;
+  conflicted(): Iterable<Entity>;
 }
 
 export interface RegionOptions {
@@ -62,7 +62,7 @@ export type Received =
   /** The change originated here (`echo`), or in an unknown region (`stranger`). */
   | { readonly outcome: "echo" | "stranger" };
 
-const NOBODY: ReadonlySet<RegionId> = new Set();
+const NO_REGIONS: ReadonlySet<RegionId> = new Set();
 
 /** Region-wide state that is committed atomically with the entities. */
 export interface RegionMeta {
@@ -82,7 +82,7 @@ export interface RegionMeta {
 export class RegionState {
   readonly #options: RegionOptions;
   readonly #rules: RegionRules;
-  readonly #store: ThingStore;
+  readonly #store: EntityStore;
   readonly #closed: ClosedConflicts;
   readonly conflictResolver: ConflictResolver;
   #clock: ClockReading = CLOCK_START;
@@ -92,7 +92,7 @@ export class RegionState {
   #known = new Map<RegionId, VersionVector>();
   #lost: ReadonlySet<RegionId> = new Set();
 
-  constructor(options: RegionOptions, store: ThingStore, rules: RegionRules) {
+  constructor(options: RegionOptions, store: EntityStore, rules: RegionRules) {
     invariant(!options.others.includes(options.self), "a region is not listed in its own others");
     this.#options = options;
     this.#rules = rules;
@@ -127,7 +127,7 @@ export class RegionState {
    * @returns the change to send to the other regions
    */
   write(
-    writes: readonly ThingWrite[],
+    writes: readonly EntityWrite[],
     wallMs: number,
     how: ClosedConflict["how"] = "overwritten",
   ): Change {
@@ -140,7 +140,7 @@ export class RegionState {
       seen: this.#have,
       conflictResolver: this.conflictResolver,
       how,
-      lookUp: (key) => this.#store.get(key),
+      getEntity: (key) => this.#store.get(key),
     });
     this.#apply(change);
     return change;
@@ -209,15 +209,15 @@ export class RegionState {
    * Collects causally stable tombstones older than `beforeMs`.
    * @returns the number of entities changed
    */
-  forget(beforeMs: number): number {
-    const stable = stableVector(this.#have, this.#known, NOBODY);
+  collectTombstones(beforeMs: number): number {
+    const stable = stableVector(this.#have, this.#known, NO_REGIONS);
     const retention = { stable, beforeMs, rules: this.#rules };
     let changed = 0;
-    const edgesFirst = [...this.#store.fading()].sort(
+    const edgesFirst = [...this.#store.withTombstones()].sort(
       (a, b) => Number(isEdgeKey(b.key)) - Number(isEdgeKey(a.key)),
     );
     for (const thing of edgesFirst) {
-      const left = withoutForgotten(thing, retention, () => this.#isHeld(thing));
+      const left = withoutStableTombstones(thing, retention, () => this.#isReferenced(thing));
       if (left === thing) continue;
       this.#store.set(thing.key, left);
       changed += 1;
@@ -237,10 +237,10 @@ export class RegionState {
 
   /** All open conflicts. */
   conflicts(): readonly Conflict[] {
-    return [...this.#store.disputed()].flatMap((thing) => this.conflictsOf(thing));
+    return [...this.#store.conflicted()].flatMap((thing) => this.conflictsOf(thing));
   }
 
-  conflictsOf(thing: Thing): readonly Conflict[] {
+  conflictsOf(thing: Entity): readonly Conflict[] {
     const own = conflictsOf(thing, this.conflictResolver);
     if (!isEdgeKey(thing.key) || !this.conflictResolver.isAlive(thing)) return own;
     const { from, to } = this.conflictResolver.image(thing).shape as unknown as {
@@ -249,15 +249,15 @@ export class RegionState {
     };
     const ends = [...new Set([from, to])].map((id) => {
       const end = this.#store.get(`n:${id}`);
-      return end === undefined ? undefined : endConflict(thing, end, this.conflictResolver);
+      return end === undefined ? undefined : endpointConflict(thing, end, this.conflictResolver);
     });
     return [...own, ...ends.filter((conflict) => conflict !== undefined)];
   }
 
   #apply(change: Change): void {
-    for (const written of change.things) {
-      const thing = this.#store.get(written.key) ?? emptyThing(written.key);
-      this.#store.set(written.key, mergeThing(thing, change, written, this.#rules));
+    for (const written of change.entities) {
+      const thing = this.#store.get(written.key) ?? emptyEntity(written.key);
+      this.#store.set(written.key, mergeEntity(thing, change, written, this.#rules));
     }
     this.#closed.add(change);
     this.#have = this.#withDot(this.#have, change);
@@ -276,7 +276,7 @@ export class RegionState {
   }
 
   /** A node's tombstone is retained while any edge, even a deleted one, references it. */
-  #isHeld(thing: Thing): boolean {
+  #isReferenced(thing: Entity): boolean {
     if (!isNodeKey(thing.key)) return false;
     for (const _edge of this.#store.edgesAt(thing.key.slice(2))) return true;
     return false;

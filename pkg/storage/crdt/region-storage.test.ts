@@ -72,11 +72,11 @@ const commands = fc.array(fc.array(operations, { minLength: 1, maxLength: 3 }), 
 
 test("MR-18 a single region behaves like a plain graph, before and after bootstrap", async () => {
   await fc.assert(
-    fc.asyncProperty(commands, fc.boolean(), async (list, isFounded) => {
+    fc.asyncProperty(commands, fc.boolean(), async (list, isBootstrapped) => {
       const node = await Node.open();
       const graph = createMemoryStorage();
       const entries = new Entries();
-      if (isFounded) {
+      if (isBootstrapped) {
         await node.run(encodeRegionOperation({ op: "settle", settings: settingsOf(EU) }));
         graph.applyBatch([entries.other("noop")]);
       }
@@ -98,7 +98,8 @@ test("MR-18 a single region behaves like a plain graph, before and after bootstr
       expect((await node.storage.changes(NO_POSITION.index, 100)).filter(isWrite)).toEqual(
         changes.filter(isWrite),
       );
-      if (!isFounded) expect((await node.storage.digest()).shards).toEqual(graph.digest().shards);
+      if (!isBootstrapped)
+        expect((await node.storage.digest()).shards).toEqual(graph.digest().shards);
       await node.isConsistent();
     }),
     { numRuns: 40 },
@@ -113,14 +114,14 @@ test("MR-19 a remote write is applied once, with all its effects", async () => {
   const [eu, us] = await pair();
   await eu.write([put("a", { x: 1 }, ["L"]), put("b"), link("e", "a", "b")]);
   await eu.write([{ op: "patch_node", id: "a", properties: { y: [2] } }]);
-  expect(await us.hear(eu)).toMatchObject({ applied: 2, have: [["eu", 2]], stopped: null });
-  expect(await us.hear(eu)).toMatchObject({ applied: 0 });
+  expect(await us.pullFrom(eu)).toMatchObject({ applied: 2, have: [["eu", 2]], stopped: null });
+  expect(await us.pullFrom(eu)).toMatchObject({ applied: 0 });
   const all = ["a", "b", "e"];
   expect(await us.seen(all)).toEqual(await eu.seen(all));
   const [change] = await us.storage.changes(NO_POSITION.index, 10);
   expect(change?.effects.map(({ kind }) => kind)).toEqual(["node_put", "node_put", "edge_put"]);
-  const found = await us.storage.findNodes({ label: "L", limit: 5 }, NO_POSITION);
-  expect(found.items.map(({ id }) => id)).toEqual(["a"]);
+  const items = await us.storage.findNodes({ label: "L", limit: 5 }, NO_POSITION);
+  expect(items.items.map(({ id }) => id)).toEqual(["a"]);
   await us.write([{ op: "delete_node", id: "b", detach: true }]);
   await exchange(eu, us);
   expect(await eu.seen(all)).toEqual(await us.seen(all));
@@ -160,7 +161,7 @@ test("MR-20 nodes of a region have the same digest, however entries are batched"
   const entries = new Entries();
   const log = [entries.plain(encodeRegionOperation({ op: "settle", settings: settingsOf(US) }))];
   await eu.write([put("a", { x: 1 }), put("b")]);
-  await us.hear(eu);
+  await us.pullFrom(eu);
   const other = await Node.open();
   const texts = eu.storage.regions.changes(EU, 0, MANY).texts;
   const contains = new Map([[EU, 1]]);
@@ -280,7 +281,7 @@ test("MR-14 changes that every region has are dropped, and reading them is COMPA
 });
 
 test("MR-25 the region log includes uncommitted changes, also through a message port", async () => {
-  const node = await Node.founded(settingsOf(EU), new VirtualTime());
+  const node = await Node.bootstrapped(settingsOf(EU), new VirtualTime());
   const { port1, port2 } = new MessageChannel();
   serveStateMachine(port1, node.storage);
   const remote = connectStateMachine(port2).regions as RegionLog;
@@ -298,15 +299,15 @@ test("MR-25 the region log includes uncommitted changes, also through a message 
       floor: new Map(),
       clockMs: Date.parse("2026-01-02T03:04:05Z"),
     });
-    const told = async (after: number, countMax: number) => {
+    const readKeys = async (after: number, countMax: number) => {
       const { firstSeq, texts } = await log.changes(EU, after, { countMax, charsMax: 1_000_000 });
       return [firstSeq, ...texts.map((text) => JSON.parse(text).things[0].key)];
     };
-    expect(await told(0, 10)).toEqual([1, "n:a", "n:b", "n:c", "n:d"]);
-    expect(await told(1, 2)).toEqual([2, "n:b", "n:c"]);
-    expect(await told(2, 10)).toEqual([3, "n:c", "n:d"]);
-    expect(await told(3, 10)).toEqual([4, "n:d"]);
-    expect(await told(4, 10)).toEqual([5]);
+    expect(await readKeys(0, 10)).toEqual([1, "n:a", "n:b", "n:c", "n:d"]);
+    expect(await readKeys(1, 2)).toEqual([2, "n:b", "n:c"]);
+    expect(await readKeys(2, 10)).toEqual([3, "n:c", "n:d"]);
+    expect(await readKeys(3, 10)).toEqual([4, "n:d"]);
+    expect(await readKeys(4, 10)).toEqual([5]);
   }
   port1.close();
 });
@@ -354,7 +355,7 @@ test("MR-23 a resolver combined with worker threads is refused before the file i
 
 test("MR-21 each node reports a new conflict once, and not again on later writes", async () => {
   const [eu, us] = await pair("manual");
-  const news = (node: Node, after: number) => {
+  const notifications = (node: Node, after: number) => {
     const { total, notices } = node.storage.conflictNews(after);
     return [total, ...notices.map(({ key, kind }) => `${kind} ${key}`)];
   };
@@ -366,14 +367,14 @@ test("MR-21 each node reports a new conflict once, and not again on later writes
   await us.write([link("f", "b", "a")]);
   await exchange(eu, us);
   for (const node of [eu, us]) {
-    const [total, ...kinds] = news(node, 0);
+    const [total, ...kinds] = notifications(node, 0);
     expect([total, kinds.sort()]).toEqual([3, ["edge_end e:f", "value n:a", "value n:a"]]);
-    expect(news(node, 2)).toHaveLength(2);
-    expect(news(node, 3)).toEqual([3]);
+    expect(notifications(node, 2)).toHaveLength(2);
+    expect(notifications(node, 3)).toEqual([3]);
   }
   await us.write([{ op: "patch_node", id: "a", properties: { z: 1 } }]);
   await exchange(eu, us);
-  expect(news(eu, 3)).toEqual([3]);
+  expect(notifications(eu, 3)).toEqual([3]);
   expect(eu.storage.conflictNews(0).strategy).toBe("manual");
 });
 
@@ -382,7 +383,7 @@ test("MR-18 a plain graph snapshot can be restored over a region and bootstrappe
   const folder = mkdtempSync(join(tmpdir(), "region-"));
   const graph = await openSqliteStorage({ path: join(folder, "graph.db"), threads: "single" });
   await graph.applyBatch([entries.command([put("a", { x: 1 }, ["L"])])]);
-  const node = await Node.founded(settingsOf(EU));
+  const node = await Node.bootstrapped(settingsOf(EU));
   await node.write([put("b")]);
   const copy = await graph.snapshot();
   expect(await node.storage.restore(copy.chunks())).toEqual(await graph.getWALPosition());
@@ -405,7 +406,7 @@ test("MR-5 MR-23 a resolver runs on every node, and a node without it fails to o
   const resolver: Resolver = ({ versions }) => versions.map(({ value }) => value);
   const settings = (self: RegionId) => settingsOf(self, [EU, US], "resolver");
   const open = () => mkdtempSync(join(tmpdir(), "region-"));
-  const found = async (self: RegionId) => {
+  const items = async (self: RegionId) => {
     const folder = open();
     const path = join(folder, "graph.db");
     const node = new Node(await openRegionStorage({ path, resolver }), folder);
@@ -413,7 +414,7 @@ test("MR-5 MR-23 a resolver runs on every node, and a node without it fails to o
     await node.run(encodeRegionOperation({ op: "settle", settings: settings(self) }));
     return node;
   };
-  const [eu, us] = [await found(EU), await found(US)];
+  const [eu, us] = [await items(EU), await items(US)];
   await eu.write([put("a", { x: "eu" })]);
   await us.write([put("a", { x: "us" })]);
   await exchange(eu, us);

@@ -17,22 +17,22 @@ export interface TextRecord {
  */
 export const Mark = {
   /** Contains a tombstone, so it is a candidate for GC. */
-  fading: 1,
+  hasTombstone: 1,
   /** Has conflicting versions. */
-  disputed: 2,
+  conflicted: 2,
   /** A live edge that is invisible because an endpoint is deleted. */
   hidden: 4,
   /** A node that violates a constraint. */
   violating: 8,
 } as const;
 
-export interface ThingPlace {
+export interface EntityIndexing {
   /** A bit mask of `Mark` values. */
   readonly marks: number;
   /** For an edge: the nodes that its versions newly reference. */
-  readonly newEnds: readonly string[];
+  readonly addedEndpoints: readonly string[];
   /** For an edge: the nodes that no version references any longer. */
-  readonly oldEnds: readonly string[];
+  readonly removedEndpoints: readonly string[];
 }
 
 /** Consecutive encoded changes of one region. */
@@ -49,15 +49,15 @@ export interface ChangeRun {
 export interface RegionStore extends GraphStore {
   /** Named and unnamed indexes and constraints, in no particular order. */
   allIndexes(): Iterable<IndexRecord>;
-  thing(key: string): TextRecord | undefined;
-  changeThing(
+  entity(key: string): TextRecord | undefined;
+  changeEntity(
     before: TextRecord | undefined,
     after: TextRecord | undefined,
-    place: ThingPlace,
+    place: EntityIndexing,
   ): void;
   /** Runs `body`, which changes each entity once at most, reads none and changes no index. */
   batchInserts?(body: () => void): void;
-  markThing(key: string, marks: number): void;
+  markEntity(key: string, marks: number): void;
   /**
    * Keys of the edges, including deleted and hidden ones, with a version that references the node.
    */
@@ -72,7 +72,7 @@ export interface RegionStore extends GraphStore {
 }
 
 /** The key of an entity's CRDT metadata in the digest and in replica comparisons. */
-export function thingDigestKey(key: string): string {
+export function entityDigestKey(key: string): string {
   return `r:${key}`;
 }
 
@@ -84,8 +84,8 @@ export function textHash(digestKey: string, text: string, version: number): numb
   return contentHash(`${digestKey}\0${text}\0${version}`);
 }
 
-export function thingRecord(key: string, text: string, version: number): TextRecord {
-  return { id: key, text, version, hash: textHash(thingDigestKey(key), text, version) };
+export function entityRecord(key: string, text: string, version: number): TextRecord {
+  return { id: key, text, version, hash: textHash(entityDigestKey(key), text, version) };
 }
 
 export function noteRecord(id: string, text: string, version: number): TextRecord {

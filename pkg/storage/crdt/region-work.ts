@@ -3,46 +3,46 @@ import { ReplicationError } from "../../replication/errors.js";
 import type { WriteSet } from "../graph/write-set.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Change } from "./change.js";
-import { changeText } from "./change-text.js";
+import { encodeChange } from "./change-text.js";
 import type { Session } from "./materialize.js";
 import type { Region } from "./region-record.js";
 
 /** An applied change with its encoded form. */
-export interface Told {
+export interface EncodedChange {
   readonly change: Change;
   readonly text: string;
 }
 
 /** The uncommitted result of one command in a bootstrapped region. */
-export interface RegionWork extends Session {
-  readonly told: readonly Told[];
+export interface CommandResult extends Session {
+  readonly changes: readonly EncodedChange[];
   /** The changes that announce an existing index or constraint. */
-  readonly published?: readonly Told[] | undefined;
+  readonly published?: readonly EncodedChange[] | undefined;
   readonly value: JsonValue;
   /** Set if the command changed the region's settings or promotion. */
   readonly region?: Region | undefined;
   /** Unchanged entities that must also be materialized again. */
   readonly keys?: readonly string[] | undefined;
   /** The graph write set of a client command. */
-  readonly draft?: WriteSet | undefined;
+  readonly writeSet?: WriteSet | undefined;
 }
 
 /** Bytes of a `receive` command reserved for its header line. */
-const HEAD_BYTES = 64 * 1024;
+const HEADER_BYTES = 64 * 1024;
 
 /**
  * Encodes a local change for replication.
  * @throws ReplicationError `TOO_LARGE` if it would not fit in a `receive` command; `CONFLICT` if
  * the region's increment total is no longer a safe integer
  */
-export function tell(change: Change): Told {
-  for (const { key, runs } of change.things) {
+export function encodeLocalChange(change: Change): EncodedChange {
+  for (const { key, runs } of change.entities) {
     for (const [name, { total }] of runs) {
       if (!Number.isSafeInteger(total)) throw overflow(key, name);
     }
   }
-  const text = changeText(change);
-  const bytesMax = STORAGE_LIMITS.commandBytesMax - HEAD_BYTES;
+  const text = encodeChange(change);
+  const bytesMax = STORAGE_LIMITS.commandBytesMax - HEADER_BYTES;
   if (text.length * 3 > bytesMax && Buffer.byteLength(text) > bytesMax) {
     throw new ReplicationError(
       "TOO_LARGE",

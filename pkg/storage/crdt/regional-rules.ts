@@ -16,15 +16,15 @@ import { GraphRules } from "../graph/graph-rules.js";
 import { type IndexRecord, indexId } from "../graph/records.js";
 import { WriteSet } from "../graph/write-set.js";
 import type { DigestSums } from "../integrity/digest-sums.js";
-import { type ClosedEntry, closedBetween, closedName } from "./closed-conflicts.js";
-import { type ConflictNews, ConflictNewsKeeper } from "./conflict-news.js";
+import { type ClosedEntry, closedName, diffClosed } from "./closed-conflicts.js";
+import { type ConflictNews, ConflictNotificationBuffer } from "./conflict-news.js";
 import { REGION_LIMITS } from "./limits.js";
 import { materialize, type Session } from "./materialize.js";
 import { openSession, type RegionalOptions, regionOfNotes } from "./open-session.js";
 import { PendingChanges } from "./pending-changes.js";
 import { REGION_COMMAND, readRegionOperation } from "./region-commands.js";
 import { runRegionOperation } from "./region-operations.js";
-import { CLOSED_NOTE, REGION_NOTE, type Region, regionText } from "./region-record.js";
+import { CLOSED_NOTE, encodeRegion, REGION_NOTE, type Region } from "./region-record.js";
 import {
   type ChangeRun,
   noteDigestKey,
@@ -32,13 +32,13 @@ import {
   type RegionStore,
   type TextRecord,
 } from "./region-store.js";
-import { type RegionWork, type Told, tell } from "./region-work.js";
+import { type CommandResult, type EncodedChange, encodeLocalChange } from "./region-work.js";
 import { schemaKeyOf, schemaWrites, unpublishedSchema } from "./schema-replication.js";
-import type { FadingSlice } from "./thing-draft.js";
+import type { GcRange } from "./thing-draft.js";
 import { join } from "./version-vector.js";
 import { ViolationMarks } from "./violation-marks.js";
-import type { ThingWrite } from "./write-change.js";
-import { writesOfDraft } from "./writes-of-draft.js";
+import type { EntityWrite } from "./write-change.js";
+import { toEntityWrites } from "./writes-of-draft.js";
 
 /** Replaces effects that are too large for the change stream. Remote changes cannot be refused. */
 const OMITTED = '[{"kind":"omitted"}]';
@@ -52,7 +52,7 @@ export class RegionalRules implements StateRules {
   readonly #graph: GraphRules;
   readonly #options: RegionalOptions;
   readonly #pending = new PendingChanges();
-  readonly #news = new ConflictNewsKeeper();
+  readonly #notifications = new ConflictNotificationBuffer();
   #region: Region | undefined;
   #note: TextRecord | undefined;
   /** The index of the entry that last changed the region, while its note is not yet re-encoded. */
@@ -95,7 +95,7 @@ export class RegionalRules implements StateRules {
   }
 
   conflictNews(after: number): ConflictNews {
-    return { ...this.#news.since(after), strategy: this.#region?.settings.strategy };
+    return { ...this.#notifications.since(after), strategy: this.#region?.settings.strategy };
   }
 
   /** Buffered changes of one origin, local or remote. */
@@ -160,22 +160,23 @@ export class RegionalRules implements StateRules {
     const region = this.#region;
     if (region === undefined) return this.#graph.prepareCommand(command, version);
     if (command.refusal !== undefined) return refusedCommand(command.refusal);
-    const draft = new WriteSet(this.#store);
-    const applied = runToCompletion(applyOperations(draft, command, version, this.level));
+    const writeSet = new WriteSet(this.#store);
+    const applied = runToCompletion(applyOperations(writeSet, command, version, this.level));
     if ("code" in applied) return refusedCommand(applied);
     return this.#orRefused(() => {
       const session = this.#open(region);
       const published = this.#publishSchema(session, command.timestampMs);
-      const writes = writesOfDraft(draft, session);
-      if (isFeatureEnabled("regionSchema", this.level)) writes.push(...schemaWrites(draft));
-      const told = [...published];
-      if (writes.length > 0) told.push(tell(session.state.write(writes, command.timestampMs)));
+      const writes = toEntityWrites(writeSet, session);
+      if (isFeatureEnabled("regionSchema", this.level)) writes.push(...schemaWrites(writeSet));
+      const changes = [...published];
+      if (writes.length > 0)
+        changes.push(encodeLocalChange(session.state.write(writes, command.timestampMs)));
       const value = applied as unknown as JsonValue;
-      return this.#prepared({ ...session, told, published, value, draft }, version);
+      return this.#prepared({ ...session, changes, published, value, writeSet }, version);
     });
   }
 
-  #unpublishedSchema(): readonly ThingWrite[] {
+  #unpublishedSchema(): readonly EntityWrite[] {
     const isReplicated = this.#region !== undefined && isFeatureEnabled("regionSchema", this.level);
     if (!isReplicated || this.#isSchemaPublished) return [];
     const writes = unpublishedSchema(this.#store);
@@ -184,8 +185,10 @@ export class RegionalRules implements StateRules {
   }
 
   /** One change each, so that no number of definitions exceeds the size limit of a change. */
-  #publishSchema({ state }: Session, wallMs: number): readonly Told[] {
-    return this.#unpublishedSchema().map((write) => tell(state.write([write], wallMs)));
+  #publishSchema({ state }: Session, wallMs: number): readonly EncodedChange[] {
+    return this.#unpublishedSchema().map((write) =>
+      encodeLocalChange(state.write([write], wallMs)),
+    );
   }
 
   #orRefused(body: () => Prepared): Prepared {
@@ -197,67 +200,72 @@ export class RegionalRules implements StateRules {
     }
   }
 
-  #open(region: Region, slice?: FadingSlice): Session {
+  #open(region: Region, slice?: GcRange): Session {
     return openSession(this.#store, region, this.#options, slice);
   }
 
-  #prepared(work: RegionWork, version: number): Prepared {
-    const { state, things, told, value } = work;
+  #prepared(work: CommandResult, version: number): Prepared {
+    const { state, entities: things, changes, value } = work;
     const changed = things.changedKeys();
     const keys = work.keys === undefined ? changed : [...new Set([...changed, ...work.keys])];
-    const draft = materialize(work, keys, { own: work.draft, version });
+    const writeSet = materialize(work, keys, { own: work.writeSet, version });
     return {
       outcome: { ok: true, value },
-      effects: effectsText(draft) ?? OMITTED,
+      effects: effectsText(writeSet) ?? OMITTED,
       commit: (digest) => {
         const write = () => {
-          this.#graph.commit(draft, digest);
+          this.#graph.commit(writeSet, digest);
           things.commit(digest, version);
         };
-        const isBulk = keys.length > 1 && draft.indexes.size === 0;
+        const isBulk = keys.length > 1 && writeSet.indexes.size === 0;
         if (isBulk && this.#store.batchInserts !== undefined) this.#store.batchInserts(write);
         else write();
-        for (const { change, text } of told) this.#pending.add(change, text);
+        for (const { change, text } of changes) this.#pending.add(change, text);
         const region = work.region ?? (this.#region as Region);
         const floor = join(region.floor, state.stable());
-        const kept = { ...region, meta: state.meta, floor };
-        this.#keep(kept, { digest, version, isOther: told.length > 0 });
-        this.#news.note(told, things, state);
-        this.#markViolations(work, draft, digest, version);
+        const updated = { ...region, meta: state.meta, floor };
+        this.#updateRegion(updated, { digest, version, isChanged: changes.length > 0 });
+        this.#notifications.note(changes, things, state);
+        this.#markViolations(work, writeSet, digest, version);
         if (this.#pending.chars > REGION_LIMITS.pendingCharsMax) this.#writeChanges();
       },
     };
   }
 
-  #markViolations(work: RegionWork, draft: WriteSet, digest: DigestSums, version: number): void {
+  #markViolations(
+    work: CommandResult,
+    writeSet: WriteSet,
+    digest: DigestSums,
+    version: number,
+  ): void {
     const store = this.#store;
     if (!isFeatureEnabled("regionSchema", this.level)) return;
-    if (store.definitions().length === 0 && draft.indexes.size === 0) return;
-    const isLocal = work.draft !== undefined;
-    const published = new Set(work.published?.map(({ change }) => change.things[0]?.key));
+    if (store.definitions().length === 0 && writeSet.indexes.size === 0) return;
+    const isLocal = work.writeSet !== undefined;
+    const published = new Set(work.published?.map(({ change }) => change.entities[0]?.key));
     const isUnchecked = (constraint: IndexRecord) =>
-      (!isLocal && draft.indexes.has(indexId(constraint))) ||
+      (!isLocal && writeSet.indexes.has(indexId(constraint))) ||
       (published.size > 0 && published.has(schemaKeyOf(constraint)));
     const withSession = (body: (session: Session) => void) => {
       const session = this.#open(this.#region as Region);
       body(session);
-      session.things.commit(digest, version);
+      session.entities.commit(digest, version);
     };
-    const report = this.#news.add.bind(this.#news);
-    new ViolationMarks({ store, withSession, report }, draft).update(isUnchecked, isLocal);
+    const report = this.#notifications.add.bind(this.#notifications);
+    new ViolationMarks({ store, withSession, report }, writeSet).update(isUnchecked, isLocal);
   }
 
   /**
    * Applying a change always alters the region note, so its encoding is then deferred until needed.
    */
-  #keep(region: Region, { digest, version, isOther }: Keeping): void {
+  #updateRegion(region: Region, { digest, version, isChanged }: RegionUpdate): void {
     if (this.#region?.meta.closed !== region.meta.closed) {
-      this.#keepClosed(region.meta.closed, digest, version);
+      this.#updateClosed(region.meta.closed, digest, version);
     }
-    if (!isOther) this.settle(digest);
+    if (!isChanged) this.settle(digest);
     this.#region = region;
     this.#noteDue = version;
-    if (!isOther) this.settle(digest);
+    if (!isChanged) this.settle(digest);
   }
 
   /** See `StateRules.settle`. */
@@ -265,16 +273,16 @@ export class RegionalRules implements StateRules {
     const version = this.#noteDue;
     this.#noteDue = undefined;
     if (version === undefined || this.#region === undefined) return;
-    const text = regionText(this.#region);
+    const text = encodeRegion(this.#region);
     if (text === this.#note?.text) return;
     const note = noteRecord(REGION_NOTE, text, version);
     digest.change(noteDigestKey(REGION_NOTE), this.#note?.hash ?? 0, note.hash);
     this.#note = note;
   }
 
-  #keepClosed(entries: readonly ClosedEntry[], digest: DigestSums, version: number): void {
+  #updateClosed(entries: readonly ClosedEntry[], digest: DigestSums, version: number): void {
     const before = this.#region?.meta.closed ?? [];
-    const { gone, added } = closedBetween(before, entries, this.#options.rules);
+    const { gone, added } = diffClosed(before, entries, this.#options.rules);
     for (const entry of gone) {
       this.#changeClosed(this.#closed.get(noteOf(entry)), undefined, digest);
     }
@@ -301,9 +309,9 @@ function noteOf(entry: ClosedEntry): string {
   return `${CLOSED_NOTE}${closedName(entry)}`;
 }
 
-interface Keeping {
+interface RegionUpdate {
   readonly digest: DigestSums;
   readonly version: number;
   /** The region note is known to have changed. */
-  readonly isOther: boolean;
+  readonly isChanged: boolean;
 }

@@ -8,14 +8,14 @@ import type { Dot, VersionVector } from "./version-vector.js";
 export interface Version extends Dot, ClockReading {
   readonly value: JsonValue | undefined;
   /** The counter runs that `value` already includes, if any. */
-  readonly contains?: readonly Run[] | undefined;
+  readonly contains?: readonly CounterRun[] | undefined;
 }
 
 /**
  * One region's component of a PN-counter: its net increments since the sequence number `since`,
  * which identifies the run. A later `seq` of the same region supersedes an earlier one.
  */
-export interface Run extends Dot, ClockReading {
+export interface CounterRun extends Dot, ClockReading {
   readonly since: number;
   readonly total: number;
 }
@@ -27,7 +27,7 @@ export interface Run extends Dot, ClockReading {
  */
 export interface Register {
   readonly versions: readonly Version[];
-  readonly runs?: readonly Run[] | undefined;
+  readonly runs?: readonly CounterRun[] | undefined;
 }
 
 export const EMPTY_REGISTER: Register = { versions: [] };
@@ -49,7 +49,7 @@ export function addVersion(
  * Marks every run that the writer had fully observed as included, even if the change does not list
  * it: the writer may have collected a run that still exists here.
  */
-function containing(version: Version, runs: readonly Run[]): Version {
+function containing(version: Version, runs: readonly CounterRun[]): Version {
   if (runs.length === 0) return version;
   const named = (version.contains ?? []).filter(
     ({ origin }) => !runs.some((run) => run.origin === origin),
@@ -58,7 +58,7 @@ function containing(version: Version, runs: readonly Run[]): Version {
 }
 
 /** Drops the versions and runs that a writer had observed, without adding a version. */
-export function dropKnown(
+export function dropObserved(
   register: Register,
   writer: Dot,
   seen: VersionVector,
@@ -69,21 +69,24 @@ export function dropKnown(
   return runs.length === 0 ? { versions } : { versions, runs };
 }
 
-export function setRun(register: Register, run: Run): Register {
+export function setRun(register: Register, run: CounterRun): Register {
   const others = (register.runs ?? []).filter(({ origin }) => origin !== run.origin);
   return { ...register, runs: byOrigin([...others, run]) };
 }
 
 /** Whether the version's value includes the whole run. */
-export function isContained(run: Run, version: Version): boolean {
+export function isContained(run: CounterRun, version: Version): boolean {
   const known = version.contains?.find(({ origin }) => origin === run.origin);
   return known !== undefined && known.since === run.since && known.seq >= run.seq;
 }
 
-const NO_RUNS: readonly Run[] = [];
+const NO_RUNS: readonly CounterRun[] = [];
 
 /** The increments that a version does not include. */
-export function missingRuns(register: Register, version: Version | undefined): readonly Run[] {
+export function missingRuns(
+  register: Register,
+  version: Version | undefined,
+): readonly CounterRun[] {
   if (register.runs === undefined) return NO_RUNS;
   const missing = register.runs.map((run) => {
     const known = version?.contains?.find(({ origin }) => origin === run.origin);
@@ -98,7 +101,10 @@ export function missingRuns(register: Register, version: Version | undefined): r
  * The visible value if this version wins. Increments that it does not include are added to a
  * number, or to 0 if there is no value.
  */
-export function faceOf(register: Register, version: Version | undefined): JsonValue | undefined {
+export function effectiveValue(
+  register: Register,
+  version: Version | undefined,
+): JsonValue | undefined {
   const value = version?.value;
   const missing = missingRuns(register, version);
   if (missing.length === 0) return value;
@@ -110,14 +116,14 @@ export function faceOf(register: Register, version: Version | undefined): JsonVa
 export function disagrees(register: Register): boolean {
   const { versions } = register;
   if (versions.length < 2) return false;
-  const text = faceText(register, versions[0] as Version);
-  return versions.some((version, at) => at > 0 && faceText(register, version) !== text);
+  const text = effectiveValueKey(register, versions[0] as Version);
+  return versions.some((version, at) => at > 0 && effectiveValueKey(register, version) !== text);
 }
 
 /** A canonical encoding of the effective value, for equality tests. */
-export function faceText(register: Register, version: Version): string {
-  const face = faceOf(register, version);
-  return face === undefined ? "" : canonicalText(face);
+export function effectiveValueKey(register: Register, version: Version): string {
+  const value = effectiveValue(register, version);
+  return value === undefined ? "" : canonicalText(value);
 }
 
 function byOrigin<T extends { readonly origin: RegionId }>(items: T[]): T[] {

@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
 import type { Conflict } from "./conflict.js";
-import type { ThingWrite } from "./write-change.js";
+import type { EntityWrite } from "./write-change.js";
 
 /** An operator's resolution of a conflict. */
 export type Choice =
@@ -15,7 +15,7 @@ export type Choice =
  * region.
  * @returns undefined if the choice is not valid for this conflict
  */
-export function resolveConflict(conflict: Conflict, choice: Choice): ThingWrite | undefined {
+export function resolveConflict(conflict: Conflict, choice: Choice): EntityWrite | undefined {
   const { key, field, kind, winner, losers } = conflict;
   if ("value" in choice) {
     return field.startsWith("property:") ? writeField(key, field, choice.value) : undefined;
@@ -27,16 +27,17 @@ export function resolveConflict(conflict: Conflict, choice: Choice): ThingWrite 
   if (chosen === undefined) return undefined;
   if (kind === "value" || kind === "increment") return writeField(key, field, chosen.value);
   const isThere = chosen.value !== undefined;
-  if (kind === "update_delete") return { key, life: isThere, revive: true };
-  if (!isThere) return { key, life: false };
-  return { key: `n:${field.slice("end:".length)}`, life: true, revive: true };
+  if (kind === "update_delete") return { key, existence: isThere, revive: true };
+  if (!isThere) return { key, existence: false };
+  return { key: `n:${field.slice("end:".length)}`, existence: true, revive: true };
 }
 
 function writeField(
   key: string,
   field: string,
   value: JsonValue | undefined,
-): ThingWrite | undefined {
-  if (field === "shape") return value === undefined ? undefined : { key, life: true, shape: value };
-  return { key, life: true, properties: new Map([[field.slice("property:".length), value]]) };
+): EntityWrite | undefined {
+  if (field === "shape")
+    return value === undefined ? undefined : { key, existence: true, shape: value };
+  return { key, existence: true, properties: new Map([[field.slice("property:".length), value]]) };
 }

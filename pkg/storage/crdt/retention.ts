@@ -1,10 +1,10 @@
 import { isContained, type Register } from "./register.js";
 import type { RegionRules } from "./rules.js";
-import type { Thing } from "./thing.js";
+import type { Entity } from "./thing.js";
 import { meet, type VersionVector } from "./version-vector.js";
 
 /** The criteria for tombstone GC. */
-export interface Retention {
+export interface GcCriteria {
   /** The causally stable changes: no concurrent write can still arrive. */
   readonly stable: VersionVector;
   /** Only tombstones with an HLC timestamp before this time are collected. */
@@ -29,39 +29,41 @@ export function stableVector(
  * Removes the collectable tombstones of an entity. Returns undefined if the whole entity can go.
  * @param isReferenced - whether an edge still references the entity
  */
-export function withoutForgotten(
-  thing: Thing,
-  retention: Retention,
-  isHeld: () => boolean,
-): Thing | undefined {
-  if (isOver(thing.life, false, retention) && !isHeld()) return undefined;
-  const labels = keep(thing.labels, false, retention);
-  const properties = keep(thing.properties, undefined, retention);
+export function withoutStableTombstones(
+  thing: Entity,
+  retention: GcCriteria,
+  isReferenced: () => boolean,
+): Entity | undefined {
+  if (isCollectable(thing.existence, false, retention) && !isReferenced()) return undefined;
+  const labels = retain(thing.labels, false, retention);
+  const properties = retain(thing.properties, undefined, retention);
   if (labels.size === thing.labels.size && properties.size === thing.properties.size) return thing;
   return { ...thing, labels, properties };
 }
 
-function keep(
+function retain(
   registers: ReadonlyMap<string, Register>,
-  nothing: false | undefined,
-  retention: Retention,
+  tombstone: false | undefined,
+  retention: GcCriteria,
 ): ReadonlyMap<string, Register> {
-  return new Map([...registers].filter(([, register]) => !isOver(register, nothing, retention)));
+  return new Map(
+    [...registers].filter(([, register]) => !isCollectable(register, tombstone, retention)),
+  );
 }
 
 /**
  * Whether all versions are tombstones that are causally stable and old enough.
  * @param tombstone - the value that denotes a tombstone in this register
  */
-function isOver(
+function isCollectable(
   { versions, runs }: Register,
-  nothing: false | undefined,
-  { stable, beforeMs, rules }: Retention,
+  tombstone: false | undefined,
+  { stable, beforeMs, rules }: GcCriteria,
 ): boolean {
   if (versions.length === 0) return false;
   return versions.every(
     (version) =>
-      version.value === nothing &&
+      version.value === tombstone &&
       version.ms < beforeMs &&
       rules.mayForget(stable, version) &&
       (runs ?? []).every((run) => isContained(run, version)),

@@ -1,5 +1,5 @@
 import type { RegionId } from "../../base/index.js";
-import { type ClockReading, compareStamps, type Stamp, tick } from "./stamp.js";
+import { type ClockReading, compareHlc, type HlcTimestamp, tick } from "./stamp.js";
 import { covers, type Dot, type VersionVector } from "./version-vector.js";
 
 /**
@@ -10,7 +10,7 @@ export interface RegionRules {
   /** MR-1: the clock reading for the next write. */
   nextReading(clock: ClockReading, wallMs: number): ClockReading;
   /** MR-2: a total order of HLC timestamps. Returns 0 only for the same timestamp. */
-  compare(a: Stamp, b: Stamp): number;
+  compare(a: HlcTimestamp, b: HlcTimestamp): number;
   /** MR-4: whether `other` happened before `writer`. */
   knew(seen: VersionVector, writer: Dot, other: Dot): boolean;
   /** MR-9: whether a change has returned to its origin. */
@@ -25,7 +25,7 @@ export interface RegionRules {
 
 export const REGION_RULES: RegionRules = {
   nextReading: tick,
-  compare: compareStamps,
+  compare: compareHlc,
   knew: (seen, writer, other) =>
     other.origin === writer.origin ? other.seq < writer.seq : covers(seen, other),
   isEcho: (origin, self) => origin === self,

@@ -126,10 +126,10 @@ test("MR-27 violations are found beyond the first page of nodes from before boot
   const ids = Array.from({ length: 1_100 }, (_, at) => `n${1_000 + at}`);
   await eu.write(ids.map((id, at) => person(id, { email: at % 1_098 })));
   await eu.run(encodeRegionOperation({ op: "settle", settings: settingsOf(EU) }));
-  const us = await Node.founded(settingsOf(US));
+  const us = await Node.bootstrapped(settingsOf(US));
   await us.raise(3);
   await us.write([EMAIL]);
-  await eu.hear(us);
+  await eu.pullFrom(us);
   expect(conflictIds(eu)).toEqual(["n:n2098/constraint:email", "n:n2099/constraint:email"]);
   await eu.isConsistent();
 });
@@ -149,7 +149,7 @@ test("MR-29 schema and violations from level 2 are published once the level is 3
   expect(await eu.run(publish)).toMatchObject({ value: { published: 1 } });
   expect(await eu.run(publish)).toMatchObject({ value: { published: 0 } });
   expect(eu.storage.regions.facts()?.hasUnpublishedSchema).toBeUndefined();
-  await expect(us.hear(eu)).rejects.toThrow("a region's change has a wrong key");
+  await expect(us.pullFrom(eu)).rejects.toThrow("a region's change has a wrong key");
   await us.raise(3);
   await exchange(eu, us);
   for (const node of [eu, us]) expect(conflictIds(node)).toEqual(["n:b/constraint:email"]);

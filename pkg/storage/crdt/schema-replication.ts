@@ -4,7 +4,7 @@ import type { WriteSet } from "../graph/write-set.js";
 import { definitionOf, definitionText, isDefinition } from "../index/definitions.js";
 import { DEFINITION_TYPES, type SchemaDefinition } from "../index/schema-definition.js";
 import type { RegionStore } from "./region-store.js";
-import type { ThingWrite } from "./write-change.js";
+import type { EntityWrite } from "./write-change.js";
 
 /**
  * Indexes and constraints are replicated as entities with an existence and a `shape` register, so
@@ -36,13 +36,13 @@ export function isShapeOf(key: string, shape: Readonly<Record<string, unknown>>)
 }
 
 /** A drop and a create under one name in the same command are one write. */
-export function schemaWrites(draft: WriteSet): readonly ThingWrite[] {
-  const writes = new Map<string, ThingWrite>();
-  for (const { before, after } of draft.indexes.values()) {
+export function schemaWrites(writeSet: WriteSet): readonly EntityWrite[] {
+  const writes = new Map<string, EntityWrite>();
+  for (const { before, after } of writeSet.indexes.values()) {
     if (after !== undefined) writes.set(schemaKeyOf(after), creationOf(after));
     else if (before !== undefined) {
       const key = schemaKeyOf(before);
-      if (!writes.has(key)) writes.set(key, { key, life: false });
+      if (!writes.has(key)) writes.set(key, { key, existence: false });
     }
   }
   return [...writes.values()];
@@ -52,10 +52,10 @@ export function schemaWrites(draft: WriteSet): readonly ThingWrite[] {
  * Creations of the indexes and constraints that no change has announced: those from before the
  * region was founded or reached format level 3. Sorted, so that all members number them alike.
  */
-export function unpublishedSchema(store: RegionStore): readonly ThingWrite[] {
+export function unpublishedSchema(store: RegionStore): readonly EntityWrite[] {
   return [...store.allIndexes()]
     .map(creationOf)
-    .filter(({ key }) => store.thing(key) === undefined)
+    .filter(({ key }) => store.entity(key) === undefined)
     .sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
@@ -65,7 +65,7 @@ export function unpublishedSchema(store: RegionStore): readonly ThingWrite[] {
  * @param shape - undefined: it is dropped
  */
 export function reconcileSchema(
-  draft: WriteSet,
+  writeSet: WriteSet,
   key: string,
   shape: JsonValue | undefined,
   { view, version }: { readonly view: RegionStore; readonly version: number },
@@ -74,8 +74,8 @@ export function reconcileSchema(
   const wanted =
     shape === undefined ? undefined : recordOf(shape as unknown as SchemaShape, version);
   if (current !== undefined && wanted !== undefined && indexId(current) === indexId(wanted)) return;
-  if (current !== undefined) draft.setIndex(current, undefined);
-  if (wanted !== undefined) draft.setIndex(undefined, wanted);
+  if (current !== undefined) writeSet.setIndex(current, undefined);
+  if (wanted !== undefined) writeSet.setIndex(undefined, wanted);
 }
 
 function storedIndex(store: RegionStore, key: string): IndexRecord | undefined {
@@ -83,9 +83,9 @@ function storedIndex(store: RegionStore, key: string): IndexRecord | undefined {
   return undefined;
 }
 
-function creationOf(index: IndexRecord): ThingWrite {
+function creationOf(index: IndexRecord): EntityWrite {
   const shape = shapeOf(index);
-  return { key: keyOfShape(shape), life: true, shape: shape as unknown as JsonValue };
+  return { key: keyOfShape(shape), existence: true, shape: shape as unknown as JsonValue };
 }
 
 function shapeOf(index: IndexRecord): SchemaShape {

@@ -3,13 +3,13 @@ import { type Connection, limitedBy, type Statement } from "../sqlite/connection
 import { SqliteStore } from "../sqlite/graph/sqlite-store.js";
 import {
   type ChangeRun,
+  type EntityIndexing,
   Mark,
   type RegionStore,
   type TextRecord,
-  type ThingPlace,
 } from "./region-store.js";
-import { endsOf, isEdgeKey } from "./thing.js";
-import { readThing } from "./thing-text.js";
+import { endpointsOf, isEdgeKey } from "./thing.js";
+import { decodeEntity } from "./thing-text.js";
 
 export const REGION_TABLES = `
 CREATE TABLE region_things (
@@ -36,39 +36,41 @@ export const REGION_TABLE_NAMES = [
   "region_changes",
 ] as const;
 
-export const THING_COLUMNS = "key AS id, text, version, hash";
+export const ENTITY_COLUMNS = "key AS id, text, version, hash";
 export const NOTE_COLUMNS = "id, text, version, hash";
 
 /** The graph and its CRDT metadata in SQLite. */
 export class SqliteRegionStore extends SqliteStore implements RegionStore {
   readonly #connection: Connection;
-  readonly #thing: Statement;
-  readonly #addThing: BatchedInsert;
-  readonly #setThing: Statement;
+  readonly #getEntity: Statement;
+  readonly #addEntity: BatchedInsert;
+  readonly #setEntity: Statement;
   readonly #statements = new Map<string, Statement>();
 
   constructor(connection: Connection) {
     super(connection);
     this.#connection = connection;
-    this.#thing = connection.prepare(`SELECT ${THING_COLUMNS} FROM region_things WHERE key = ?`);
-    this.#addThing = new BatchedInsert(connection, "region_things", 5);
-    this.#setThing = connection.prepare(
+    this.#getEntity = connection.prepare(
+      `SELECT ${ENTITY_COLUMNS} FROM region_things WHERE key = ?`,
+    );
+    this.#addEntity = new BatchedInsert(connection, "region_things", 5);
+    this.#setEntity = connection.prepare(
       "UPDATE region_things SET text = ?, version = ?, hash = ?, marks = ? WHERE key = ?",
     );
   }
 
-  thing(key: string): TextRecord | undefined {
-    return this.#thing.get(key) as TextRecord | undefined;
+  entity(key: string): TextRecord | undefined {
+    return this.#getEntity.get(key) as TextRecord | undefined;
   }
 
   override batchInserts(body: () => void): void {
-    super.batchInserts(() => this.#addThing.batch(body));
+    super.batchInserts(() => this.#addEntity.batch(body));
   }
 
-  changeThing(
+  changeEntity(
     before: TextRecord | undefined,
     after: TextRecord | undefined,
-    { marks, newEnds, oldEnds }: ThingPlace,
+    { marks, addedEndpoints: newEnds, removedEndpoints: oldEnds }: EntityIndexing,
   ): void {
     const { id } = (after ?? before) as TextRecord;
     for (const end of oldEnds) {
@@ -79,13 +81,13 @@ export class SqliteRegionStore extends SqliteStore implements RegionStore {
       return;
     }
     const { text, version, hash } = after;
-    if (before === undefined) this.#addThing.add(id, text, version, hash, marks);
-    else this.#setThing.run(text, version, hash, marks, id);
+    if (before === undefined) this.#addEntity.add(id, text, version, hash, marks);
+    else this.#setEntity.run(text, version, hash, marks, id);
     for (const end of newEnds)
       this.#run("INSERT OR IGNORE INTO region_ends VALUES (?, ?)", end, id);
   }
 
-  markThing(key: string, marks: number): void {
+  markEntity(key: string, marks: number): void {
     this.#run("UPDATE region_things SET marks = ? WHERE key = ? AND marks <> ?", marks, key, marks);
   }
 
@@ -132,12 +134,12 @@ export class SqliteRegionStore extends SqliteStore implements RegionStore {
   }
 
   /** Overwrites an entity's row unconditionally, for repair. */
-  replaceThing(key: string, after: TextRecord | undefined): void {
+  replaceEntity(key: string, after: TextRecord | undefined): void {
     this.#run("DELETE FROM region_things WHERE key = ?", key);
     if (after === undefined) return;
-    const newEnds = isEdgeKey(key) ? endsOf(readThing(key, after.text)) : [];
-    const marks = Mark.fading | Mark.disputed | Mark.hidden | Mark.violating;
-    this.changeThing(undefined, after, { marks, newEnds, oldEnds: [] });
+    const newEnds = isEdgeKey(key) ? endpointsOf(decodeEntity(key, after.text)) : [];
+    const marks = Mark.hasTombstone | Mark.conflicted | Mark.hidden | Mark.violating;
+    this.changeEntity(undefined, after, { marks, addedEndpoints: newEnds, removedEndpoints: [] });
   }
 
   #run(sql: string, ...values: readonly unknown[]): void {

@@ -4,15 +4,15 @@ import { parseRegionId, type RegionId } from "../../base/index.js";
 import {
   CLOCK_START,
   COUNTER_MAX,
-  compareStamps,
+  compareHlc,
+  formatHlc,
   observe,
-  parseStamp,
-  stampText,
+  parseHlc,
   tick,
 } from "./stamp.js";
 
 const region = (name: string) => parseRegionId(name) as RegionId;
-const stamps = fc.record({
+const timestamps = fc.record({
   ms: fc.oneof(fc.nat(3), fc.maxSafeNat()),
   counter: fc.oneof(fc.nat(3), fc.nat(COUNTER_MAX)),
   origin: fc.constantFrom("1", "eu", "us", "us-2").map(region),
@@ -25,7 +25,7 @@ test("MR-1 the clock is strictly monotonic, regardless of the wall clock (FC-110
       for (const wallMs of walls) {
         const next = tick(clock, wallMs);
         const origin = region("eu");
-        expect(compareStamps({ ...next, origin }, { ...clock, origin })).toBeGreaterThan(0);
+        expect(compareHlc({ ...next, origin }, { ...clock, origin })).toBeGreaterThan(0);
         expect(next.ms).toBeGreaterThanOrEqual(wallMs);
         clock = next;
       }
@@ -36,16 +36,16 @@ test("MR-1 the clock is strictly monotonic, regardless of the wall clock (FC-110
 
 test("MR-2 the region breaks ties, and formatted timestamps sort the same and round-trip (FC-109)", () => {
   fc.assert(
-    fc.property(stamps, stamps, (a, b) => {
-      const order = Math.sign(compareStamps(a, b));
-      expect(order + Math.sign(compareStamps(b, a))).toBe(0);
-      expect(order === 0).toBe(stampText(a) === stampText(b));
-      if (order !== 0) expect(stampText(a) < stampText(b)).toBe(order < 0);
-      expect(parseStamp(stampText(a))).toEqual(a);
+    fc.property(timestamps, timestamps, (a, b) => {
+      const order = Math.sign(compareHlc(a, b));
+      expect(order + Math.sign(compareHlc(b, a))).toBe(0);
+      expect(order === 0).toBe(formatHlc(a) === formatHlc(b));
+      if (order !== 0) expect(formatHlc(a) < formatHlc(b)).toBe(order < 0);
+      expect(parseHlc(formatHlc(a))).toEqual(a);
     }),
   );
   for (const text of ["", "1.2.eu", "9999999999999999.000000.eu", "0000000000000001.000000."]) {
-    expect(parseStamp(text)).toBeUndefined();
+    expect(parseHlc(text)).toBeUndefined();
   }
 });
 

@@ -4,30 +4,30 @@ import { invariant, parseRegionId, type RegionId } from "../../base/index.js";
  * The hybrid logical clock (HLC) timestamp of a write. It is unique: a region's clock never repeats
  * a reading, and the timestamp includes the region.
  */
-export interface Stamp {
+export interface HlcTimestamp {
   readonly ms: number;
   readonly counter: number;
   readonly origin: RegionId;
 }
 
 export const COUNTER_MAX = 999_999;
-const TEXT = /^(\d{16})\.(\d{6})\.(.+)$/;
+const HLC_PATTERN = /^(\d{16})\.(\d{6})\.(.+)$/;
 
 /** A total order, by milliseconds, then counter, then region. */
-export function compareStamps(a: Stamp, b: Stamp): number {
+export function compareHlc(a: HlcTimestamp, b: HlcTimestamp): number {
   if (a.ms !== b.ms) return a.ms - b.ms;
   if (a.counter !== b.counter) return a.counter - b.counter;
   return a.origin < b.origin ? -1 : a.origin > b.origin ? 1 : 0;
 }
 
 /** Formats a timestamp as a string that sorts in timestamp order and loses no precision. */
-export function stampText({ ms, counter, origin }: Stamp): string {
+export function formatHlc({ ms, counter, origin }: HlcTimestamp): string {
   return `${String(ms).padStart(16, "0")}.${String(counter).padStart(6, "0")}.${origin}`;
 }
 
 /** @returns undefined unless `formatHlc` produced the string */
-export function parseStamp(text: string): Stamp | undefined {
-  const [, ms, counter, name] = TEXT.exec(text) ?? [];
+export function parseHlc(text: string): HlcTimestamp | undefined {
+  const [, ms, counter, name] = HLC_PATTERN.exec(text) ?? [];
   const origin = name === undefined ? undefined : parseRegionId(name);
   if (origin === undefined || !Number.isSafeInteger(Number(ms))) return undefined;
   return { ms: Number(ms), counter: Number(counter), origin };
@@ -69,11 +69,12 @@ export interface Observed {
  */
 export function observe(
   clock: ClockReading,
-  stamp: ClockReading,
+  timestamp: ClockReading,
   { wallMs, driftMsMax }: { readonly wallMs: number; readonly driftMsMax: number },
 ): Observed {
-  const aheadMs = stamp.ms - wallMs;
+  const aheadMs = timestamp.ms - wallMs;
   if (aheadMs > driftMsMax) return { clock, aheadMs };
-  const isLater = stamp.ms > clock.ms || (stamp.ms === clock.ms && stamp.counter > clock.counter);
-  return { clock: isLater ? { ms: stamp.ms, counter: stamp.counter } : clock, aheadMs: 0 };
+  const isLater =
+    timestamp.ms > clock.ms || (timestamp.ms === clock.ms && timestamp.counter > clock.counter);
+  return { clock: isLater ? { ms: timestamp.ms, counter: timestamp.counter } : clock, aheadMs: 0 };
 }

@@ -60,7 +60,7 @@ export class Node {
     return new Node(await openRegionStorage({ path: join(folder, "graph.db"), timers }), folder);
   }
 
-  static async founded(settings: RegionSettings, timers?: Timers): Promise<Node> {
+  static async bootstrapped(settings: RegionSettings, timers?: Timers): Promise<Node> {
     const node = await Node.open(timers);
     await node.run(encodeRegionOperation({ op: "settle", settings }));
     return node;
@@ -100,7 +100,7 @@ export class Node {
   }
 
   /** Applies the changes of `from` that this node lacks. */
-  async hear(from: Node): Promise<JsonValue> {
+  async pullFrom(from: Node): Promise<JsonValue> {
     const there = from.storage.region();
     const here = this.storage.region();
     if (there === undefined || here === undefined) throw new Error("not founded");
@@ -148,14 +148,14 @@ export const link = (id: string, from: string, to: string): Operation => ({
 
 export async function pair(strategy?: StrategyName): Promise<readonly [Node, Node]> {
   return [
-    await Node.founded(settingsOf(EU, [EU, US], strategy)),
-    await Node.founded(settingsOf(US, [EU, US], strategy)),
+    await Node.bootstrapped(settingsOf(EU, [EU, US], strategy)),
+    await Node.bootstrapped(settingsOf(US, [EU, US], strategy)),
   ];
 }
 
 export async function exchange(a: Node, b: Node): Promise<void> {
   for (let round = 0; round < 2; round += 1) {
-    await a.hear(b);
-    await b.hear(a);
+    await a.pullFrom(b);
+    await b.pullFrom(a);
   }
 }

@@ -1,29 +1,29 @@
 import type { DigestSums } from "../integrity/digest-sums.js";
-import { type Base, baseThing } from "./base.js";
-import type { ThingStore } from "./region-state.js";
+import { type BaseWrite, baseEntity } from "./base.js";
+import type { EntityStore } from "./region-state.js";
 import {
+  type EntityIndexing,
+  entityDigestKey,
+  entityRecord,
   Mark,
   type RegionStore,
   type TextRecord,
-  type ThingPlace,
-  thingDigestKey,
-  thingRecord,
 } from "./region-store.js";
-import { endsOf, isEdgeKey, type Thing } from "./thing.js";
-import { readThing, thingText } from "./thing-text.js";
+import { type Entity, endpointsOf, isEdgeKey } from "./thing.js";
+import { decodeEntity, encodeEntity } from "./thing-text.js";
 
-interface Drafted {
+interface StagedEntity {
   readonly key: string;
   readonly before: TextRecord | undefined;
   /** The entity before the command. */
-  readonly was: Thing | undefined;
-  thing: Thing | undefined;
+  readonly was: Entity | undefined;
+  entity: Entity | undefined;
   changed: boolean;
   marks: number;
 }
 
 /** The range of keys that one tombstone GC command scans, which bounds its duration. */
-export interface FadingSlice {
+export interface GcRange {
   readonly after: string;
   readonly limit: number;
 }
@@ -31,56 +31,56 @@ export interface FadingSlice {
 /**
  * One command's uncommitted entity changes, layered over the store. Discarding it has no effect.
  */
-export class ThingDraft implements ThingStore {
+export class EntityWriteSet implements EntityStore {
   readonly #store: RegionStore;
-  readonly #base: Base | undefined;
-  readonly #slice: FadingSlice | undefined;
-  readonly #drafted = new Map<string, Drafted>();
+  readonly #base: BaseWrite | undefined;
+  readonly #slice: GcRange | undefined;
+  readonly #staged = new Map<string, StagedEntity>();
   readonly #edgesByNode = new Map<string, Set<string>>();
 
-  constructor(store: RegionStore, base: Base | undefined, slice?: FadingSlice) {
+  constructor(store: RegionStore, base: BaseWrite | undefined, slice?: GcRange) {
     this.#store = store;
     this.#base = base;
     this.#slice = slice;
   }
 
-  get(key: string): Thing | undefined {
-    return this.#look(key).thing;
+  get(key: string): Entity | undefined {
+    return this.#load(key).entity;
   }
 
   /** The entity before the command. */
-  was(key: string): Thing | undefined {
-    return this.#look(key).was;
+  was(key: string): Entity | undefined {
+    return this.#load(key).was;
   }
 
-  set(key: string, thing: Thing | undefined): void {
-    const drafted = this.#look(key);
-    drafted.thing = thing;
-    drafted.changed = true;
+  set(key: string, thing: Entity | undefined): void {
+    const staged = this.#load(key);
+    staged.entity = thing;
+    staged.changed = true;
     if (thing === undefined || !isEdgeKey(key)) return;
-    for (const end of endsOf(thing)) {
+    for (const end of endpointsOf(thing)) {
       const keys = this.#edgesByNode.get(end);
       if (keys === undefined) this.#edgesByNode.set(end, new Set([key]));
       else keys.add(key);
     }
   }
 
-  *edgesAt(nodeId: string): Iterable<Thing> {
+  *edgesAt(nodeId: string): Iterable<Entity> {
     const keys = new Set(this.#store.edgeKeysAt(nodeId));
     for (const key of this.#edgesByNode.get(nodeId) ?? []) keys.add(key);
     for (const key of keys) {
       const thing = this.get(key);
-      if (thing !== undefined && endsOf(thing).includes(nodeId)) yield thing;
+      if (thing !== undefined && endpointsOf(thing).includes(nodeId)) yield thing;
     }
   }
 
-  *fading(): Iterable<Thing> {
+  *withTombstones(): Iterable<Entity> {
     const { after, limit } = this.#slice ?? { after: "", limit: 0 };
-    yield* this.#marked(Mark.fading, after, limit);
+    yield* this.#marked(Mark.hasTombstone, after, limit);
   }
 
-  *disputed(): Iterable<Thing> {
-    yield* this.#marked(Mark.disputed | Mark.hidden, "", Number.MAX_SAFE_INTEGER);
+  *conflicted(): Iterable<Entity> {
+    yield* this.#marked(Mark.conflicted | Mark.hidden, "", Number.MAX_SAFE_INTEGER);
   }
 
   changedKeys(): readonly string[] {
@@ -92,54 +92,57 @@ export class ThingDraft implements ThingStore {
    * constraint.
    */
   mark(key: string, marks: number): void {
-    const drafted = this.#look(key);
-    drafted.marks = marks;
-    if (drafted.before === undefined && (marks & NEEDS_ROW) !== 0) drafted.changed = true;
+    const staged = this.#load(key);
+    staged.marks = marks;
+    if (staged.before === undefined && (marks & NEEDS_ROW) !== 0) staged.changed = true;
   }
 
   /** The keys that the command marked as in conflict or hidden. */
-  disputedKeys(): readonly string[] {
+  conflictedKeys(): readonly string[] {
     return this.#keysWhere(
-      ({ marks }) => marks !== UNKNOWN && (marks & (Mark.disputed | Mark.hidden)) !== 0,
+      ({ marks }) => marks !== UNKNOWN && (marks & (Mark.conflicted | Mark.hidden)) !== 0,
     );
   }
 
   commit(digest: DigestSums, version: number): void {
-    for (const drafted of this.#drafted.values()) {
-      const { key, before, thing, changed, marks } = drafted;
+    for (const staged of this.#staged.values()) {
+      const { key, before, entity: thing, changed, marks } = staged;
       if (!changed) {
-        if (marks !== UNKNOWN && before !== undefined) this.#store.markThing(key, marks);
+        if (marks !== UNKNOWN && before !== undefined) this.#store.markEntity(key, marks);
         continue;
       }
-      const after = thing === undefined ? undefined : thingRecord(key, thingText(thing), version);
+      const after =
+        thing === undefined ? undefined : entityRecord(key, encodeEntity(thing), version);
       if (before === undefined && after === undefined) continue;
-      digest.change(thingDigestKey(key), before?.hash ?? 0, after?.hash ?? 0);
-      this.#store.changeThing(before, after, placeOf(key, drafted));
+      digest.change(entityDigestKey(key), before?.hash ?? 0, after?.hash ?? 0);
+      this.#store.changeEntity(before, after, indexingOf(key, staged));
     }
   }
 
-  #keysWhere(isWanted: (drafted: Drafted) => boolean): readonly string[] {
+  #keysWhere(isWanted: (staged: StagedEntity) => boolean): readonly string[] {
     const keys: string[] = [];
-    for (const drafted of this.#drafted.values()) if (isWanted(drafted)) keys.push(drafted.key);
+    for (const staged of this.#staged.values()) if (isWanted(staged)) keys.push(staged.key);
     return keys;
   }
 
-  *#marked(marks: number, after: string, limit: number): Iterable<Thing> {
+  *#marked(marks: number, after: string, limit: number): Iterable<Entity> {
     for (const key of this.#store.markedKeys(marks, after, limit)) {
       const thing = this.get(key);
       if (thing !== undefined) yield thing;
     }
   }
 
-  #look(key: string): Drafted {
-    const known = this.#drafted.get(key);
+  #load(key: string): StagedEntity {
+    const known = this.#staged.get(key);
     if (known !== undefined) return known;
-    const before = this.#store.thing(key);
+    const before = this.#store.entity(key);
     const was =
-      before === undefined ? baseThing(this.#store, this.#base, key) : readThing(key, before.text);
-    const drafted = { key, before, was, thing: was, changed: false, marks: UNKNOWN };
-    this.#drafted.set(key, drafted);
-    return drafted;
+      before === undefined
+        ? baseEntity(this.#store, this.#base, key)
+        : decodeEntity(key, before.text);
+    const staged = { key, before, was, thing: was, changed: false, marks: UNKNOWN };
+    this.#staged.set(key, staged);
+    return staged;
   }
 }
 
@@ -147,14 +150,21 @@ const NEEDS_ROW = Mark.hidden | Mark.violating;
 const UNKNOWN = -1;
 const NO_ENDS: readonly string[] = [];
 
-function placeOf(key: string, { before, was, thing, marks }: Drafted): ThingPlace {
+function indexingOf(
+  key: string,
+  { before, was, entity: thing, marks }: StagedEntity,
+): EntityIndexing {
   if (!isEdgeKey(key))
-    return { marks: marks === UNKNOWN ? 0 : marks, newEnds: NO_ENDS, oldEnds: NO_ENDS };
-  const old = before === undefined || was === undefined ? NO_ENDS : endsOf(was);
-  const now = thing === undefined ? NO_ENDS : endsOf(thing);
+    return {
+      marks: marks === UNKNOWN ? 0 : marks,
+      addedEndpoints: NO_ENDS,
+      removedEndpoints: NO_ENDS,
+    };
+  const old = before === undefined || was === undefined ? NO_ENDS : endpointsOf(was);
+  const now = thing === undefined ? NO_ENDS : endpointsOf(thing);
   return {
     marks: marks === UNKNOWN ? 0 : marks,
-    newEnds: now.filter((end) => !old.includes(end)),
-    oldEnds: old.filter((end) => !now.includes(end)),
+    addedEndpoints: now.filter((end) => !old.includes(end)),
+    removedEndpoints: old.filter((end) => !now.includes(end)),
   };
 }

@@ -1,7 +1,7 @@
 import type { JsonValue, RegionId } from "../../base/index.js";
 import { quoted } from "../canonical.js";
-import type { Register, Run, Version } from "./register.js";
-import type { Thing } from "./thing.js";
+import type { CounterRun, Register, Version } from "./register.js";
+import type { Entity } from "./thing.js";
 
 /**
  * `[origin, seq, ms, counter]`. Versions refer to these by index, since most share a few writes.
@@ -16,7 +16,7 @@ type VersionData =
   | readonly [write: number, value: null, contains: readonly RunData[], gone: 0];
 type RegisterData = readonly [versions: readonly VersionData[], runs?: readonly RunData[]];
 type NamedData = readonly (readonly [name: string, register: RegisterData])[];
-type ThingData = readonly [
+type EntityData = readonly [
   writes: readonly WriteData[],
   life: RegisterData,
   shape: RegisterData,
@@ -25,18 +25,18 @@ type ThingData = readonly [
 ];
 
 /** The stored form of an entity. Entities with the same history encode identically. */
-export function thingText({ life, shape, labels, properties }: Thing): string {
-  const writer = new Writer();
+export function encodeEntity({ existence: life, shape, labels, properties }: Entity): string {
+  const writer = new EntityEncoder();
   const registers = `${writer.register(life)},${writer.register(shape)}`;
   return `[${writer.close(`${registers},${writer.named(labels)},${writer.named(properties)}`)}]`;
 }
 
 /** @param text - the output of `encodeEntity` */
-export function readThing(key: string, text: string): Thing {
-  const [writes, life, shape, labels, properties] = JSON.parse(text) as ThingData;
+export function decodeEntity(key: string, text: string): Entity {
+  const [writes, life, shape, labels, properties] = JSON.parse(text) as EntityData;
   return {
     key,
-    life: toRegister(life, writes),
+    existence: toRegister(life, writes),
     shape: toRegister(shape, writes),
     labels: toNamed(labels, writes),
     properties: toNamed(properties, writes),
@@ -46,8 +46,8 @@ export function readThing(key: string, text: string): Thing {
 /**
  * Numbers the distinct writes while encoding. Builds the JSON by hand, because every write runs it.
  */
-class Writer {
-  readonly #writes: (Version | Run)[] = [];
+class EntityEncoder {
+  readonly #writes: (Version | CounterRun)[] = [];
 
   /** @returns the table of writes followed by `body` */
   close(body: string): string {
@@ -80,13 +80,13 @@ class Writer {
     return `[${write},${shown},${this.#runs(contains)}${value === undefined ? ",0" : ""}]`;
   }
 
-  #runs(runs: readonly Run[]): string {
+  #runs(runs: readonly CounterRun[]): string {
     return `[${runs.map((run) => `[${this.#write(run)},${run.since},${run.total}]`).join(",")}]`;
   }
 
-  #write(write: Version | Run): number {
+  #write(write: Version | CounterRun): number {
     for (let at = 0; at < this.#writes.length; at += 1) {
-      const known = this.#writes[at] as Version | Run;
+      const known = this.#writes[at] as Version | CounterRun;
       if (known.seq === write.seq && known.origin === write.origin) return at;
     }
     return this.#writes.push(write) - 1;
@@ -116,13 +116,13 @@ function toNamed(data: NamedData, writes: WriteList): ReadonlyMap<string, Regist
 function toVersion(data: VersionData, writes: WriteList): Version {
   const [write, shown, contains] = data;
   const [origin, seq, ms, counter] = writes[write] as WriteData;
-  const isGone = data.length === 1 || data.length === 4;
-  const value = isGone ? undefined : (shown as JsonValue);
+  const isTombstone = data.length === 1 || data.length === 4;
+  const value = isTombstone ? undefined : (shown as JsonValue);
   if (contains === undefined) return { origin, seq, ms, counter, value };
   return { origin, seq, ms, counter, value, contains: toRuns(contains, writes) };
 }
 
-function toRuns(runs: readonly RunData[], writes: WriteList): Run[] {
+function toRuns(runs: readonly RunData[], writes: WriteList): CounterRun[] {
   return runs.map(([write, since, total]) => {
     const [origin, seq, ms, counter] = writes[write] as WriteData;
     return { origin, seq, ms, counter, since, total };

@@ -5,10 +5,10 @@ import { EMPTY_REGISTER, type Register } from "./register.js";
  * `schema-replication.ts`). After a delete it remains as a tombstone until the delete is causally
  * stable.
  */
-export interface Thing {
+export interface Entity {
   readonly key: string;
   /** Every write assigns true, and a delete assigns false. */
-  readonly life: Register;
+  readonly existence: Register;
   /** For an edge, `{from, to, type}`. For an index or constraint, its definition. */
   readonly shape: Register;
   readonly labels: ReadonlyMap<string, Register>;
@@ -17,8 +17,8 @@ export interface Thing {
 
 const NONE: ReadonlyMap<string, Register> = new Map();
 
-export function emptyThing(key: string): Thing {
-  return { key, life: EMPTY_REGISTER, shape: EMPTY_REGISTER, labels: NONE, properties: NONE };
+export function emptyEntity(key: string): Entity {
+  return { key, existence: EMPTY_REGISTER, shape: EMPTY_REGISTER, labels: NONE, properties: NONE };
 }
 
 export function isNodeKey(key: string): boolean {
@@ -30,7 +30,7 @@ export function isEdgeKey(key: string): boolean {
 }
 
 /** Ids of the nodes that any version of the edge references. */
-export function endsOf(thing: Thing): readonly string[] {
+export function endpointsOf(thing: Entity): readonly string[] {
   const ends = new Set<string>();
   for (const { value } of thing.shape.versions) {
     const { from, to } = value as unknown as { from: string; to: string };

@@ -22,14 +22,14 @@ export interface ViolationMarksDeps {
  */
 export class ViolationMarks {
   readonly #deps: ViolationMarksDeps;
-  readonly #draft: WriteSet;
+  readonly #writeSet: WriteSet;
 
   /**
    * @param writeSet - the command's graph changes; committing them cleared the mark on its nodes
    */
-  constructor(deps: ViolationMarksDeps, draft: WriteSet) {
+  constructor(deps: ViolationMarksDeps, writeSet: WriteSet) {
     this.#deps = deps;
-    this.#draft = draft;
+    this.#writeSet = writeSet;
   }
 
   /**
@@ -44,11 +44,11 @@ export class ViolationMarks {
         this.#scan(constraint);
         continue;
       }
-      for (const { before, after } of this.#draft.nodes.values()) {
+      for (const { before, after } of this.#writeSet.nodes.values()) {
         if (!isLocal || before !== undefined) this.#follow(constraint, before, after);
       }
     }
-    for (const { before, after } of this.#draft.indexes.values()) {
+    for (const { before, after } of this.#writeSet.indexes.values()) {
       if (before === undefined || after !== undefined || !isConstraint(before)) continue;
       this.#reviewAll();
       return;
@@ -96,7 +96,7 @@ export class ViolationMarks {
 
   /** A node with a lower id took the value, so the one that had it first is now a duplicate. */
   #markFormerFirst(constraint: IndexRecord, key: string): void {
-    const { nodes } = this.#draft;
+    const { nodes } = this.#writeSet;
     const former = this.#deps.store
       .nodesWithKey(constraint, key, nodes.size + 1)
       .find((id) => !nodes.has(id) || membershipOf(constraint, nodes.get(id)?.before)?.key === key);
@@ -124,7 +124,7 @@ export class ViolationMarks {
   }
 }
 
-function setMark(nodeId: string, mark: number, { things, state }: Session): void {
+function setMark(nodeId: string, mark: number, { entities: things, state }: Session): void {
   const key = `n:${nodeId}`;
   things.mark(key, marksOf(things.get(key), state.conflictResolver) | mark);
 }

@@ -1,18 +1,18 @@
 import { invariant, type JsonObject, type JsonValue } from "../../base/index.js";
 import { canonicalText } from "../canonical.js";
-import type { Change, PropertyWrite, ThingChange } from "./change.js";
+import type { Change, EntityChange, PropertyWrite } from "./change.js";
 import { type ClosedConflict, conflictsOf } from "./conflict.js";
 import type { ConflictResolver, Image } from "./conflict-resolver.js";
-import { EMPTY_REGISTER, isContained, type Register, type Run } from "./register.js";
+import { type CounterRun, EMPTY_REGISTER, isContained, type Register } from "./register.js";
 import type { ClockReading } from "./stamp.js";
-import { emptyThing, type Thing } from "./thing.js";
+import { type Entity, emptyEntity } from "./thing.js";
 import type { Dot, VersionVector } from "./version-vector.js";
 
 /** A local command's write to one entity. It lists only the fields that change. */
-export interface ThingWrite {
+export interface EntityWrite {
   readonly key: string;
   /** false deletes the entity. */
-  readonly life: boolean;
+  readonly existence: boolean;
   /** Restores a deleted entity with its fields, instead of starting a new incarnation. */
   readonly revive?: boolean | undefined;
   readonly shape?: JsonValue | undefined;
@@ -24,12 +24,12 @@ export interface ThingWrite {
 }
 
 /** Diffs two images into a write. An undefined image means that the entity does not exist. */
-export function writeBetween(
+export function diffImages(
   key: string,
   before: Image | undefined,
   after: Image | undefined,
-): ThingWrite {
-  if (after === undefined) return { key, life: false };
+): EntityWrite {
+  if (after === undefined) return { key, existence: false };
   const labels = new Map<string, boolean>();
   for (const label of before?.labels ?? []) {
     if (!after.labels.includes(label)) labels.set(label, false);
@@ -45,7 +45,7 @@ export function writeBetween(
     if (!isSame(was, is)) properties.set(name, is);
   }
   const shape = isSame(before?.shape, after.shape) ? undefined : after.shape;
-  return { key, life: true, labels, properties, ...(shape === undefined ? {} : { shape }) };
+  return { key, existence: true, labels, properties, ...(shape === undefined ? {} : { shape }) };
 }
 
 function own(properties: JsonObject, name: string): JsonValue | undefined {
@@ -58,47 +58,47 @@ export interface WriteContext {
   readonly seen: VersionVector;
   readonly conflictResolver: ConflictResolver;
   readonly how: ClosedConflict["how"];
-  lookUp(key: string): Thing | undefined;
+  getEntity(key: string): Entity | undefined;
 }
 
 /** Builds the change for one command's writes, without storing anything. */
-export function makeChange(writes: readonly ThingWrite[], context: WriteContext): Change {
+export function makeChange(writes: readonly EntityWrite[], context: WriteContext): Change {
   const closed: ClosedConflict[] = [];
   const things = writes.map((write) => {
-    const thing = context.lookUp(write.key) ?? emptyThing(write.key);
+    const thing = context.getEntity(write.key) ?? emptyEntity(write.key);
     for (const conflict of conflictsOf(thing, context.conflictResolver)) {
-      if (ends(write, conflict.field)) closed.push({ ...conflict, how: context.how });
+      if (closesConflict(write, conflict.field)) closed.push({ ...conflict, how: context.how });
     }
-    return changeThing(write, thing, context);
+    return toEntityChange(write, thing, context);
   });
   const { dot, reading, seen } = context;
   const { ms, counter } = reading;
-  return { origin: dot.origin, seq: dot.seq, ms, counter, seen, things, closed };
+  return { origin: dot.origin, seq: dot.seq, ms, counter, seen, entities: things, closed };
 }
 
 /** Every write assigns the existence register, and a delete closes all conflicts of the entity. */
-function ends(write: ThingWrite, field: string): boolean {
-  if (!write.life || field === "life") return true;
+function closesConflict(write: EntityWrite, field: string): boolean {
+  if (!write.existence || field === "life") return true;
   if (field === "shape") return write.shape !== undefined;
   return write.properties?.has(field.slice("property:".length)) ?? false;
 }
 
-function changeThing(write: ThingWrite, thing: Thing, context: WriteContext): ThingChange {
-  const { key, life } = write;
-  if (!life) return { key, life, labels: [], properties: [], runs: [] };
+function toEntityChange(write: EntityWrite, thing: Entity, context: WriteContext): EntityChange {
+  const { key, existence: life } = write;
+  if (!life) return { key, existence: life, labels: [], properties: [], runs: [] };
   const fresh = write.revive !== true && !context.conflictResolver.isAlive(thing);
   const properties: PropertyWrite[] = [];
   for (const [name, value] of write.properties ?? []) {
     const contains = thing.properties.get(name)?.runs;
     properties.push(contains === undefined ? { name, value } : { name, value, contains });
   }
-  if (fresh) properties.push(...countedBefore(thing, write));
+  if (fresh) properties.push(...cancelEarlierRuns(thing, write));
   const runs = [...(write.increments ?? [])].map(([name, by]) => {
-    return [name, runOf(thing.properties.get(name) ?? EMPTY_REGISTER, by, context)] as const;
+    return [name, advanceRun(thing.properties.get(name) ?? EMPTY_REGISTER, by, context)] as const;
   });
   return {
     key,
-    life,
+    existence: life,
     ...(fresh ? { fresh } : {}),
     ...(write.shape === undefined ? {} : { shape: write.shape }),
     labels: [...(write.labels ?? [])],
@@ -108,7 +108,7 @@ function changeThing(write: ThingWrite, thing: Thing, context: WriteContext): Th
 }
 
 /** Cancels the increments of an earlier incarnation, so that they do not show in the new one. */
-function countedBefore(thing: Thing, write: ThingWrite): PropertyWrite[] {
+function cancelEarlierRuns(thing: Entity, write: EntityWrite): PropertyWrite[] {
   return [...thing.properties]
     .filter(([name, { runs }]) => runs !== undefined && !write.properties?.has(name))
     .map(([name, { runs }]) => ({ name, value: undefined, contains: runs }));
@@ -118,14 +118,14 @@ function countedBefore(thing: Thing, write: ThingWrite): PropertyWrite[] {
  * Once every version includes a run, the next increment starts a new one. Otherwise a region that
  * has collected the old run would count it twice.
  */
-function runOf(register: Register, by: number, { dot, reading }: WriteContext): Run {
+function advanceRun(register: Register, by: number, { dot, reading }: WriteContext): CounterRun {
   invariant(Number.isSafeInteger(by), "an increment is a safe integer");
   const { origin, seq } = dot;
   const run = register.runs?.find((known) => known.origin === origin);
-  const isOver =
+  const isFinished =
     run === undefined ||
     (register.versions.length > 0 &&
       register.versions.every((version) => isContained(run, version)));
-  if (isOver) return { origin, seq, ...reading, since: seq, total: by };
+  if (isFinished) return { origin, seq, ...reading, since: seq, total: by };
   return { origin, seq, ...reading, since: run.since, total: run.total + by };
 }

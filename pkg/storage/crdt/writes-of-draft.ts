@@ -3,29 +3,29 @@ import type { EdgeRecord, NodeRecord } from "../graph/records.js";
 import type { WriteSet } from "../graph/write-set.js";
 import type { Image } from "./conflict-resolver.js";
 import type { Session } from "./materialize.js";
-import { type ThingWrite, writeBetween } from "./write-change.js";
+import { diffImages, type EntityWrite } from "./write-change.js";
 
 /**
  * Converts a client command's graph write set into entity writes. Deleting a node also deletes its
  * hidden edges.
  */
-export function writesOfDraft(draft: WriteSet, session: Session): ThingWrite[] {
-  const writes: ThingWrite[] = [];
-  for (const [id, { before, after }] of draft.edges) {
+export function toEntityWrites(writeSet: WriteSet, session: Session): EntityWrite[] {
+  const writes: EntityWrite[] = [];
+  for (const [id, { before, after }] of writeSet.edges) {
     if (before === after) continue;
     const key = `e:${id}`;
     const known = before === undefined ? hiddenImage(session, key) : edgeImage(before);
-    const write = writeBetween(key, known, edgeImage(after));
-    writes.push(withIncrements(write, edgeImage(before), edgeImage(after), draft));
+    const write = diffImages(key, known, edgeImage(after));
+    writes.push(withIncrements(write, edgeImage(before), edgeImage(after), writeSet));
   }
   const hidden = new Set<string>();
-  for (const [id, { before, after }] of draft.nodes) {
+  for (const [id, { before, after }] of writeSet.nodes) {
     if (before === after) continue;
     const [was, is] = [nodeImage(before), nodeImage(after)];
-    writes.push(withIncrements(writeBetween(`n:${id}`, was, is), was, is, draft));
+    writes.push(withIncrements(diffImages(`n:${id}`, was, is), was, is, writeSet));
     if (after !== undefined) continue;
-    for (const { key } of session.things.edgesAt(id)) {
-      if (draft.edges.has(key.slice(2)) || session.state.image(key) !== undefined) continue;
+    for (const { key } of session.entities.edgesAt(id)) {
+      if (writeSet.edges.has(key.slice(2)) || session.state.image(key) !== undefined) continue;
       const { from, to } = (hiddenImage(session, key)?.shape ?? {}) as {
         from?: string;
         to?: string;
@@ -33,7 +33,7 @@ export function writesOfDraft(draft: WriteSet, session: Session): ThingWrite[] {
       if (from === id || to === id) hidden.add(key);
     }
   }
-  for (const key of hidden) writes.push({ key, life: false });
+  for (const key of hidden) writes.push({ key, existence: false });
   return writes;
 }
 
@@ -42,11 +42,11 @@ export function writesOfDraft(draft: WriteSet, session: Session): ThingWrite[] {
  * lost. A property that the same command also assigned stays an assignment.
  */
 function withIncrements(
-  write: ThingWrite,
+  write: EntityWrite,
   before: Image | undefined,
   after: Image | undefined,
   { increments }: WriteSet,
-): ThingWrite {
+): EntityWrite {
   const sums = increments.get(write.key);
   if (sums === undefined || before === undefined || after === undefined) return write;
   const properties = new Map(write.properties);
@@ -62,10 +62,10 @@ function withIncrements(
 }
 
 /** The image of a live edge, even if an endpoint is deleted. */
-function hiddenImage({ state, things }: Session, key: string): Image | undefined {
+function hiddenImage({ state, entities: things }: Session, key: string): Image | undefined {
   const thing = things.get(key);
-  const isThere = thing !== undefined && state.conflictResolver.isAlive(thing);
-  return isThere ? state.conflictResolver.image(thing) : undefined;
+  const isAlive = thing !== undefined && state.conflictResolver.isAlive(thing);
+  return isAlive ? state.conflictResolver.image(thing) : undefined;
 }
 
 function nodeImage(node: NodeRecord | undefined): Image | undefined {

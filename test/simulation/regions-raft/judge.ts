@@ -1,10 +1,10 @@
 import type { JsonValue, RegionId } from "../../../pkg/base/index.js";
 import { canonicalText } from "../../../pkg/storage/canonical.js";
-import type { Change, ThingChange } from "../../../pkg/storage/crdt/change.js";
+import type { Change, EntityChange } from "../../../pkg/storage/crdt/change.js";
 import { parseChange } from "../../../pkg/storage/crdt/change-text.js";
 import { closedName } from "../../../pkg/storage/crdt/closed-conflicts.js";
 import type { Image } from "../../../pkg/storage/crdt/conflict-resolver.js";
-import { compareStamps } from "../../../pkg/storage/crdt/stamp.js";
+import { compareHlc } from "../../../pkg/storage/crdt/stamp.js";
 import { LARGEST } from "../regions/command-world.js";
 import { pureOutcome } from "../regions/pure-outcome.js";
 import { COUNTER } from "./clients.js";
@@ -14,7 +14,7 @@ import type { RegionSwarm } from "./swarm.js";
 
 interface Told {
   readonly change: Change;
-  readonly thing: ThingChange;
+  readonly thing: EntityChange;
 }
 
 /** What is wrong once everybody that is left has heard everything; empty: nothing. */
@@ -64,7 +64,7 @@ function clockProblems(changes: readonly Change[]): string[] {
   const found: string[] = [];
   for (const change of changes) {
     const before = last.get(change.origin);
-    if (before !== undefined && compareStamps(change, before) <= 0) {
+    if (before !== undefined && compareHlc(change, before) <= 0) {
       found.push(`the clock of ${change.origin} went back at ${change.seq}`);
     }
     last.set(change.origin, change);
@@ -76,7 +76,7 @@ function clockProblems(changes: readonly Change[]): string[] {
 function missing(changes: readonly Change[], node: RegionNode): string[] {
   const byKey = new Map<string, Told[]>();
   for (const change of changes) {
-    for (const thing of change.things) {
+    for (const thing of change.entities) {
       byKey.set(thing.key, [...(byKey.get(thing.key) ?? []), { change, thing }]);
     }
   }
@@ -99,10 +99,10 @@ function missing(changes: readonly Change[], node: RegionNode): string[] {
         return !(later.some(isOver) || isListed(field, value, one));
       });
       const isSeen = image !== undefined || hidden.has(key);
-      if (later.length === 0 && one.thing.life !== isSeen && !isLifeListed(node, key)) {
-        found.push(`${nameOf(one)} made ${key} ${one.thing.life ? "" : "un"}seen in vain`);
+      if (later.length === 0 && one.thing.existence !== isSeen && !isLifeListed(node, key)) {
+        found.push(`${nameOf(one)} made ${key} ${one.thing.existence ? "" : "un"}seen in vain`);
       }
-      if (image === undefined || !one.thing.life) continue;
+      if (image === undefined || !one.thing.existence) continue;
       for (const { field } of lost) found.push(`${nameOf(one)}: ${key}/${field} is nowhere`);
     }
   }
@@ -118,7 +118,7 @@ interface Field {
 
 /** Places of a write that do not show what it put there. */
 function fieldsOf({ thing }: Told, image: Image | undefined): readonly Field[] {
-  const gone = (later: Told) => !later.thing.life || later.thing.fresh === true;
+  const gone = (later: Told) => !later.thing.existence || later.thing.fresh === true;
   const fields: Field[] = [];
   for (const { name, value } of thing.properties) {
     if (isSame(value, image?.properties[name])) continue;

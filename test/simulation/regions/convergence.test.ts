@@ -99,7 +99,7 @@ it("MR-8 the histories contain what they are for", () => {
     for (const { kind } of world.regions[0]?.state.conflicts() ?? []) count(kind);
     for (const { change } of world.events) {
       for (const { kind, how } of change.closed) count(`${kind} ${how}`);
-      for (const { properties } of change.things) {
+      for (const { properties } of change.entities) {
         if (properties.some(({ contains }) => contains !== undefined)) count("number set");
       }
     }

@@ -1,7 +1,7 @@
 import type { JsonValue } from "../../../pkg/base/index.js";
 import { canonicalText } from "../../../pkg/storage/canonical.js";
 import type { RegionState } from "../../../pkg/storage/crdt/region-state.js";
-import { compareStamps } from "../../../pkg/storage/crdt/stamp.js";
+import { compareHlc } from "../../../pkg/storage/crdt/stamp.js";
 import { type Expected, Oracle } from "./oracle.js";
 import { DRIFT_MS_MAX, KEYS, outcomeOf, type RegionsWorld } from "./regions-world.js";
 
@@ -28,9 +28,9 @@ function clockProblems(world: RegionsWorld): string[] {
       const isSame = later.origin === earlier.origin;
       if (!(isSame ? earlier.seq < later.seq : knows(later, earlier))) continue;
       const isFar = !isSame && earlier.ms > later.ms + DRIFT_MS_MAX;
-      if (compareStamps(later, earlier) <= 0 && !(isFar || world.alarms > 0)) {
+      if (compareHlc(later, earlier) <= 0 && !(isFar || world.alarms > 0)) {
         found.push(`${later.origin}:${later.seq} has an earlier stamp than what it knew`);
-      } else if (isSame && compareStamps(later, earlier) <= 0) {
+      } else if (isSame && compareHlc(later, earlier) <= 0) {
         found.push(`the clock of ${later.origin} went back at ${later.seq}`);
       }
     }

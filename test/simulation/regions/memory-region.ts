@@ -9,9 +9,9 @@ import { openSession, type RegionalOptions } from "../../../pkg/storage/crdt/ope
 import type { Region } from "../../../pkg/storage/crdt/region-record.js";
 import type {
   ChangeRun,
+  EntityIndexing,
   RegionStore,
   TextRecord,
-  ThingPlace,
 } from "../../../pkg/storage/crdt/region-store.js";
 import { RegionalRules } from "../../../pkg/storage/crdt/regional-rules.js";
 import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
@@ -42,14 +42,14 @@ class MemoryRegionStore extends MemoryStore implements RegionStore {
     return this.indexes.values();
   }
 
-  thing(key: string): TextRecord | undefined {
+  entity(key: string): TextRecord | undefined {
     return this.things.get(key)?.record;
   }
 
-  changeThing(
+  changeEntity(
     before: TextRecord | undefined,
     after: TextRecord | undefined,
-    { marks, newEnds, oldEnds }: ThingPlace,
+    { marks, addedEndpoints: newEnds, removedEndpoints: oldEnds }: EntityIndexing,
   ): void {
     const { id } = (after ?? before) as TextRecord;
     for (const end of oldEnds) this.#edgeKeys.get(end)?.delete(id);
@@ -61,7 +61,7 @@ class MemoryRegionStore extends MemoryStore implements RegionStore {
     }
   }
 
-  markThing(key: string, marks: number): void {
+  markEntity(key: string, marks: number): void {
     const found = this.things.get(key);
     if (found !== undefined) found.marks = marks;
   }

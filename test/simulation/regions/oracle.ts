@@ -47,14 +47,14 @@ export class Oracle {
 
   life(key: string): Expected {
     return this.#decide(
-      this.#writes(key, (write) => [write.life]),
+      this.#writes(key, (write) => [write.existence]),
       [],
     );
   }
 
   property(key: string, name: string): Expected {
     const writes = this.#events.flatMap((event) => {
-      const sent = event.change.things.find((thing) => thing.key === key);
+      const sent = event.change.entities.find((thing) => thing.key === key);
       const hit = sent?.properties.find((property) => property.name === name);
       return hit === undefined ? [] : [{ event, value: hit.value }];
     });
@@ -93,7 +93,7 @@ export class Oracle {
   /** Commands that made the thing anew. */
   #begins(key: string): readonly Event[] {
     return this.#events.filter(({ change }) =>
-      change.things.some((thing) => thing.key === key && thing.fresh === true),
+      change.entities.some((thing) => thing.key === key && thing.fresh === true),
     );
   }
 

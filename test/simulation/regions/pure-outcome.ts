@@ -2,7 +2,7 @@ import { parseRegionId, type RegionId } from "../../../pkg/base/index.js";
 import { parseChange } from "../../../pkg/storage/crdt/change-text.js";
 import { closedName } from "../../../pkg/storage/crdt/closed-conflicts.js";
 import type { Strategy } from "../../../pkg/storage/crdt/conflict-resolver.js";
-import { MemoryThings } from "../../../pkg/storage/crdt/memory-things.js";
+import { MemoryEntityStore } from "../../../pkg/storage/crdt/memory-things.js";
 import { RegionState } from "../../../pkg/storage/crdt/region-state.js";
 import { REGION_RULES } from "../../../pkg/storage/crdt/rules.js";
 import type { SeededRandom } from "../../support/index.js";
@@ -35,7 +35,7 @@ export function pureOutcome(
   const bounds = { driftMsMax: 10_000, closedConflictsMax: 1_000 };
   const state = new RegionState(
     { self, others, strategy, ...bounds },
-    new MemoryThings(),
+    new MemoryEntityStore(),
     REGION_RULES,
   );
   for (let moved = true; moved; ) {

@@ -1,14 +1,14 @@
 import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.js";
 import { canonicalText } from "../../../pkg/storage/canonical.js";
 import type { Change } from "../../../pkg/storage/crdt/change.js";
-import { changeText, parseChange } from "../../../pkg/storage/crdt/change-text.js";
+import { encodeChange, parseChange } from "../../../pkg/storage/crdt/change-text.js";
 import { closedName } from "../../../pkg/storage/crdt/closed-conflicts.js";
 import type { Image, Strategy } from "../../../pkg/storage/crdt/conflict-resolver.js";
-import { MemoryThings } from "../../../pkg/storage/crdt/memory-things.js";
+import { MemoryEntityStore } from "../../../pkg/storage/crdt/memory-things.js";
 import { RegionState } from "../../../pkg/storage/crdt/region-state.js";
 import { type Choice, resolveConflict } from "../../../pkg/storage/crdt/resolve-conflict.js";
 import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/rules.js";
-import { type ThingWrite, writeBetween } from "../../../pkg/storage/crdt/write-change.js";
+import { diffImages, type EntityWrite } from "../../../pkg/storage/crdt/write-change.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
 
 export interface WorldOptions {
@@ -27,13 +27,13 @@ export interface WorldOptions {
 export interface Event {
   readonly change: Change;
   readonly text: string;
-  readonly writes: readonly ThingWrite[];
+  readonly writes: readonly EntityWrite[];
 }
 
 interface Region {
   readonly id: RegionId;
   readonly state: RegionState;
-  readonly things: MemoryThings;
+  readonly things: MemoryEntityStore;
   /** Off the true time; the leader may change to one with another clock. */
   skewMs: number;
 }
@@ -126,7 +126,7 @@ export class RegionsWorld {
   }
 
   #region(id: RegionId, all: readonly RegionId[], rules: RegionRules): Region {
-    const things = new MemoryThings();
+    const things = new MemoryEntityStore();
     const options = {
       self: id,
       others: all.filter((other) => other !== id),
@@ -145,7 +145,7 @@ export class RegionsWorld {
     if (kind < 8) this.#write(region);
     else if (kind < 21) this.#deliver(random.pick(this.regions), region);
     else if (kind < 24) this.#hear(random.pick(this.regions), region);
-    else if (kind < 27) this.forgotten += region.state.forget(this.#nowMs + 3_600_000);
+    else if (kind < 27) this.forgotten += region.state.collectTombstones(this.#nowMs + 3_600_000);
     else if (kind < 28) this.#resolve(region);
     else if (kind < 29 && random.chance(1, 2)) this.#calm();
     else region.skewMs = random.pick([0, 0, -700, 900, -3_600_000, 3_600_000]);
@@ -156,7 +156,8 @@ export class RegionsWorld {
     this.settle();
     for (const to of this.regions) for (const from of this.regions) this.#hear(from, to);
     for (const { state } of this.regions) {
-      if (this.random.chance(2, 3)) this.forgotten += state.forget(this.#nowMs + 3_600_000);
+      if (this.random.chance(2, 3))
+        this.forgotten += state.collectTombstones(this.#nowMs + 3_600_000);
     }
   }
 
@@ -165,20 +166,20 @@ export class RegionsWorld {
   }
 
   #write(region: Region): void {
-    const writes = new Map<string, ThingWrite>();
+    const writes = new Map<string, EntityWrite>();
     for (let n = this.random.chance(1, 4) ? 2 : 1; n > 0; n -= 1) {
       for (const write of this.#wish(region.state)) writes.set(write.key, write);
     }
     this.#commit(region, [...writes.values()], "overwritten");
   }
 
-  #commit(region: Region, writes: readonly ThingWrite[], how: "overwritten" | "resolved"): void {
+  #commit(region: Region, writes: readonly EntityWrite[], how: "overwritten" | "resolved"): void {
     if (writes.length === 0) return;
     const change = region.state.write(writes, this.#wallMs(region), how);
-    this.events.push({ change, text: changeText(change), writes });
+    this.events.push({ change, text: encodeChange(change), writes });
   }
 
-  #wish(state: RegionState): readonly ThingWrite[] {
+  #wish(state: RegionState): readonly EntityWrite[] {
     const { random } = this;
     if (random.chance(1, 4)) return this.#wishOfEdge(state);
     const id = random.pick(NODES);
@@ -187,35 +188,35 @@ export class RegionsWorld {
     const kind = random.below(10);
     if (before === undefined || kind < 2) {
       const labels = LABELS.filter(() => random.chance(1, 2));
-      return [writeBetween(key, before, { labels, properties: this.#properties() })];
+      return [diffImages(key, before, { labels, properties: this.#properties() })];
     }
     if (kind < 4) return this.#detach(state, id);
     if (kind < 6) {
       const [name, was] = this.#property(before);
       if (was !== undefined && typeof was !== "number") return [];
-      return [{ key, life: true, increments: new Map([[name, random.between(-2, 5)]]) }];
+      return [{ key, existence: true, increments: new Map([[name, random.between(-2, 5)]]) }];
     }
     const labels = random.chance(1, 3) ? LABELS.filter(() => random.chance(1, 2)) : before.labels;
     const properties: Record<string, JsonValue> = { ...before.properties };
     const [name] = this.#property(before);
     if (random.chance(1, 4)) delete properties[name];
     else properties[name] = random.pick([1, 2, 3, "text", null, false]);
-    return [writeBetween(key, before, { labels, properties })];
+    return [diffImages(key, before, { labels, properties })];
   }
 
-  #wishOfEdge(state: RegionState): readonly ThingWrite[] {
+  #wishOfEdge(state: RegionState): readonly EntityWrite[] {
     const { random } = this;
     const key = `e:${random.pick(EDGES)}`;
     const before = state.image(key);
-    if (before !== undefined && random.chance(1, 3)) return [{ key, life: false }];
+    if (before !== undefined && random.chance(1, 3)) return [{ key, existence: false }];
     const [from, to] = [random.pick(NODES), random.pick(NODES)];
     if (state.image(`n:${from}`) === undefined || state.image(`n:${to}`) === undefined) return [];
     const shape = { from, to, type: random.pick(["KNOWS", "OWNS"]) };
-    return [writeBetween(key, before, { labels: [], properties: this.#properties(), shape })];
+    return [diffImages(key, before, { labels: [], properties: this.#properties(), shape })];
   }
 
   /** A node goes with the edges that can be seen. */
-  #detach(state: RegionState, id: string): readonly ThingWrite[] {
+  #detach(state: RegionState, id: string): readonly EntityWrite[] {
     const edges = EDGES.map((edge) => `e:${edge}`).filter((key) => {
       const shape = state.image(key)?.shape as { from: string; to: string } | undefined;
       return shape !== undefined && (shape.from === id || shape.to === id);
