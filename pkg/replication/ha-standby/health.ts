@@ -38,7 +38,7 @@ export function haHealth(deps: HealthDeps): HaHealth {
     lagEntries: view.lagEntries,
     lagMs,
     stage: view.stage,
-    inSync: view.stage === "streaming" && state.follow?.told === true,
+    inSync: view.stage === "streaming" && state.follow?.reportedInSync === true,
     splitBrainPossible: view.splitBrainPossible,
     failoverPausedUntilMs: deps.pausedUntilMs,
     peers: peers.map((peer) => peerHealth(deps, view, peer, primary)),

@@ -27,9 +27,9 @@ export interface Progress {
   /** A probe is in flight, or the driver has not yet reported the result of `send_entries`. */
   readonly paused: boolean;
   /** The sender's tick at the last `send_entries`. */
-  readonly askedAt: number;
+  readonly requestedAt: number;
   /** The receiver's matched index when it last advanced, and the tick of that heartbeat. */
-  readonly heard: { readonly verified: LogIndex; readonly at: number };
+  readonly lastAdvance: { readonly verified: LogIndex; readonly at: number };
   /** The receiver rejected a pipelined append, so an earlier one was lost or reordered. */
   readonly refused: boolean;
 }
@@ -49,8 +49,8 @@ export function createProgress(next: LogIndex): Progress {
     inflight: [],
     inflightBytes: 0,
     paused: false,
-    askedAt: Number.NEGATIVE_INFINITY,
-    heard: NO_RESPONSE,
+    requestedAt: Number.NEGATIVE_INFINITY,
+    lastAdvance: NO_RESPONSE,
     refused: false,
   };
 }
@@ -64,8 +64,8 @@ function changed(progress: Progress, change: Partial<Progress>): Progress {
     inflight: change.inflight ?? progress.inflight,
     inflightBytes: change.inflightBytes ?? progress.inflightBytes,
     paused: change.paused ?? progress.paused,
-    askedAt: change.askedAt ?? progress.askedAt,
-    heard: change.heard ?? progress.heard,
+    requestedAt: change.requestedAt ?? progress.requestedAt,
+    lastAdvance: change.lastAdvance ?? progress.lastAdvance,
     refused: change.refused ?? progress.refused,
   };
 }
@@ -82,7 +82,7 @@ export function maySend(progress: Progress, limits: WindowLimits): boolean {
 
 /** Pauses sending until the driver reports the result of `send_entries`. */
 export function onSendRequested(progress: Progress, at: number): Progress {
-  return changed(progress, { paused: true, askedAt: at });
+  return changed(progress, { paused: true, requestedAt: at });
 }
 
 /** Records that entries up to `upTo` were sent. None were if `upTo` is below `next`. */
@@ -152,14 +152,14 @@ export function onHeartbeatAcknowledged(
   response: { readonly at: number; readonly verified: LogIndex },
   lossTicks: number,
 ): Progress {
-  const { phase, paused, askedAt, inflight, heard, refused } = progress;
+  const { phase, paused, requestedAt: askedAt, inflight, lastAdvance: heard, refused } = progress;
   if (phase === "snapshot") return progress;
   if (phase === "probe") {
     return paused && response.at - askedAt > lossTicks ? { ...progress, paused: false } : progress;
   }
   const oldest = inflight.find(({ upTo }) => upTo > response.verified);
   if (refused && oldest !== undefined && oldest.at < response.at) return toProbe(progress);
-  if (response.verified > heard.verified) return { ...progress, heard: response };
+  if (response.verified > heard.verified) return { ...progress, lastAdvance: response };
   if (oldest === undefined) return progress;
   return response.at - Math.max(oldest.at, heard.at) > lossTicks ? toProbe(progress) : progress;
 }
@@ -173,8 +173,8 @@ export function toProbe(progress: Progress): Progress {
     inflight: [],
     inflightBytes: 0,
     paused: false,
-    askedAt: Number.NEGATIVE_INFINITY,
-    heard: NO_RESPONSE,
+    requestedAt: Number.NEGATIVE_INFINITY,
+    lastAdvance: NO_RESPONSE,
     refused: false,
   };
 }

@@ -84,7 +84,7 @@ export async function openRaft(deps: OpenRaftDeps): Promise<RaftMode> {
     disk: deps.diskId,
     seed: Buffer.from(random.bytes(4)).readUInt32LE(0),
     bootstrap: settings.bootstrap,
-    founders: settings.initialVoters,
+    initialVoters: settings.initialVoters,
     ticks: toTicks(settings, timing.tickMs),
     tickMs: timing.tickMs,
     limits: toLimits(settings),

@@ -166,7 +166,7 @@ export class Checker {
       throw new Violation(`${known} and ${key} both lead ${epoch}`);
     this.#primaries.set(epoch, key);
     this.promotions += 1;
-    const promotionReason = before.claim?.grounds ?? null;
+    const promotionReason = before.claim?.promotionReason ?? null;
     const forced = isLossAccepted(before.claim) || this.arbiter.forced;
     this.arbiter.forced = false;
     if (before.claim?.othersStopped === true && epoch < this.#newest.epoch) this.#forked = true;
@@ -432,5 +432,8 @@ export class Checker {
 
 /** A forced promotion accepts data loss only if no safer promotion reason applied. */
 export function isLossAccepted(attempt: HaState["claim"]): boolean {
-  return attempt?.force === true && (attempt.grounds === "order" || attempt.grounds === "founding");
+  return (
+    attempt?.force === true &&
+    (attempt.promotionReason === "order" || attempt.promotionReason === "founding")
+  );
 }

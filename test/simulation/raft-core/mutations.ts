@@ -128,7 +128,9 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "a lease as long as two election timeouts",
     seed: 57,
-    rules: { leaseHolds: ({ now, askedAt, leaseTicks }) => now - askedAt < 4 * leaseTicks },
+    rules: {
+      leaseHolds: ({ now, requestedAt: askedAt, leaseTicks }) => now - askedAt < 4 * leaseTicks,
+    },
   },
   {
     name: "the lease survives a leadership transfer",

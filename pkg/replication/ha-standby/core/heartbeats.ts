@@ -89,7 +89,7 @@ function acceptResponse(
     if (peer.disk !== null) note(turn, "standby_wiped", `${from} came back with another disk`);
     setPeer(turn, from, newStandbyProgress(s.now, response.disk));
   }
-  setPeer(turn, from, { heardAt: s.now });
+  setPeer(turn, from, { lastContactAt: s.now });
   return true;
 }
 

@@ -6,7 +6,7 @@ export function newStandbyProgress(now: number, disk: string | null): StandbyPro
   return {
     progress: { ...createProgress(1 as LogIndex), paused: true },
     disk,
-    heardAt: now,
+    lastContactAt: now,
     promisedAt: Number.NEGATIVE_INFINITY,
     aligned: false,
     received: 0 as LogIndex,

@@ -18,7 +18,7 @@ export interface StandbyProgress {
   readonly progress: Progress;
   readonly disk: string | null;
   /** Tick of the standby's last response; initially the tick of the promotion. */
-  readonly heardAt: number;
+  readonly lastContactAt: number;
   /** Send tick of the newest heartbeat that the standby answered with a promise. */
   readonly promisedAt: number;
   readonly aligned: boolean;
@@ -86,9 +86,9 @@ export interface PrimaryState {
 export interface FollowedPrimary {
   readonly primary: NodeId;
   readonly epoch: Term;
-  readonly heardAt: number;
+  readonly lastContactAt: number;
   /** The primary reports this node, with this disk id, as in sync. */
-  readonly told: boolean;
+  readonly reportedInSync: boolean;
   /** The primary's commit index when it first reported this node as in sync. */
   readonly joinedAt: LogIndex;
   /** The highest commit index received from the primary. */
@@ -125,7 +125,7 @@ export interface PromotionAttempt {
   readonly id: number;
   readonly record: LeaseRecord | null;
   readonly answers: ReadonlyMap<NodeId, PositionAnswer>;
-  readonly grounds: PromotionReason | null;
+  readonly promotionReason: PromotionReason | null;
   readonly epoch: Term;
   /**
    * The nodes that accepted the fence, with their last log position and the tick of the response.
@@ -165,7 +165,7 @@ export interface HaState extends LogState<HaMessage> {
   readonly claimAfter: number;
   readonly failedClaims: number;
   /** Recent short-lived terms as primary. Each one lengthens this node's failover timeout. */
-  readonly setbacks: number;
+  readonly backoffCount: number;
   /**
    * The lease record on which this node's promotion attempts or its term as primary began. Null
    * once it follows another primary.
@@ -198,7 +198,7 @@ export const INITIAL_HA_STATE: HaState = {
   claim: null,
   claimAfter: 0,
   failedClaims: 0,
-  setbacks: 0,
+  backoffCount: 0,
   basis: null,
   fenced: false,
   floor: 0,
@@ -241,7 +241,7 @@ export function copyState(s: HaState): HaState {
     claim: s.claim,
     claimAfter: s.claimAfter,
     failedClaims: s.failedClaims,
-    setbacks: s.setbacks,
+    backoffCount: s.backoffCount,
     basis: s.basis,
     fenced: s.fenced,
     floor: s.floor,

@@ -223,6 +223,6 @@ function onLeaseSeen(turn: Turn, { record }: Extract<HaInput, { kind: "lease_see
   const { s, options } = turn;
   s.seen = Math.max(s.seen, record.epoch) as Term;
   if (s.follow === null || s.lead !== null || record.held) return;
-  const silent = s.now - s.follow.heardAt >= options.ticks.contactTicks;
+  const silent = s.now - s.follow.lastContactAt >= options.ticks.contactTicks;
   if (silent && record.holder === s.follow.primary) s.follow = { ...s.follow, gone: true };
 }

@@ -33,8 +33,8 @@ function primaryTick(turn: Turn): void {
   switchOverIfDiskFull(turn);
   advanceSwitchover(turn);
   updateInSyncSet(turn);
-  if (s.lead !== null && s.setbacks > 0 && s.now - s.lead.since > options.ticks.dampingTicks) {
-    s.setbacks = 0;
+  if (s.lead !== null && s.backoffCount > 0 && s.now - s.lead.since > options.ticks.dampingTicks) {
+    s.backoffCount = 0;
   }
 }
 
@@ -56,10 +56,15 @@ function standbyTick(turn: Turn): void {
   if (s.phase !== "ready" || s.lost || s.now < s.claimAfter) return;
   if (s.rejoin?.kind === "installing") return;
   const skipsTimeout = s.follow !== null && (s.follow.gone || s.follow.yielded);
-  const timeoutTicks = options.ticks.failoverTicks * (1 + s.setbacks) + staggerTicks(turn);
+  const timeoutTicks = options.ticks.failoverTicks * (1 + s.backoffCount) + staggerTicks(turn);
   if (!skipsTimeout && s.now - s.quietSince < timeoutTicks) return;
   const isFirst = s.failedClaims === 0;
-  if (isFirst && s.follow !== null && s.follow.heardAt === s.quietSince && !s.follow.yielded) {
+  if (
+    isFirst &&
+    s.follow !== null &&
+    s.follow.lastContactAt === s.quietSince &&
+    !s.follow.yielded
+  ) {
     note(turn, "primary_lost", describeSilence(turn, s.follow));
   }
   startPromotion(turn, AUTOMATIC);

@@ -79,7 +79,7 @@ export function viewOf(deps: CoreDeps, s: HaState): HaView {
     authority,
     splitBrainPossible: options.arbiter === "peer" && options.policy === "availability",
     retainFrom: retainFrom(deps, s),
-    silentTicks: s.lead !== null || s.follow === null ? null : s.now - s.follow.heardAt,
+    silentTicks: s.lead !== null || s.follow === null ? null : s.now - s.follow.lastContactAt,
     lagEntries: s.lead !== null ? 0 : Math.max(0, primaryEnd(s) - s.applied),
     switchoverTo: s.lead?.switchover?.target ?? null,
     refusal,
@@ -97,7 +97,7 @@ function stateOf(s: HaState, obstacle: string | null, failed: boolean): CoreView
 
 function followed({ options }: CoreDeps, s: HaState): NodeId | null {
   if (s.follow === null || s.follow.epoch !== s.hard.term) return null;
-  return s.now - s.follow.heardAt < options.ticks.failoverTicks ? s.follow.primary : null;
+  return s.now - s.follow.lastContactAt < options.ticks.failoverTicks ? s.follow.primary : null;
 }
 
 function leaderCommitOf(deps: CoreDeps, s: HaState): LogIndex | null {
@@ -126,8 +126,8 @@ function standbysOf({ options }: CoreDeps, s: HaState): StandbyView[] {
   return [...(s.lead?.peers ?? [])].map(([id, peer]) => ({
     id,
     hasResponded: peer.disk !== null,
-    inContact: peer.disk !== null && s.now - peer.heardAt < options.ticks.contactTicks,
-    silentTicks: s.now - peer.heardAt,
+    inContact: peer.disk !== null && s.now - peer.lastContactAt < options.ticks.contactTicks,
+    silentTicks: s.now - peer.lastContactAt,
     aligned: peer.aligned,
     inSync: s.lead?.inSync.includes(id) ?? false,
     received: peer.received,

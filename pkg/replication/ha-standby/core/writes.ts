@@ -43,7 +43,7 @@ function refuseUnattainable(turn: Turn, proposals: readonly Proposal[]): readonl
   if (needingStandby.length === 0) return proposals;
   const { s, options } = turn;
   const peers = [...(s.lead?.peers.values() ?? [])];
-  const isInContact = ({ aligned, heardAt }: StandbyProgress) =>
+  const isInContact = ({ aligned, lastContactAt: heardAt }: StandbyProgress) =>
     aligned && s.now - heardAt < options.ticks.contactTicks;
   if (peers.some(isInContact)) return proposals;
   const tickets = needingStandby.map(({ ticket }) => ticket);
@@ -76,7 +76,7 @@ export function refusalOf(turn: Turn): Refusal | undefined {
 
 function notPrimaryRefusal(turn: Turn): Refusal {
   const { follow, now, fenced } = turn.s;
-  if (follow !== null && now - follow.heardAt < turn.options.ticks.failoverTicks) {
+  if (follow !== null && now - follow.lastContactAt < turn.options.ticks.failoverTicks) {
     return { code: "NOT_LEADER", reason: `${follow.primary} is primary` };
   }
   const reason = fenced ? "this node was deposed" : "no contact with a primary";
@@ -94,7 +94,9 @@ function noStandbyRefusal(turn: Turn): Refusal | undefined {
   const { syncMode, ticks } = options;
   if (s.lead === null || syncMode === "async") return undefined;
   const peers = peersOf(turn, possiblyInSync(turn));
-  const inContact = peers.filter(({ heardAt }) => s.now - heardAt < ticks.contactTicks);
+  const inContact = peers.filter(
+    ({ lastContactAt: heardAt }) => s.now - heardAt < ticks.contactTicks,
+  );
   if (syncMode === "semi_sync") {
     if (peers.length === 0 || inContact.length > 0) return undefined;
     return { code: "NO_STANDBY", reason: "no standby in sync is in contact" };

@@ -33,7 +33,7 @@ function start(disk: Disk, overrides: Partial<RaftOptions> = {}) {
     disk: "disk-n1",
     seed: 1,
     bootstrap: true,
-    founders: [initialVoter("n1")],
+    initialVoters: [initialVoter("n1")],
     ticks: DEFAULT_TICKS,
     limits: DEFAULT_RAFT_LIMITS,
     ...overrides,
@@ -115,7 +115,7 @@ describe("bootstrap over an existing log", () => {
     const founders = ["n1", "n2", "n3"].map(initialVoter);
     const { state, written, contacted } = start(
       { term: 1, base: EMPTY, last: at(7, 1) },
-      { founders },
+      { initialVoters: founders },
     );
     expect([written, contacted, state.role]).toEqual([[], [], "follower"]);
   });
@@ -129,7 +129,10 @@ describe("bootstrap over an existing log", () => {
 
   it("RA-18 bootstraps an existing but empty data directory like a new one", () => {
     const founders = ["n1", "n2", "n3"].map(initialVoter);
-    const { written, contacted } = start({ term: 1, base: EMPTY, last: EMPTY }, { founders });
+    const { written, contacted } = start(
+      { term: 1, base: EMPTY, last: EMPTY },
+      { initialVoters: founders },
+    );
     expect(written).toMatchObject([{ index: 1, term: 1, kind: "config" }]);
     expect(contacted).toEqual(["n2", "n3"]);
   });

@@ -29,13 +29,13 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   const hasVoted = s.hard.votedFor !== null && s.hard.epoch < s.hard.term;
   if (!options.bootstrap || s.configs.length > 0 || hasVoted || s.lost) return;
   if (last.index === 0 && s.hard.term <= 1) bootstrapCluster(turn);
-  else if (options.founders.length === 1) bootstrapOverLog(turn);
+  else if (options.initialVoters.length === 1) bootstrapOverLog(turn);
 }
 
 /** RA-18: all initial voters write the same first entry, so any start order yields one cluster. */
 function bootstrapCluster(turn: Turn): void {
   const { s, options } = turn;
-  const membership = bootstrapMembership(options.founders);
+  const membership = bootstrapMembership(options.initialVoters);
   s.hard = { ...s.hard, term: 1 as Term };
   appendMembership(turn, membership);
   const members = membership.voters.map((member) => member.id).join(", ");
@@ -45,7 +45,7 @@ function bootstrapCluster(turn: Turn): void {
 /** RA-32: bootstraps a single-node cluster on top of this node's existing log. */
 function bootstrapOverLog(turn: Turn): void {
   const { s, options } = turn;
-  const voters = options.founders.map((member) => ({ ...member, disk: options.disk }));
+  const voters = options.initialVoters.map((member) => ({ ...member, disk: options.disk }));
   s.hard = { ...s.hard, term: (s.hard.term + 1) as Term, votedFor: null };
   const existingEntries = s.log.last;
   appendMembership(turn, { voters, outgoing: [], learners: [] });

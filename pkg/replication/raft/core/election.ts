@@ -55,7 +55,7 @@ function startPreVote(turn: Turn): void {
   s.role = "precandidate";
   s.votes = new Map();
   s.handedOver = false;
-  if (isBootstrapLog(s)) s.foundingTries += 1;
+  if (isBootstrapLog(s)) s.bootstrapAttempts += 1;
   requestVotes(turn, true);
   countOwnVote(turn);
 }
@@ -223,7 +223,7 @@ function tally(turn: Turn): void {
   const result = countVotes(rules.electorate(membership), voteOf);
   if (result === "lost") {
     const behind = [...s.votes.values()].some((vote) => vote.refusal === "log_behind");
-    if (behind) s.setbacks = Math.min(s.setbacks + 1, ELECTION_BACKOFF_MAX);
+    if (behind) s.backoffCount = Math.min(s.backoffCount + 1, ELECTION_BACKOFF_MAX);
     becomeFollower(
       turn,
       s.hard.term,
@@ -242,7 +242,7 @@ function tally(turn: Turn): void {
  * cannot block startup.
  */
 function mayBootstrap(state: RaftState, voters: readonly Member[]): boolean {
-  return state.foundingTries > 1 || voters.every((member) => state.votes.has(member.id));
+  return state.bootstrapAttempts > 1 || voters.every((member) => state.votes.has(member.id));
 }
 
 /**

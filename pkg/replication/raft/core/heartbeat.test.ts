@@ -24,7 +24,7 @@ function leaderWithShortLog(): RaftMessage[] {
     disk: "disk-n1",
     seed: 1,
     bootstrap: false,
-    founders: [],
+    initialVoters: [],
     ticks: DEFAULT_TICKS,
     limits: DEFAULT_RAFT_LIMITS,
   });

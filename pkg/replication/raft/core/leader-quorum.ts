@@ -20,7 +20,7 @@ export function reachedByQuorum(turn: Turn, own: number, of: (peer: Peer) => num
 /** Ticks since the last quorum contact or the election, whichever is later. */
 export function quorumSilence(turn: Turn): number {
   const { now } = turn.s;
-  const heardAt = reachedByQuorum(turn, now, (peer) => peer.heardAt);
+  const heardAt = reachedByQuorum(turn, now, (peer) => peer.lastContactAt);
   return now - Math.max(heardAt, leadershipOf(turn).since);
 }
 
@@ -36,7 +36,7 @@ export function holdsLease(turn: Turn): boolean {
   const { leaseFloor } = s.lead;
   return rules.leaseHolds({
     now: s.now,
-    askedAt: reachedByQuorum(turn, s.now, ({ askedAt }) =>
+    requestedAt: reachedByQuorum(turn, s.now, ({ requestedAt: askedAt }) =>
       askedAt >= leaseFloor ? askedAt : Number.NEGATIVE_INFINITY,
     ),
     leaseTicks: options.ticks.leaseTicks,
@@ -46,7 +46,7 @@ export function holdsLease(turn: Turn): boolean {
 
 /** True if the peer responded within one election timeout. */
 export function isActive(state: RaftState, peer: Peer, electionTicks: number): boolean {
-  return !peer.lost && peer.disk !== null && state.now - peer.heardAt < electionTicks;
+  return !peer.lost && peer.disk !== null && state.now - peer.lastContactAt < electionTicks;
 }
 
 /** True if a committed configuration no longer lists this leader as a voter. */

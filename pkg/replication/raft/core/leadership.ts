@@ -123,7 +123,7 @@ export function onHeartbeatResponse(turn: Turn, from: NodeId, response: Heartbea
     lost: peer.lost || !response.intact,
     full: response.diskFull === true,
     round: Math.max(peer.round, response.round),
-    askedAt: Math.max(peer.askedAt, response.at),
+    requestedAt: Math.max(peer.requestedAt, response.at),
     progress,
   });
   if (progress.match > peer.progress.match) advanceCommit(turn);

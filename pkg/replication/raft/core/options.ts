@@ -35,7 +35,7 @@ export interface RaftOptions {
   readonly seed: number;
   /** Allows this node to bootstrap the cluster from `initialVoters` when its log is empty. */
   readonly bootstrap: boolean;
-  readonly founders: readonly { readonly id: NodeId; readonly address: string }[];
+  readonly initialVoters: readonly { readonly id: NodeId; readonly address: string }[];
   readonly ticks: RaftTicks;
   /** Tick length in milliseconds, used only in messages. Defaults to that of `DEFAULT_TICKS`. */
   readonly tickMs?: number;
@@ -91,7 +91,7 @@ export function checkRaftOptions(options: RaftOptions): void {
   );
   invariant(options.disk.length > 0, "the disk id must not be empty");
   if (!options.bootstrap) return;
-  const ids = options.founders.map((voter) => voter.id);
+  const ids = options.initialVoters.map((voter) => voter.id);
   invariant(ids.includes(options.id), "a bootstrapping node must be an initial voter");
   invariant(new Set(ids).size === ids.length, "initial voters must be distinct");
 }

@@ -15,9 +15,9 @@ export function syncPeers(turn: Turn): void {
     const fresh: Peer = {
       progress: createProgress(s.log.last),
       disk: null,
-      heardAt: s.now,
+      lastContactAt: s.now,
       round: 0,
-      askedAt: Number.NEGATIVE_INFINITY,
+      requestedAt: Number.NEGATIVE_INFINITY,
       lost: false,
       full: false,
       cutOff: false,
@@ -32,12 +32,12 @@ export function recordPeerContact(turn: Turn, from: NodeId, disk: string): Peer 
   const { s } = turn;
   const peer = leadershipOf(turn).peers.get(from);
   if (peer === undefined) return undefined;
-  if (peer.disk === disk && peer.heardAt === s.now && !peer.cutOff) return peer;
-  if (peer.disk === disk) setPeer(turn, from, { heardAt: s.now, cutOff: false });
+  if (peer.disk === disk && peer.lastContactAt === s.now && !peer.cutOff) return peer;
+  if (peer.disk === disk) setPeer(turn, from, { lastContactAt: s.now, cutOff: false });
   else {
     if (peer.disk !== null) note(turn, "member_wiped", `${from} returned with a different disk`);
     const progress = createProgress((s.log.last + 1) as LogIndex);
-    setPeer(turn, from, { heardAt: s.now, disk, progress, lost: false, cutOff: false });
+    setPeer(turn, from, { lastContactAt: s.now, disk, progress, lost: false, cutOff: false });
   }
   return leadershipOf(turn).peers.get(from);
 }

@@ -20,7 +20,7 @@ export function restartElectionTimer(turn: Turn): void {
   const { electionTicks } = turn.options.ticks;
   turn.s.electionElapsed = 0;
   const jitter = randomBelow(turn, Math.ceil(electionTicks / ELECTION_JITTER_DIVISOR));
-  turn.s.electionTimeout = electionTicks * (1 + turn.s.setbacks) + jitter;
+  turn.s.electionTimeout = electionTicks * (1 + turn.s.backoffCount) + jitter;
 }
 
 /**
@@ -120,5 +120,5 @@ export function recordLeaderContact(turn: Turn, from: NodeId, term: Term, commit
   s.lastLeader = from;
   s.lastLeaderAt = s.now;
   s.quiet = false;
-  if (!isBootstrapLog(s)) s.foundingTries = 0;
+  if (!isBootstrapLog(s)) s.bootstrapAttempts = 0;
 }

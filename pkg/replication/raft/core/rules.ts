@@ -56,7 +56,7 @@ export interface Rules {
   /** RA-15: the lease is measured from when the heartbeat was sent. */
   leaseHolds(lease: {
     readonly now: number;
-    readonly askedAt: number;
+    readonly requestedAt: number;
     readonly leaseTicks: number;
     readonly forfeited: boolean;
   }): boolean;
@@ -96,7 +96,8 @@ export const RULES: Rules = {
   keepsConfig: (configIndex, cutFrom) => configIndex < cutFrom,
   mayRead: (commit, readyIndex) => commit >= readyIndex,
   confirms: (acknowledgedRound, readRound) => acknowledgedRound >= readRound,
-  leaseHolds: ({ now, askedAt, leaseTicks, forfeited }) => !forfeited && now - askedAt < leaseTicks,
+  leaseHolds: ({ now, requestedAt: askedAt, leaseTicks, forfeited }) =>
+    !forfeited && now - askedAt < leaseTicks,
   leaseFloor: (now) => now,
   hasReached: (applied, index) => applied >= index,
   mayApply: (commit, durable) => Math.min(commit, durable),

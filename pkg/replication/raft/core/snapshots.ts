@@ -27,7 +27,7 @@ export function onSnapshotReceived(turn: Turn, input: Of<"snapshot_received">): 
     return;
   }
   const keepTail = termAt(s.log, position.index) === position.term;
-  s.installing = { position, config, keepTail, asked: false };
+  s.installing = { position, config, keepTail, requested: false };
   startInstall(turn);
 }
 
@@ -35,8 +35,8 @@ export function onSnapshotReceived(turn: Turn, input: Of<"snapshot_received">): 
 export function startInstall(turn: Turn): void {
   const { s } = turn;
   const { installing } = s;
-  if (installing === null || installing.asked || s.applying !== s.applied) return;
-  s.installing = { ...installing, asked: true };
+  if (installing === null || installing.requested || s.applying !== s.applied) return;
+  s.installing = { ...installing, requested: true };
   const { position, config, keepTail } = installing;
   turn.effects.push({ kind: "install", position, config, keepTail });
 }

@@ -18,10 +18,10 @@ export interface Peer {
   /** The disk id in its last response. */
   readonly disk: string | null;
   /** Tick of its last response. */
-  readonly heardAt: number;
+  readonly lastContactAt: number;
   /** The newest heartbeat round it acknowledged, and the leader's tick when that round was sent. */
   readonly round: number;
-  readonly askedAt: number;
+  readonly requestedAt: number;
   /** It lost entries that it had acknowledged, and is excluded from quorums. */
   readonly lost: boolean;
   /** Its disk is too full for writes. */
@@ -43,7 +43,7 @@ export interface Transfer {
   readonly target: NodeId;
   readonly ticket: number | null;
   readonly deadline: number;
-  readonly asked: boolean;
+  readonly requested: boolean;
 }
 
 /** Leader state. Exists exactly while the role is leader. */
@@ -83,7 +83,7 @@ export interface Installing {
   readonly config: ConfigEntry;
   readonly keepTail: boolean;
   /** The `install` effect was emitted. It is deferred until any apply in flight has finished. */
-  readonly asked: boolean;
+  readonly requested: boolean;
 }
 
 /** `configs` is in ascending order. Its first element, if any, is at or below `commit`. */
@@ -113,13 +113,13 @@ export interface RaftState extends LogState<RaftMessage> {
   /** The campaign was started by a leadership transfer. */
   readonly handedOver: boolean;
   /** Number of bootstrap campaigns so far. The first one waits for all initial voters. */
-  readonly foundingTries: number;
+  readonly bootstrapAttempts: number;
   /**
    * This node was told that it is not a member. It does not campaign until a leader makes contact.
    */
   readonly quiet: boolean;
   /** Consecutive lost leaderships and campaigns. Each adds one election timeout of backoff. */
-  readonly setbacks: number;
+  readonly backoffCount: number;
   readonly round: number;
   readonly lead: Leadership | null;
   readonly queuedForwards: readonly number[];
@@ -151,9 +151,9 @@ export const INITIAL_RAFT_STATE: RaftState = {
   lastLeaderAt: 0,
   votes: new Map(),
   handedOver: false,
-  foundingTries: 0,
+  bootstrapAttempts: 0,
   quiet: false,
-  setbacks: 0,
+  backoffCount: 0,
   round: 0,
   lead: null,
   queuedForwards: [],
@@ -200,9 +200,9 @@ export function copyState(s: RaftState): RaftState {
     lastLeaderAt: s.lastLeaderAt,
     votes: s.votes,
     handedOver: s.handedOver,
-    foundingTries: s.foundingTries,
+    bootstrapAttempts: s.bootstrapAttempts,
     quiet: s.quiet,
-    setbacks: s.setbacks,
+    backoffCount: s.backoffCount,
     round: s.round,
     lead: s.lead,
     queuedForwards: s.queuedForwards,

@@ -62,7 +62,7 @@ function afterInput(turn: Turn, commitBefore: number): void {
   const { readyIndex } = s.lead;
   if (s.hard.commit > commitBefore) {
     if (commitBefore < readyIndex && s.hard.commit >= readyIndex) {
-      s.setbacks = 0;
+      s.backoffCount = 0;
       const { pausedSince } = s.lead;
       const paused =
         pausedSince === null ? "" : `; writes paused for ${inSeconds(turn, s.now - pausedSince)}`;

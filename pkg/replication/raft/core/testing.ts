@@ -52,7 +52,7 @@ export class TestCluster {
       disk: `${id}-disk`,
       seed: id.charCodeAt(id.length - 1),
       bootstrap: false,
-      founders: this.initialVoters,
+      initialVoters: this.initialVoters,
       ticks: {
         heartbeatTicks: 2,
         electionTicks: ELECTION,

@@ -24,7 +24,7 @@ function leaderTick(turn: Turn): void {
   setLead(turn, { heartbeatElapsed: lead.heartbeatElapsed + 1 });
   const oldest = s.persists[0];
   if (!hearsQuorum(turn)) {
-    s.setbacks = Math.min(s.setbacks + 1, ELECTION_BACKOFF_MAX);
+    s.backoffCount = Math.min(s.backoffCount + 1, ELECTION_BACKOFF_MAX);
     becomeFollower(turn, s.hard.term, null, describeSilentPeers(turn));
     return;
   }
@@ -50,7 +50,7 @@ function describeSilentPeers(turn: Turn): string {
   const { s, options } = turn;
   const { electionTicks } = options.ticks;
   const silent = [...leadershipOf(turn).peers]
-    .filter(([, peer]) => s.now - peer.heardAt >= electionTicks)
+    .filter(([, peer]) => s.now - peer.lastContactAt >= electionTicks)
     .map(([id]) => id);
   return `${formatList(silent)} did not answer for ${inSeconds(turn, electionTicks)}`;
 }
@@ -61,7 +61,8 @@ function followerTick(turn: Turn): void {
   s.sinceLeader += 1;
   s.electionElapsed += 1;
   expireForwarded(turn);
-  if (s.setbacks > 0 && s.leader !== null && s.now % (4 * electionTicks) === 0) s.setbacks -= 1;
+  if (s.backoffCount > 0 && s.leader !== null && s.now % (4 * electionTicks) === 0)
+    s.backoffCount -= 1;
   if (s.electionElapsed >= s.electionTimeout) onElectionTimeout(turn);
 }
 

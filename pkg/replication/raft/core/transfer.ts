@@ -92,7 +92,7 @@ export function transferIfDiskFull(turn: Turn): void {
 
 function startTransfer(turn: Turn, target: NodeId, ticket: number | null): void {
   const deadline = turn.s.now + turn.options.ticks.transferTicks;
-  setLead(turn, { transfer: { target, ticket, deadline, asked: false } });
+  setLead(turn, { transfer: { target, ticket, deadline, requested: false } });
   note(turn, "transfer_started", `to ${target}`);
   advanceTransfer(turn);
 }
@@ -101,10 +101,10 @@ function startTransfer(turn: Turn, target: NodeId, ticket: number | null): void 
 export function advanceTransfer(turn: Turn): void {
   const { s } = turn;
   const { transfer, peers } = leadershipOf(turn);
-  if (transfer === null || transfer.asked) return;
+  if (transfer === null || transfer.requested) return;
   if (peers.get(transfer.target)?.progress.match !== s.log.last) return;
   send(turn, transfer.target, { kind: "timeout_now", term: s.hard.term });
-  setLead(turn, { transfer: { ...transfer, asked: true }, leaseForfeited: true });
+  setLead(turn, { transfer: { ...transfer, requested: true }, leaseForfeited: true });
 }
 
 /** Aborts a timed-out transfer, so that the leader accepts writes again. */

@@ -157,7 +157,7 @@ function peersOf(s: RaftState): PeerView[] {
     match: peer.progress.match,
     next: peer.progress.next,
     phase: peer.progress.phase,
-    silentTicks: s.now - peer.heardAt,
+    silentTicks: s.now - peer.lastContactAt,
     lost: peer.lost,
     hasResponded: peer.disk !== null,
     isDisconnected: peer.cutOff,

@@ -68,7 +68,7 @@ function promoteWhilePrimary(turn: Turn, ticket: number, othersStopped: boolean)
     startPromotion(turn, { ticket, force: true, othersStopped });
   } else {
     const silent = possiblyInSync(turn).filter((id) => {
-      return s.now - (peers.get(id)?.heardAt ?? 0) >= options.ticks.heartbeatTicks;
+      return s.now - (peers.get(id)?.lastContactAt ?? 0) >= options.ticks.heartbeatTicks;
     });
     const names = formatList(silent.length > 0 ? silent : possiblyInSync(turn));
     const [does, is] = silent.length > 1 ? ["do", "are"] : ["does", "is"];
@@ -139,7 +139,9 @@ function blockingStandbys(turn: Turn): readonly NodeId[] {
   const waits = arbiter === "peer" && policy === "availability" && syncMode === "sync";
   if (!waits || ticks.fallbackTicks !== null) return [];
   const { peers } = leadershipOf(turn);
-  return options.peers.filter((id) => s.now - (peers.get(id)?.heardAt ?? 0) >= ticks.contactTicks);
+  return options.peers.filter(
+    (id) => s.now - (peers.get(id)?.lastContactAt ?? 0) >= ticks.contactTicks,
+  );
 }
 
 function bestStandby(turn: Turn): NodeId | null {

@@ -25,7 +25,8 @@ function outage(cluster: TestCluster, primary: Id): number {
   cluster.cut.clear();
   cluster.arbiter.outcome = () => "answered";
   const follows = () =>
-    cluster.stage(primary) === "streaming" && cluster.state(primary).follow?.told === true;
+    cluster.stage(primary) === "streaming" &&
+    cluster.state(primary).follow?.reportedInSync === true;
   cluster.until(follows, `${primary} streams`, 2_000);
   return ticks;
 }

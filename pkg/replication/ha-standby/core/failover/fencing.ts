@@ -68,7 +68,8 @@ export function onPositionQuery(turn: Turn, from: NodeId, query: PositionQuery):
   const hasFailed = s.hard.votedFor === from && query.epoch === s.hard.term;
   const mayHoldLease = options.arbiter === "lease" && s.basis?.holder === options.id;
   if (hasFailed && mayHoldLease) promoteWithoutDelay(turn);
-  const isInContact = s.follow !== null && s.now - s.follow.heardAt < options.ticks.failoverTicks;
+  const isInContact =
+    s.follow !== null && s.now - s.follow.lastContactAt < options.ticks.failoverTicks;
   const follows =
     isInContact && s.follow?.epoch === s.hard.term && !s.follow.gone && !s.follow.yielded;
   send(turn, from, {

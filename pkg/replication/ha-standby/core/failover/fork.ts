@@ -28,10 +28,7 @@ export function openingEntries(turn: Turn, attempt: PromotionAttempt): readonly 
 }
 
 /** Whether another node may have committed entries that this log lacks. */
-function mayFork(
-  { s, options }: Turn,
-  { grounds: promotionReason, fenced }: PromotionAttempt,
-): boolean {
+function mayFork({ s, options }: Turn, { promotionReason, fenced }: PromotionAttempt): boolean {
   if (promotionReason === "founding" || s.follow?.yielded === true || s.log.last === 0)
     return false;
   // With reason `all`, the former primary may have responded from a wiped disk.

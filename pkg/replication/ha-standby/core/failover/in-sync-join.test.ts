@@ -34,9 +34,12 @@ describe("a returning standby", () => {
     cluster.until(() => cluster.state("a").lead?.pending != null, "it is being recorded");
     cluster.tick(TICKS.heartbeatTicks);
     expect(cluster.node("b").entries).toEqual(cluster.node("a").entries);
-    expect(cluster.state("b").follow?.told).toBe(false);
+    expect(cluster.state("b").follow?.reportedInSync).toBe(false);
     cluster.arbiter.outcome = () => "answered";
-    cluster.until(() => cluster.state("b").follow?.told === true, "b is reported in sync");
+    cluster.until(
+      () => cluster.state("b").follow?.reportedInSync === true,
+      "b is reported in sync",
+    );
     expect(cluster.arbiter.inSync).toEqual(["a", "b"]);
   });
 
@@ -48,9 +51,12 @@ describe("a returning standby", () => {
     const begun = () =>
       cluster.state("a").hard.commit >= (cluster.state("a").lead?.readyIndex ?? 0);
     cluster.tick(4 * TICKS.heartbeatTicks);
-    expect([begun(), cluster.state("b").follow?.told]).toEqual([false, false]);
+    expect([begun(), cluster.state("b").follow?.reportedInSync]).toEqual([false, false]);
     cluster.dropKind = null;
-    cluster.until(() => cluster.state("b").follow?.told === true, "b is reported in sync");
+    cluster.until(
+      () => cluster.state("b").follow?.reportedInSync === true,
+      "b is reported in sync",
+    );
     expect(begun()).toBe(true);
   });
 });

@@ -72,10 +72,10 @@ interface Contact {
 function contactOf(turn: Turn, id: NodeId): Contact | undefined {
   const { now, lead } = turn.s;
   const peer = lead?.peers.get(id);
-  return peer && { peer, silent: now - peer.heardAt, missing: now - lastReplicatedAt(peer) };
+  return peer && { peer, silent: now - peer.lastContactAt, missing: now - lastReplicatedAt(peer) };
 }
 
-const lastReplicatedAt = ({ aligned, heardAt, evenAt }: StandbyProgress) =>
+const lastReplicatedAt = ({ aligned, lastContactAt: heardAt, evenAt }: StandbyProgress) =>
   aligned ? heardAt : Math.min(heardAt, evenAt);
 
 /**

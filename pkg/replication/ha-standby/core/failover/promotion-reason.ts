@@ -172,7 +172,7 @@ function isOtherPrimary(turn: Turn, primary: NodeId | null): boolean {
 export function isReady(turn: Turn, attempt?: PromotionAttempt): boolean {
   const { s, rules, options } = turn;
   if (s.follow === null || !s.aligned || s.rejoin !== null) return false;
-  const { told, commit, joinedAt, yielded } = s.follow;
+  const { reportedInSync: told, commit, joinedAt, yielded } = s.follow;
   const mayLag = options.syncMode === "async" && attempt?.ticket === null && !yielded;
   return rules.isReady({ inSync: told, commit: mayLag ? joinedAt : commit, held: s.log.last });
 }

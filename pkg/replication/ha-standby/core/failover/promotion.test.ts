@@ -127,7 +127,7 @@ describe("a standby is promoted automatically only if", () => {
       disk: "b-disk",
       table: null,
     });
-    expect(follow?.told).toBe(true);
+    expect(follow?.reportedInSync).toBe(true);
     cluster.crash("a");
     cluster.tick(LONG);
     expect(cluster.view("b").role).not.toBe("primary");
@@ -154,7 +154,10 @@ describe("a standby is promoted automatically only if", () => {
   it("HA-19 in async mode it must have the writes from before it joined", () => {
     const cluster = behind();
     cluster.restart(cluster.crash("b"));
-    cluster.until(() => cluster.state("b").follow?.told === true, "b is reported in sync");
+    cluster.until(
+      () => cluster.state("b").follow?.reportedInSync === true,
+      "b is reported in sync",
+    );
     cluster.crash("a");
     cluster.tick(LONG);
     expect(cluster.view("b").role).not.toBe("primary");
@@ -262,7 +265,7 @@ describe("with several standbys", () => {
     const cluster = new TestCluster(["a", "b", "c"]).bootstrap();
     cluster.crash("a");
     cluster.crash("c");
-    cluster.node("b").state = { ...cluster.state("b"), setbacks: 4 };
+    cluster.node("b").state = { ...cluster.state("b"), backoffCount: 4 };
     for (let epoch = 50; epoch < 60; epoch += 1) {
       cluster.tick(2 * TICKS.failoverTicks);
       const fence = { epoch: inEpoch(epoch), candidate: name("c"), reason: "test" };

@@ -32,7 +32,7 @@ export function startPromotion(turn: Turn, request: PromotionOptions, round = 0)
     id,
     record: null,
     answers: new Map(),
-    grounds: null,
+    promotionReason: null,
     epoch: 0 as Term,
     fenced: new Map(),
   };
@@ -119,7 +119,7 @@ function isGrantUnexpired(turn: Turn, attempt: PromotionAttempt): boolean {
   });
 }
 
-const isForced = ({ grounds: promotionReason, force }: PromotionAttempt) =>
+const isForced = ({ promotionReason, force }: PromotionAttempt) =>
   promotionReason === "all" ||
   (promotionReason === "order" && force) ||
   (promotionReason === "founding" && force);
@@ -133,8 +133,8 @@ export function advancePromotion(turn: Turn): void {
     const decision = decidePromotion(turn, attempt);
     if (decision.kind === "fail") abortPromotion(turn, decision.reason, decision.hint);
     if (decision.kind === "go") fence(turn, attempt, decision.grounds);
-  } else if (attempt.stage === "fencing" && attempt.grounds !== null) {
-    const decision = decideAfterFencing(turn, attempt, attempt.grounds);
+  } else if (attempt.stage === "fencing" && attempt.promotionReason !== null) {
+    const decision = decideAfterFencing(turn, attempt, attempt.promotionReason);
     if (decision.kind === "fail") {
       abortPromotion(turn, decision.reason, decision.hint);
       if (decision.yields) backOff(turn);
@@ -171,7 +171,7 @@ function fence(turn: Turn, attempt: PromotionAttempt, promotionReason: Promotion
   const highest = Math.max(s.hard.term, s.seen, attempt.record?.epoch ?? 0, ...known);
   const epoch = nextEpoch(turn, highest + (needsEpochGap ? FORCED_EPOCH_GAP : 0));
   setEpoch(turn, epoch, options.id);
-  updateAttempt(turn, { stage: "fencing", since: s.now, grounds: promotionReason, epoch });
+  updateAttempt(turn, { stage: "fencing", since: s.now, promotionReason, epoch });
   sendFences(turn);
 }
 
@@ -197,10 +197,10 @@ function nextEpoch(turn: Turn, highest: number): Term {
 export function sendFences(turn: Turn): void {
   const { s, options } = turn;
   const { claim: attempt } = s;
-  if (attempt?.stage !== "fencing" || attempt.grounds === "founding") return;
+  if (attempt?.stage !== "fencing" || attempt.promotionReason === "founding") return;
   // An arbiter grants each epoch once. Without one, another node may have become primary since its
   // position response, so fencing is required.
-  if (attempt.grounds === "own" && options.arbiter === "lease") return;
+  if (attempt.promotionReason === "own" && options.arbiter === "lease") return;
   for (const to of options.peers) {
     if (attempt.fenced.has(to)) continue;
     const reason = attempt.ticket === null ? "standby_promotion" : "ordered";
@@ -210,7 +210,7 @@ export function sendFences(turn: Turn): void {
 
 function acquire(turn: Turn, attempt: PromotionAttempt): void {
   const { s, options } = turn;
-  const { epoch, record, grounds: promotionReason } = attempt;
+  const { epoch, record, promotionReason } = attempt;
   if (options.arbiter === "peer") {
     const alone =
       promotionReason === "order" ||

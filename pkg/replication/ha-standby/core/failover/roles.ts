@@ -24,7 +24,7 @@ export function becomePrimary(
   const { cause, reason } = causeOf(turn, attempt);
   const lossText = describeDataLoss(turn, attempt);
   const opening = openingEntries(turn, attempt);
-  const pausedSince = attempt.grounds === "own" ? null : (s.follow?.heardAt ?? null);
+  const pausedSince = attempt.promotionReason === "own" ? null : (s.follow?.lastContactAt ?? null);
   setEpoch(turn, grant.epoch, options.id);
   s.claim = null;
   s.failedClaims = 0;
@@ -72,7 +72,7 @@ export function becomePrimary(
 /** The cause for history and metrics. `nornicctl explain` matches "first " and "handed over". */
 function causeOf(
   turn: Turn,
-  { grounds: promotionReason, ticket }: PromotionAttempt,
+  { promotionReason, ticket }: PromotionAttempt,
 ): { readonly cause: PrimaryState["cause"]; readonly reason: string } {
   const { s } = turn;
   const { follow } = s;
@@ -88,10 +88,7 @@ function causeOf(
 }
 
 /** HA-34: a message suffix that says whether the new primary may lack acknowledged writes. */
-function describeDataLoss(
-  turn: Turn,
-  { grounds: promotionReason, fenced }: PromotionAttempt,
-): string {
+function describeDataLoss(turn: Turn, { promotionReason, fenced }: PromotionAttempt): string {
   const { follow } = turn.s;
   const { syncMode, arbiter, policy } = turn.options;
   if (promotionReason === "own" || promotionReason === "founding" || follow?.yielded === true)
@@ -109,7 +106,10 @@ function describeDataLoss(
 const NEWEST_LOG_REASON = "no node was primary, and this one has the newest writes";
 
 /** Describes how long the primary has been silent, for the log and the failover history. */
-export function describeSilence(turn: Turn, { primary, heardAt }: FollowedPrimary): string {
+export function describeSilence(
+  turn: Turn,
+  { primary, lastContactAt: heardAt }: FollowedPrimary,
+): string {
   return `${primary} has been silent for ${inSeconds(turn, turn.s.now - heardAt)}`;
 }
 
@@ -126,7 +126,7 @@ export function stepDown(turn: Turn, reason: string): void {
   if (s.lead === null) return;
   const { ticket, switchover, since } = leadershipOf(turn);
   if (s.now - since < options.ticks.dampingTicks) {
-    s.setbacks = Math.min(s.setbacks + 1, DAMPING_STEPS_MAX);
+    s.backoffCount = Math.min(s.backoffCount + 1, DAMPING_STEPS_MAX);
   }
   s.lead = null;
   s.fenced = true;
@@ -145,9 +145,9 @@ export function promoteWithoutDelay({ s }: Turn): void {
 
 /** HA-39: the epoch is obsolete, but no other node can take over. Damping does not count this. */
 export function stepDownToReclaim(turn: Turn, reason: string): void {
-  const { setbacks } = turn.s;
+  const { backoffCount: setbacks } = turn.s;
   stepDown(turn, reason);
-  turn.s.setbacks = setbacks;
+  turn.s.backoffCount = setbacks;
   promoteWithoutDelay(turn);
 }
 
@@ -188,8 +188,8 @@ export function followPrimary(turn: Turn, primary: NodeId, epoch: Term): void {
   s.follow = {
     primary,
     epoch,
-    heardAt: s.now,
-    told: false,
+    lastContactAt: s.now,
+    reportedInSync: false,
     joinedAt: 0 as LogIndex,
     commit: 0 as LogIndex,
     last: 0 as LogIndex,

@@ -60,7 +60,7 @@ describe.each(["async", "semi_sync", "sync"] as const)("competing promotions, %s
   it("HA-39 the lease holder takes a new epoch at once when the other node sought the same", () => {
     const cluster = race(syncMode, 0);
     expectWritesSoon(cluster, RECOVERY_TICKS_MAX);
-    expect(cluster.state("a").setbacks).toBe(0);
+    expect(cluster.state("a").backoffCount).toBe(0);
   });
 
   it("HA-39 the lease holder does not wait for a candidate that failed to get the lease", () => {

@@ -57,9 +57,9 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
     const isInSync = message.inSync && message.disk === options.disk;
     const commit = Math.max(message.commit, s.follow?.commit ?? 0) as LogIndex;
     setFollow(turn, {
-      heardAt: s.now,
-      told: isInSync,
-      joinedAt: s.follow?.told === true ? s.follow.joinedAt : commit,
+      lastContactAt: s.now,
+      reportedInSync: isInSync,
+      joinedAt: s.follow?.reportedInSync === true ? s.follow.joinedAt : commit,
       commit,
       last: message.last.index,
       gone: false,
@@ -93,7 +93,7 @@ export function onWalBatch(turn: Turn, from: NodeId, batch: WalBatch): void {
   }
   s.quietSince = s.now;
   setFollow(turn, {
-    heardAt: s.now,
+    lastContactAt: s.now,
     gone: false,
     commit: Math.max(batch.commit, s.follow?.commit ?? 0) as LogIndex,
   });
