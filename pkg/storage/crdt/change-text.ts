@@ -15,29 +15,21 @@ const GRAPH_OR_SCHEMA_KEY = /^[nedi]:./s;
 
 /** Encodes a change as JSON. User-supplied names are stored in arrays, never as object keys. */
 export function encodeChange(change: Change): string {
-  const { origin, seq, ms, counter, seen, entities: things, closed } = change;
+  const { origin, seq, ms, counter, seen, entities, closed } = change;
   return JSON.stringify({
     origin,
     seq,
     clock: [ms, counter],
     seen: vectorPairs(seen),
-    things: things.map(entityData),
+    things: entities.map(entityData),
     closed,
   });
 }
 
-function entityData({
-  key,
-  existence: life,
-  fresh,
-  shape,
-  labels,
-  properties,
-  runs,
-}: EntityChange) {
+function entityData({ key, existence, fresh, shape, labels, properties, runs }: EntityChange) {
   return {
     key,
-    life,
+    life: existence,
     fresh,
     shape,
     labels: labels.length === 0 ? undefined : labels,
@@ -82,22 +74,31 @@ export function parseChange(data: unknown, level: number = LEVEL_NEWEST): Change
     ms,
     counter,
     seen: toVector(fields.seen),
-    entities: toList(fields.things, "things").map((thing) => toEntityChange(thing, keys)),
+    entities: toList(fields.things, "things").map((entity) => toEntityChange(entity, keys)),
     closed: toList(fields.closed, "closed").map((closed) => toClosed(closed, keys)),
   };
 }
 
 function toEntityChange(data: unknown, keys: RegExp): EntityChange {
-  const { key, life, fresh, shape, labels, put, gone, runs } = toFields(data, "things[]");
+  const {
+    key,
+    life: existence,
+    fresh,
+    shape,
+    labels,
+    put,
+    gone,
+    runs,
+  } = toFields(data, "things[]");
   check(typeof key === "string" && keys.test(key), "key");
-  check(typeof life === "boolean", "life");
+  check(typeof existence === "boolean", "life");
   check(fresh === undefined || typeof fresh === "boolean", "fresh");
   if (shape !== undefined) checkShape(key, shape);
   check(fresh !== true || key.startsWith("n:") || shape !== undefined, "shape");
   // Every field is always set: one object shape keeps the code that merges changes monomorphic.
   return {
     key,
-    existence: life,
+    existence,
     fresh: fresh === true ? fresh : undefined,
     shape: shape as JsonValue | undefined,
     labels: addAll([], labels, "labels", toLabel),

@@ -24,9 +24,9 @@ export class ConflictNotificationBuffer {
   #total = 0;
 
   /** Records the conflicts that involve one of the changes just applied. */
-  note(changes: readonly EncodedChange[], things: EntityWriteSet, state: RegionState): void {
+  note(changes: readonly EncodedChange[], entities: EntityWriteSet, state: RegionState): void {
     if (changes.length === 0) return;
-    const keys = things.conflictedKeys();
+    const keys = entities.conflictedKeys();
     if (keys.length === 0) return;
     const firstSeqs = new Map<string, number>();
     for (const { change } of changes) {
@@ -34,8 +34,8 @@ export class ConflictNotificationBuffer {
     }
     const isNew = ({ origin, seq }: Dot) => seq >= (firstSeqs.get(origin) ?? Infinity);
     for (const key of keys) {
-      const thing = things.get(key);
-      for (const conflict of thing === undefined ? [] : state.conflictsOf(thing)) {
+      const entity = entities.get(key);
+      for (const conflict of entity === undefined ? [] : state.conflictsOf(entity)) {
         const sides = [conflict.winner, ...conflict.losers];
         if (sides.some(isNew)) this.add(conflict);
       }

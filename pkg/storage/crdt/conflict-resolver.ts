@@ -60,23 +60,23 @@ export class ConflictResolver {
     return register.versions.length < 2 ? register.versions[0] : this.ranked(register)[0];
   }
 
-  isAlive(thing: Entity): boolean {
-    return this.winner(thing.existence)?.value === true;
+  isAlive(entity: Entity): boolean {
+    return this.winner(entity.existence)?.value === true;
   }
 
   /** The merged value of the entity, ignoring whether it is deleted. */
-  image(thing: Entity): Image {
+  image(entity: Entity): Image {
     const labels: string[] = [];
-    for (const [label, { versions }] of thing.labels) {
+    for (const [label, { versions }] of entity.labels) {
       if (versions.some(({ value }) => value === true)) labels.push(label);
     }
     const properties: [string, JsonValue][] = [];
-    for (const [name, register] of thing.properties) {
-      const value = this.property(thing.key, name, register);
+    for (const [name, register] of entity.properties) {
+      const value = this.property(entity.key, name, register);
       if (value !== undefined) properties.push([name, value]);
     }
     properties.sort(([a], [b]) => (a < b ? -1 : 1));
-    const shape = this.winner(thing.shape)?.value;
+    const shape = this.winner(entity.shape)?.value;
     return {
       labels: labels.sort(),
       properties: Object.fromEntries(properties),

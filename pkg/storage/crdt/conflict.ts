@@ -57,31 +57,31 @@ export interface ClosedConflict extends Conflict {
  * a delete closes all conflicts that its writer had observed.
  */
 export function conflictsOf(
-  thing: Entity,
+  entity: Entity,
   conflictResolver: ConflictResolver,
 ): readonly Conflict[] {
   const found: Conflict[] = [];
-  const life = existenceConflict(thing, conflictResolver);
-  if (life !== undefined) found.push(life);
-  if (life === undefined && !conflictResolver.isAlive(thing)) return found;
-  const shape = valueConflict(thing.key, "shape", thing.shape, conflictResolver);
+  const existence = existenceConflict(entity, conflictResolver);
+  if (existence !== undefined) found.push(existence);
+  if (existence === undefined && !conflictResolver.isAlive(entity)) return found;
+  const shape = valueConflict(entity.key, "shape", entity.shape, conflictResolver);
   if (shape !== undefined) found.push(shape);
-  for (const [name, register] of thing.properties) {
+  for (const [name, register] of entity.properties) {
     const field = `property:${name}`;
-    const value = valueConflict(thing.key, field, register, conflictResolver);
+    const value = valueConflict(entity.key, field, register, conflictResolver);
     if (value !== undefined) found.push(value);
-    const increment = incrementConflict(thing.key, field, register, conflictResolver);
+    const increment = incrementConflict(entity.key, field, register, conflictResolver);
     if (increment !== undefined) found.push(increment);
   }
   return found;
 }
 
 /** Whether `conflictsOf` finds any, without the cost of describing them. */
-export function hasConflicts(thing: Entity, conflictResolver: ConflictResolver): boolean {
-  if (disagrees(thing.existence)) return true;
-  if (!conflictResolver.isAlive(thing)) return false;
-  if (disagrees(thing.shape)) return true;
-  for (const register of thing.properties.values()) {
+export function hasConflicts(entity: Entity, conflictResolver: ConflictResolver): boolean {
+  if (disagrees(entity.existence)) return true;
+  if (!conflictResolver.isAlive(entity)) return false;
+  if (disagrees(entity.shape)) return true;
+  for (const register of entity.properties.values()) {
     if (disagrees(register) || lostIncrements(register, conflictResolver).length > 0) return true;
   }
   return false;
@@ -98,34 +98,34 @@ export function endpointConflict(
 ): Conflict | undefined {
   const deleted = conflictResolver.winner(end.existence);
   if (!conflictResolver.isAlive(edge) || deleted?.value !== false) return undefined;
-  const life = conflictResolver.winner(edge.existence) as Version;
+  const existence = conflictResolver.winner(edge.existence) as Version;
   const value = conflictResolver.image(edge) as unknown as JsonValue;
   const field = `end:${end.key.slice(2)}`;
   return {
-    id: idOf(edge.key, field, [deleted, life]),
+    id: idOf(edge.key, field, [deleted, existence]),
     key: edge.key,
     field,
     kind: "edge_end",
     winner: toConflictVersion(deleted, undefined),
-    losers: [toConflictVersion(life, value)],
+    losers: [toConflictVersion(existence, value)],
   };
 }
 
 function existenceConflict(
-  thing: Entity,
+  entity: Entity,
   conflictResolver: ConflictResolver,
 ): Conflict | undefined {
-  if (!disagrees(thing.existence)) return undefined;
-  const [winner, ...others] = conflictResolver.ranked(thing.existence) as readonly [
+  if (!disagrees(entity.existence)) return undefined;
+  const [winner, ...others] = conflictResolver.ranked(entity.existence) as readonly [
     Version,
     ...Version[],
   ];
-  const image = conflictResolver.image(thing) as unknown as JsonValue;
+  const image = conflictResolver.image(entity) as unknown as JsonValue;
   const show = (version: Version) =>
     toConflictVersion(version, version.value === true ? image : undefined);
   return {
-    id: idOf(thing.key, "life", thing.existence.versions),
-    key: thing.key,
+    id: idOf(entity.key, "life", entity.existence.versions),
+    key: entity.key,
     field: "life",
     kind: "update_delete",
     winner: show(winner),

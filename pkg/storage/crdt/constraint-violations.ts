@@ -55,9 +55,9 @@ function opponentOf(
   constraint: IndexRecord,
   session: Session,
 ): ConflictVersion | undefined {
-  const { view, entities: things, state } = session;
+  const { view, entities, state } = session;
   // A constraint that is not replicated, as below format level 3, has no conflicts.
-  const replicated = things.get(schemaKeyOf(constraint));
+  const replicated = entities.get(schemaKeyOf(constraint));
   const created = replicated && state.conflictResolver.winner(replicated.shape);
   if (created === undefined) return undefined;
   if (missing.length > 0) return toConflictVersion(created, created.value);
@@ -70,14 +70,14 @@ function opponentOf(
 function nodeSide(
   node: NodeRecord,
   constraint: IndexRecord,
-  { entities: things }: Session,
+  { entities }: Session,
 ): ConflictVersion {
   const { label, properties: names } = definitionOf(constraint);
-  const thing = things.get(`n:${node.id}`);
+  const entity = entities.get(`n:${node.id}`);
   // Removals are left out: tombstone GC drops them at different times in different regions.
-  const labelled = thing?.labels.get(label)?.versions.filter(({ value }) => value === true) ?? [];
+  const labelled = entity?.labels.get(label)?.versions.filter(({ value }) => value === true) ?? [];
   const assigned = names
-    .flatMap((name) => thing?.properties.get(name)?.versions ?? [])
+    .flatMap((name) => entity?.properties.get(name)?.versions ?? [])
     .filter(({ value }) => value !== undefined);
   const latest = [...labelled, ...assigned].sort(compareHlc).at(-1) as Version;
   const all: JsonObject = JSON.parse(node.properties);

@@ -29,7 +29,7 @@ interface MaterializeOptions {
  * or hidden because an endpoint was created or deleted.
  */
 export function materialize(
-  { state, entities: things, view }: Session,
+  { state, entities, view }: Session,
   keys: readonly string[],
   { own, version }: MaterializeOptions,
 ): WriteSet {
@@ -42,42 +42,42 @@ export function materialize(
       continue;
     }
     if (isSchemaKey(key)) {
-      things.mark(key, marksOf(things.get(key), state.conflictResolver));
+      entities.mark(key, marksOf(entities.get(key), state.conflictResolver));
       if (own === undefined)
         reconcileSchema(writeSet, key, state.image(key)?.shape, { view, version });
       continue;
     }
     const id = key.slice(2);
     const before = earlier.node(id);
-    const { marks, isPlain } = summarize(things.get(key), state.conflictResolver);
+    const { marks, isPlain } = summarize(entities.get(key), state.conflictResolver);
     const done = isPlain ? own?.nodes.get(id) : undefined;
     const after = done === undefined ? nodeOf(id, state.image(key), before, version) : done.after;
     writeSet.setNode(id, before, after);
-    things.mark(key, marks);
-    const isOld = things.was(key) !== undefined;
+    entities.mark(key, marks);
+    const isOld = entities.was(key) !== undefined;
     if (isOld && (before === undefined) !== (after === undefined)) {
-      for (const edge of things.edgesAt(id)) edges.add(edge.key);
+      for (const edge of entities.edgesAt(id)) edges.add(edge.key);
     }
   }
   for (const key of edges) {
     const id = key.slice(2);
     const before = earlier.edge(id);
-    const thing = things.get(key);
-    const { marks, isPlain } = summarize(thing, state.conflictResolver);
+    const entity = entities.get(key);
+    const { marks, isPlain } = summarize(entity, state.conflictResolver);
     const done = isPlain ? own?.edges.get(id) : undefined;
     const after = done === undefined ? edgeOf(id, state.image(key), before, version) : done.after;
     writeSet.setEdge(id, before, after);
     const isHidden =
-      after === undefined && thing !== undefined && state.conflictResolver.isAlive(thing);
-    things.mark(key, isHidden ? marks | Mark.hidden : marks);
+      after === undefined && entity !== undefined && state.conflictResolver.isAlive(entity);
+    entities.mark(key, isHidden ? marks | Mark.hidden : marks);
   }
   for (const { before, after } of own?.indexes.values() ?? []) writeSet.setIndex(before, after);
   return writeSet;
 }
 
 /** The marks that follow from the entity alone. */
-export function marksOf(thing: Entity | undefined, conflictResolver: ConflictResolver): number {
-  return summarize(thing, conflictResolver).marks;
+export function marksOf(entity: Entity | undefined, conflictResolver: ConflictResolver): number {
+  return summarize(entity, conflictResolver).marks;
 }
 
 function nodeOf(
@@ -116,8 +116,8 @@ interface EntitySummary {
   readonly isPlain: boolean;
 }
 
-function summarize(thing: Entity | undefined, conflictResolver: ConflictResolver): EntitySummary {
-  if (thing === undefined) return { marks: 0, isPlain: true };
+function summarize(entity: Entity | undefined, conflictResolver: ConflictResolver): EntitySummary {
+  if (entity === undefined) return { marks: 0, isPlain: true };
   let hasTombstone = false;
   let isPlain = true;
   // A callback, not a generator: this runs for every entity that any command changes.
@@ -126,11 +126,11 @@ function summarize(thing: Entity | undefined, conflictResolver: ConflictResolver
     for (const { value } of versions)
       if (value === undefined || value === false) hasTombstone = true;
   };
-  inspect(thing.existence);
-  inspect(thing.shape);
-  for (const register of thing.labels.values()) inspect(register);
-  for (const register of thing.properties.values()) inspect(register);
-  const isConflicted = !isPlain && hasConflicts(thing, conflictResolver);
+  inspect(entity.existence);
+  inspect(entity.shape);
+  for (const register of entity.labels.values()) inspect(register);
+  for (const register of entity.properties.values()) inspect(register);
+  const isConflicted = !isPlain && hasConflicts(entity, conflictResolver);
   const marks = (hasTombstone ? Mark.hasTombstone : 0) | (isConflicted ? Mark.conflicted : 0);
   return { marks, isPlain };
 }

@@ -8,14 +8,14 @@ export class MemoryEntityStore implements EntityStore {
     return this.#entities.get(key);
   }
 
-  set(key: string, thing: Entity | undefined): void {
-    if (thing === undefined) this.#entities.delete(key);
-    else this.#entities.set(key, thing);
+  set(key: string, entity: Entity | undefined): void {
+    if (entity === undefined) this.#entities.delete(key);
+    else this.#entities.set(key, entity);
   }
 
   *edgesAt(nodeId: string): Iterable<Entity> {
-    for (const thing of this.#entities.values()) {
-      if (isEdgeKey(thing.key) && endpointsOf(thing).includes(nodeId)) yield thing;
+    for (const entity of this.#entities.values()) {
+      if (isEdgeKey(entity.key) && endpointsOf(entity).includes(nodeId)) yield entity;
     }
   }
 

@@ -17,16 +17,16 @@ type Registers = ReadonlyMap<string, Register>;
  * only the versions that its writer had observed.
  */
 export function mergeEntity(
-  thing: Entity,
+  entity: Entity,
   change: Change,
   written: EntityChange,
   rules: RegionRules,
 ): Entity {
-  const start = written.fresh === true ? withoutObserved(thing, change, rules) : thing;
+  const start = written.fresh === true ? withoutObserved(entity, change, rules) : entity;
   const { shape } = written;
   return {
-    key: thing.key,
-    existence: assign(thing.existence, change, rules, written.existence),
+    key: entity.key,
+    existence: assign(entity.existence, change, rules, written.existence),
     shape: shape === undefined ? start.shape : assign(start.shape, change, rules, shape),
     labels: mergeLabels(start.labels, change, written, rules),
     properties: mergeProperties(start.properties, change, written, rules),
@@ -77,14 +77,14 @@ function copyOf(registers: Registers): Map<string, Register> {
 }
 
 /** Starts a new incarnation by dropping the versions that the writer had observed. */
-function withoutObserved(thing: Entity, change: Change, rules: RegionRules): Entity {
-  if (thing.existence.versions.length === 0) return thing;
+function withoutObserved(entity: Entity, change: Change, rules: RegionRules): Entity {
+  if (entity.existence.versions.length === 0) return entity;
   const drop = (register: Register) => dropObserved(register, change, change.seen, rules);
   return {
-    ...thing,
-    shape: drop(thing.shape),
-    labels: pruneRegisters(thing.labels, drop),
-    properties: pruneRegisters(thing.properties, drop),
+    ...entity,
+    shape: drop(entity.shape),
+    labels: pruneRegisters(entity.labels, drop),
+    properties: pruneRegisters(entity.properties, drop),
   };
 }
 

@@ -9,9 +9,9 @@ export const CONFLICT_MARKS = Mark.conflicted | Mark.hidden | Mark.violating;
 
 /** Concurrent writes to the entity, then the constraints that it violates. */
 export function openConflictsOf(key: string, session: Session): readonly Conflict[] {
-  const thing = session.entities.get(key);
-  if (thing === undefined) return [];
-  const concurrent = session.state.conflictsOf(thing);
+  const entity = session.entities.get(key);
+  if (entity === undefined) return [];
+  const concurrent = session.state.conflictsOf(entity);
   return isNodeKey(key) ? [...concurrent, ...violationsOf(key.slice(2), session)] : concurrent;
 }
 

@@ -25,14 +25,14 @@ export function openSession(
   { rules, resolver }: RegionalOptions,
   slice?: GcRange,
 ): Session {
-  const things = new EntityWriteSet(store, region.base, slice);
+  const entities = new EntityWriteSet(store, region.base, slice);
   const { self, others, driftMsMax } = region.settings;
   const strategy = strategyOf(region.settings, resolver);
   const { closedConflictsMax } = REGION_LIMITS;
   const options = { self, others, strategy, driftMsMax, closedConflictsMax };
-  const state = new RegionState(options, things, rules);
+  const state = new RegionState(options, entities, rules);
   state.load(region.meta);
-  return { state, entities: things, view: store };
+  return { state, entities, view: store };
 }
 
 /**

@@ -209,9 +209,9 @@ function resolve({ id, choice }: Step<"resolve">, context: BootstrappedContext):
   return { ...session, changes: encoded, value: { op: "resolve", id, outcome: "updated" } };
 }
 
-function isAlive(key: string, { state, entities: things }: Session): boolean {
-  const thing = things.get(key);
-  return thing !== undefined && state.conflictResolver.isAlive(thing);
+function isAlive(key: string, { state, entities }: Session): boolean {
+  const entity = entities.get(key);
+  return entity !== undefined && state.conflictResolver.isAlive(entity);
 }
 
 function collectTombstones(

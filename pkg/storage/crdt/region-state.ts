@@ -28,7 +28,7 @@ import { type EntityWrite, makeChange } from "./write-change.js";
 /** Entity storage. All calls are synchronous and belong to one transaction. */
 export interface EntityStore {
   get(key: string): Entity | undefined;
-  set(key: string, thing: Entity | undefined): void;
+  set(key: string, entity: Entity | undefined): void;
   /** Edges, including deleted ones, with a version that references the node. No duplicates. */
   edgesAt(nodeId: string): Iterable<Entity>;
   /** A superset of the entities that contain tombstones. No duplicates. */
@@ -216,10 +216,10 @@ export class RegionState {
     const edgesFirst = [...this.#store.withTombstones()].sort(
       (a, b) => Number(isEdgeKey(b.key)) - Number(isEdgeKey(a.key)),
     );
-    for (const thing of edgesFirst) {
-      const left = withoutStableTombstones(thing, retention, () => this.#isReferenced(thing));
-      if (left === thing) continue;
-      this.#store.set(thing.key, left);
+    for (const entity of edgesFirst) {
+      const left = withoutStableTombstones(entity, retention, () => this.#isReferenced(entity));
+      if (left === entity) continue;
+      this.#store.set(entity.key, left);
       changed += 1;
     }
     return changed;
@@ -227,9 +227,9 @@ export class RegionState {
 
   /** The entity as readers see it. An edge is visible only while both endpoints are. */
   image(key: string): Image | undefined {
-    const thing = this.#store.get(key);
-    if (thing === undefined || !this.conflictResolver.isAlive(thing)) return undefined;
-    const image = this.conflictResolver.image(thing);
+    const entity = this.#store.get(key);
+    if (entity === undefined || !this.conflictResolver.isAlive(entity)) return undefined;
+    const image = this.conflictResolver.image(entity);
     if (!isEdgeKey(key)) return image;
     const { from, to } = image.shape as unknown as { from: string; to: string };
     return this.#isNode(from) && this.#isNode(to) ? image : undefined;
@@ -237,27 +237,27 @@ export class RegionState {
 
   /** All open conflicts. */
   conflicts(): readonly Conflict[] {
-    return [...this.#store.conflicted()].flatMap((thing) => this.conflictsOf(thing));
+    return [...this.#store.conflicted()].flatMap((entity) => this.conflictsOf(entity));
   }
 
-  conflictsOf(thing: Entity): readonly Conflict[] {
-    const own = conflictsOf(thing, this.conflictResolver);
-    if (!isEdgeKey(thing.key) || !this.conflictResolver.isAlive(thing)) return own;
-    const { from, to } = this.conflictResolver.image(thing).shape as unknown as {
+  conflictsOf(entity: Entity): readonly Conflict[] {
+    const own = conflictsOf(entity, this.conflictResolver);
+    if (!isEdgeKey(entity.key) || !this.conflictResolver.isAlive(entity)) return own;
+    const { from, to } = this.conflictResolver.image(entity).shape as unknown as {
       from: string;
       to: string;
     };
     const ends = [...new Set([from, to])].map((id) => {
       const end = this.#store.get(`n:${id}`);
-      return end === undefined ? undefined : endpointConflict(thing, end, this.conflictResolver);
+      return end === undefined ? undefined : endpointConflict(entity, end, this.conflictResolver);
     });
     return [...own, ...ends.filter((conflict) => conflict !== undefined)];
   }
 
   #apply(change: Change): void {
     for (const written of change.entities) {
-      const thing = this.#store.get(written.key) ?? emptyEntity(written.key);
-      this.#store.set(written.key, mergeEntity(thing, change, written, this.#rules));
+      const entity = this.#store.get(written.key) ?? emptyEntity(written.key);
+      this.#store.set(written.key, mergeEntity(entity, change, written, this.#rules));
     }
     this.#closed.add(change);
     this.#have = this.#withDot(this.#have, change);
@@ -276,9 +276,9 @@ export class RegionState {
   }
 
   /** A node's tombstone is retained while any edge, even a deleted one, references it. */
-  #isReferenced(thing: Entity): boolean {
-    if (!isNodeKey(thing.key)) return false;
-    for (const _edge of this.#store.edgesAt(thing.key.slice(2))) return true;
+  #isReferenced(entity: Entity): boolean {
+    if (!isNodeKey(entity.key)) return false;
+    for (const _edge of this.#store.edgesAt(entity.key.slice(2))) return true;
     return false;
   }
 }

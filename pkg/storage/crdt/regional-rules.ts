@@ -205,8 +205,8 @@ export class RegionalRules implements StateRules {
   }
 
   #prepared(work: CommandResult, version: number): Prepared {
-    const { state, entities: things, changes, value } = work;
-    const changed = things.changedKeys();
+    const { state, entities, changes, value } = work;
+    const changed = entities.changedKeys();
     const keys = work.keys === undefined ? changed : [...new Set([...changed, ...work.keys])];
     const writeSet = materialize(work, keys, { own: work.writeSet, version });
     return {
@@ -215,7 +215,7 @@ export class RegionalRules implements StateRules {
       commit: (digest) => {
         const write = () => {
           this.#graph.commit(writeSet, digest);
-          things.commit(digest, version);
+          entities.commit(digest, version);
         };
         const isBulk = keys.length > 1 && writeSet.indexes.size === 0;
         if (isBulk && this.#store.batchInserts !== undefined) this.#store.batchInserts(write);
@@ -225,7 +225,7 @@ export class RegionalRules implements StateRules {
         const floor = join(region.floor, state.stable());
         const updated = { ...region, meta: state.meta, floor };
         this.#updateRegion(updated, { digest, version, isChanged: changes.length > 0 });
-        this.#notifications.note(changes, things, state);
+        this.#notifications.note(changes, entities, state);
         this.#markViolations(work, writeSet, digest, version);
         if (this.#pending.chars > REGION_LIMITS.pendingCharsMax) this.#writeChanges();
       },

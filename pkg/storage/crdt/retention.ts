@@ -30,15 +30,16 @@ export function stableVector(
  * @param isReferenced - whether an edge still references the entity
  */
 export function withoutStableTombstones(
-  thing: Entity,
+  entity: Entity,
   retention: GcCriteria,
   isReferenced: () => boolean,
 ): Entity | undefined {
-  if (isCollectable(thing.existence, false, retention) && !isReferenced()) return undefined;
-  const labels = retain(thing.labels, false, retention);
-  const properties = retain(thing.properties, undefined, retention);
-  if (labels.size === thing.labels.size && properties.size === thing.properties.size) return thing;
-  return { ...thing, labels, properties };
+  if (isCollectable(entity.existence, false, retention) && !isReferenced()) return undefined;
+  const labels = retain(entity.labels, false, retention);
+  const properties = retain(entity.properties, undefined, retention);
+  if (labels.size === entity.labels.size && properties.size === entity.properties.size)
+    return entity;
+  return { ...entity, labels, properties };
 }
 
 function retain(

@@ -117,7 +117,7 @@ export class Node {
   async seen(ids: readonly string[]): Promise<JsonValue> {
     const nodes = await Promise.all(ids.map((id) => this.storage.getNode(id, NO_POSITION)));
     const edges = await Promise.all(ids.map((id) => this.storage.getEdge(id, NO_POSITION)));
-    const strip = (thing: object | undefined) => (thing ? { ...thing, version: 0 } : null);
+    const strip = (entity: object | undefined) => (entity ? { ...entity, version: 0 } : null);
     return [...nodes, ...edges].map(strip) as unknown as JsonValue;
   }
 

@@ -53,12 +53,12 @@ export class EntityWriteSet implements EntityStore {
     return this.#load(key).was;
   }
 
-  set(key: string, thing: Entity | undefined): void {
+  set(key: string, entity: Entity | undefined): void {
     const staged = this.#load(key);
-    staged.entity = thing;
+    staged.entity = entity;
     staged.changed = true;
-    if (thing === undefined || !isEdgeKey(key)) return;
-    for (const end of endpointsOf(thing)) {
+    if (entity === undefined || !isEdgeKey(key)) return;
+    for (const end of endpointsOf(entity)) {
       const keys = this.#edgesByNode.get(end);
       if (keys === undefined) this.#edgesByNode.set(end, new Set([key]));
       else keys.add(key);
@@ -69,8 +69,8 @@ export class EntityWriteSet implements EntityStore {
     const keys = new Set(this.#store.edgeKeysAt(nodeId));
     for (const key of this.#edgesByNode.get(nodeId) ?? []) keys.add(key);
     for (const key of keys) {
-      const thing = this.get(key);
-      if (thing !== undefined && endpointsOf(thing).includes(nodeId)) yield thing;
+      const entity = this.get(key);
+      if (entity !== undefined && endpointsOf(entity).includes(nodeId)) yield entity;
     }
   }
 
@@ -106,13 +106,13 @@ export class EntityWriteSet implements EntityStore {
 
   commit(digest: DigestSums, version: number): void {
     for (const staged of this.#staged.values()) {
-      const { key, before, entity: thing, changed, marks } = staged;
+      const { key, before, entity, changed, marks } = staged;
       if (!changed) {
         if (marks !== UNKNOWN && before !== undefined) this.#store.markEntity(key, marks);
         continue;
       }
       const after =
-        thing === undefined ? undefined : entityRecord(key, encodeEntity(thing), version);
+        entity === undefined ? undefined : entityRecord(key, encodeEntity(entity), version);
       if (before === undefined && after === undefined) continue;
       digest.change(entityDigestKey(key), before?.hash ?? 0, after?.hash ?? 0);
       this.#store.changeEntity(before, after, indexingOf(key, staged));
@@ -127,8 +127,8 @@ export class EntityWriteSet implements EntityStore {
 
   *#marked(marks: number, after: string, limit: number): Iterable<Entity> {
     for (const key of this.#store.markedKeys(marks, after, limit)) {
-      const thing = this.get(key);
-      if (thing !== undefined) yield thing;
+      const entity = this.get(key);
+      if (entity !== undefined) yield entity;
     }
   }
 
@@ -150,10 +150,7 @@ const NEEDS_ROW = Mark.hidden | Mark.violating;
 const UNKNOWN = -1;
 const NO_ENDS: readonly string[] = [];
 
-function indexingOf(
-  key: string,
-  { before, was, entity: thing, marks }: StagedEntity,
-): EntityIndexing {
+function indexingOf(key: string, { before, was, entity, marks }: StagedEntity): EntityIndexing {
   if (!isEdgeKey(key))
     return {
       marks: marks === UNKNOWN ? 0 : marks,
@@ -161,7 +158,7 @@ function indexingOf(
       removedEndpoints: NO_ENDS,
     };
   const old = before === undefined || was === undefined ? NO_ENDS : endpointsOf(was);
-  const now = thing === undefined ? NO_ENDS : endpointsOf(thing);
+  const now = entity === undefined ? NO_ENDS : endpointsOf(entity);
   return {
     marks: marks === UNKNOWN ? 0 : marks,
     addedEndpoints: now.filter((end) => !old.includes(end)),

@@ -25,18 +25,18 @@ type EntityData = readonly [
 ];
 
 /** The stored form of an entity. Entities with the same history encode identically. */
-export function encodeEntity({ existence: life, shape, labels, properties }: Entity): string {
+export function encodeEntity({ existence, shape, labels, properties }: Entity): string {
   const writer = new EntityEncoder();
-  const registers = `${writer.register(life)},${writer.register(shape)}`;
+  const registers = `${writer.register(existence)},${writer.register(shape)}`;
   return `[${writer.close(`${registers},${writer.named(labels)},${writer.named(properties)}`)}]`;
 }
 
 /** @param text - the output of `encodeEntity` */
 export function decodeEntity(key: string, text: string): Entity {
-  const [writes, life, shape, labels, properties] = JSON.parse(text) as EntityData;
+  const [writes, existence, shape, labels, properties] = JSON.parse(text) as EntityData;
   return {
     key,
-    existence: toRegister(life, writes),
+    existence: toRegister(existence, writes),
     shape: toRegister(shape, writes),
     labels: toNamed(labels, writes),
     properties: toNamed(properties, writes),

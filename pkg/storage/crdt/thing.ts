@@ -30,9 +30,9 @@ export function isEdgeKey(key: string): boolean {
 }
 
 /** Ids of the nodes that any version of the edge references. */
-export function endpointsOf(thing: Entity): readonly string[] {
+export function endpointsOf(entity: Entity): readonly string[] {
   const ends = new Set<string>();
-  for (const { value } of thing.shape.versions) {
+  for (const { value } of entity.shape.versions) {
     const { from, to } = value as unknown as { from: string; to: string };
     ends.add(from).add(to);
   }

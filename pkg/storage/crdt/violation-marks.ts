@@ -124,7 +124,7 @@ export class ViolationMarks {
   }
 }
 
-function setMark(nodeId: string, mark: number, { entities: things, state }: Session): void {
+function setMark(nodeId: string, mark: number, { entities, state }: Session): void {
   const key = `n:${nodeId}`;
-  things.mark(key, marksOf(things.get(key), state.conflictResolver) | mark);
+  entities.mark(key, marksOf(entities.get(key), state.conflictResolver) | mark);
 }

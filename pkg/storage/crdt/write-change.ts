@@ -64,16 +64,16 @@ export interface WriteContext {
 /** Builds the change for one command's writes, without storing anything. */
 export function makeChange(writes: readonly EntityWrite[], context: WriteContext): Change {
   const closed: ClosedConflict[] = [];
-  const things = writes.map((write) => {
-    const thing = context.getEntity(write.key) ?? emptyEntity(write.key);
-    for (const conflict of conflictsOf(thing, context.conflictResolver)) {
+  const entities = writes.map((write) => {
+    const entity = context.getEntity(write.key) ?? emptyEntity(write.key);
+    for (const conflict of conflictsOf(entity, context.conflictResolver)) {
       if (closesConflict(write, conflict.field)) closed.push({ ...conflict, how: context.how });
     }
-    return toEntityChange(write, thing, context);
+    return toEntityChange(write, entity, context);
   });
   const { dot, reading, seen } = context;
   const { ms, counter } = reading;
-  return { origin: dot.origin, seq: dot.seq, ms, counter, seen, entities: things, closed };
+  return { origin: dot.origin, seq: dot.seq, ms, counter, seen, entities, closed };
 }
 
 /** Every write assigns the existence register, and a delete closes all conflicts of the entity. */
@@ -83,22 +83,22 @@ function closesConflict(write: EntityWrite, field: string): boolean {
   return write.properties?.has(field.slice("property:".length)) ?? false;
 }
 
-function toEntityChange(write: EntityWrite, thing: Entity, context: WriteContext): EntityChange {
-  const { key, existence: life } = write;
-  if (!life) return { key, existence: life, labels: [], properties: [], runs: [] };
-  const fresh = write.revive !== true && !context.conflictResolver.isAlive(thing);
+function toEntityChange(write: EntityWrite, entity: Entity, context: WriteContext): EntityChange {
+  const { key, existence } = write;
+  if (!existence) return { key, existence, labels: [], properties: [], runs: [] };
+  const fresh = write.revive !== true && !context.conflictResolver.isAlive(entity);
   const properties: PropertyWrite[] = [];
   for (const [name, value] of write.properties ?? []) {
-    const contains = thing.properties.get(name)?.runs;
+    const contains = entity.properties.get(name)?.runs;
     properties.push(contains === undefined ? { name, value } : { name, value, contains });
   }
-  if (fresh) properties.push(...cancelEarlierRuns(thing, write));
+  if (fresh) properties.push(...cancelEarlierRuns(entity, write));
   const runs = [...(write.increments ?? [])].map(([name, by]) => {
-    return [name, advanceRun(thing.properties.get(name) ?? EMPTY_REGISTER, by, context)] as const;
+    return [name, advanceRun(entity.properties.get(name) ?? EMPTY_REGISTER, by, context)] as const;
   });
   return {
     key,
-    existence: life,
+    existence,
     ...(fresh ? { fresh } : {}),
     ...(write.shape === undefined ? {} : { shape: write.shape }),
     labels: [...(write.labels ?? [])],
@@ -108,8 +108,8 @@ function toEntityChange(write: EntityWrite, thing: Entity, context: WriteContext
 }
 
 /** Cancels the increments of an earlier incarnation, so that they do not show in the new one. */
-function cancelEarlierRuns(thing: Entity, write: EntityWrite): PropertyWrite[] {
-  return [...thing.properties]
+function cancelEarlierRuns(entity: Entity, write: EntityWrite): PropertyWrite[] {
+  return [...entity.properties]
     .filter(([name, { runs }]) => runs !== undefined && !write.properties?.has(name))
     .map(([name, { runs }]) => ({ name, value: undefined, contains: runs }));
 }

@@ -62,10 +62,10 @@ function withIncrements(
 }
 
 /** The image of a live edge, even if an endpoint is deleted. */
-function hiddenImage({ state, entities: things }: Session, key: string): Image | undefined {
-  const thing = things.get(key);
-  const isAlive = thing !== undefined && state.conflictResolver.isAlive(thing);
-  return isAlive ? state.conflictResolver.image(thing) : undefined;
+function hiddenImage({ state, entities }: Session, key: string): Image | undefined {
+  const entity = entities.get(key);
+  const isAlive = entity !== undefined && state.conflictResolver.isAlive(entity);
+  return isAlive ? state.conflictResolver.image(entity) : undefined;
 }
 
 function nodeImage(node: NodeRecord | undefined): Image | undefined {
