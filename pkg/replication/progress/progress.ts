@@ -152,16 +152,20 @@ export function onHeartbeatAcknowledged(
   response: { readonly at: number; readonly verified: LogIndex },
   lossTicks: number,
 ): Progress {
-  const { phase, paused, requestedAt: askedAt, inflight, lastAdvance: heard, refused } = progress;
+  const { phase, paused, requestedAt, inflight, lastAdvance, refused } = progress;
   if (phase === "snapshot") return progress;
   if (phase === "probe") {
-    return paused && response.at - askedAt > lossTicks ? { ...progress, paused: false } : progress;
+    return paused && response.at - requestedAt > lossTicks
+      ? { ...progress, paused: false }
+      : progress;
   }
   const oldest = inflight.find(({ upTo }) => upTo > response.verified);
   if (refused && oldest !== undefined && oldest.at < response.at) return toProbe(progress);
-  if (response.verified > heard.verified) return { ...progress, lastAdvance: response };
+  if (response.verified > lastAdvance.verified) return { ...progress, lastAdvance: response };
   if (oldest === undefined) return progress;
-  return response.at - Math.max(oldest.at, heard.at) > lossTicks ? toProbe(progress) : progress;
+  return response.at - Math.max(oldest.at, lastAdvance.at) > lossTicks
+    ? toProbe(progress)
+    : progress;
 }
 
 /** Discards the in-flight window and probes again from the match index. */

@@ -43,8 +43,8 @@ function refuseUnattainable(turn: Turn, proposals: readonly Proposal[]): readonl
   if (needingStandby.length === 0) return proposals;
   const { s, options } = turn;
   const peers = [...(s.lead?.peers.values() ?? [])];
-  const isInContact = ({ aligned, lastContactAt: heardAt }: StandbyProgress) =>
-    aligned && s.now - heardAt < options.ticks.contactTicks;
+  const isInContact = ({ aligned, lastContactAt }: StandbyProgress) =>
+    aligned && s.now - lastContactAt < options.ticks.contactTicks;
   if (peers.some(isInContact)) return proposals;
   const tickets = needingStandby.map(({ ticket }) => ticket);
   refuse(turn, tickets, "NO_STANDBY", "no standby is in contact to acknowledge the write");
@@ -94,9 +94,7 @@ function noStandbyRefusal(turn: Turn): Refusal | undefined {
   const { syncMode, ticks } = options;
   if (s.lead === null || syncMode === "async") return undefined;
   const peers = peersOf(turn, possiblyInSync(turn));
-  const inContact = peers.filter(
-    ({ lastContactAt: heardAt }) => s.now - heardAt < ticks.contactTicks,
-  );
+  const inContact = peers.filter(({ lastContactAt }) => s.now - lastContactAt < ticks.contactTicks);
   if (syncMode === "semi_sync") {
     if (peers.length === 0 || inContact.length > 0) return undefined;
     return { code: "NO_STANDBY", reason: "no standby in sync is in contact" };

@@ -112,10 +112,10 @@ describe("bootstrap over an existing log", () => {
   });
 
   it("RA-32 does not bootstrap over existing entries with several initial voters", () => {
-    const founders = ["n1", "n2", "n3"].map(initialVoter);
+    const initialVoters = ["n1", "n2", "n3"].map(initialVoter);
     const { state, written, contacted } = start(
       { term: 1, base: EMPTY, last: at(7, 1) },
-      { initialVoters: founders },
+      { initialVoters },
     );
     expect([written, contacted, state.role]).toEqual([[], [], "follower"]);
   });
@@ -128,11 +128,8 @@ describe("bootstrap over an existing log", () => {
   });
 
   it("RA-18 bootstraps an existing but empty data directory like a new one", () => {
-    const founders = ["n1", "n2", "n3"].map(initialVoter);
-    const { written, contacted } = start(
-      { term: 1, base: EMPTY, last: EMPTY },
-      { initialVoters: founders },
-    );
+    const initialVoters = ["n1", "n2", "n3"].map(initialVoter);
+    const { written, contacted } = start({ term: 1, base: EMPTY, last: EMPTY }, { initialVoters });
     expect(written).toMatchObject([{ index: 1, term: 1, kind: "config" }]);
     expect(contacted).toEqual(["n2", "n3"]);
   });

@@ -20,8 +20,8 @@ export function reachedByQuorum(turn: Turn, own: number, of: (peer: Peer) => num
 /** Ticks since the last quorum contact or the election, whichever is later. */
 export function quorumSilence(turn: Turn): number {
   const { now } = turn.s;
-  const heardAt = reachedByQuorum(turn, now, (peer) => peer.lastContactAt);
-  return now - Math.max(heardAt, leadershipOf(turn).since);
+  const lastContactAt = reachedByQuorum(turn, now, (peer) => peer.lastContactAt);
+  return now - Math.max(lastContactAt, leadershipOf(turn).since);
 }
 
 /** RA-23 (CheckQuorum): true if a quorum responded within one election timeout. */
@@ -36,8 +36,8 @@ export function holdsLease(turn: Turn): boolean {
   const { leaseFloor } = s.lead;
   return rules.leaseHolds({
     now: s.now,
-    requestedAt: reachedByQuorum(turn, s.now, ({ requestedAt: askedAt }) =>
-      askedAt >= leaseFloor ? askedAt : Number.NEGATIVE_INFINITY,
+    requestedAt: reachedByQuorum(turn, s.now, ({ requestedAt }) =>
+      requestedAt >= leaseFloor ? requestedAt : Number.NEGATIVE_INFINITY,
     ),
     leaseTicks: options.ticks.leaseTicks,
     forfeited: s.lead.leaseForfeited,

@@ -96,8 +96,8 @@ export const RULES: Rules = {
   keepsConfig: (configIndex, cutFrom) => configIndex < cutFrom,
   mayRead: (commit, readyIndex) => commit >= readyIndex,
   confirms: (acknowledgedRound, readRound) => acknowledgedRound >= readRound,
-  leaseHolds: ({ now, requestedAt: askedAt, leaseTicks, forfeited }) =>
-    !forfeited && now - askedAt < leaseTicks,
+  leaseHolds: ({ now, requestedAt, leaseTicks, forfeited }) =>
+    !forfeited && now - requestedAt < leaseTicks,
   leaseFloor: (now) => now,
   hasReached: (applied, index) => applied >= index,
   mayApply: (commit, durable) => Math.min(commit, durable),

@@ -75,8 +75,8 @@ function contactOf(turn: Turn, id: NodeId): Contact | undefined {
   return peer && { peer, silent: now - peer.lastContactAt, missing: now - lastReplicatedAt(peer) };
 }
 
-const lastReplicatedAt = ({ aligned, lastContactAt: heardAt, evenAt }: StandbyProgress) =>
-  aligned ? heardAt : Math.min(heardAt, evenAt);
+const lastReplicatedAt = ({ aligned, lastContactAt, evenAt }: StandbyProgress) =>
+  aligned ? lastContactAt : Math.min(lastContactAt, evenAt);
 
 /**
  * HA-10: a standby may join the in-sync set if it is in contact and has all acknowledged writes.

@@ -172,9 +172,13 @@ function isOtherPrimary(turn: Turn, primary: NodeId | null): boolean {
 export function isReady(turn: Turn, attempt?: PromotionAttempt): boolean {
   const { s, rules, options } = turn;
   if (s.follow === null || !s.aligned || s.rejoin !== null) return false;
-  const { reportedInSync: told, commit, joinedAt, yielded } = s.follow;
+  const { reportedInSync, commit, joinedAt, yielded } = s.follow;
   const mayLag = options.syncMode === "async" && attempt?.ticket === null && !yielded;
-  return rules.isReady({ inSync: told, commit: mayLag ? joinedAt : commit, held: s.log.last });
+  return rules.isReady({
+    inSync: reportedInSync,
+    commit: mayLag ? joinedAt : commit,
+    held: s.log.last,
+  });
 }
 
 /** HA-38: whether automatic failover is enabled and not paused. */

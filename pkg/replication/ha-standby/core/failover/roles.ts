@@ -106,11 +106,8 @@ function describeDataLoss(turn: Turn, { promotionReason, fenced }: PromotionAtte
 const NEWEST_LOG_REASON = "no node was primary, and this one has the newest writes";
 
 /** Describes how long the primary has been silent, for the log and the failover history. */
-export function describeSilence(
-  turn: Turn,
-  { primary, lastContactAt: heardAt }: FollowedPrimary,
-): string {
-  return `${primary} has been silent for ${inSeconds(turn, turn.s.now - heardAt)}`;
+export function describeSilence(turn: Turn, { primary, lastContactAt }: FollowedPrimary): string {
+  return `${primary} has been silent for ${inSeconds(turn, turn.s.now - lastContactAt)}`;
 }
 
 function recordOf(turn: Turn, epoch: Term, inSync: readonly NodeId[]): LeaseRecord {
@@ -145,9 +142,9 @@ export function promoteWithoutDelay({ s }: Turn): void {
 
 /** HA-39: the epoch is obsolete, but no other node can take over. Damping does not count this. */
 export function stepDownToReclaim(turn: Turn, reason: string): void {
-  const { backoffCount: setbacks } = turn.s;
+  const { backoffCount } = turn.s;
   stepDown(turn, reason);
-  turn.s.backoffCount = setbacks;
+  turn.s.backoffCount = backoffCount;
   promoteWithoutDelay(turn);
 }
 

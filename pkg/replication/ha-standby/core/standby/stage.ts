@@ -32,8 +32,8 @@ export function stageOf({ options }: CoreDeps, s: HaState): Stage {
   if (s.lost) return "failed";
   if (s.fenced) return "fenced";
   if (s.follow === null) return "connecting";
-  const { lastContactAt: heardAt, epoch, reportedInSync: told, commit, gone } = s.follow;
-  const silent = s.now - heardAt >= options.ticks.contactTicks;
+  const { lastContactAt, epoch, reportedInSync, commit, gone } = s.follow;
+  const silent = s.now - lastContactAt >= options.ticks.contactTicks;
   if (silent || gone || epoch !== s.hard.term) return "reconnecting";
-  return s.aligned && told && s.log.last >= commit ? "streaming" : "syncing";
+  return s.aligned && reportedInSync && s.log.last >= commit ? "streaming" : "syncing";
 }
