@@ -51,7 +51,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       name,
       await HaPair.open({ arbiter: "witness", syncMode: "semi_sync", environment: named(name) }),
     );
-  /** Writes go on while each write to the store of one follower takes two seconds. */
+  /** Writes continuously while each write to one follower's store takes two seconds. */
   const writeToSlowStore = async (cluster: RaftCluster) => {
     const leader = await cluster.leader();
     const [follower] = cluster.followers(leader) as [RaftNode];
@@ -62,10 +62,11 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     ends.push(() => tracer.kill("SIGTERM"));
     return { follower, stop: write(leader.url, 60) };
   };
-  /** A node alone, called `name-n1`. */
+  /** Starts a standalone node with the id `<name>-n1`. */
   const alone = async (name: string, more: Partial<NornicdOptions> = {}) => {
     const node = await startNornicd({ dataDir: path.join(folder, name), ...more });
-    // A node that was stopped by its test stays stopped; a tracer ends its program at this signal.
+    // SIGTERM, because strace passes it on to the traced node. It has no effect on a node that its
+    // test already stopped.
     ends.push(() => node.kill("SIGTERM"));
     prometheus.watch(name, { n1: node.url });
     return node;
@@ -76,7 +77,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     return load;
   };
 
-  it("none fires while a cluster and a pair serve, and while each is restarted node by node", async () => {
+  it("none fires during normal operation or a rolling restart of a cluster and a pair", async () => {
     await using cluster = await three("well");
     await using pair = await pairOf("pair");
     const loads = [under(() => cluster.running()), under(() => pair.running())];
@@ -101,8 +102,8 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     expect(await prometheus.broken()).toEqual([]);
   });
 
-  // Those that take longest come first.
-  describe.concurrent("fire for their true cause, and no others do", () => {
+  // The slowest cases come first.
+  describe.concurrent("each fault fires its own alerts and no others", () => {
     it("one of three members is killed, then a second", async () => {
       await using cluster = await three("killed");
       const load = under(() => cluster.running());
@@ -133,7 +134,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await stop();
     });
 
-    it("a node gets the processor in turns", async () => {
+    it("a node is starved of CPU", async () => {
       const { process } = await alone("busy");
       let isBusy = true;
       const turns = (async () => {
@@ -174,7 +175,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
         "NornicNobodyCouldTakeOver: No standby of lost has all writes: if the primary is lost, nobody takes over",
       ]);
       standby.resume();
-      // A standby that wakes says at first what it knew when it was frozen: the primary is asked.
+      // A resumed standby first reports its stale state, so query the primary.
       await expect
         .poll(async () => (await primary.health())?.peers, { timeout: 60_000 })
         .toMatchObject([{ role: "sync_standby" }]);
@@ -186,7 +187,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await load.stop();
     });
 
-    it("two regions are cut apart while one's clock is ahead and both write the same", async () => {
+    it("two regions are partitioned and write the same key while one's clock is ahead", async () => {
       const regions = await RegionsCluster.make(folder, {
         nodes: { eu: 1, us: 1 },
         environment: named("regions"),
@@ -227,7 +228,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await stop();
     });
 
-    it("a follower's store holds up the thread that it shares with the log", async () => {
+    it("a follower's store blocks the thread that it shares with the log", async () => {
       await using cluster = await three("held");
       const { follower, stop } = await writeToSlowStore(cluster);
       await prometheus.waitForAlerts("held", [
@@ -251,7 +252,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
 
     it("3,500 writes wait for a disk that hangs", async () => {
       const delay = "fdatasync:delay_enter=600000000";
-      // From then on: a start asks for fewer.
+      // Hangs from the 40th call on, because startup makes fewer calls than that.
       const node = await alone("piled", { wrapper: slowDisk(`${delay}:when=40+`) });
       const put = (id: string) =>
         httpRequest(`${node.url}/nodes/${id}?timeout=60s`, "PUT", { labels: ["W"] }).catch(
@@ -262,7 +263,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       for (let at = 0; await isQuick(at); at += 1);
       for (let at = 0; at < 3_500; at += 1) {
         void put(`w${at}`);
-        // More new connections at once than the system keeps for a server would be late.
+        // Pauses, because connections beyond the listen backlog would be delayed.
         if (at % 50 === 0) await sleep(50);
       }
       await prometheus.waitForAlerts("piled", [
@@ -270,7 +271,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       ]);
     });
 
-    it("a certificate ends in a week", async () => {
+    it("a certificate expires in a week", async () => {
       const [port] = await freePorts(1);
       const environment = {
         NORNICDB_CLUSTER_MODE: "raft",
@@ -286,7 +287,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       ]);
     });
 
-    it("data of a node alone is damaged", async () => {
+    it("a standalone node has corrupt data", async () => {
       const dataDir = path.join(folder, "rot");
       await makeStore(dataDir, true);
       const sound = await alone("rot");
@@ -305,13 +306,13 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       ]);
     });
 
-    it("data of a member is damaged, which the others repair", async () => {
+    it("a member has corrupt data, which its peers repair", async () => {
       await using cluster = await three("differ");
       const load = under(() => cluster.running());
       await sleep(5_000);
       const [follower] = cluster.followers(await cluster.leader()) as [RaftNode];
       await follower.kill("SIGTERM");
-      // With its version the node would know by itself how a thing was.
+      // Changes the version too; otherwise the node could restore the entity locally.
       const version = "version = version + 1000000";
       change(follower.dataDir, `UPDATE nodes SET properties = '{"value":"rotten"}', ${version}`);
       await follower.start();
@@ -321,7 +322,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await load.stop();
     });
 
-    it("leadership is handed over again and again; a member has another secret", async () => {
+    it("leadership is transferred repeatedly; a member has a different secret", async () => {
       await using cluster = await three("restless", {
         NORNICDB_CLUSTER_SECRET: "the secret of this cluster",
       });
@@ -354,8 +355,8 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
 });
 
 /**
- * So many clients write to a node, whatever it answers.
- * @returns how to stop them
+ * Starts `clients` writers that ignore the responses.
+ * @returns a function that stops them
  */
 function write(url: string, clients: number): () => Promise<unknown> {
   let isOver = false;
@@ -371,22 +372,22 @@ function write(url: string, clients: number): () => Promise<unknown> {
   };
 }
 
-/** What makes a program wait whenever it calls the disk like this. */
+/** An strace command line that injects a delay into a system call. */
 function slowDisk(injection: string): readonly [string, ...string[]] {
   const [call] = injection.split(":");
   const quick = ["-f", "--seccomp-bpf", "-qq", "-o", "/dev/null"];
-  // Without -I 2 it would not end at a signal.
+  // Without `-I 2`, strace would ignore termination signals.
   return ["strace", ...quick, "-I", "2", `--trace=${call}`, `--inject=${injection}`];
 }
 
-/** Changes what a stopped node has stored as no node would. */
+/** Corrupts a stopped node's store with the given SQL. */
 function change(dataDir: string, sql: string): void {
   const file = new Database(path.join(dataDir, "graph.db"));
   file.exec(sql);
   file.close();
 }
 
-/** Settings of a node whose certificate ends at that time. */
+/** Creates a certificate that expires at `notAfterDate`, and returns the settings that use it. */
 async function certificateFiles(folder: string, notAfterDate: Date) {
   const authority = await makeAuthority("alerts");
   const { cert, private: key } = await generate([{ name: "commonName", value: "n1" }], {

@@ -8,13 +8,18 @@ import { RaftCluster } from "./support/raft-cluster.js";
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 100);
 const WRITERS = Number(process.env.CHAOS_CLIENTS ?? 32);
 
-/** A driver gives up after half a minute of attempts, with growing pauses: not each may meet a kill. */
+/**
+ * A driver retries with backoff for 30 s. Kills are spaced so that they cannot hit every attempt.
+ */
 const BETWEEN_KILLS_MS = 15_000;
-/** Transactions between a new leader and its end. */
+/** Transactions between a leader's election and its kill. */
 const BETWEEN = 200;
 
 const openThree = () => RaftCluster.start({ nodes: 3, environment: BOLT });
-/** In this mode a primary alone takes no writes: its clients wait until the other node is back. */
+/**
+ * In this sync mode a primary without a standby accepts no writes, so clients wait until the other
+ * node is back.
+ */
 const openPair = () =>
   HaPair.open({ arbiter: "witness", syncMode: "semi_sync", environment: BOLT });
 
@@ -35,7 +40,7 @@ it.each([
   ["a cluster", openThree],
   ["a pair", openPair],
 ])(
-  "jobs are taken once, additions add up and merged keys are one while the leader of %s is killed",
+  "jobs are claimed once, no increment is lost and MERGE creates no duplicate while the leader of %s is killed",
   async (_, open) => {
     await using cluster = await open();
     const driver = driverOf(cluster);

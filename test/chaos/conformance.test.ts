@@ -46,7 +46,10 @@ it(
   },
 );
 
-/** A released server has no procedures of its users: the same parts, with those of the scenario. */
+/**
+ * The server binary has no user-defined procedures, so this assembles a Bolt server with the
+ * scenario's procedures.
+ */
 async function serveWith(procedures: readonly Procedure[]) {
   const room = await openQueryFixture({ procedures });
   const routes = () => ({ writer: null, readers: [], ttlSeconds: 10 });

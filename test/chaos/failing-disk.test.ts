@@ -25,9 +25,9 @@ const stateOf = async (url: string) => {
   return health.replication.state;
 };
 
-describe("a disk that is full", requires("namespaces"), () => {
+describe("a full disk", requires("namespaces"), () => {
   it.each([0, 16])(
-    "refuses writes, answers reads, and recovers with a reserve of %i MiB (FC-036, FC-047)",
+    "refuses writes, serves reads, and recovers with a reserve of %i MiB (FC-036, FC-047)",
     async (reserve) => {
       const volume = memoryVolume(160);
       const ballast = path.join(volume.directory, "ballast");
@@ -65,8 +65,8 @@ describe("a disk that is full", requires("namespaces"), () => {
   );
 });
 
-describe("a disk that hangs", requires("namespaces", "ext4"), () => {
-  it("holds up no scrape, which says so and shows what was known", async () => {
+describe("a hung disk", requires("namespaces", "ext4"), () => {
+  it("does not block a metrics scrape, which flags the stall and shows the last known values", async () => {
     const volume = loopVolume("ext4", 200);
     const server = await startNornicd({ dataDir: path.join(volume.directory, "data") });
     const scrape = async () => (await fetch(`${server.url}/metrics`)).text();
@@ -101,7 +101,7 @@ describe("a disk that hangs", requires("namespaces", "ext4"), () => {
   });
 });
 
-describe("a sync that fails", requires("strace"), () => {
+describe("a failed fsync", requires("strace"), () => {
   it("stops the process with a clear message and loses nothing acknowledged (FC-035)", async () => {
     const dataDir = mkdtempSync(path.join(tmpdir(), "nornic-sync-"));
     const first = await startNornicd({ dataDir });

@@ -3,11 +3,11 @@ import { fullDiskLoop } from "../harness/faults/full-disk.js";
 import { requires } from "../harness/prerequisites.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 50);
-/** The changes kept for consumers hold what was deleted: in the end they alone fill a small volume. */
+/** The change stream retains deleted data, and would eventually fill a small volume by itself. */
 const ROUNDS_A_VOLUME = 5;
 
 it(
-  `a disk that fills up ${ROUNDS} times costs no write and no start (FC-036)`,
+  `filling the disk ${ROUNDS} times loses no write and prevents no restart (FC-036)`,
   requires("namespaces"),
   async () => {
     for (let done = 0; done < ROUNDS; done += ROUNDS_A_VOLUME) {

@@ -12,9 +12,9 @@ const SEED = Number(process.env.CHAOS_SEED ?? 1);
 const PAUSE_MS = 100;
 const SETTLE_MS = 300;
 
-describe("both nodes of a pair killed at the moment of an acknowledgement", () => {
+describe("both nodes of a pair killed right after an acknowledgement", () => {
   it.each(["async", "semi_sync", "sync"] as const)(
-    `${ROUNDS} x %s: both come back with all of it; a standby that comes back alone has what its mode promises`,
+    `${ROUNDS} x %s: the restarted pair has every write; a standby restarted alone has what its sync mode guarantees`,
     async (syncMode) => {
       await using pair = await HaPair.open({
         arbiter: "witness",

@@ -7,7 +7,10 @@ import { losePrimaries, lossesText } from "./support/primary-kills.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 10);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 32);
-/** Refused clients must not keep a machine of two cores from starting processes. */
+/**
+ * Backoff after a failure, so that retrying clients do not starve process starts on a two-core
+ * machine.
+ */
 const PAUSE_MS = 100;
 const SEED = Number(process.env.CHAOS_SEED ?? 1);
 
@@ -22,13 +25,13 @@ const CASES = (["async", "semi_sync", "sync"] as const).flatMap((syncMode) =>
   ),
 );
 
-/** Of the standby before the kill: long enough to fill what the kernel keeps for it. */
+/** How long the standby is frozen before the kill: enough to fill its socket buffers. */
 const FROZEN_MS = 2_000;
 const PAD_BYTES = 64 * 1024;
 
 describe("a pair without its primary", () => {
   it.for(CASES)(
-    `${ROUNDS} x kill -9 of the primary, $syncMode, $arbiter, $timings: nothing is lost that was promised, the old one rejoins by itself`,
+    `${ROUNDS} x kill -9 of the primary, $syncMode, $arbiter, $timings: no guaranteed write is lost, and the old primary rejoins automatically`,
     async ({ syncMode, arbiter, timings, environment, p50, p99 }, context) => {
       skipWithoutArbiter(context, arbiter);
       await using pair = await HaPair.open({ arbiter, syncMode, environment });
@@ -54,7 +57,7 @@ describe("a pair without its primary", () => {
     },
   );
 
-  it(`${ROUNDS} x kill -9 of an asynchronous primary whose standby is behind: every lost write is set aside`, async () => {
+  it(`${ROUNDS} x kill -9 of an asynchronous primary with a lagging standby: every lost write is salvaged`, async () => {
     await using pair = await HaPair.open({ arbiter: "witness", syncMode: "async" });
     const clients = new Clients({
       clients: CLIENTS,

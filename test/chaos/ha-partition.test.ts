@@ -17,7 +17,7 @@ const LATE_MS = 500;
 const SETTLE_MS_MAX = 30_000;
 const ARBITER = 2;
 
-/** Slower than the network and the machine ever are, much faster than the defaults. */
+/** Timeouts well above network and scheduling delays, but much shorter than the defaults. */
 const TIMING = {
   NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "200",
   NORNICDB_CLUSTER_HA_FAILOVER_TIMEOUT: "2s",
@@ -31,11 +31,11 @@ type Writers = "primary" | "standby" | "nobody" | "both" | "somebody";
 interface Pair extends Pick<HaPairOptions, "arbiter" | "syncMode"> {
   readonly name: string;
   readonly policy: "consistency" | "availability";
-  /** Who takes writes while the two nodes do not see each other at all. */
+  /** Which node accepts writes during a full partition between the two. */
   readonly apart: Writers;
-  /** And while only one of them does not hear the other. */
+  /** Which node accepts writes during a one-way partition. */
   readonly halfApart: Writers;
-  /** And while the primary sees neither the standby nor the arbiter. */
+  /** Which node accepts writes while the primary is isolated from the standby and the arbiter. */
   readonly alone: Writers;
 }
 
@@ -87,9 +87,9 @@ interface Cut {
   apply(lab: NetworkLab, primary: number, standby: number): void;
   writers(pair: Pair): Writers;
   readonly needsArbiter?: boolean;
-  /** The nodes see each other: one answers for the other. */
+  /** Whether the nodes stay connected, so that one can forward writes to the other. */
   readonly together?: boolean;
-  /** An operator promotes the standby meanwhile. */
+  /** Whether an operator promotes the standby during the partition. */
   readonly promotes?: boolean;
 }
 
@@ -150,7 +150,7 @@ for (const pair of PAIRS) {
     "ip",
     ...(pair.arbiter === "etcd" ? ["etcd" as const] : []),
   );
-  describe(`a pair in a broken network: ${pair.name}`, options, () => partitionTests(pair));
+  describe(`a pair under network partitions: ${pair.name}`, options, () => partitionTests(pair));
 }
 
 function partitionTests(pair: (typeof PAIRS)[number]): void {
@@ -172,7 +172,8 @@ function partitionTests(pair: (typeof PAIRS)[number]): void {
       lab,
       environment: { ...TIMING, NORNICDB_CLUSTER_HA_PARTITION_POLICY: pair.policy },
     });
-    // Who answers is who logged it.
+    // Redirects instead of forwarding, so the node that acknowledges a write is the one that logged
+    // it.
     const common = { redirect: true, thinkMs: 5 };
     clients = new Clients({ clients: CLIENTS, seed: 4, nodes: () => nodes.nodes, ...common });
     clients.onWrite = (write) => acknowledgements.add(write);
@@ -226,14 +227,14 @@ function partitionTests(pair: (typeof PAIRS)[number]): void {
   });
 
   if (isCertain) {
-    it("in the end every acknowledged write is on every node", async () => {
+    it("finally, every acknowledged write is on every node", async () => {
       const check = await finalCheck(nodes, clients);
       console.log(`${pair.name}: ${acknowledgements.epochs} epochs; ${check.text}`);
       expect(check.problems).toEqual([]);
       expect(nodes.leaderships().doubled).toEqual([]);
     });
   } else {
-    it("in the end what the losing node had acknowledged is set aside", async () => {
+    it("finally, the writes acknowledged by the losing node are salvaged", async () => {
       await clients.stop();
       await nodes.converged();
       const salvaged = salvagedOn(nodes.nodes);
@@ -245,7 +246,7 @@ function partitionTests(pair: (typeof PAIRS)[number]): void {
   }
 }
 
-/** Undefined: anybody, but not nobody. */
+/** The nodes expected to accept writes. Undefined means at least one, no matter which. */
 function expectedOf(writers: Writers, primary: string, standby: string) {
   if (writers === "somebody") return undefined;
   const all = { primary: [primary], standby: [standby], nobody: [], both: [primary, standby] };
@@ -253,8 +254,8 @@ function expectedOf(writers: Writers, primary: string, standby: string) {
 }
 
 /**
- * Who writes once that is as expected; on a busy machine a promotion takes its time. Clients stay
- * where they are answered, so every node is asked.
+ * Waits until the expected nodes accept writes; a promotion is slow on a busy machine. Probes every
+ * node, because clients stay with a node that responds.
  */
 async function settled(
   acknowledgements: Acknowledgements,
@@ -275,7 +276,10 @@ async function settled(
   }
 }
 
-/** A standby is promoted only once its last promise to the primary has run out. */
+/**
+ * Promotes the standby, which succeeds only after its last lease promise to the primary has
+ * expired.
+ */
 async function promoted(standby: RaftNode): Promise<void> {
   const answer = await standby.post("/admin/promote", {});
   expect(answer).toMatchObject({ status: 200 });
@@ -296,7 +300,7 @@ async function saysSplitBrain(nodes: readonly RaftNode[]) {
   return all.map((health) => health?.split_brain_possible);
 }
 
-/** Acknowledged elements that are on no node; the nodes hold the same. */
+/** The acknowledged set elements that the converged nodes lack. */
 async function lostOf(clients: Clients, nodes: readonly RaftNode[]): Promise<readonly string[]> {
   const seen = await Promise.all(nodes.map((node) => clients.inspect(node)));
   expect(new Set(seen.map(({ all }) => all)).size).toBe(1);

@@ -34,7 +34,7 @@ const PAIRS: readonly Pair[] = [
   { name: "peer for availability", arbiter: "peer", syncMode: "async", policy: "availability" },
 ];
 
-describe("a pair whose primary stands still", () => {
+describe("a pair with a paused primary", () => {
   it.for(PAIRS)(
     `$name: SIGSTOP for longer than the lease, ${ROUNDS} rounds, with requests queued in its sockets`,
     async (pair, context) => {

@@ -15,7 +15,7 @@ const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 10);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 32);
 const PAUSE_MS = 100;
 const LOAD_MS = 1_000;
-/** Longer than a standby may be silent and still count as in sync. */
+/** Longer than the silence after which a standby is no longer in sync. */
 const AWAY_MS = 5_000;
 const MIB = 1024 * 1024;
 
@@ -33,7 +33,7 @@ async function open(options: Partial<HaPairOptions> = {}): Promise<void> {
   });
 }
 
-/** Resolves when further writes were acknowledged. */
+/** Resolves after `count` further writes are acknowledged. */
 async function writesGoOn(count = 50, timeoutMs = 30_000): Promise<void> {
   const goal = clients.acks + count;
   const untilMs = performance.now() + timeoutMs;
@@ -61,7 +61,7 @@ async function put(node: RaftNode, id: string): Promise<number> {
   return answer.statusCode;
 }
 
-/** Again and again under one request id: a busy machine may cost a primary its lease for a moment. */
+/** Retries under one request id, because a primary may briefly lose its lease on a busy machine. */
 async function store(node: RaftNode, id: string): Promise<void> {
   const untilMs = performance.now() + 30_000;
   while ((await put(node, id)) >= 300) {
@@ -85,8 +85,8 @@ afterEach(async () => {
   await pair?.[Symbol.asyncDispose]();
 });
 
-describe("the writes that an asynchronous primary took along", () => {
-  it("are set aside, listed and shown, and offered again they take effect once", async () => {
+describe("the unreplicated writes of an asynchronous primary", () => {
+  it("are salvaged, listed and shown, and a replay applies them once", async () => {
     await open({ syncMode: "async" });
     const [old, standby] = pair.nodes as [RaftNode, RaftNode];
     await standby.kill();
@@ -117,8 +117,8 @@ describe("the writes that an asynchronous primary took along", () => {
   });
 });
 
-describe("a standby in trouble while clients write", () => {
-  it("that is frozen is counted out and back in", async () => {
+describe("under writes, a standby", () => {
+  it("that is frozen leaves the in-sync set and rejoins it", async () => {
     await open();
     clients.start();
     await sleep(LOAD_MS);
@@ -135,7 +135,7 @@ describe("a standby in trouble while clients write", () => {
   });
 
   it.each(["SIGKILL", "SIGTERM"] as const)(
-    `that ends by %s and comes back, ${ROUNDS} times, catches up`,
+    `that is stopped by %s and restarted, ${ROUNDS} times, catches up`,
     async (signal) => {
       await open();
       clients.start();
@@ -152,7 +152,7 @@ describe("a standby in trouble while clients write", () => {
     },
   );
 
-  it("that lost its disk copies everything", async () => {
+  it("that lost its disk is reseeded", async () => {
     await open();
     clients.start();
     await sleep(LOAD_MS);
@@ -168,7 +168,7 @@ describe("a standby in trouble while clients write", () => {
   });
 
   it(
-    "whose disk is full catches up when there is room again (FC-047)",
+    "whose disk is full catches up once space is freed (FC-047)",
     requires("namespaces"),
     async () => {
       const volume = memoryVolume(192);
@@ -201,7 +201,7 @@ describe("a standby in trouble while clients write", () => {
     },
   );
 
-  it("with a changed row in its file is found out and repaired", async () => {
+  it("with a corrupt row is detected and repaired", async () => {
     await open({ environment: { NORNICDB_CLUSTER_VERIFY_INTERVAL: "1s" } });
     const [primary, standby] = pair.nodes as [RaftNode, RaftNode];
     for (let at = 0; at < 20; at += 1) await store(primary, `row-${at}`);
@@ -225,8 +225,8 @@ describe("a standby in trouble while clients write", () => {
   });
 });
 
-describe("a primary that comes back", () => {
-  it(`at once, ${ROUNDS} times, maybe with less than its standby: the pair goes on`, async () => {
+describe("a primary that restarts", () => {
+  it(`immediately, ${ROUNDS} times, possibly with a shorter log than its standby, keeps the pair available`, async () => {
     await open();
     clients.start();
     let again = 0;
@@ -246,14 +246,14 @@ describe("a primary that comes back", () => {
     await expectAllIsWell();
   });
 
-  it("as a fenced one takes no writes, though its configured role is primary", async () => {
+  it("after being fenced accepts no writes, although its configured role is primary", async () => {
     await open();
     const [old, standby] = pair.nodes as [RaftNode, RaftNode];
     await old.kill();
     await pair.leader([standby]);
     await store(standby, "newer");
     await standby.kill();
-    // It has not heard of the new epoch: only the arbiter has.
+    // Only the arbiter knows the new epoch so far.
     await refusesAlone(old);
     await standby.start();
     const leader = await pair.leader();
@@ -261,7 +261,7 @@ describe("a primary that comes back", () => {
     await pair.streams(old);
     await standby.kill();
     await old.kill();
-    // Now it has the new epoch on its disk.
+    // The old primary has now persisted the new epoch.
     await refusesAlone(old);
     await standby.start();
     expect(await pair.leader()).toBe(standby);
@@ -280,9 +280,9 @@ async function refusesAlone(node: RaftNode): Promise<void> {
   }
 }
 
-describe("an arbiter that is gone", () => {
+describe("an arbiter outage", () => {
   it.for(["witness", "etcd"] as const)(
-    "%s: the healthy pair goes on, and finds it again",
+    "%s: a healthy pair stays available, and reconnects afterwards",
     async (arbiter, context) => {
       skipWithoutArbiter(context, arbiter);
       await open({ arbiter });

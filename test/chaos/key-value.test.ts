@@ -3,7 +3,7 @@ import { writeKillAndCount } from "../harness/workloads/key-value-run.js";
 
 const WRITES = Number(process.env.CHAOS_WRITES ?? 1_000_000);
 const ROUNDS = 50;
-/** Without compaction the log reaches 180 bytes for each write. */
+/** Without compaction the log grows by 180 bytes per write. */
 const LOG_BYTES_MAX = Math.max(110 * WRITES, 32 * 1024 * 1024);
 
 it(`${WRITES} writes to the key-value example keep the log bounded and survive killing all nodes`, async () => {

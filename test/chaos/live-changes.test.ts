@@ -3,11 +3,11 @@ import { requires } from "../harness/prerequisites.js";
 import { KINDS, LiveChanges } from "../harness/runbooks/live-changes.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 3);
-/** To each group of nodes that hold the same data. */
+/** Clients per group of replicas. */
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 8);
 
 it.each(KINDS)(
-  `$name: ${ROUNDS} x other secrets, authorities, certificates and tokens under ${CLIENTS} clients; no write fails, or waits as long as for a failover`,
+  `$name: ${ROUNDS} x rotation of secrets, CAs, certificates and tokens under ${CLIENTS} clients: no write fails or waits as long as a failover takes`,
   requires("curl", "openssl"),
   async (kind) => {
     await using changes = new LiveChanges(kind);

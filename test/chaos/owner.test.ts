@@ -10,7 +10,7 @@ const dataDir = mkdtempSync(path.join(tmpdir(), "nornic-owner-"));
 afterAll(() => rmSync(dataDir, { recursive: true, force: true }));
 
 describe("two containers on one volume", requires("namespaces"), () => {
-  it(`never both serve, over ${ROUNDS} starts and kills, and the log stays whole (FC-041)`, async () => {
+  it(`never both serve over ${ROUNDS} starts and kills, and the log stays valid (FC-041)`, async () => {
     const report = await twoContainersLoop({ dataDir, rounds: ROUNDS, log: console.log });
     expect(report.wrong).toEqual([]);
     expect(report.lost).toEqual([]);

@@ -9,25 +9,25 @@ const run = promisify(execFile);
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 10);
 const CLIENTS = 4;
-/** So often pgbench runs a transaction that was refused, as an application would. */
+/** How many times pgbench attempts a transaction that fails with a retryable error. */
 const TRIES_MAX = 20;
-/** Transactions between a new leader and its end. */
+/** Transactions between a leader's election and its kill. */
 const BETWEEN = 100;
 const RUN_SECONDS = 10;
 const LEADER_MS_MAX = 30_000;
 const VERIFY_MS_MAX = 300_000;
 const ATTEMPTS_MAX = 5;
 
-/** What pgbench has reported over all its runs. */
+/** Totals over all pgbench runs. */
 interface Report {
   runs: number;
   processed: number;
-  /** Given up after `TRIES_MAX`. */
+  /** Transactions that failed `TRIES_MAX` times. */
   failed: number;
   retried: number;
 }
 
-/** All nodes in one address: libpq looks for the one that takes writes. */
+/** A multi-host connection string; libpq picks the writable node. */
 const addressOf = ({ nodes }: RaftCluster) =>
   [
     `host=${nodes.map(() => "127.0.0.1")}`,
@@ -40,7 +40,9 @@ async function ask(address: string, text: string): Promise<readonly number[]> {
   return stdout.trim().split(" ").map(Number);
 }
 
-/** Its rows are one transaction, which a leader that loses its place may not finish. */
+/**
+ * Initializes the pgbench tables. The load is one transaction, which fails if the leader changes.
+ */
 async function fill(address: string): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     try {
@@ -53,7 +55,10 @@ async function fill(address: string): Promise<void> {
   }
 }
 
-/** Runs pgbench anew whenever it ends, as an application connects anew, with one protocol after the other. */
+/**
+ * Restarts pgbench whenever it exits, as an application would reconnect, and cycles through the
+ * query protocols.
+ */
 async function bench(address: string, isOver: () => boolean): Promise<Report> {
   const report: Report = { runs: 0, processed: 0, failed: 0, retried: 0 };
   while (!isOver()) {
@@ -61,7 +66,7 @@ async function bench(address: string, isOver: () => boolean): Promise<Report> {
     const size = ["-c", `${CLIENTS}`, "-T", `${RUN_SECONDS}`, `--max-tries=${TRIES_MAX}`];
     const text = await run("pgbench", ["-n", "-M", mode, ...size, address]).then(
       ({ stdout }) => stdout,
-      // Its clients end with the node that they are connected to.
+      // pgbench exits with an error when its node is killed.
       ({ stdout }: { readonly stdout: string }) => stdout,
     );
     const count = (name: string) => Number(new RegExp(`${name}: (\\d+)`).exec(text)?.[1] ?? 0);
@@ -73,7 +78,10 @@ async function bench(address: string, isOver: () => boolean): Promise<Report> {
   return report;
 }
 
-/** Asks until a node answers that takes writes. @returns its port */
+/**
+ * Polls until a writable node responds.
+ * @returns its port
+ */
 async function findLeader(address: string): Promise<number> {
   const untilMs = performance.now() + LEADER_MS_MAX;
   for (;;) {
@@ -87,7 +95,7 @@ async function findLeader(address: string): Promise<number> {
   }
 }
 
-/** Replicas that do not answer yet have not been compared. */
+/** Verifies the replicas, and retries while some are unreachable and the result is `unknown`. */
 async function compare(cluster: RaftCluster): Promise<unknown> {
   for (let attempt = 1; ; attempt += 1) {
     const leader = await cluster.leader();
@@ -129,7 +137,7 @@ it(
               (SELECT sum(bbalance) FROM pgbench_branches), (SELECT sum(delta) FROM pgbench_history)`,
     );
     expect(new Set(sums).size).toBe(1);
-    // Whoever loses its node at a COMMIT hears nothing of it.
+    // A transaction whose node dies during COMMIT may be committed without pgbench counting it.
     const found = await moved();
     expect(found).toBeGreaterThanOrEqual(report.processed);
     expect(found).toBeLessThanOrEqual(report.processed + report.runs * CLIENTS);

@@ -9,10 +9,10 @@ const ENTRIES = Number(process.env.CHAOS_ENTRIES ?? 30_000);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);
 const BASELINE_MS = 5_000;
 const MIB = 1024 * 1024;
-/** The log drops whole segments, of 64 MiB. */
+/** Sized to fill several WAL segments, because the log is truncated in whole segments of 64 MiB. */
 const PAD_BYTES = Math.ceil((200 * MIB) / ENTRIES);
 
-it(`a follower frozen for ${ENTRIES} entries rejoins by a copy of the state while writes go on`, async () => {
+it(`a follower frozen for ${ENTRIES} entries catches up from a snapshot while writes continue`, async () => {
   await using cluster = await RaftCluster.start({
     nodes: 3,
     environment: {

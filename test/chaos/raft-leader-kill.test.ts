@@ -9,7 +9,7 @@ const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 50);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);
 const SEED = Number(process.env.CHAOS_SEED ?? 1);
 
-describe("raft without its leader", () => {
+describe("Raft leader failure", () => {
   it.each([
     { timings: "default timings", environment: {}, p50: 1_500, p99: 3_000 },
     { timings: "an election timeout of 150 ms", environment: FAST_ELECTIONS, p50: 500, p99: 3_000 },
@@ -41,7 +41,7 @@ describe("raft without its leader", () => {
     },
   );
 
-  it(`${ROUNDS} x SIGTERM of the leader hands over: nobody waits longer than 200 ms for an acknowledgement`, async () => {
+  it(`${ROUNDS} x SIGTERM of the leader transfers leadership: no write waits longer than 200 ms for an acknowledgement`, async () => {
     await using cluster = await RaftCluster.start({ nodes: 3 });
     const clients = new Clients({
       clients: CLIENTS / 4,

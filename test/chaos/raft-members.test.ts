@@ -10,7 +10,7 @@ const NO_LEADER_MS = 6_000;
 const ORDER_MS_MAX = 10_000;
 const VOTER_MS_MAX = 60_000;
 
-it("members come, go, die and lose their disks under load, and no acknowledged write is lost", async () => {
+it("members are added, removed, killed and wiped under load, and no acknowledged write is lost", async () => {
   await using cluster = await RaftCluster.start({ nodes: 6, initialVoters: 3 });
   const story = new Story(cluster);
   const { clients } = story;
@@ -51,7 +51,7 @@ it("members come, go, die and lose their disks under load, and no acknowledged w
   expect(members).toEqual([...story.members].map(({ id }) => id).sort());
 });
 
-/** The members there should be, and the orders that make it so. */
+/** Tracks the expected membership, and sends the admin commands that change it. */
 class Story {
   readonly cluster: RaftCluster;
   readonly clients: Clients;
@@ -69,7 +69,7 @@ class Story {
     });
   }
 
-  /** An earlier change may still be in its last step; then the order is given again. */
+  /** Sends an admin command, and retries while an earlier membership change is still finishing. */
   async order(action: string, args: unknown): Promise<void> {
     const untilMs = performance.now() + ORDER_MS_MAX;
     for (;;) {
@@ -95,7 +95,7 @@ class Story {
     await this.#untilVoters((ids) => !ids.includes(node.id));
   }
 
-  /** A removed node that starts again neither leads nor makes anyone campaign. */
+  /** A removed node that restarts neither becomes leader nor triggers an election. */
   async restartsQuietly(node: RaftNode): Promise<void> {
     const members = [...this.members];
     const leader = await this.cluster.leader(members);
@@ -108,7 +108,7 @@ class Story {
     await node.kill();
   }
 
-  /** With one voter wiped and another dead there is no majority of those who remember. */
+  /** With one voter wiped and another dead, the voters with intact state are not a majority. */
   async wipedVoterDoesNotElect(): Promise<void> {
     const { cluster, clients } = this;
     while (this.members.size > 3) {
@@ -166,7 +166,7 @@ class Story {
   }
 }
 
-/** What the settings of a founder say, for a node that was added later, too. */
+/** The bootstrap settings of an initial member, also for a node that was added later. */
 function founderAgain(cluster: RaftCluster): Readonly<Record<string, string>> {
   const peers = cluster.nodes.map(({ id, clusterAddress }) => `${id}:${clusterAddress}`);
   return {

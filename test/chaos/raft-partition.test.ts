@@ -15,11 +15,11 @@ const CALM_MS = 3_000;
 interface Cut {
   readonly name: string;
   apply(lab: NetworkLab, leader: number, others: readonly [number, number]): void;
-  /** Who goes on writing: the one that led, another one, or nobody. */
+  /** Which node accepts writes: the previous leader, a new leader, or none. */
   readonly writers: "same" | "other" | "nobody";
-  /** Who may neither write nor read above ONE. */
+  /** The nodes that must refuse writes, and reads at a consistency above ONE. */
   minority(leader: number, others: readonly [number, number]): readonly number[];
-  /** By how much the term may have grown in the end. */
+  /** The maximum increase of the term. */
   readonly termsMax: number;
 }
 
@@ -86,7 +86,7 @@ const CUTS: readonly Cut[] = [
   },
 ];
 
-describe("raft in a broken network", requires("namespaces", "ip"), () => {
+describe("Raft under network partitions", requires("namespaces", "ip"), () => {
   let lab: NetworkLab;
   let cluster: RaftCluster;
   let clients: Clients;
@@ -104,7 +104,7 @@ describe("raft in a broken network", requires("namespaces", "ip"), () => {
     await lab?.[Symbol.asyncDispose]();
   });
 
-  it.each(CUTS)("$name: writes by $writers, no stale answer, no second leader", async (cut) => {
+  it.each(CUTS)("$name: writes by $writers, no stale read, no second leader", async (cut) => {
     const leader = await cluster.leader();
     const others = cluster.followers(leader).map(({ index }) => index) as [number, number];
     const term = await cluster.term();
@@ -155,14 +155,17 @@ describe("raft in a broken network", requires("namespaces", "ip"), () => {
     if (cut.writers === "same") expect((await cluster.leader()).id).toBe(leader.id);
   });
 
-  it("in the end every acknowledged write is on every node", async () => {
+  it("finally, every acknowledged write is on every node", async () => {
     const check = await finalCheck(cluster, clients);
     console.log(check.text);
     expect(check.problems).toEqual([]);
   });
 });
 
-/** What a node that sees no majority says to a read here, a write, and reads that promise more. */
+/**
+ * The responses of a node without a quorum to a local read, a write, and reads at stronger
+ * consistency levels.
+ */
 async function refusalsOf(node: RaftNode) {
   const id = "refused-in-the-minority";
   const write = { method: "PUT", id, requestId: `${id}-${node.id}-${performance.now()}` } as const;

@@ -11,12 +11,12 @@ const LONG_ROUNDS = Number(process.env.CHAOS_LONG_PAUSES ?? Math.ceil(ROUNDS / 4
 const KEYS = 8;
 const ARRIVAL_MS = 50;
 
-describe("raft with a leader that stands still", () => {
+describe("Raft with a paused leader", () => {
   it.each([
     { timings: "default timings", environment: {}, pauseMs: 5_000, rounds: LONG_ROUNDS },
     { timings: "fast elections", environment: FAST_ELECTIONS, pauseMs: 0, rounds: ROUNDS },
   ])(
-    "SIGSTOP at $timings, $rounds rounds of reads queued in its sockets: none is answered with what was overwritten (FC-060)",
+    "SIGSTOP at $timings, $rounds rounds of reads queued in its sockets: none returns a stale value (FC-060)",
     async ({ environment, pauseMs, rounds }) => {
       await using cluster = await RaftCluster.start({ nodes: 3, environment });
       const clients = new Clients({

@@ -11,10 +11,10 @@ const SAMPLE_MS = 2_000;
 const PAD_BYTES = 200;
 const MIB = 1024 * 1024;
 const RSS_MIB_MAX = 250;
-/** Two segments of 64 MiB that are not full yet or not to be dropped, and the trailing entries. */
+/** Allows for two 64 MiB segments that cannot be truncated yet, plus the trailing entries. */
 const LOG_MIB_MAX = 160;
 
-it(`${WRITES} writes leave logs and processes of bounded size`, async () => {
+it(`log size and memory stay bounded over ${WRITES} writes`, async () => {
   await using cluster = await RaftCluster.start({ nodes: 3 });
   const mix = { write: 0, cas: 0, read: 0 };
   const clients = new Clients({

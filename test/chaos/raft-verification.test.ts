@@ -9,7 +9,9 @@ const MINUTES = Number(process.env.CHAOS_MINUTES ?? 1);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);
 const INTERVAL_MS = 1_000;
 const EPOCH_MS = 20_000;
-/** Calls that are checked take memory until they are: most add to the set. */
+/**
+ * Mostly set additions, because register operations stay in memory until the linearizability check.
+ */
 const MIX = { write: 5, cas: 3, read: 7 };
 
 it(`VF-2 replicas compared every second for ${MINUTES} minutes of full load: no false alarm, no election (FC-123, FC-128)`, async () => {
@@ -52,7 +54,7 @@ it(`VF-2 replicas compared every second for ${MINUTES} minutes of full load: no 
   expect(after).toBe(before);
 });
 
-/** Every sample of `/metrics`, by its name with its labels. */
+/** Every sample of `/metrics`, keyed by name and labels. */
 async function countersOf(node: RaftNode): Promise<Map<string, number>> {
   const answer = await node.pool.request({ method: "GET", path: "/metrics" });
   const lines = (await answer.body.text()).split("\n").filter((line) => /^[a-z]/.test(line));

@@ -16,9 +16,9 @@ interface Case {
   readonly mode: string;
   readonly fault: string;
   readonly nodes: number;
-  /** Of the nodes `n1`, `n2`, … */
+  /** The nodes are named `n1`, `n2`, and so on. */
   readonly topology: Topology;
-  /** Timings keep their defaults. */
+  /** Additional settings. Timeouts keep their defaults. */
   readonly environment?: Environment;
   /** The nodes that clients use before the fault, by position. */
   readonly serving: readonly number[];
@@ -67,10 +67,10 @@ const CASES: readonly Case[] = [
   { ...REGIONS, fault: "region lost", fallback: [3], mayLose: true },
 ];
 
-/** Clients that create nodes, and go to another server after any failure. */
+/** Clients that create nodes, and switch to another server after any failure. */
 class Writers {
   readonly acknowledged: string[] = [];
-  /** When the most recently sent of the acknowledged writes was sent. */
+  /** The latest send time among the acknowledged writes. */
   lastSentMs = 0;
   #isStopped = false;
   readonly #running: Promise<unknown>;

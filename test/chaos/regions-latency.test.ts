@@ -14,10 +14,13 @@ const ROUND_MS = Number(process.env.CHAOS_ROUND_MS ?? 5_000);
 const PER_SECOND = 200;
 const LINK_MS = 2_500;
 const TICK_MS = 2;
-/** Of no remote region at all. */
+/** The maximum latency, as a ratio to that of a region without remote regions. */
 const SHARE_MAX = 1.1;
 
-/** How long the acknowledged writes of a steady load took, in milliseconds. */
+/**
+ * Runs a steady load.
+ * @returns the latencies of the acknowledged writes, in milliseconds
+ */
 async function load(pool: Pool, prefix: string): Promise<number[]> {
   const latencies: number[] = [];
   const open = new Set<Promise<void>>();
@@ -43,7 +46,7 @@ async function load(pool: Pool, prefix: string): Promise<number[]> {
   return latencies;
 }
 
-/** Nothing is left to be told. */
+/** Waits until the cross-region backlog is empty. */
 async function even(cluster: RegionsCluster): Promise<void> {
   await until("all is told", async () => {
     const { lag_entries } = await cluster.regionOf(await cluster.leader("eu"), "us");
@@ -53,8 +56,8 @@ async function even(cluster: RegionsCluster): Promise<void> {
 
 const median = (values: readonly number[]) => percentile(values, 50);
 
-describe("a region whose link to the other one is bad", () => {
-  it(`writes as fast as with no other region, behind ${LINK_MS} ms each way and cut off`, async () => {
+describe("a region with a degraded cross-region link", () => {
+  it(`writes as fast as without a remote region, at ${LINK_MS} ms latency each way and during a partition`, async () => {
     const folder = mkdtempSync(path.join(tmpdir(), "regions-latency-"));
     const homes = ["alone", "linked"].map((name) => path.join(folder, name));
     for (const home of homes) mkdirSync(home);
@@ -85,12 +88,12 @@ describe("a region whose link to the other one is bad", () => {
         for (const { name, pool, enter, p50, p99 } of cases) {
           enter();
           const latencies = await load(pool, `${name.replaceAll(" ", "-")}-${round}`);
-          // The first round warms up.
+          // The first round is a warm-up.
           if (round === 0) continue;
           p50.push(percentile(latencies, 50));
           p99.push(percentile(latencies, 99));
         }
-        // What was held up is not told while others are measured.
+        // Drains the backlog now, so that it does not disturb the next measurement.
         linked.delay(0);
         linked.heal();
         await even(linked);

@@ -13,19 +13,22 @@ import {
 import { RegionWriters } from "./support/region-writers.js";
 
 const CUT_MS = Number(process.env.CHAOS_CUT_MS ?? 60_000);
-/** The regions write and tell each other for a while first: processes that just started are slower. */
+/** Warm-up with a healthy link before the partition, because newly started processes are slower. */
 const WHOLE_MS = Number(process.env.CHAOS_WHOLE_MS ?? 30_000);
 const BACKLOG = Number(process.env.CHAOS_ENTRIES ?? 50_000);
 const WRITERS = Number(process.env.CHAOS_CLIENTS ?? 32);
-/** Writes a second in each of two regions, so that the backlog is there when the cut ends. */
+/**
+ * Writes per second in each of the two regions, so that the backlog reaches `BACKLOG` when the
+ * partition ends.
+ */
 const PACE = BACKLOG / 2 / (CUT_MS / 1_000);
 const HEALED_MS_MAX = Number(process.env.CHAOS_HEALED_MS ?? 5_000);
 const DOWN_MS = 3_000;
 
 const hash = (value: unknown) => createHash("sha256").update(JSON.stringify(value)).digest("hex");
 
-describe("two regions in a broken network", requires("namespaces", "ip"), () => {
-  it(`the link is cut for ${CUT_MS / 1000} s while both sides write, also to the same keys, and lose their leaders: ${BACKLOG} entries later both are equal, and no acknowledged write is missing`, async () => {
+describe("two regions under a network partition", requires("namespaces", "ip"), () => {
+  it(`a ${CUT_MS / 1000} s partition with conflicting writes and leader kills on both sides: after a backlog of ${BACKLOG} entries the regions converge, and no acknowledged write is lost`, async () => {
     await using both = await LabRegions.open();
     const earlier = writersOf(both, false);
     await sleep(WHOLE_MS);
@@ -62,7 +65,7 @@ function writersOf({ regions }: LabRegions, shares: boolean): readonly RegionWri
   return regions.map((region) => new RegionWriters(region, options));
 }
 
-/** kill -9 of the region's leader at that moment; it comes back a little later. */
+/** Kills the region's leader with SIGKILL after `afterMs`, and restarts it shortly afterwards. */
 async function loseLeader(region: LabRegion, afterMs: number): Promise<void> {
   await sleep(afterMs);
   const leader = await region.leader();
@@ -93,7 +96,7 @@ async function expectEqual(both: LabRegions, writers: readonly RegionWriters[]):
   }
 }
 
-/** What was acknowledged, and is neither shown nor listed as the loser of a conflict. */
+/** The acknowledged writes that are neither visible nor listed as the loser of a conflict. */
 function missing(
   writers: readonly RegionWriters[],
   nodes: readonly ShownNode[],

@@ -22,7 +22,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-test("DG-1 DR-10 damaged data of a node alone: right, known, or refused with the way out", async () => {
+test("DG-1 DR-10 a standalone node with corrupt data returns correct data, reports the corruption, or refuses with the remedy", async () => {
   const outcomes: Record<Outcome, number> = { refused: 0, healthy: 0, known: 0 };
   const stores = [path.join(folder, "whole"), path.join(folder, "cut")] as const;
   await makeStore(stores[0], false);
@@ -34,7 +34,7 @@ test("DG-1 DR-10 damaged data of a node alone: right, known, or refused with the
   expect(outcomes.healthy).toBeGreaterThan(0);
 });
 
-test("VF-14 VF-15 damaged data of a follower: the cluster makes it healthy", async () => {
+test("VF-14 VF-15 the cluster repairs a follower with corrupt data", async () => {
   process.env.NORNICDB_SCRUB_INTERVAL = "1s";
   process.env.NORNICDB_CLUSTER_VERIFY_INTERVAL = "1s";
   const cluster = await RaftCluster.make(folder, IDS);

@@ -29,7 +29,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 const ctl = (url: string, ...args: string[]) => runNode([NORNICCTL, "--endpoint", url, ...args]);
 
 it(
-  "UP-1 UP-3 a cluster of both versions applies alike; once its level is raised the old one is refused",
+  "UP-1 UP-3 a mixed-version cluster applies entries identically, and refuses the old version once the format level is raised",
   HISTORY,
   async () => {
     const ids = ["n1", "n2", "n3"];
@@ -74,32 +74,36 @@ it(
   },
 );
 
-it("UP-1 UP-3 a pair of both versions applies alike, whoever is primary", HISTORY, async () => {
-  const pair = await HaPair.make(path.join(folder, "pair"), { named: true });
-  running = pair;
-  pair.programs.set("a", released);
-  await pair.startBoth();
-  const urls = () => ["a", "b"].map((id) => pair.node(id).url);
-  await writeEveryKind(pair.node("a").url, 1);
-  await pair.streams("b");
-  await replicasConverge(urls(), pair.node("b").url);
-  expect((await ctl(pair.node("b").url, "upgrade", "finish")).err).toContain("runs an older");
-  expect(await ctl(pair.node("a").url, "switchover")).toMatchObject({ code: 0 });
-  await pair.leads("b");
-  await writeEveryKind(pair.node("b").url, 2);
-  await pair.streams("a");
-  await replicasConverge(urls(), pair.node("b").url);
-  await pair.kill("a", "SIGTERM");
-  pair.programs.clear();
-  await pair.start("a", "standby");
-  await pair.streams("a");
-  expect(await ctl(pair.node("a").url, "upgrade", "finish")).toMatchObject({ code: 0 });
-  await writeEveryKind(pair.node("a").url, 3);
-  await replicasConverge(urls(), pair.node("b").url);
-});
+it(
+  "UP-1 UP-3 a mixed-version pair applies entries identically, whichever version is primary",
+  HISTORY,
+  async () => {
+    const pair = await HaPair.make(path.join(folder, "pair"), { named: true });
+    running = pair;
+    pair.programs.set("a", released);
+    await pair.startBoth();
+    const urls = () => ["a", "b"].map((id) => pair.node(id).url);
+    await writeEveryKind(pair.node("a").url, 1);
+    await pair.streams("b");
+    await replicasConverge(urls(), pair.node("b").url);
+    expect((await ctl(pair.node("b").url, "upgrade", "finish")).err).toContain("runs an older");
+    expect(await ctl(pair.node("a").url, "switchover")).toMatchObject({ code: 0 });
+    await pair.leads("b");
+    await writeEveryKind(pair.node("b").url, 2);
+    await pair.streams("a");
+    await replicasConverge(urls(), pair.node("b").url);
+    await pair.kill("a", "SIGTERM");
+    pair.programs.clear();
+    await pair.start("a", "standby");
+    await pair.streams("a");
+    expect(await ctl(pair.node("a").url, "upgrade", "finish")).toMatchObject({ code: 0 });
+    await writeEveryKind(pair.node("a").url, 3);
+    await replicasConverge(urls(), pair.node("b").url);
+  },
+);
 
 it(
-  "UP-5 MR-54 regions of both versions tell each other all, and raise the level together",
+  "UP-5 MR-54 mixed-version regions replicate all changes, and raise the format level together",
   HISTORY,
   async () => {
     const regions = await RegionsCluster.make(path.join(folder, "regions"), {

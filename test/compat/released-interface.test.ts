@@ -77,12 +77,12 @@ interface Operation {
   readonly parameters?: readonly { readonly in: string; readonly name: string }[];
 }
 
-it("every setting is taken", () => {
+it("every setting is accepted", () => {
   const names = new Set(SETTING_NAMES.map(environmentName));
   expect(missing("setting", (name = "") => names.has(name))).toEqual([]);
 });
 
-it("every YAML key is taken", () => {
+it("every YAML key is accepted", () => {
   const isKnown = (key = "") => {
     const text = key.split(".").reduceRight((value, name) => `{ ${name}: ${value} }`, "x");
     try {
@@ -147,7 +147,7 @@ it.each([
   expect(missing(kind, (name = "") => names.has(name))).toEqual([]);
 });
 
-it("every export is there, with its members", async () => {
+it("every export exists, with its members", async () => {
   const modules = new Map<string, Record<string, unknown>>();
   for (const [entry = ""] of linesOf("export")) {
     modules.set(entry, await load(entry));
@@ -162,7 +162,7 @@ it("every export is there, with its members", async () => {
   expect(missing("export", isThere)).toEqual([]);
 });
 
-it("every route takes its parameters", async () => {
+it("every route accepts its parameters", async () => {
   const { paths } = (await httpRequest(`${node.url}/openapi.json`)).body;
   const isThere = (method = "", at = "", where?: string, name?: string) => {
     const operation = paths[at]?.[method] as Operation | undefined;
@@ -179,7 +179,7 @@ it.each([
     "nornic-replication",
     async () => (await runNode([path.join(ROOT, PACKAGE.bin["nornic-replication"]), "--help"])).out,
   ],
-])("%s has every verb and option", async (program, help) => {
+])("%s has every subcommand and option", async (program, help) => {
   const isOption = (word = "") => word.startsWith("-");
   const verbs = linesOf(program).map((words) => words.filter((word) => !isOption(word)).join(" "));
   const helps = new Map<string, string>();

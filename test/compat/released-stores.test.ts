@@ -33,7 +33,7 @@ interface Content {
     readonly type: string;
     readonly properties?: object;
   }[];
-  /** Nodes that an index finds. */
+  /** The nodes that an index lookup returns. */
   readonly indexed: readonly string[];
 }
 
@@ -44,7 +44,10 @@ afterEach(async () => {
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-/** The addresses of members are in what they stored: a port that is taken is waited for. */
+/**
+ * Waits for a port that is in use, because member addresses are stored in the fixture and cannot
+ * change.
+ */
 async function start(dataDir: string, environment: Record<string, string> = {}): Promise<Nornicd> {
   for (;;) {
     try {
@@ -134,10 +137,10 @@ interface Member {
 
 const at = ({ port }: Member) => `127.0.0.1:${port}`;
 
-describe.each(RELEASES)("data of %s opens whole", (release) => {
+describe.each(RELEASES)("data written by %s opens intact", (release) => {
   const unpack = (name: string) => unpackReleased(release, name, path.join(folder, release, name));
 
-  /** @param settingsOf - a member's further settings, given one of the other members */
+  /** @param settingsOf - additional settings of a member, given one of its peers */
   async function startMembers(
     name: string,
     mode: string,

@@ -57,7 +57,7 @@ describe("arbiter contract: etcd", requires("etcd"), () => {
   });
   afterAll(() => etcd?.close());
 
-  /** One etcd for all cases: each has clusters of its own. */
+  /** All cases share one etcd; each uses its own cluster names. */
   async function world(): Promise<ArbiterUnderTest> {
     worlds += 1;
     const prefix = `w${worlds}`;
@@ -86,7 +86,7 @@ describe("arbiter contract: etcd", requires("etcd"), () => {
 });
 
 describe("three members of etcd", requires("etcd"), () => {
-  it("AR-30 any one of them may be dead or frozen", async () => {
+  it("AR-30 tolerates any one dead or frozen member", async () => {
     const etcd = await EtcdProcess.start(3);
     try {
       const arbiter = etcdArbiter("three", etcd.addresses);
@@ -120,8 +120,8 @@ describe("three members of etcd", requires("etcd"), () => {
   });
 });
 
-describe("etcd with a login", requires("etcd"), () => {
-  it("AR-31 a token is asked for, and again after a restart; a wrong password is refused", async () => {
+describe("etcd with authentication", requires("etcd"), () => {
+  it("AR-31 requests a token, and a new one after a restart; a wrong password is refused", async () => {
     const etcd = await EtcdProcess.start();
     try {
       await enableLogin(etcd.addresses[0] as string);
@@ -146,7 +146,7 @@ describe("etcd with a login", requires("etcd"), () => {
 });
 
 describe("etcd over https", requires("etcd"), () => {
-  it("AR-33 both sides show a certificate of one authority; another one's is not believed", async () => {
+  it("AR-33 authenticates both sides with one CA, and rejects a certificate from another CA", async () => {
     const authority = await makeAuthority("authority of etcd and nodes");
     const etcd = await EtcdProcess.start(1, await issueCertificate(authority, "etcd"));
     try {
@@ -169,8 +169,8 @@ describe("etcd over https", requires("etcd"), () => {
   });
 });
 
-describe("etcd over https with a login", requires("etcd"), () => {
-  it("AR-34 says what is wrong with a certificate that has a CommonName, and takes one without", async () => {
+describe("etcd over https with authentication", requires("etcd"), () => {
+  it("AR-34 explains why a certificate with a CommonName fails, and accepts one without", async () => {
     const authority = await makeAuthority("authority of etcd and nodes");
     const etcd = await EtcdProcess.start(1, await issueCertificate(authority, "etcd"));
     try {
@@ -196,7 +196,7 @@ describe("etcd over https with a login", requires("etcd"), () => {
 });
 
 describe("etcd with signed tokens", requires("etcd"), () => {
-  it("AR-31 a token is asked for anew after any change of users", async () => {
+  it("AR-31 requests a new token after any change to the users", async () => {
     const etcd = await EtcdProcess.start(1, undefined, "jwt");
     try {
       const address = etcd.addresses[0] as string;
@@ -215,7 +215,10 @@ describe("etcd with signed tokens", requires("etcd"), () => {
   });
 });
 
-/** As docs/operations/arbiter.md says: a user that has the keys below `/nornicdb/` and no others. */
+/**
+ * Creates a user with access only to the keys below `/nornicdb/`, as docs/operations/arbiter.md
+ * describes.
+ */
 async function enableLogin(address: string, tls?: TlsOptions): Promise<void> {
   const perm = { permType: "READWRITE", key: "L25vcm5pY2RiLw==", range_end: "L25vcm5pY2RiMA==" };
   for (const [path, body] of [
@@ -254,7 +257,7 @@ async function post(
   return JSON.parse(answer.text);
 }
 
-describe("what is not etcd", () => {
+describe("a server that is not etcd", () => {
   it.each([
     ["no JSON", 200, "<html>hello</html>", "INVALID"],
     ["JSON of something else", 200, '{"ok":true}', "INVALID"],
@@ -280,13 +283,13 @@ const STREAMED = '{"error":{"code":8,"message":"etcdserver: too many requests"}}
 const BUSY = '{"error":"x","message":"etcdserver: too many requests","code":8}';
 const FULL = '{"code":8,"message":"etcdserver: mvcc: database space exceeded","details":[]}';
 
-describe("members of etcd that answer as its versions do", () => {
+describe("version-specific responses of etcd members", () => {
   it.each([
     ["that is behind (3.4, 3.5)", 429, BUSY, true],
     ["that is behind, in a stream (3.6)", 200, STREAMED, true],
     ["that has no gateway", 404, "404 page not found\n", true],
     ["without space (3.6)", 429, FULL, false],
-  ])("AR-30 one %s: %i %s", async (_what, status, text, goesOn) => {
+  ])("AR-30 a member %s: %i %s", async (_what, status, text, goesOn) => {
     const good = answerWith(GOOD);
     const servers = await Promise.all([
       serve((response) => response.writeHead(status).end(text)),
@@ -308,7 +311,7 @@ describe("members of etcd that answer as its versions do", () => {
   it.each([
     ["the gateway is off", "404 page not found", 404, "enable-grpc-gateway: true"],
     ["a reason in plain text", "go away\u001b[31m\nnow", 400, "HTTP 400 go away [31m now"],
-  ])("AR-34 %s: it is said", async (_what, text, status, said) => {
+  ])("AR-34 %s: reports the cause", async (_what, text, status, said) => {
     const server = await serve((response) => response.writeHead(status).end(text));
     try {
       await expect(etcdArbiter("c", [server.address]).read()).rejects.toThrow(said);
@@ -317,7 +320,7 @@ describe("members of etcd that answer as its versions do", () => {
     }
   });
 
-  it("AR-34 an address that speaks gRPC alone: the setting is named", async () => {
+  it("AR-34 names the setting when an address serves only gRPC", async () => {
     const server = createTcpServer((socket) => {
       socket.on("error", () => {});
       socket.write(Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]));

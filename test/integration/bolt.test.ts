@@ -15,7 +15,7 @@ const folder = mkdtempSync(path.join(tmpdir(), "bolt-"));
 const BOLT = { NORNICDB_BOLT_ENABLED: "true", NORNICDB_BOLT_ADDR: "127.0.0.1:0" };
 const drivers: Driver[] = [];
 
-/** A driver for a node whose log says where it serves Bolt. */
+/** Connects a driver to the Bolt address in the node's log. */
 async function driverOf(node: { log(): string }): Promise<Driver> {
   const url = await until("Bolt is served", async () =>
     /Bolt at bolt:\/\/(127\.0\.0\.1:\d+)/.exec(node.log())?.at(1),
@@ -33,7 +33,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-it("BO-1 a node keeps what a driver committed, and the driver its sessions, over a kill", async () => {
+it("BO-1 committed writes and driver sessions survive a kill of the node", async () => {
   const [port] = await freePorts(1);
   const environment = { ...BOLT, NORNICDB_BOLT_ADDR: `127.0.0.1:${port}` };
   const options = { dataDir: path.join(folder, "one"), environment };
@@ -51,7 +51,7 @@ it("BO-1 a node keeps what a driver committed, and the driver its sessions, over
   expect((await second.kill("SIGTERM")).code).toBe(0);
 });
 
-it("BO-30 HTTP and Bolt show renewed certificates after SIGHUP, and keep the old ones if the new are wrong", async () => {
+it("BO-30 HTTP and Bolt serve renewed certificates after SIGHUP, and keep the old ones if the new are invalid", async () => {
   const authority = await makeAuthority("authority");
   const [cert, key] = [path.join(folder, "cert.pem"), path.join(folder, "key.pem")];
   const issue = async (name: string) => {
@@ -101,7 +101,7 @@ it("BO-30 HTTP and Bolt show renewed certificates after SIGHUP, and keep the old
   await node.kill("SIGTERM");
 });
 
-it("BO-18 a million rows at once pass through a server that keeps none of them", async () => {
+it("BO-18 streams a million rows without buffering them in the server", async () => {
   const node = await startNornicd({ dataDir: path.join(folder, "rows"), environment: BOLT });
   const session = (await driverOf(node)).session({ fetchSize: -1 });
   const memory = () => {
@@ -127,8 +127,8 @@ it("BO-18 a million rows at once pass through a server that keeps none of them",
   await node.kill("SIGTERM");
 });
 
-it("BO-29 a second node on a machine goes on without Bolt where nobody chose its port", async () => {
-  const other = createServer().on("error", () => {}); // taken already is as good
+it("BO-29 a node starts without Bolt if the default port is in use", async () => {
+  const other = createServer().on("error", () => {}); // The port may already be in use, which serves as well.
   await new Promise((resolve) => {
     other.once("error", resolve).listen(7687, "127.0.0.1", () => resolve(undefined));
   });
@@ -149,7 +149,7 @@ describe("in a cluster", () => {
   });
   afterAll(() => cluster.close());
 
-  it("BO-28 an open transaction does not outlive its leader in part, and drivers find the next one (FC-149)", async () => {
+  it("BO-28 an open transaction stays atomic when its leader dies, and drivers find the new leader (FC-149)", async () => {
     const leader = await cluster.leader();
     const driver = await driverOf(cluster.node(await cluster.follower()));
     await until("the leader's address is known", async () => {

@@ -75,7 +75,7 @@ describe("a failed batch", () => {
   });
 });
 
-describe("beside other writers", () => {
+describe("with concurrent writers", () => {
   /** Runs `meanwhile` after the statement has read its 40 nodes and before it reaches the last ten. */
   async function interleave(body: string, meanwhile: () => Promise<unknown>) {
     await rows("UNWIND range(1, 40) AS i CREATE (:J {i: i, v: 0})");
@@ -152,7 +152,8 @@ describe("beside other writers", () => {
         }
       }
     })();
-    // A batch that meets a deleted node fails as a whole, so `batch` counts what was committed.
+    // A batch that touches a deleted node fails atomically, so `batch` counts only committed
+    // batches.
     await rows(`MATCH (n:C) UNWIND range(1, 10) AS round WITH n ORDER BY round
       CALL (n) { SET n.n = n.n + 1, n.batch = n.batch + 1, n:Seen }
       IN TRANSACTIONS OF ${seed} ROWS ON ERROR CONTINUE`).finally(() => {

@@ -4,7 +4,9 @@ import { openGraph } from "../harness/library.js";
 
 const { rows, value } = useCypherServer();
 
-/** Of 400 fair trials. Chance alone leaves these bounds less than once in 10^11 runs. */
+/**
+ * Expects about half of 400 fair trials. The bounds fail by chance less than once in 10^11 runs.
+ */
 function expectAboutHalf(count: number) {
   expect(count).toBeGreaterThan(125);
   expect(count).toBeLessThan(275);

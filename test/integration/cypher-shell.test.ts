@@ -17,7 +17,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** The shell at a terminal of its own, which `script` makes. */
+/** Drives the shell on a pseudo-terminal created by `script`. */
 class Typist {
   readonly #child: ChildProcess;
   #screen = "";
@@ -35,7 +35,10 @@ class Typist {
     });
   }
 
-  /** @returns what has appeared since the last time, up to the text */
+  /**
+   * Waits for `text`.
+   * @returns the output since the previous call, up to `text`
+   */
   async sees(text: string): Promise<string> {
     let at = -1;
     await new Promise<void>((resolve) => {
@@ -60,7 +63,7 @@ const UP = "\u001b[A";
 const CTRL_C = "\u0003";
 const CTRL_D = "\u0004";
 
-it("NC-44 somebody types at a terminal", requires("script"), async () => {
+it("NC-44 runs an interactive session on a terminal", requires("script"), async () => {
   const first = new Typist();
   await first.sees("nornic> ");
   first.types("CREATE (:Person\r");
@@ -84,7 +87,7 @@ it("NC-44 somebody types at a terminal", requires("script"), async () => {
     "UNWIND range(1, 1000000) AS a UNWIND range(1, 1000000) AS b RETURN count(b) AS n;\r",
   );
   await first.sees("AS n;");
-  await first.sees("\n"); // it runs
+  await first.sees("\n"); // The statement is now running.
   first.types(CTRL_C);
   await first.sees("CANCELLED");
   await first.sees("nornic> ");

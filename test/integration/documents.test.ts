@@ -13,7 +13,7 @@ import { until } from "../harness/until.js";
 const installed = (file: string): unknown =>
   JSON.parse(readFileSync(path.join(ROOT, "node_modules", file), "utf8"));
 
-/** Documents of other people's making that are installed anyway, and forms that their tools write. */
+/** Third-party JSON documents from installed packages, and shapes that common tools produce. */
 const DOCUMENTS: Readonly<Record<string, unknown>> = {
   "lock-file": installed(".package-lock.json"),
   "json-schema": installed("@biomejs/biome/configuration_schema.json"),
@@ -50,7 +50,7 @@ async function writeAll(url: string): Promise<void> {
   }
 }
 
-/** @returns the names of the documents that did not come back as they were */
+/** @returns the names of the documents that did not round-trip unchanged */
 async function changed(read: (id: string) => Promise<unknown>): Promise<readonly string[]> {
   const ids: string[] = [];
   for (const [id, document] of Object.entries(DOCUMENTS)) {
@@ -62,7 +62,7 @@ async function changed(read: (id: string) => Promise<unknown>): Promise<readonly
 const overHttp = (url: string) => async (id: string) =>
   (await httpRequest(`${url}/nodes/${id}?consistency=ONE`)).body.properties?.document;
 
-it("HT-27 documents are the same over HTTP, in a backup and through the library", async () => {
+it("HT-27 documents round-trip over HTTP, through a backup and through the library", async () => {
   const node = await startNornicd({ dataDir: path.join(folder, "node") });
   onTestFinished(async () => void (await node.kill("SIGKILL")));
   await writeAll(node.url);
@@ -83,7 +83,7 @@ it("HT-27 documents are the same over HTTP, in a backup and through the library"
   await graph.close();
 });
 
-it("HT-27 documents are the same in another region", async () => {
+it("HT-27 documents replicate unchanged to another region", async () => {
   const regions = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 } });
   try {
     await regions.startAll();

@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-/** @returns the address that the example prints, once it has */
+/** Starts an example and waits for the address that it prints. */
 async function start(name: string, args: readonly string[]) {
   const program = path.join(ROOT, "dist/examples", name, "main.js");
   const child = spawn(process.execPath, [program, ...args], {
@@ -29,14 +29,14 @@ async function start(name: string, args: readonly string[]) {
   throw new Error(`${name} ended without an address`);
 }
 
-/** As Ctrl-C does. */
+/** Stops an example as Ctrl-C does. */
 async function stop(child: ChildProcess): Promise<unknown> {
   child.kill("SIGINT");
   const [code] = await once(child, "exit");
   return code;
 }
 
-it("examples/files serves what it has read to Neo4j's driver", async () => {
+it("examples/files serves the imported files to Neo4j's driver", async () => {
   mkdirSync(path.join(folder, "notes"));
   writeFileSync(path.join(folder, "notes/a.txt"), "twelve bytes");
   const { child, url } = await start("files", [folder, "--bolt", "127.0.0.1:0"]);
@@ -49,7 +49,7 @@ it("examples/files serves what it has read to Neo4j's driver", async () => {
   expect(await stop(child)).toBe(0);
 });
 
-it("examples/people answers over its own HTTP, also after a restart", async () => {
+it("examples/people serves HTTP, also after a restart", async () => {
   const args = ["--port", "0", "--data", path.join(folder, "data")];
   const first = await start("people", args);
   const ask = async (url: string, body?: object) => {
@@ -77,11 +77,11 @@ it("examples/people answers over its own HTTP, also after a restart", async () =
   expect(await stop(second.child)).toBe(0);
 });
 
-it("docs/guides/library.md is one program, which prints what stands there", async () => {
+it("docs/guides/library.md is one program, which prints what the page shows", async () => {
   const blocks = codeBlocks(readFileSync(path.join(ROOT, "docs/guides/library.md"), "utf8"));
   const texts = (language: string) =>
     blocks.filter((block) => block.language === language).map(({ text }) => text.trimEnd());
-  // Beside the package, so that it finds it by its name.
+  // Inside the package, so that the program can import it by name.
   const program = path.join(ROOT, "dist", `library-page-${process.pid}.mjs`);
   writeFileSync(program, texts("js").join("\n").replace("./ships", path.join(folder, "ships")));
   try {

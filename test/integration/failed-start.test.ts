@@ -80,7 +80,7 @@ describe("WI-11 an application", () => {
     ["esm", "mjs"],
     ["cjs", "cjs"],
   ] as const)(
-    "bundled as %s is told to mark the package external, and then runs",
+    "bundled as %s gets an error that says to mark the package external, and then runs",
     async (format, extension) => {
       const outfile = at(`bundle.${extension}`);
       const bundle = (external: string) =>
@@ -114,7 +114,7 @@ describe("WI-11 an application", () => {
   it.each([
     ["existing data", killedGraph],
     ["an empty directory", newFolder],
-  ])("whose threads fail is told why, and %s stays unchanged", (_, prepare) => {
+  ])("whose threads fail gets the cause, and %s stays unchanged", (_, prepare) => {
     const DATA = prepare();
     const before = directoryHashes(DATA);
     const { stderr } = runApp(["--require", at("no-threads.cjs"), at("app.mjs")], { DATA });
@@ -215,7 +215,7 @@ describe("WI-10 a failed start of the server changes no byte", () => {
     return expectRefusal(dataDir, { NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "other" }, /other/);
   });
 
-  it("and does not set a corrupt store aside", () => {
+  it("and does not quarantine a corrupt store", () => {
     const dataDir = unpackReleased("cd62eb7", "standalone", newFolder());
     copyFileSync(at("garbage"), path.join(dataDir, "graph.db"));
     return expectRefusal(dataDir, { NORNICDB_HTTP_ADDR: takenAddress() }, /EADDRINUSE/);

@@ -15,8 +15,8 @@ afterAll(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-describe("a disk that fills up in the middle of writes", requires("namespaces"), () => {
-  it("DR-12 stops cleanly, starts, and answers reads, deletes and then writes (FC-036)", async () => {
+describe("a disk that fills up during writes", requires("namespaces"), () => {
+  it("DR-12 stops cleanly, restarts, and serves reads, deletes and then writes (FC-036)", async () => {
     const report = await fullDiskLoop({ rounds: 2 });
     expect(report.wrong).toEqual([]);
     expect(report.acknowledged).toBeGreaterThan(20);
@@ -24,8 +24,8 @@ describe("a disk that fills up in the middle of writes", requires("namespaces"),
   });
 });
 
-describe("one full disk among several", requires("namespaces"), () => {
-  it("RA-33 of a leader: another member leads, and writes go on (FC-036)", async () => {
+describe("a full disk on one node of several", requires("namespaces"), () => {
+  it("RA-33 on the leader: another member is elected, and writes continue (FC-036)", async () => {
     const ids = ["n1", "n2", "n3"];
     const cluster = await RaftCluster.make(folder, ids);
     for (const id of ids) volumes.add(cluster.folder(id));
@@ -43,7 +43,7 @@ describe("one full disk among several", requires("namespaces"), () => {
     }
   });
 
-  it("HA-36 of a primary: its standby takes over, and writes go on (FC-036)", async () => {
+  it("HA-36 on the primary: the standby takes over, and writes continue (FC-036)", async () => {
     const home = path.join(folder, "pair");
     mkdirSync(home);
     const pair = await HaPair.make(home, { witness: true, named: true });

@@ -55,7 +55,10 @@ async function sql(at: string, text: string) {
   }
 }
 
-/** What clients hold of the entries that both nodes had, and of those that only `a` had. */
+/**
+ * The response, change and bookmarks that clients hold, for replicated entries and for entries that
+ * only `a` had.
+ */
 let kept: { put: HttpResponse; change: Change; bookmarks: string[] };
 let lost: { put: HttpResponse; change: Change; bookmarks: string[] };
 

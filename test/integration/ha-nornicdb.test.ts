@@ -13,7 +13,8 @@ let peer: NornicdbPeer;
 
 beforeEach(async () => {
   folder = mkdtempSync(path.join(tmpdir(), "ha-nornicdb-"));
-  // It promises nothing that a pair without arbiter could be consistent by.
+  // A NornicDB peer makes none of the promises that the `consistency` policy needs without an
+  // arbiter.
   const environment = {
     NORNICDB_CLUSTER_HA_SYNC_MODE: "async",
     NORNICDB_CLUSTER_HA_PARTITION_POLICY: "availability",
@@ -27,7 +28,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** A command as that peer would log it. */
+/** A WAL entry in the NornicDB peer's format. */
 function entry(position: number, id: string) {
   const node = JSON.stringify({ id, labels: ["N"], properties: { at: position } });
   return {
@@ -45,7 +46,7 @@ function entry(position: number, id: string) {
 const has = async (id: string) => pair.has("b", id);
 
 describe("a NornicDB node that speaks only codes 5 to 12, without correlation ids", () => {
-  it("HB-40 as standby of our primary gets every write, in order, and nothing it cannot read", async () => {
+  it("HB-40 as standby, receives every write in order, and no message that it cannot decode", async () => {
     await peer.listen(pair.port("b"));
     await pair.start("a", "primary");
     await until("the primary has heard it", async () => peer.seen.includes(7));
@@ -66,7 +67,7 @@ describe("a NornicDB node that speaks only codes 5 to 12, without correlation id
     });
   });
 
-  it("HB-40 as primary of our standby is answered each time, with the true position (FC-089, FC-094)", async () => {
+  it("HB-40 as primary, gets a response with the true position to every request (FC-089, FC-094)", async () => {
     await pair.start("b", "standby");
     await peer.dial(pair.port("b"));
     expect(await peer.heartbeat(0)).toMatchObject({ Role: "standby", WALPosition: 0, Lag: 0 });
@@ -90,7 +91,7 @@ describe("a NornicDB node that speaks only codes 5 to 12, without correlation id
     expect(await pair.health("b")).toMatchObject({ role: "standby", in_sync: false });
   });
 
-  it("HB-40 its fence does not stop our primary: it could be a repetition (FC-089)", async () => {
+  it("HB-40 cannot fence the primary, because its fence request could be a replay (FC-089)", async () => {
     await peer.listen(pair.port("b"));
     await pair.start("a", "primary");
     await pair.leads("a");

@@ -56,8 +56,8 @@ async function failovers(at: string): Promise<readonly Kept[]> {
   return JSON.parse((await nornicctl(at, "--json", "history")).out).failovers;
 }
 
-describe("what a pair tells its operators", () => {
-  it("metrics are those of the page, and the lag of a frozen standby shows in entries, bytes and time", async () => {
+describe("operating a pair", () => {
+  it("exports the documented metrics, with a frozen standby's lag in entries, bytes and time", async () => {
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
     const told = ["Metrics", "Standby metrics", "Peer metrics"].flatMap(documentedMetrics);
     const shown = exposedMetrics(await metrics("a"));
@@ -93,7 +93,7 @@ describe("what a pair tells its operators", () => {
     );
   });
 
-  it("HB-60 history tells of a failover with epoch, time, cause and what was set aside, also after a restart", async () => {
+  it("HB-60 history reports a failover with epoch, time, cause and salvaged writes, also after a restart", async () => {
     const startMs = Date.now();
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
     await pair.write("a", "both");
@@ -140,7 +140,7 @@ describe("what a pair tells its operators", () => {
     );
   });
 
-  it("HB-70 while failover is paused no standby takes over; once it is resumed, one does", async () => {
+  it("HB-70 a standby is not promoted while failover is paused, and is promoted once it resumes", async () => {
     await running({ witness: true });
     await pair.write("a", "x");
     await pair.streams("b");
@@ -159,7 +159,7 @@ describe("what a pair tells its operators", () => {
     expect(await pair.has("b", "x")).toBe(true);
   });
 
-  it("VF-16 a standby takes all data anew on an order; the primary is refused", async () => {
+  it("VF-16 reseeds a standby on request, and refuses to reseed the primary", async () => {
     await running({ witness: true });
     await pair.write("a", "x");
     await pair.streams("b");
@@ -170,7 +170,7 @@ describe("what a pair tells its operators", () => {
     expect(refused.err).toMatch(/a is the leader .*\nnext: .*nornicctl step-down/);
   });
 
-  it("HB-22 a read at ALL waits for every node, and names the one that does not answer", async () => {
+  it("HB-22 a read at ALL waits for every node, and names the unresponsive one", async () => {
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
     const read = (at: string, level: string, id: string) =>
       httpRequest(`${pair.node(at).url}/nodes/${id}?consistency=${level}`);

@@ -39,7 +39,7 @@ async function expectAll(at: string, ids: readonly string[]): Promise<void> {
   for (const id of ids) expect([id, await pair.has(at, id)]).toEqual([id, true]);
 }
 
-/** FC-104: nobody is told that a write is safe where the mode says it is not. */
+/** FC-104: a write is not acknowledged without the standby that the sync mode requires. */
 async function expectNoStandby(at: string): Promise<void> {
   const { status, body } = await pair.write(at, "refused");
   expect([status, body.code, body.outcome]).toEqual([503, "NO_STANDBY", "not_applied"]);
@@ -47,9 +47,9 @@ async function expectNoStandby(at: string): Promise<void> {
   expect(await pair.has(at, "refused")).toBe(false);
 }
 
-/** They create node after node, each by one request to the same server, until they are stopped. */
+/** Clients that create nodes through one server, one request each, until stopped. */
 class Writers {
-  /** The versions that the answers told, by node. */
+  /** The acknowledged version of each graph node. */
   readonly #stored = new Map<string, number>();
   readonly #refused: string[] = [];
   readonly #writing: readonly Promise<void>[];
@@ -67,7 +67,7 @@ class Writers {
     }
   }
 
-  /** That many more are stored. */
+  /** Resolves after `more` further writes are acknowledged. */
   reach(more: number): Promise<unknown> {
     const count = this.#stored.size + more;
     return until("writes go on", async () => this.#stored.size >= count);
@@ -82,7 +82,10 @@ class Writers {
     await Promise.all(this.#writing);
   }
 
-  /** What that node has otherwise than it was answered; a write done twice has a later version. */
+  /**
+   * The graph nodes whose version on `at` differs from the acknowledged one. A write applied twice
+   * has a later version.
+   */
   async differing(at: string): Promise<readonly string[]> {
     const found: string[] = [];
     for (const [id, version] of this.#stored) {
@@ -99,37 +102,40 @@ describe("a pair of processes", () => {
   it.each([
     ["by name", true],
     ["by address alone", false],
-  ])("HB-1, HB-21 known %s: primary and standby, and where writes go", async (_, named) => {
-    await running({ named });
-    expect((await pair.write("a", "x")).body.receipt.durability).toMatch(/received|persisted/);
-    await until("it is there", () => pair.has("b", "x"));
-    expect(await pair.has("b", "x", "QUORUM")).toBe(true);
-    const sentOn = await pair.write("b", "y");
-    expect(sentOn.status, sentOn.text).toBe(201);
-    expect(await pair.has("a", "y")).toBe(true);
-    const elsewhere = await httpRequest(`${pair.node("b").url}/nodes/z?redirect=true`, "PUT", {});
-    expect(elsewhere.status).toBe(307);
-    expect(elsewhere.headers.get("location")).toBe(`${pair.node("a").url}/nodes/z`);
-    expect(await pair.has("a", "z")).toBe(false);
-    const health = await pair.health("b");
-    expect(health).toMatchObject({ role: "standby", leader_id: "a", is_leader: false });
-    expect(health).toMatchObject({ leader_addr: pair.address("a"), split_brain_possible: false });
-    const status = (url: string, at: string) => httpRequest(`${pair.node(at).url}${url}`);
-    expect((await status("/sync", "b")).status).toBe(200);
-    expect((await status("/primary", "b")).status).toBe(503);
-    // The standby's word for the last entries may still be under way.
-    for (const lag of ["nornicdb_standby_lag_entries", "nornicdb_replication_lag_bytes"]) {
-      await until(`${lag} is 0`, async () =>
-        (await status("/metrics", "a")).text.includes(`${lag}{peer="b"} 0\n`),
-      );
-    }
-    const verified = await nornicctl("b", "verify");
-    expect(verified.err).toBe("");
-    expect(JSON.parse(verified.out)).toMatchObject({ equal: true, replicas: { equal: true } });
-  });
+  ])(
+    "HB-1, HB-21 with the peer known %s: assigns roles and routes writes to the primary",
+    async (_, named) => {
+      await running({ named });
+      expect((await pair.write("a", "x")).body.receipt.durability).toMatch(/received|persisted/);
+      await until("it is there", () => pair.has("b", "x"));
+      expect(await pair.has("b", "x", "QUORUM")).toBe(true);
+      const sentOn = await pair.write("b", "y");
+      expect(sentOn.status, sentOn.text).toBe(201);
+      expect(await pair.has("a", "y")).toBe(true);
+      const elsewhere = await httpRequest(`${pair.node("b").url}/nodes/z?redirect=true`, "PUT", {});
+      expect(elsewhere.status).toBe(307);
+      expect(elsewhere.headers.get("location")).toBe(`${pair.node("a").url}/nodes/z`);
+      expect(await pair.has("a", "z")).toBe(false);
+      const health = await pair.health("b");
+      expect(health).toMatchObject({ role: "standby", leader_id: "a", is_leader: false });
+      expect(health).toMatchObject({ leader_addr: pair.address("a"), split_brain_possible: false });
+      const status = (url: string, at: string) => httpRequest(`${pair.node(at).url}${url}`);
+      expect((await status("/sync", "b")).status).toBe(200);
+      expect((await status("/primary", "b")).status).toBe(503);
+      // The standby's acknowledgement of the last entries may still be in flight.
+      for (const lag of ["nornicdb_standby_lag_entries", "nornicdb_replication_lag_bytes"]) {
+        await until(`${lag} is 0`, async () =>
+          (await status("/metrics", "a")).text.includes(`${lag}{peer="b"} 0\n`),
+        );
+      }
+      const verified = await nornicctl("b", "verify");
+      expect(verified.err).toBe("");
+      expect(JSON.parse(verified.out)).toMatchObject({ equal: true, replicas: { equal: true } });
+    },
+  );
 
   it.each(modes)(
-    "HB-3, HB-20 %s: the primary is killed, its standby takes over with a witness, and it comes back as standby (FC-084, FC-090, FC-104)",
+    "HB-3, HB-20 %s: with a witness, the standby replaces a killed primary, which rejoins as standby (FC-084, FC-090, FC-104)",
     async (mode) => {
       await running({ witness: true, environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: mode } });
       const ids = await written("a", 50, "x");
@@ -156,14 +162,15 @@ describe("a pair of processes", () => {
     },
   );
 
-  it("HB-30, HB-31 what only the killed primary had is set aside, shown, and offered again (FC-085, FC-091)", async () => {
+  it("HB-30, HB-31 salvages, shows and replays the writes that only the killed primary had (FC-085, FC-091)", async () => {
     await running({ witness: true, environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" } });
     await written("a", 5, "both");
     await pair.streams("b");
     await pair.kill("b");
     const lost = await written("a", 7, "lost");
     await pair.kill("a");
-    // It has heard no primary since it started: only an operator's word makes it one (FC-085).
+    // The standby has not seen a primary since it started, so only an operator can promote it
+    // (FC-085).
     await pair.start("b", "standby");
     const careful = await nornicctl("b", "promote");
     expect(careful.code, careful.out).not.toBe(0);
@@ -194,13 +201,14 @@ describe("a pair of processes", () => {
     expect((await nornicctl("a", "salvage", "list")).code).toBe(0);
   });
 
-  it("HB-3, HB-21 a primary that was frozen beyond its lease acknowledges nothing by itself when it wakes, and follows (FC-086, FC-088, FC-101)", async () => {
+  it("HB-3, HB-21 a primary frozen past its lease acknowledges no write itself when it resumes, and becomes a standby (FC-086, FC-088, FC-101)", async () => {
     await running({ witness: true, environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" } });
     const ids = await written("a", 10, "x");
     await pair.streams("b");
     const frozen = pair.node("a").process;
     frozen.kill("SIGSTOP");
-    // Waits in the socket of the frozen process, and is the first thing that it sees.
+    // This request queues in the frozen process's socket, and is the first one handled when it
+    // resumes.
     const late = pair.write("a", "late");
     await pair.leads("b");
     const more = await written("b", 10, "y");
@@ -215,7 +223,7 @@ describe("a pair of processes", () => {
     await expectAll("a", [...ids, ...more]);
   });
 
-  it("HB-21 writes given to one node take effect once, though roles change and the primary is killed meanwhile (FC-145)", async () => {
+  it("HB-21 writes sent to one node are applied once across role changes and a kill of the primary (FC-145)", async () => {
     await running({ witness: true });
     const writers = new Writers("b", 4);
     await writers.reach(50);
@@ -236,7 +244,7 @@ describe("a pair of processes", () => {
     for (const at of ["a", "b"]) expect(await writers.differing(at)).toEqual([]);
   });
 
-  it("HA-30, CL-6, HT-19 a write may ask for more than the mode, at either node, as far as somebody can give it", async () => {
+  it("HA-30, CL-6, HT-19 a write on either node may request more durability than the sync mode, if a standby can provide it", async () => {
     await running({ witness: true, environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" } });
     const write = (at: string, id: string, durability: string) =>
       httpRequest(`${pair.node(at).url}/nodes/${id}?durability=${durability}`, "PUT", {});
@@ -264,7 +272,7 @@ describe("a pair of processes", () => {
     expect(await pair.has("a", "never")).toBe(false);
   });
 
-  it("HB-3 the witness alone goes away, and comes back: writes go on (FC-087)", async () => {
+  it("HB-3 writes continue while the witness stops and restarts (FC-087)", async () => {
     await running({ witness: true });
     await pair.kill("w");
     for (let round = 0; round < 20; round += 1) {
@@ -276,7 +284,7 @@ describe("a pair of processes", () => {
     expect((await pair.health("a")).term).toBe(1);
   });
 
-  it("HB-4 roles change by a command, and by SIGTERM of the primary, without losing a write (FC-097)", async () => {
+  it("HB-4 a switchover, by command or by SIGTERM of the primary, loses no write (FC-097)", async () => {
     await running({ witness: true });
     const ids = await written("a", 20, "x");
     const moved = await nornicctl("b", "switchover");
@@ -289,7 +297,7 @@ describe("a pair of processes", () => {
     await expectAll("a", [...ids, ...more]);
   });
 
-  it("HB-10 a standby that lost its disk copies everything by itself (FC-095)", async () => {
+  it("HB-10 a standby that lost its disk reseeds automatically (FC-095)", async () => {
     await running({ witness: true });
     const ids = await written("a", 30, "x");
     await pair.kill("b");
@@ -299,7 +307,7 @@ describe("a pair of processes", () => {
     await expectAll("b", ids);
   });
 
-  it("HB-2 a standalone node becomes a primary with its data; as standby it is refused", async () => {
+  it("HB-2 a standalone node converts to a primary with its data, but not to a standby", async () => {
     pair = await HaPair.make(folder);
     for (const id of ["a", "b"]) {
       const alone = await startNornicd({

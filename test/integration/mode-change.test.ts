@@ -21,7 +21,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** The node on the directory that it had in the pair, told of nothing but these. */
+/** Starts a node on its directory from the pair, with only the given settings. */
 function startAs(id: string, environment: Readonly<Record<string, string>>): Promise<Nornicd> {
   return startNornicd({
     dataDir: pair.folder(id),
@@ -52,7 +52,7 @@ async function write({ url }: Nornicd, id: string): Promise<string> {
 const has = async ({ url }: Nornicd, id: string) =>
   (await httpRequest(`${url}/nodes/${id}?consistency=ONE`)).status === 200;
 
-it("WI-5 the same directories are served alone, then by a pair, then by a raft cluster, and no write is lost (FC-161)", async () => {
+it("WI-5 converts the same directories from standalone to a pair to a Raft cluster without losing a write (FC-161)", async () => {
   const alone = await startAs("a", { NORNICDB_CLUSTER_MODE: "standalone" });
   expect(await write(alone, "alone")).toBe("local");
   await alone.kill("SIGTERM");

@@ -34,7 +34,7 @@ describe("examples/monitoring", () => {
   const silentPeer = createServer((socket) => socket.destroy());
   let metrics = "";
 
-  /** One node of each mode that has metrics of its own; their peers need not answer. */
+  /** Starts one node of each mode that has its own metrics. Their peers need not be running. */
   beforeAll(async () => {
     await once(silentPeer.listen(0, "127.0.0.1"), "listening");
     const peer = `127.0.0.1:${(silentPeer.address() as AddressInfo).port}`;
@@ -71,7 +71,7 @@ describe("examples/monitoring", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it("alerts and dashboard ask only for metrics that a node shows, with labels that it gives them", () => {
+  it("alerts and dashboard query only metrics and labels that a node exports", () => {
     const names = new Set(
       [...metrics.matchAll(/^(?:# TYPE )?(nornicdb_\w+)/gm)].map(([, name]) => name),
     );
@@ -91,13 +91,13 @@ describe("examples/monitoring", () => {
     }
   });
 
-  it("the page for operators tells of each alert", () => {
+  it("the monitoring page documents every alert", () => {
     const page = readFileSync(path.join(ROOT, "docs/operations/monitoring.md"), "utf8");
     const told = [...page.matchAll(/^\| `(Nornic\w+)` \|/gm)].map(([, name]) => name);
     expect(told).toEqual(alerts.map(({ alert }) => alert));
   });
 
-  it("promtool takes the rules and sees each alert fire", requires("promtool"), () => {
+  it("promtool accepts the rules, and each alert fires in its test", requires("promtool"), () => {
     const fired = read("nornicdb.rules.test.yml").matchAll(/alertname="(\w+)"/g);
     expect([...fired].map(([, name]) => name)).toEqual(alerts.map(({ alert }) => alert));
     for (const args of [

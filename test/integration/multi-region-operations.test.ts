@@ -30,7 +30,7 @@ const urlsOf = (region: string) => () =>
     .filter((id) => id.startsWith(region))
     .map((id) => regions.node(id).url);
 
-it("MR-30, MR-31 two regions of three: leaders of both are killed while both count, and no step is lost or doubled (FC-114)", async () => {
+it("MR-30, MR-31 two regions of three nodes: no increment is lost or duplicated when both leaders are killed (FC-114)", async () => {
   regions = await RegionsCluster.make(folder, { nodes: { eu: 3, us: 3 } });
   await regions.startAll();
   for (const id of ["eu", "us"]) await put("eu1", id, { n: 0 });
@@ -58,7 +58,7 @@ it("MR-30, MR-31 two regions of three: leaders of both are killed while both cou
   expect(await regions.conflicts("us1")).toEqual([]);
 }, 240_000);
 
-it("MR-18, MR-23, WI-5 a raft cluster becomes a region on the same directories, and no other mode takes it back (FC-161)", async () => {
+it("MR-18, MR-23, WI-5 a Raft cluster converts to a region in place, and other modes then refuse its directories (FC-161)", async () => {
   regions = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 } });
   const asRaft = { NORNICDB_CLUSTER_MODE: "raft" };
   await regions.start("eu1", [], asRaft);
@@ -89,7 +89,7 @@ it("MR-18, MR-23, WI-5 a raft cluster becomes a region on the same directories, 
   expect(await regions.properties("eu1", "since")).toEqual({ v: 1 });
 });
 
-it("MR-22 a region with data is copied, and the copy becomes a region of its own while writes go on (FC-120)", async () => {
+it("MR-22 seeds a new region from a snapshot of another while writes continue (FC-120)", async () => {
   regions = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 } });
   await regions.start("eu1");
   await regions.leader("eu");
@@ -119,7 +119,7 @@ it("MR-22 a region with data is copied, and the copy becomes a region of its own
   await regions.converged();
 });
 
-it("MR-50 a region is lost, another one is promoted, and what the lost one alone had comes back as it does (FC-118)", async () => {
+it("MR-50 promotes a region after another is lost, whose unreplicated writes arrive when it returns (FC-118)", async () => {
   regions = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 } });
   await regions.startAll();
   await put("eu1", "x", { v: 1 });

@@ -33,7 +33,10 @@ async function ok(at: string, route: string, method: string, body?: object): Pro
   return answer.body;
 }
 
-/** Both write to it while they do not hear each other, `us` the later one; both list the conflict. */
+/**
+ * Writes the node in both regions during a partition, `us` last, and waits until both list the
+ * conflict.
+ */
 async function disagree(id: string): Promise<Json> {
   await put("eu1", id, { v: 0 });
   await regions.waitForProperties("us1", id, { v: 0 });
@@ -48,7 +51,7 @@ async function disagree(id: string): Promise<Json> {
   return conflict;
 }
 
-/** `at` has the other region's acknowledgement of everything that it has told. */
+/** Waits until the other region has acknowledged every change that `at` sent. */
 async function caughtUp(at: string, other: string): Promise<void> {
   await until(`${other} has acknowledged everything`, async () => {
     const { lag_entries, lag_ms, lag_bytes } = await regions.regionOf(at, other);
@@ -56,7 +59,7 @@ async function caughtUp(at: string, other: string): Promise<void> {
   });
 }
 
-/** Nothing is committed anywhere any more. */
+/** Checks that no region commits further entries. */
 async function silence(): Promise<void> {
   let [seen, looks] = ["", 0];
   await until("there is silence", async () => {
@@ -72,7 +75,7 @@ describe("two regions of one node", () => {
   beforeAll(() => running());
   afterAll(ended);
 
-  it("MR-30, MR-36 what is written in one is read in the other, and then there is silence (FC-113, FC-117)", async () => {
+  it("MR-30, MR-36 replicates writes between regions, and then goes idle (FC-113, FC-117)", async () => {
     await put("eu1", "x", { v: 1 });
     await put("us1", "y", { v: 2 });
     await regions.waitForProperties("us1", "x", { v: 1 });
@@ -92,7 +95,7 @@ describe("two regions of one node", () => {
     await silence();
   });
 
-  it("MR-5, MR-16, MR-21 last_write_wins: both list the loser, and either decides for both (FC-109, FC-119)", async () => {
+  it("MR-5, MR-16, MR-21 last_write_wins: both list the loser, and either can resolve the conflict for both (FC-109, FC-119)", async () => {
     const conflict = await disagree("c");
     expect(conflict).toMatchObject({ key: "n:c", field: "property:v", kind: "value" });
     expect(conflict.winner).toMatchObject({ origin: "us", value: 2 });
@@ -108,7 +111,7 @@ describe("two regions of one node", () => {
     }
   });
 
-  it("MR-6 increments of both add up, each once, and are no conflict (FC-116)", async () => {
+  it("MR-6 increments from both regions are each counted once, without a conflict (FC-116)", async () => {
     await put("eu1", "i", { n: 100 });
     await regions.waitForProperties("us1", "i", { n: 100 });
     regions.cut();
@@ -121,9 +124,10 @@ describe("two regions of one node", () => {
     expect(await regions.conflicts("us1")).toEqual([]);
   });
 
-  it("MR-39, MR-52 how far another region is behind is told in changes, bytes and time", async () => {
+  it("MR-39, MR-52 reports the lag of a remote region in changes, bytes and time", async () => {
     await put("eu1", "l");
-    // Before it was told, the lag is 0 as well; once it is read there, its acknowledgement may be on its way.
+    // The lag is also 0 before the change is sent, and the acknowledgement may still be in flight
+    // once the change is readable there.
     await regions.waitForProperties("us1", "l", {});
     await caughtUp("eu1", "us");
     regions.cut();
@@ -147,13 +151,13 @@ describe("two regions of one node", () => {
 describe("two regions of one node, with other settings", () => {
   afterEach(ended);
 
-  it("MR-5 first_write_wins: the earlier one stays", async () => {
+  it("MR-5 first_write_wins: the earlier write wins", async () => {
     await running({ environment: { NORNICDB_CLUSTER_CONFLICT_STRATEGY: "first_write_wins" } });
     expect((await disagree("x")).winner).toMatchObject({ origin: "eu", value: 1 });
     for (const at of ["eu1", "us1"]) await regions.waitForProperties(at, "x", { v: 1 });
   });
 
-  it("MR-5, MR-16 manual: both show the same until somebody gives a value", async () => {
+  it("MR-5, MR-16 manual: both regions show the same value until an operator resolves the conflict", async () => {
     await running({ environment: { NORNICDB_CLUSTER_CONFLICT_STRATEGY: "manual" } });
     const { id, winner } = await disagree("x");
     for (const at of ["eu1", "us1"]) await regions.waitForProperties(at, "x", { v: winner.value });
@@ -165,7 +169,7 @@ describe("two regions of one node, with other settings", () => {
     }
   });
 
-  it("MR-38, MR-47 semi_sync: an answer means that the other region has it, and without it says what is known", async () => {
+  it("MR-38, MR-47 semi_sync: an acknowledged write is in the other region; otherwise the error states the outcome", async () => {
     await running({
       environment: {
         NORNICDB_CLUSTER_CROSS_REGION_MODE: "semi_sync",
@@ -187,7 +191,7 @@ describe("two regions of one node, with other settings", () => {
     expect(await regions.properties("us1", "again")).toEqual({ v: 1 });
   });
 
-  it("MR-3, MR-46 a clock that is an hour ahead is told of, stops nobody, and wins nothing once it is right (FC-110)", async () => {
+  it("MR-3, MR-46 a clock one hour ahead is reported, blocks no write, and loses no write once corrected (FC-110)", async () => {
     await running({ skewed: ["us1"] });
     regions.skew("us1", 3_600_000);
     let v = 0;
@@ -201,7 +205,7 @@ describe("two regions of one node, with other settings", () => {
       regions.node("eu1").log().includes("region_clock_ahead"),
     );
     await regions.waitForProperties("eu1", "x", { v });
-    // Written in knowledge of it, so that it takes its place whatever the clocks say.
+    // This write causally follows the skewed one, so it replaces it regardless of the clocks.
     await put("eu1", "x", { v: "seen" });
     await regions.waitForProperties("us1", "x", { v: "seen" });
     for (const at of ["eu1", "us1"])
@@ -214,7 +218,8 @@ describe("two regions of one node, with other settings", () => {
     await put("eu1", "y", { v: 3 });
     regions.heal();
     const { winner, losers } = await regions.conflict("us1", "y");
-    // It goes on from where it was, so it may win; but what loses is listed.
+    // The HLC never goes backwards, so the formerly skewed region may still win; the loser is
+    // listed either way.
     expect([winner.value, losers[0].value].sort()).toEqual([2, 3]);
     await regions.converged();
   });
@@ -228,7 +233,7 @@ describe("indexes and constraints of two regions", () => {
   const names = async (at: string, what: string) =>
     (await query(at, `SHOW ${what} YIELD name`)).rows.flat();
 
-  it("MR-26 MR-27 MR-28 reach the other region, where violations are listed and stay writable", async () => {
+  it("MR-26 MR-27 MR-28 replicate to the other region, where violating nodes are listed and stay writable", async () => {
     await query("eu1", "CREATE INDEX by_age FOR (n:X) ON (n.age)");
     await query("eu1", "CREATE CONSTRAINT email FOR (n:X) REQUIRE n.email IS UNIQUE");
     await until(

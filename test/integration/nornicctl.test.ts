@@ -54,7 +54,7 @@ async function get(url: string, path: string): Promise<Record<string, unknown>> 
 }
 
 describe("nornicctl with a real node", () => {
-  it("NC-5 status, lag, history and verify tell about a running node", async () => {
+  it("NC-5 status, lag, history and verify report on a running node", async () => {
     const node = await start(join(folder, "ask"));
     await put(node.url, "a");
     const env = { NORNICDB_ENDPOINT: node.url };
@@ -68,7 +68,7 @@ describe("nornicctl with a real node", () => {
     expect((await ctl(["status"], env)).exit).toBe(3);
   });
 
-  it("NC-4 a password is asked for, and taken from the environment", async () => {
+  it("NC-4 requires a password, and reads it from the environment", async () => {
     const node = await start(join(folder, "auth"), { NORNICDB_AUTH: "user:password" });
     const args = ["verify", "--endpoint", node.url];
     const refused = await ctl(args);
@@ -77,7 +77,7 @@ describe("nornicctl with a real node", () => {
     await stop(node);
   });
 
-  it("NC-51 a report of a node with secrets and data has neither", async () => {
+  it("NC-51 a diagnostic report contains neither secrets nor data", async () => {
     const environment = {
       NORNICDB_AUTH: "ada:Seeded-password",
       NORNICDB_CLUSTER_SECRET: "Seeded-cluster-secret",
@@ -112,7 +112,7 @@ describe("nornicctl with a real node", () => {
     await stop(node);
   });
 
-  it("NC-8 a saved snapshot starts as the same node content elsewhere and over other data (FC-057)", async () => {
+  it("NC-8 a saved snapshot restores the same content, into a new directory and over existing data (FC-057)", async () => {
     const source = await start(join(folder, "source"));
     for (const id of ["a", "b", "c"]) await put(source.url, id);
     const file = join(folder, "source.snap");
@@ -143,7 +143,7 @@ describe("nornicctl with a real node", () => {
     await stop(source);
   });
 
-  it("NC-11 the doctor knows a node that runs and the log it holds", async () => {
+  it("NC-11 doctor recognizes a running node and its locked log", async () => {
     const dataDir = join(folder, "doctor");
     const node = await start(dataDir);
     const env = { NORNICDB_HTTP_ADDR: new URL(node.url).host, NORNICDB_BOLT_ENABLED: "false" };

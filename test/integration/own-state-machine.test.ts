@@ -49,7 +49,7 @@ async function start(mode: EmbeddedMode, settings: Environment) {
   return { nodes, leader, follower };
 }
 
-/** Lets the node drop its whole log, which a machine in memory must not allow. */
+/** Asks the node to truncate its whole log, which an in-memory state machine must prevent. */
 async function compactLog({ machine, replicator }: Node): Promise<void> {
   machine.durablePosition = () => machine.state.position;
   while ((await replicator.health()).firstIndex <= 5) {

@@ -24,7 +24,7 @@ const at = (name: string) => path.join(folder, name);
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 describe("two containers on one volume", requires("namespaces"), () => {
-  it("RT-5 one serves, the other is refused, and a killed one leaves it free (FC-041)", async () => {
+  it("RT-5 the second is refused, and killing the first releases the lock (FC-041)", async () => {
     const report = await twoContainersLoop({ dataDir: at("shared"), rounds: 2 });
     expect(report.wrong).toEqual([]);
     expect(report.lost).toEqual([]);
@@ -33,7 +33,7 @@ describe("two containers on one volume", requires("namespaces"), () => {
 });
 
 it(
-  "examples/deploy: it serves as process 1 and the image's user, with a read-only root, and stops with 0",
+  "examples/deploy: serves as PID 1 and the image's user on a read-only root, and exits with 0",
   requires("namespaces"),
   async () => {
     const image = readFileSync(path.join(ROOT, "examples/deploy/Dockerfile"), "utf8");
@@ -51,8 +51,8 @@ it(
   },
 );
 
-describe("the data folder", () => {
-  it("RT-46 whatever is made in a folder that others may read is for its owner alone", async () => {
+describe("the data directory", () => {
+  it("RT-46 files created in a world-readable directory are accessible only to their owner", async () => {
     const dataDir = at("open");
     mkdirSync(dataDir, { mode: 0o755 });
     const server = await startNornicd({ dataDir });
@@ -67,7 +67,7 @@ describe("the data folder", () => {
   });
 
   it(
-    "RT-45 a link that leads nowhere and a read-only volume are named, with the setting",
+    "RT-45 reports a dangling symbolic link and a read-only volume, with the setting",
     requires("namespaces"),
     async () => {
       const start = (dataDir: string) =>

@@ -81,11 +81,11 @@ describe("pg", () => {
     await client.end();
   });
 
-  it("PW-5 signs in by SCRAM with a token and its name, as it may over HTTP", async () => {
+  it("PW-5 authenticates by SCRAM with a token and its name, as over HTTP", async () => {
     const client = await connected(account("app", "fedcba9876543210"));
     expect((await client.query("select current_user")).rows).toEqual([{ current_user: "app" }]);
     await client.end();
-    // The server knows only a hash of this one, so the client sends it.
+    // The server has only a hash of this token, so it requests cleartext authentication.
     await (await connected(account("hal", "hashed-secret-of-hal"))).end();
     const refused = { code: "28P01" };
     await expect(connected(account("hal", "hashed-secret-of-hax"))).rejects.toMatchObject(refused);
@@ -96,7 +96,7 @@ describe("pg", () => {
     });
   });
 
-  it("PW-22 writes with the role for it alone", async () => {
+  it("PW-22 allows writes only to a role with write access", async () => {
     const [reader, writer] = [
       await connected(),
       await connected(account("app", "fedcba9876543210")),
@@ -113,15 +113,15 @@ describe("pg", () => {
     await Promise.all([reader.end(), writer.end()]);
   });
 
-  it("PW-6 without TLS a client is refused before it says who it is", async () => {
+  it("PW-6 refuses a client without TLS before authentication", async () => {
     await expect(connected({ ...account(), ssl: false })).rejects.toMatchObject({ code: "28000" });
   });
 
-  it("PW-7 PW-8 a statement ends by its time limit, and by whoever has its key", async () => {
+  it("PW-7 PW-8 cancels a statement on timeout, and on a cancel request with the session's key", async () => {
     const endless = "select count(*) from generate_series(1, 1000000000000) n";
     const client = await connected({ ...account(), statement_timeout: 200 });
     await expect(client.query(endless)).rejects.toMatchObject({ code: "57014" });
-    // Nothing can end this match but the end of its thread.
+    // This regular expression can be interrupted only by terminating its thread.
     const pattern = "select repeat('a', 40) || '!' ~ '^(a+)+$'";
     await expect(client.query(pattern)).rejects.toMatchObject({ code: "57014" });
     await client.query("set statement_timeout = 0");
@@ -136,7 +136,7 @@ describe("pg", () => {
     await Promise.all([client.end(), other.end()]);
   });
 
-  it("SQ-10 a million rows at once pass through a server that keeps none of them", async () => {
+  it("SQ-10 streams a million rows without buffering them in the server", async () => {
     const client = await connected();
     const memory = () => {
       const status = readFileSync(`/proc/${server.process.pid}/status`, "utf8");
@@ -180,7 +180,7 @@ const environment = () => ({
 });
 
 describe("a cluster", () => {
-  it("PW-18 a follower answers from what it has applied, and says what it is", async () => {
+  it("PW-18 a follower serves reads from its applied state, and reports its role", async () => {
     const cluster = await RaftCluster.make(path.join(folder, "cluster"), ["n1", "n2", "n3"], {
       NORNICDB_SQL_ENABLED: "true",
       NORNICDB_SQL_ADDR: "127.0.0.1:0",
@@ -217,8 +217,8 @@ describe("a cluster", () => {
   });
 });
 
-describe("programs of PostgreSQL", () => {
-  it("SQ-11 psql describes what there is", requires("psql"), async () => {
+describe("PostgreSQL clients", () => {
+  it("SQ-11 psql describes database objects", requires("psql"), async () => {
     const commands = [
       "\\d",
       "\\d nodes",
@@ -236,7 +236,7 @@ describe("programs of PostgreSQL", () => {
     expect(stdout).toMatch(/properties \| jsonb/);
   });
 
-  it("PW-1 psycopg reads, copies and goes on in a pipeline", requires("psycopg"), async () => {
+  it("PW-1 psycopg reads, copies and uses pipeline mode", requires("psycopg"), async () => {
     const program = `
 import psycopg, psycopg2
 old = psycopg2.connect("").cursor()

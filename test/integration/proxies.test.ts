@@ -42,7 +42,7 @@ async function ask(method: string, url: string, body?: unknown, headers = {}): P
   };
 }
 
-describe("docs: examples/proxies before three nodes", requires(...PROXY_NAMES), () => {
+describe("docs: examples/proxies in front of three nodes", requires(...PROXY_NAMES), () => {
   const folder = mkdtempSync(path.join(tmpdir(), "nornic-proxies-"));
   const proxies = new Map<ProxyName, RunningProxy>();
   let cluster: RaftCluster;
@@ -60,28 +60,31 @@ describe("docs: examples/proxies before three nodes", requires(...PROXY_NAMES), 
   });
   const urlOf = (name: ProxyName) => (proxies.get(name) as RunningProxy).url;
 
-  it.each(PROXY_NAMES)("%s: a compressed answer's ETag guards a write", async (name) => {
-    const node = `${urlOf(name)}/nodes/${name}-a%2Fb`;
-    expect((await ask("PUT", node, { properties: { text: LONG } })).status).toBe(201);
-    const read = await ask("GET", node);
-    expect(read.headers.get("content-encoding")).toBe("gzip");
-    expect(read.body).toMatchObject({ id: `${name}-a/b`, properties: { text: LONG } });
-    const etag = read.headers.get("etag") as string;
-    expect(etag).toBe(`W/"${read.body.version}"`);
-    expect((await ask("GET", node, undefined, { "if-none-match": etag })).status).toBe(304);
-    const patch = { properties: { text: null } };
-    expect((await ask("PATCH", node, patch, { "if-match": etag })).status).toBe(200);
-    expect((await ask("PATCH", node, patch, { "if-match": etag })).status).toBe(412);
-  });
+  it.each(PROXY_NAMES)(
+    "%s: the ETag of a compressed response works in a conditional write",
+    async (name) => {
+      const node = `${urlOf(name)}/nodes/${name}-a%2Fb`;
+      expect((await ask("PUT", node, { properties: { text: LONG } })).status).toBe(201);
+      const read = await ask("GET", node);
+      expect(read.headers.get("content-encoding")).toBe("gzip");
+      expect(read.body).toMatchObject({ id: `${name}-a/b`, properties: { text: LONG } });
+      const etag = read.headers.get("etag") as string;
+      expect(etag).toBe(`W/"${read.body.version}"`);
+      expect((await ask("GET", node, undefined, { "if-none-match": etag })).status).toBe(304);
+      const patch = { properties: { text: null } };
+      expect((await ask("PATCH", node, patch, { "if-match": etag })).status).toBe(200);
+      expect((await ask("PATCH", node, patch, { "if-match": etag })).status).toBe(412);
+    },
+  );
 
-  it.each(PROXY_NAMES)("%s: a write may be sent to the leader with 307", async (name) => {
+  it.each(PROXY_NAMES)("%s: a write can be redirected to the leader with 307", async (name) => {
     for (const at of IDS.keys()) {
       const url = `${urlOf(name)}/nodes/${name}-led-${at}?redirect=true`;
       expect((await ask("PUT", url, {})).status).toBe(201);
     }
   });
 
-  it("when the leader dies, writes go on and streams miss nothing", async () => {
+  it("writes continue and change streams miss nothing when the leader dies", async () => {
     const end = new AbortController();
     const runs = PROXY_NAMES.map((name) => {
       const node = `${urlOf(name)}/nodes/${name}-steps`;
@@ -97,7 +100,7 @@ describe("docs: examples/proxies before three nodes", requires(...PROXY_NAMES), 
   });
 });
 
-/** One step after the other, each on the version before it; what is refused is tried again. */
+/** Writes the steps in sequence, each conditional on the previous version, and retries failures. */
 async function writeSteps(node: string): Promise<void> {
   let guard: Record<string, string> = { "if-none-match": "*" };
   for (let step = 1; step <= STEPS; step += 1) {
@@ -117,7 +120,7 @@ async function writeSteps(node: string): Promise<void> {
   }
 }
 
-/** The steps as a stream of changes tells them; when it is cut, it goes on after the last change. */
+/** Collects the steps from the change stream, and resumes after the last change on a disconnect. */
 function follow(url: string, id: string, signal: AbortSignal): readonly number[] {
   const seen: number[] = [];
   let after = 0;
@@ -133,7 +136,7 @@ function follow(url: string, id: string, signal: AbortSignal): readonly number[]
           after = index;
         }
       } catch {
-        // Cut, or the end of the test.
+        // The stream was disconnected, or the test has ended.
       }
     }
   };

@@ -31,7 +31,7 @@ interface Member {
 }
 
 function nornicctl(at: string, ...args: string[]): Promise<ProgramResult> {
-  // Nobody listens at the first: the next one is asked.
+  // The first endpoint is unreachable, so nornicctl must try the second.
   const endpoints = `http://127.0.0.1:1,${cluster.node(at).url}`;
   return runNode([NORNICCTL, "--endpoint", endpoints, ...args]);
 }
@@ -52,7 +52,9 @@ async function write(at: string, id: string) {
   expect(answer.body.receipt.durability).toBe("quorum");
 }
 
-/** In its own order; a list of members begins with whoever leads. */
+/**
+ * The voters after each logged membership change, sorted because the log lists the leader first.
+ */
 const votersNamed = (log: string) =>
   [...log.matchAll(/"reason":"finished; voters: (.*?)"/g)].map(
     ([, names = ""]) => `${names.split(", ").sort()}`,
@@ -61,19 +63,19 @@ const has = async (at: string, id: string) =>
   (await httpRequest(`${cluster.node(at).url}/nodes/${id}?consistency=ONE`)).status === 200;
 
 describe("a cluster of three", () => {
-  it("NC-51 the doctor compares the clocks of the members of a node that runs", async () => {
+  it("NC-51 doctor compares the clocks of a running node's peers", async () => {
     const { host } = new URL(cluster.node("n1").url);
     const settings = { ...cluster.environment("n1", FOUNDERS), NORNICDB_HTTP_ADDR: host };
     const { out } = await runNode([NORNICCTL, "doctor"], settings);
     expect(out).toMatch(/ok +clocks +in sync on n1, n2, n3/);
   });
 
-  it("NC-52 a pause of failover is refused with what to do instead", async () => {
+  it("NC-52 refuses to pause failover, and suggests an alternative", async () => {
     const { code, err } = await nornicctl("n2", "failover", "pause");
     expect([code, err]).toEqual([1, expect.stringContaining("next: to keep the leader off")]);
   });
 
-  it("HT-12 leader and followers tell the same members, each with what it has", async () => {
+  it("HT-12 leader and followers list the same members, each with its progress", async () => {
     await write("n1", "first");
     const [leader, follower] = [await cluster.leader(), await cluster.follower()];
     for (const at of [leader, follower]) {
@@ -105,7 +107,7 @@ describe("a cluster of three", () => {
     expect(text).toMatch(/nornicdb_raft_term [1-9]/);
   });
 
-  it("HT-8 a follower sends a write on: by itself, or with 307 to the leader's HTTP (FC-154)", async () => {
+  it("HT-8 a follower forwards a write, or redirects it with 307 to the leader's HTTP address (FC-154)", async () => {
     const [leader, follower] = [await cluster.leader(), await cluster.follower()];
     await write(follower, "forwarded");
     const url = `${cluster.node(follower).url}/nodes/redirected?redirect=true`;
@@ -118,7 +120,7 @@ describe("a cluster of three", () => {
     expect([200, 201]).toContain((await httpRequest(location, "PUT", {})).status);
   });
 
-  it("NC-13 leadership is handed over by a command to any node", async () => {
+  it("NC-13 transfers leadership by a command sent to any node", async () => {
     const [leader, follower] = [await cluster.leader(), await cluster.follower()];
     await ok(follower, "transfer-leader", follower);
     await until("it leads", async () => (await cluster.leader()) === follower);
@@ -130,7 +132,7 @@ describe("a cluster of three", () => {
     await write(leader, "after-handover");
   });
 
-  it("NC-13 a node is taken in and catches up, another is taken out, and all writes stay", async () => {
+  it("NC-13 adds a node that catches up and removes another, without losing a write", async () => {
     await cluster.start("n4", []);
     const at = await cluster.follower();
     const taken = await nornicctl(at, "member", "add", "n4", cluster.address("n1"));
@@ -173,7 +175,7 @@ describe("a cluster of three", () => {
     cluster.wipe(gone);
   });
 
-  it("NC-13 a member that lost its disk is seeded again under its name (FC-050)", async () => {
+  it("NC-13 reseeds a member that lost its disk, under the same id (FC-050)", async () => {
     const wiped = await cluster.follower();
     await cluster.kill(wiped, "SIGKILL");
     cluster.wipe(wiped);
@@ -190,7 +192,7 @@ describe("a cluster of three", () => {
     await write(wiped, "after-wipe");
   });
 
-  it("NC-13 a member that comes back at another address tells the others where it is", async () => {
+  it("NC-13 a member that restarts at a new address announces it to its peers", async () => {
     const moved = await cluster.follower();
     expect(await cluster.kill(moved, "SIGTERM")).toBe(0);
     await write(await cluster.leader(), "while-away");
@@ -205,7 +207,7 @@ describe("a cluster of three", () => {
     await write(moved, "after-move");
   });
 
-  it("NC-13 a running node is copied, verified and asked for its lag and history", async () => {
+  it("NC-13 snapshots and verifies a running node, and shows its lag and history", async () => {
     const at = await cluster.follower();
     const file = path.join(folder, "copy.snap");
     expect((await ok(at, "snapshot", "save", file)).out).toContain("valid    yes");
@@ -220,7 +222,7 @@ describe("a cluster of three", () => {
     expect(kept.body.first_index).toBeGreaterThanOrEqual(1);
   });
 
-  it("RA-42 of a killed leader nobody claims that it has nothing", async () => {
+  it("RA-42 member list shows a killed leader's progress as unknown, not as zero", async () => {
     const killed = await cluster.leader();
     await cluster.kill(killed, "SIGKILL");
     const at = await until("another leads", async () => {

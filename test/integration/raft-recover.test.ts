@@ -22,7 +22,7 @@ const put = (at: string, id: string, timeout = "10s") =>
 const has = async (at: string, id: string) =>
   (await httpRequest(`${cluster.node(at).url}/nodes/${id}?consistency=ONE`)).status === 200;
 
-it("NC-14 the last node of a lost quorum becomes the only voter with all it has, and the others are taken in again", async () => {
+it("NC-14 after quorum loss, the surviving node becomes the only voter with all its data, and the others rejoin", async () => {
   cluster = await RaftCluster.make(folder, FOUNDERS);
   await Promise.all(FOUNDERS.map((id) => cluster.start(id, FOUNDERS)));
   const leader = await cluster.leader();
@@ -80,7 +80,7 @@ it("NC-14 the last node of a lost quorum becomes the only voter with all it has,
   expect((await put(next, "going-on")).status).toBe(201);
 });
 
-it("NC-14 a standalone node, and one restored from a snapshot, become a cluster with what they hold", async () => {
+it("NC-14 a standalone node, or one restored from a snapshot, becomes a cluster with its data", async () => {
   const one = await RaftCluster.make(path.join(folder, "one"), ["a", "b"]);
   try {
     const dataDir = one.folder("a");
@@ -127,7 +127,7 @@ it("NC-14 a standalone node, and one restored from a snapshot, become a cluster 
   }
 });
 
-it("NC-50 a snapshot begins a cluster of a new name, whose node may have a new name, too", async () => {
+it("NC-50 bootstraps a cluster from a snapshot under a new cluster id, and optionally a new node id", async () => {
   const old = await RaftCluster.make(path.join(folder, "old"), ["a"]);
   const copy = await RaftCluster.make(path.join(folder, "copy"), ["x", "y"], {
     NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "copy",
@@ -171,7 +171,7 @@ async function idOf(dataDir: string): Promise<string> {
   return node_id as string;
 }
 
-it("NC-14 without a log, or with settings of another mode, nothing is recovered", async () => {
+it("NC-14 refuses to recover without a log, or with the settings of another mode", async () => {
   const nowhere = { NORNICDB_DATA_DIR: path.join(folder, "nowhere") };
   const none = await runNode([NORNICCTL, "recover", "--yes"], {
     ...cluster.environment("n1", FOUNDERS),

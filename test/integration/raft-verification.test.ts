@@ -17,7 +17,7 @@ let cluster: RaftCluster;
 let writing: Promise<number>;
 let isWriting = false;
 
-/** Writes without end, also to the rows that are changed, each again and again. */
+/** Writes continuously until stopped, including repeated writes to the tampered rows. */
 async function write(): Promise<number> {
   let written = 0;
   for (let i = 0; isWriting; i += 1) {
@@ -57,7 +57,8 @@ beforeAll(async () => {
     properties: { i },
   }));
   expect((await httpRequest(`${url}/commands`, "POST", { commands })).status).toBe(200);
-  // A majority is enough for the answer; the node whose file is changed must have them, too.
+  // An acknowledgement needs only a majority, but the node to be tampered with must have the rows
+  // too.
   for (const id of IDS) {
     const row = `${cluster.node(id).url}/nodes/row${ROWS - 1}?consistency=ONE`;
     await until(`${id} has all rows`, async () => (await httpRequest(row)).status === 200);
@@ -75,7 +76,7 @@ beforeEach(() => {
   writing = write();
 });
 
-describe("rows of a stopped node's SQLite file were changed", () => {
+describe("after rows are changed in a stopped node's SQLite file", () => {
   test.each([
     [1, "repair"],
     [10, "repair"],
@@ -85,7 +86,7 @@ describe("rows of a stopped node's SQLite file were changed", () => {
     await cluster.kill(victim, "SIGTERM");
     const file = new Database(path.join(cluster.folder(victim), "graph.db"));
     const ids = JSON.stringify(Array.from({ length: count }, (_, i) => `row${i}`));
-    // With its version the node would know by itself how a row was.
+    // Changes the version too; otherwise the node could restore the row locally.
     const sql = `UPDATE nodes SET properties = '{"i":-1}', version = version + 1000000
                  WHERE id IN (SELECT value FROM json_each(?))`;
     expect(file.prepare(sql).run(ids).changes).toBe(count);
@@ -114,7 +115,7 @@ describe("rows of a stopped node's SQLite file were changed", () => {
     });
   });
 
-  test("VF-16 a follower takes all data anew on an order, under load, and nobody is said to differ", async () => {
+  test("VF-16 reseeds a follower on request under load, without reporting divergence", async () => {
     const alarms = 'nornicdb_verification_rounds_total{result="different"}';
     const alarmsBefore = await total(alarms);
     const victim = await cluster.follower();
@@ -135,7 +136,7 @@ describe("rows of a stopped node's SQLite file were changed", () => {
     expect(await total(alarms)).toBe(alarmsBefore);
   });
 
-  test("VF-2 twelve rounds under load raises no alarm", async () => {
+  test("VF-2 twelve rounds under load report no divergence", async () => {
     const rounds = 'nornicdb_verification_rounds_total{result="equal"}';
     const alarms = 'nornicdb_verification_rounds_total{result="different"}';
     const [before, alarmsBefore] = [await total(rounds), await total(alarms)];

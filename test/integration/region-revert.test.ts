@@ -107,7 +107,7 @@ it.each([
     directoryHashes(path.join(dataDir, "replication")),
     inspectStore(store),
   ];
-  // What a failed start of 12f5ee3 did.
+  // Reproduces the effect of a failed start of release 12f5ee3.
   await (await openRegionStorage({ path: store })).close();
   const environment = {
     ...mode,
@@ -164,7 +164,7 @@ it("survives a kill before any rename or removal", async () => {
       expect(step).toBeGreaterThan(8);
       return;
     }
-    // In between, a start either is refused with the remedy or finds everything.
+    // After a partial revert, a start either fails and names the remedy, or finds all data.
     const started = await open(dataDir).catch((error: ReplicationError) => {
       expect(`${error.message} ${error.details.hint}`).toContain("region revert");
     });

@@ -16,13 +16,13 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-test("DG-1 DR-10 a node alone whose data rotted answers right, says what is damaged, or names the way out", async () => {
+test("DG-1 DR-10 a standalone node with bit rot returns correct data, reports the corruption, or names the remedy", async () => {
   for (let seed = 1; seed <= 4; seed += 1) {
     expect(["refused", "healthy", "known"]).toContain(await corruptStandalone(folder, seed));
   }
 });
 
-/** A copy of the store, changed as no node would. */
+/** Copies the store and corrupts the copy with the given SQL. */
 function damaged(sql: string): string {
   const dataDir = `${folder}-${sql.length}`;
   cpSync(folder, dataDir, { recursive: true });
@@ -32,7 +32,7 @@ function damaged(sql: string): string {
   return dataDir;
 }
 
-test("DR-10 metrics tell of a thing that is missing, which no check can name", async () => {
+test("DR-10 metrics count a missing entity that no check can identify", async () => {
   const dataDir = damaged("DELETE FROM nodes WHERE id = 'k1'");
   const node = await startNornicd({ dataDir });
   try {
@@ -46,7 +46,7 @@ test("DR-10 metrics tell of a thing that is missing, which no check can name", a
   }
 });
 
-test("DG-6 a write that meets look-ups which contradict the data succeeds, and the node lives on", async () => {
+test("DG-6 a write succeeds despite corrupt secondary indexes, and the node keeps running", async () => {
   const dataDir = damaged("INSERT INTO node_labels VALUES ('New', 'k1')");
   const node = await startNornicd({ dataDir });
   try {
@@ -62,7 +62,7 @@ test("DG-6 a write that meets look-ups which contradict the data succeeds, and t
   }
 });
 
-test("DG-1 NC-30 a node alone that cannot apply a write says at each start what is damaged and what to type", async () => {
+test("DG-1 NC-30 a standalone node that cannot apply a write reports the corruption and the repair command at each start", async () => {
   const wrong = `UPDATE nodes SET properties = '{"i":"wrong"}' WHERE id = 'k1'`;
   const dataDir = damaged(`${wrong}; DELETE FROM applied`);
   try {

@@ -55,7 +55,7 @@ describe("a server", () => {
     expect((await httpRequest(`${url}/edges/e`)).status).toBe(404);
   });
 
-  it("HT-2 of several conditional writes on one version exactly one succeeds (FC-153)", async () => {
+  it("HT-2 exactly one of several conditional writes on the same version succeeds (FC-153)", async () => {
     const etag = (await httpRequest(`${url}/nodes/once`, "PUT", {})).headers.get("etag") as string;
     const writes = [1, 2, 3, 4].map((n) =>
       httpRequest(`${url}/nodes/once`, "PUT", { properties: { n } }, { "if-match": etag }),
@@ -66,7 +66,7 @@ describe("a server", () => {
     expect(exists.body).toMatchObject({ code: "VERSION_MISMATCH", outcome: "not_applied" });
   });
 
-  it("HT-6 HT-8 bad requests of every kind are problems with a name, and the process stays (FC-164, FC-175, FC-189)", async () => {
+  it("HT-6 HT-8 every kind of bad request gets a named problem response, and the process keeps running (FC-164, FC-175, FC-189)", async () => {
     const deep = `{"properties":{"x":${"[".repeat(200_000)}${"]".repeat(200_000)}}}`;
     const huge = `{"properties":{"x":"${"y".repeat(17 * 1024 * 1024)}"}}`;
     const id = "a".repeat(5000);
@@ -98,7 +98,7 @@ describe("a server", () => {
     expect(server.process.exitCode).toBeNull();
   });
 
-  it("a read at a bookmark sees the write; one of the future is LAGGING, not an old value (FC-081)", async () => {
+  it("a read at a bookmark sees the write; a future bookmark gets LAGGING, not a stale value (FC-081)", async () => {
     const written = await httpRequest(`${url}/nodes/marked`, "PUT", { properties: { n: 1 } });
     const bookmark = written.headers.get("nornic-bookmark") as string;
     const read = await httpRequest(`${url}/nodes/marked?after=${bookmark}`);
@@ -110,7 +110,7 @@ describe("a server", () => {
     expect(early.headers.get("retry-after")).not.toBeNull();
   });
 
-  it("changes under load come each once and in order, also over cut streams (FC-157)", async () => {
+  it("streams changes under load exactly once and in order, also across disconnects (FC-157)", async () => {
     const from = (await httpRequest(`${url}/health`)).body.replication.applied_index as number;
     const [writers, each] = [16, 60];
     const sent = new Set<string>();
@@ -146,7 +146,7 @@ describe("a server", () => {
     expect(new Set(seen.map(({ requestId }) => requestId))).toEqual(sent);
   });
 
-  it("text that looks like a statement stays text, wherever a client may put it (FC-177)", async () => {
+  it("never interprets client input as a statement (FC-177)", async () => {
     const text = `x'); DROP TABLE nodes; --"\u2019`;
     const commands = [
       { op: "put_node", id: text, labels: [text], properties: { [text]: text } },
@@ -162,7 +162,7 @@ describe("a server", () => {
     expect((await httpRequest(`${url}/admin/verify`, "POST")).body.equal).toBe(true);
   });
 
-  it("a page never shows half of a batch (FC-082, FC-155)", async () => {
+  it("a page never shows a partially applied batch (FC-082, FC-155)", async () => {
     const put = (id: string, n: number) => ({
       op: "put_node",
       id,
@@ -218,7 +218,7 @@ describe("a server", () => {
     expect(methods).toEqual(expect.arrayContaining(ROUTES));
   });
 
-  it("/readyz?verbose names its checks, one can be asked alone, an unknown one is refused", async () => {
+  it("/readyz?verbose lists its checks, serves each one separately, and rejects an unknown one", async () => {
     const { text } = await httpRequest(`${url}/readyz?verbose`);
     expect(text).toBe("[+] loop ok\n[+] storage ok\n[+] log ok\n[+] disk ok\n[+] leader ok\n");
     expect((await httpRequest(`${url}/readyz/log`)).status).toBe(200);
@@ -226,7 +226,7 @@ describe("a server", () => {
     expect([unknown.status, unknown.body.code]).toEqual([400, "INVALID"]);
   });
 
-  it("/metrics has what a node alone can know, with values that follow what happened", async () => {
+  it("/metrics has the standalone metrics, with values that reflect the workload", async () => {
     const value = (text: string, name: string) =>
       Number(
         text
@@ -251,8 +251,8 @@ describe("a server", () => {
   });
 });
 
-describe("a server that is started again", () => {
-  it("keeps what it acknowledged before kill -9 (FC-008, FC-190)", async () => {
+describe("a restarted server", () => {
+  it("keeps the writes acknowledged before kill -9 (FC-008, FC-190)", async () => {
     const first = await start("killed");
     const acknowledged = new Set<string>();
     const write = async (writer: number) => {
@@ -337,5 +337,5 @@ const ROUTES = [
   "GET /admin/verify",
 ].map((route) => (route.includes(" ") ? route : `GET /${route}`));
 
-/** Those that the page for operators tells of every node. */
+/** The metrics that the monitoring page documents for every mode. */
 const METRICS = documentedMetrics("Metrics");

@@ -14,7 +14,7 @@ const JOINING = { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };
 const has = async ({ store }: Pick<TestNode<Mode>, "store">, id: string) =>
   (await store.getNode(id, NO_POSITION)) !== undefined;
 
-/** Writes until one is refused before it is logged. No attempt may be acknowledged. */
+/** Writes until a write is refused before it is logged. No attempt may be acknowledged. */
 async function firstRefusal(replicator: Replicator) {
   for (let attempt = 0; attempt < 100; attempt += 1) {
     const id = `attempt-${attempt}`;
@@ -55,7 +55,7 @@ async function relayTo(address: string) {
   return relay;
 }
 
-/** Raft node `a` alone, and `d`, not yet a member, behind a relay. */
+/** Starts the single-node Raft cluster `a`, and the non-member `d` behind a relay. */
 async function leaderAndNewcomer(settings: Environment) {
   const cluster = await replicators("raft", ["a", "b", "c", "d"]);
   const alone = { NORNICDB_CLUSTER_RAFT_PEERS: `a:${cluster.address("a")}` };
@@ -130,7 +130,7 @@ describe("NORNICDB_CLUSTER_WRITE_CONSISTENCY", () => {
       NORNICDB_CLUSTER_HA_AUTO_FAILOVER: "false",
       NORNICDB_CLUSTER_WRITE_CONSISTENCY: level,
     });
-    // A majority of four does without one node.
+    // Three of four nodes are a majority.
     if (ids.length === 4) await standbys.pop()?.replicator.shutdown();
     const { index, durability } = await primary.replicator.apply(put("n"), { durability: "local" });
     expect(durability).toBe("persisted");

@@ -23,7 +23,9 @@ import { Entries } from "../contract/entries.js";
 
 const NODES = 20_000;
 const SECRET = new TextEncoder().encode("a secret of the whole cluster");
-/** A tick is as long as a heartbeat here, however fast those are. */
+/**
+ * Ticks follow the test's fast heartbeats, so the tick-based timeouts are raised to avoid expiring.
+ */
 const LIMITS = { ...SNAPSHOT_LIMITS, stallTicksMax: 1_000_000, idleTicksMax: 2_000_000 };
 const logger = silentLogger;
 
@@ -64,7 +66,7 @@ function transport(name: string): ClusterTransport {
   return made;
 }
 
-it("SX-1 a storage on disk arrives over a real connection while writes and heartbeats go on (FC-027)", async () => {
+it("SX-1 transfers an on-disk store over a real connection while writes and heartbeats continue (FC-027)", async () => {
   const source = await storage("source");
   const target = await storage("target");
   const entries = new Entries();

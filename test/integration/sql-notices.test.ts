@@ -21,7 +21,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** A client that writes down what it hears. */
+/** Connects a client that records the notifications it receives. */
 async function connected(node: Nornicd) {
   const port = Number(/postgresql:\/\/127\.0\.0\.1:(\d+)/.exec(node.log())?.[1]);
   const client = new pg.Client({ host: "127.0.0.1", port, user: "me", database: "graph" });
@@ -37,7 +37,7 @@ async function connected(node: Nornicd) {
   return { client, heard, senders, processID };
 }
 
-it("PW-24 what is sent through one node is heard at all others, also when another one leads", async () => {
+it("PW-24 a NOTIFY on one node reaches listeners on all nodes, also after a leader change", async () => {
   const leader = await cluster.leader();
   const clients = new Map(
     await Promise.all(IDS.map(async (id) => [id, await connected(cluster.node(id))] as const)),

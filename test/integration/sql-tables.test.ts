@@ -28,7 +28,7 @@ afterAll(async () => {
 async function connected(node: Nornicd): Promise<pg.Client> {
   const port = Number(/postgresql:\/\/127\.0\.0\.1:(\d+)/.exec(node.log())?.[1]);
   const client = new pg.Client({ host: "127.0.0.1", port, user: "me", database: "graph" });
-  // A killed node ends it; the next statement says so.
+  // Killing the node closes the connection; the next statement reports the error.
   client.on("error", () => {});
   await client.connect();
   return client;
@@ -39,7 +39,7 @@ const leading = async () => connected(cluster.node(await cluster.leader()));
 const one = async (client: pg.Client, text: string) =>
   Object.values((await client.query(text)).rows[0] as Record<string, unknown>)[0];
 
-/** Moves money until it is told to end, whatever becomes of leaders. */
+/** A client that transfers money between accounts until stopped, across leader changes. */
 class Mover {
   readonly #id: number;
   acknowledged = 0;
@@ -66,7 +66,7 @@ class Mover {
         await this.#client.query("COMMIT");
         this.acknowledged += 1;
       } catch (error) {
-        // Refused: nothing has happened.
+        // These codes guarantee that the transaction was not applied.
         const isRefused = ["40001", "40P01", "25006"].includes(
           `${(error as { code?: string }).code}`,
         );
@@ -79,7 +79,7 @@ class Mover {
   }
 }
 
-it("SQ-12 SQ-14 SQ-15 money moves whole while leaders are killed, and comes back with a backup", async () => {
+it("SQ-12 SQ-14 SQ-15 transfers stay atomic while leaders are killed, and survive a backup and restore", async () => {
   const setup = await leading();
   await setup.query("CREATE TABLE accounts (id int PRIMARY KEY, balance int NOT NULL)");
   await setup.query("CREATE TABLE moves (mover int PRIMARY KEY, n int NOT NULL DEFAULT 0)");
@@ -135,7 +135,7 @@ it("SQ-12 SQ-14 SQ-15 money moves whole while leaders are killed, and comes back
   await restored.kill("SIGTERM");
 });
 
-it("SQ-12 of clients at all nodes who add to one row, every one counts", async () => {
+it("SQ-12 loses no increment of one row by clients on all nodes", async () => {
   const setup = await leading();
   await setup.query("CREATE TABLE counter (id int PRIMARY KEY, n int NOT NULL)");
   await setup.query("INSERT INTO counter VALUES (1, 0)");
@@ -159,7 +159,7 @@ it("SQ-12 of clients at all nodes who add to one row, every one counts", async (
   await Promise.all([setup, ...clients].map((client) => client.end()));
 });
 
-it("SQ-13 a row is not deleted while another client refers to it", async () => {
+it("SQ-13 does not delete a row while another client inserts a reference to it", async () => {
   const setup = await leading();
   await setup.query("CREATE TABLE owners (id int PRIMARY KEY)");
   await setup.query("CREATE TABLE things (owner int REFERENCES owners)");
@@ -179,7 +179,7 @@ it("SQ-13 a row is not deleted while another client refers to it", async () => {
   await Promise.all([setup, one, other].map((client) => client.end()));
 });
 
-it("SQ-13 of clients who insert the same key at once, one succeeds", async () => {
+it("SQ-13 exactly one of several concurrent inserts of the same key succeeds", async () => {
   const setup = await leading();
   await setup.query("CREATE TABLE names (id int, name text UNIQUE)");
   const clients = await Promise.all([1, 2, 3, 4].map(leading));

@@ -30,8 +30,8 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-describe("a start that cannot be", () => {
-  it("a second process on one data directory is refused and says why (FC-041)", async () => {
+describe("a failed start", () => {
+  it("a second process on the same data directory is refused with the reason (FC-041)", async () => {
     const first = await start("locked");
     const second = await runNornicd([], free("locked"));
     expect(second.code).toBe(1);
@@ -42,7 +42,7 @@ describe("a start that cannot be", () => {
     expect((await first.kill("SIGTERM")).code).toBe(0);
   });
 
-  it("a taken port ends the start and names the setting (FC-163)", async () => {
+  it("a port in use fails the start, and the error names the setting (FC-163)", async () => {
     const holder = createServer().listen(0, "127.0.0.1");
     await once(holder, "listening");
     const { port } = holder.address() as { port: number };
@@ -58,7 +58,7 @@ describe("a start that cannot be", () => {
     expect((await next.kill("SIGTERM")).code).toBe(0);
   });
 
-  it("ten wrong settings are ten lines and exit 78, each with what is allowed (FC-159, FC-160)", async () => {
+  it("ten invalid settings give ten lines with the allowed values, and exit code 78 (FC-159, FC-160)", async () => {
     const ended = await runNornicd([], {
       NORNICDB_DATA_DIR: at("never"),
       NORNICDB_HTTP_ADDR: "127.0.0.1:notaport",
@@ -81,7 +81,7 @@ describe("a start that cannot be", () => {
     );
   });
 
-  it("a mode and a flag that it does not know are refused", async () => {
+  it("an unknown mode and an unknown flag are rejected", async () => {
     const mode = await runNornicd(["--mode", "multi_regions"], free("mode"));
     expect(mode.code).toBe(78);
     expect(mode.err).toContain("--mode: must be one of");
@@ -90,7 +90,7 @@ describe("a start that cannot be", () => {
     expect(flag.err).toContain("--data-dir");
   });
 
-  it("plain access from other machines is a warning that names the way out (FC-165)", async () => {
+  it("unprotected remote access logs a warning with the remedy (FC-165)", async () => {
     const server = await start("open", { NORNICDB_HTTP_ADDR: "0.0.0.0:0" });
     const warnings = server
       .log()
@@ -102,8 +102,8 @@ describe("a start that cannot be", () => {
   });
 });
 
-describe("settings in force", () => {
-  it("config show tells each value and where it is from, and no secret (FC-162, FC-172)", async () => {
+describe("effective settings", () => {
+  it("config show prints each value and its source, and no secret (FC-162, FC-172)", async () => {
     const ended = await runNornicd(["--node-id", "flagged", "config", "show", "--origin"], {
       ...free("show"),
       NORNICDB_AUTH: "neo:hunter22",
@@ -118,8 +118,8 @@ describe("settings in force", () => {
   });
 });
 
-describe("an error that nobody expected", () => {
-  it("ends the process with 70, and the next start has every acknowledged write (FC-181)", async () => {
+describe("an uncaught exception", () => {
+  it("exits with 70, and the next start has every acknowledged write (FC-181)", async () => {
     const surprise = at("surprise.mjs");
     const lines = [
       'import { isMainThread } from "node:worker_threads";',
@@ -136,8 +136,8 @@ describe("an error that nobody expected", () => {
   });
 });
 
-describe("output that nobody reads", () => {
-  it("ends the lines, not the process: a node serves on after `nornicd | head -1`", async () => {
+describe("a closed output pipe", () => {
+  it("does not stop the process: a node keeps serving after `nornicd | head -1`", async () => {
     const node = spawn(process.execPath, [NORNICD], {
       env: { ...process.env, ...free("unread"), NORNICDB_BOLT_ENABLED: "false" },
       stdio: ["ignore", "pipe", "pipe"],
@@ -160,9 +160,9 @@ describe("output that nobody reads", () => {
   });
 });
 
-describe("a stop", () => {
+describe("shutdown", () => {
   it.each(["SIGTERM", "SIGINT"] as const)(
-    "%s answers the request under way, flushes and exits 0 (FC-156, FC-190)",
+    "%s completes the in-flight request, flushes and exits with 0 (FC-156, FC-190)",
     async (signal) => {
       const server = await start(`stop-${signal}`);
       const { hostname, port } = new URL(server.url);
@@ -184,7 +184,7 @@ describe("a stop", () => {
     },
   );
 
-  it("under load every acknowledged write is there after SIGTERM, and the rest has an honest answer (FC-156, FC-190)", async () => {
+  it("SIGTERM under load keeps every acknowledged write, and reports an accurate outcome for the rest (FC-156, FC-190)", async () => {
     const server = await start("loaded");
     const acknowledged: string[] = [];
     const write = async (writer: number) => {
@@ -213,7 +213,7 @@ describe("a stop", () => {
     await again.kill("SIGTERM");
   });
 
-  it("standard output holds the one line that says where it serves, and nothing else", async () => {
+  it("standard output has only the line with the listen addresses", async () => {
     const child = spawn(process.execPath, [NORNICD], {
       stdio: ["ignore", "pipe", "pipe"],
       env: {

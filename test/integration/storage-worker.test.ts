@@ -18,7 +18,7 @@ let folder: string;
 let made = 0;
 
 beforeAll(async () => {
-  // Workers are started from JavaScript files: these tests need a build.
+  // Workers start from JavaScript files, so these tests need a build.
   room = await import(new URL("../../dist/lib/storage.js", import.meta.url).href);
   folder = mkdtempSync(join(tmpdir(), "storage-worker-"));
 });
@@ -64,7 +64,7 @@ describe.each([
   );
 });
 
-test("MR-21 MR-25 a region in threads tells, lists, survives and is copied as one without", async () => {
+test("MR-21 MR-25 a region store on worker threads exports changes, lists conflicts, reopens and snapshots like an in-process one", async () => {
   const [eu, us] = (["eu", "us"] as const).map((name) => parseRegionId(name) as RegionId) as [
     RegionId,
     RegionId,
@@ -120,7 +120,7 @@ test("MR-21 MR-25 a region in threads tells, lists, survives and is copied as on
   await copy.destroy();
 });
 
-test("ST-30 another thread's state machine client sees and does the same as the storage", async () => {
+test("ST-30 a state machine client on another thread behaves like the storage itself", async () => {
   const { machine: storage, destroy } = await open();
   const source = storage as typeof storage & import("../../pkg/api/storage.js").WriterPortSource;
   const remote = room.connectStateMachine(source.writerPort());
@@ -137,7 +137,7 @@ test("ST-30 another thread's state machine client sees and does the same as the 
   await destroy();
 });
 
-test("ST-31 a file that cannot be used fails the start with its reason", async () => {
+test("ST-31 an unusable file fails the start with the cause", async () => {
   const path = newPath();
   const first = await room.openSqliteStorage({ path, threads: "worker", clusterId: "one" });
   await first.close();
@@ -146,7 +146,7 @@ test("ST-31 a file that cannot be used fails the start with its reason", async (
   ).rejects.toMatchObject({ code: "STORAGE_FAILED", message: expect.stringContaining('"one"') });
 });
 
-test("ST-32 a long scan holds up neither writing nor point reads", async () => {
+test("ST-32 a long scan blocks neither writes nor point reads", async () => {
   const { machine: storage, destroy } = await open();
   const log = new Entries();
   for (let batch = 0; batch < 40; batch += 1) {
@@ -172,7 +172,7 @@ test("ST-32 a long scan holds up neither writing nor point reads", async () => {
   await destroy();
 });
 
-test("ST-33 when a thread dies every call fails and the owner is told (FC-191)", async () => {
+test("ST-33 when a thread dies, every call fails and the owner is notified (FC-191)", async () => {
   const failed = deferred<Error>();
   const storage = await room.openSqliteStorage({
     path: newPath(),
@@ -182,9 +182,9 @@ test("ST-33 when a thread dies every call fails and the owner is told (FC-191)",
   const source = storage as typeof storage & import("../../pkg/api/storage.js").WriterPortSource;
   const remote = room.connectStateMachine(source.writerPort());
   await remote.getWALPosition();
-  // Our own threads never send this; it stands for a mistake that ends the thread.
+  // No real caller sends null; it simulates a bug that crashes the thread.
   source.writerPort().postMessage(null);
-  // Calls that were under way may still be answered; from some call on none is.
+  // In-flight calls may still succeed; after the first failure, every call fails.
   let refused: unknown;
   for (let tries = 0; refused === undefined && tries < 10_000; tries += 1) {
     refused = await Promise.resolve(remote.flush()).then(
@@ -201,7 +201,7 @@ test("ST-33 when a thread dies every call fails and the owner is told (FC-191)",
 
 const roomUrl = new URL("../../dist/lib/storage.js", import.meta.url).href;
 
-/** A process that has the file open until it is killed. */
+/** Starts a process that keeps the file open until it is killed. */
 async function openElsewhere(path: string): Promise<ChildProcess> {
   const program = `
     const { openSqliteStorage } = await import(${JSON.stringify(roomUrl)});
@@ -218,9 +218,9 @@ async function openElsewhere(path: string): Promise<ChildProcess> {
   return child;
 }
 
-describe("ST-34 one opener a file, also among processes", () => {
+describe("ST-34 the file lock is exclusive across processes", () => {
   test.each(["single", "worker"] as const)(
-    "ST-34 while another process has it open, %s is refused with its pid; once that was killed it opens (FC-041)",
+    "ST-34 %s is refused with the pid of the process that holds the lock, and opens once that process is killed (FC-041)",
     async (threads) => {
       const path = newPath();
       mkdirSync(dirname(path), { recursive: true });
@@ -242,7 +242,7 @@ describe("ST-34 one opener a file, also among processes", () => {
     },
   );
 
-  test("ST-34 threads that fail to start let go of the file (FC-041)", async () => {
+  test("ST-34 threads that fail to start release the file lock (FC-041)", async () => {
     const path = newPath();
     const openFor = (clusterId: string) =>
       room.openSqliteStorage({ path, threads: "worker", clusterId });

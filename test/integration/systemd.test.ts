@@ -10,7 +10,10 @@ import { until } from "../harness/until.js";
 const PAGE = "docs/operations/deploy.md";
 const OPTIONS = requires("namespaces", "cgroup2", "systemd", "ip", "curl", "openssl");
 const NODE = "https://127.0.0.1:7474";
-/** In tenths of what `systemd-analyze security` says: 0 is closed, 100 wide open. */
+/**
+ * The exposure score of `systemd-analyze security`, times ten: 0 is fully sandboxed, 100
+ * unrestricted.
+ */
 const EXPOSURE_MAX = 15;
 
 describe(`${PAGE}: the unit under systemd`, OPTIONS, () => {
@@ -36,7 +39,7 @@ describe(`${PAGE}: the unit under systemd`, OPTIONS, () => {
   });
   afterAll(() => machine?.[Symbol.asyncDispose]());
 
-  it("starts a node with the commands of the page, as its own user, without errors", async () => {
+  it("starts a node with the page's commands, as a dedicated user, without errors", async () => {
     const page = readFileSync(path.join(ROOT, PAGE), "utf8");
     const install = codeBlocks(page).find(({ text }) => text.includes("systemctl enable"));
     const [program, ...commands] = install?.text.split("\n") ?? [];
@@ -60,20 +63,20 @@ describe(`${PAGE}: the unit under systemd`, OPTIONS, () => {
     expect(await run("journalctl -u nornicd -o cat")).not.toContain('"level":"error"');
   });
 
-  it("has no mistakes and leaves little open", async () => {
+  it("passes verification and has a low exposure score", async () => {
     const unit = "/etc/systemd/system/nornicd.service";
     expect(await run(`systemd-analyze verify ${unit} 2>&1`)).toBe("");
     await run(`systemd-analyze security --offline=true --threshold=${EXPOSURE_MAX} ${unit}`);
   });
 
-  it("reads certificates again on reload", async () => {
+  it("reloads certificates", async () => {
     expect(await shown()).toContain("first");
     await certify("second");
     await run("systemctl reload nornicd");
     await until("the new one is shown", async () => (await shown()).includes("second"));
   });
 
-  it("starts a node again that was killed, with its data", async () => {
+  it("restarts a killed node with its data", async () => {
     await run("systemctl kill --signal=SIGKILL --kill-whom=main nornicd");
     await until("it was started again", async () =>
       (await run("systemctl show --property NRestarts nornicd")).includes("=1"),
@@ -81,7 +84,7 @@ describe(`${PAGE}: the unit under systemd`, OPTIONS, () => {
     await until("it has the data", () => call("/nodes/kept"));
   });
 
-  it("stops it in order", async () => {
+  it("stops the node gracefully", async () => {
     await run("systemctl stop nornicd");
     const ended = await run("systemctl show --property Result,ExecMainStatus nornicd");
     expect(ended.trim().split("\n").sort()).toEqual(["ExecMainStatus=0", "Result=success"]);

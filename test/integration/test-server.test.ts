@@ -14,7 +14,7 @@ type Testing = typeof import("../../cmd/testing/index.js");
 
 const { startTestServer } = (await import(path.join(ROOT, "dist/lib/testing.js"))) as Testing;
 
-/** Of its own, as other tests start servers too. */
+/** A private temporary directory, because other tests start servers concurrently. */
 const temporary = mkdtempSync(path.join(tmpdir(), "test-server-"));
 process.env.TMPDIR = temporary;
 afterAll(() => rmSync(temporary, { recursive: true }));
@@ -27,7 +27,7 @@ const names = async (driver: Driver) => {
   return records.map((record) => record.get("name") as string);
 };
 
-it("a test server is filled, answers the official driver, and leaves nothing", async () => {
+it("a test server is seeded, serves the official driver, and cleans up", async () => {
   const server = await startTestServer({
     cypher: ["CREATE (:Person {name: 'Ada'})", "CREATE (:Person {name: 'Alan'})"],
   });
@@ -51,7 +51,7 @@ it("a test server is filled, answers the official driver, and leaves nothing", a
   expect(folders()).toEqual([]);
 });
 
-it("the same from a program in CommonJS", async () => {
+it("a test server works from a CommonJS program", async () => {
   const require = createRequire(import.meta.url);
   const testing = require(path.join(ROOT, "dist/lib/testing.cjs")) as Testing;
   const server = await testing.startTestServer();
@@ -59,7 +59,7 @@ it("the same from a program in CommonJS", async () => {
   await server.close();
 });
 
-it("a test cluster goes on when its leader is killed or cut off, and nothing is lost", async () => {
+it("a test cluster loses no write when its leader is killed or partitioned", async () => {
   const cluster = await startTestServer({ nodes: 3, cypher: ["CREATE (:Counter {n: 0})"] });
   const driver = neo4j.driver(cluster.bolt, undefined, { disableLosslessIntegers: true });
   let written = 0;
@@ -70,7 +70,7 @@ it("a test cluster goes on when its leader is killed or cut off, and nothing is 
       session.executeWrite((tx) => tx.run("MATCH (c:Counter) SET c.n = c.n + 1"), {
         metadata: { requestId },
       });
-    // Cut off in the middle, a leader cannot say whether it took effect: it is repeated.
+    // A partition during the write leaves its outcome unknown, so retry once.
     await work().catch(work);
     await session.close();
     written += 1;
@@ -95,7 +95,7 @@ it("a test cluster goes on when its leader is killed or cut off, and nothing is 
   expect(folders()).toEqual([]);
 });
 
-it("a cluster with a folder goes on with what it had", async () => {
+it("a cluster with a data directory restarts with its data", async () => {
   const dataDir = mkdtempSync(path.join(tmpdir(), "kept-"));
   const [first, second] = [{ cypher: ["CREATE (:Kept)"] }, {}];
   for (const more of [first, second]) {
@@ -120,7 +120,7 @@ it("a cluster starts from a snapshot, and its first node can be restarted", asyn
   );
 });
 
-it("from a shell it prints its addresses, and Ctrl-C ends it", async () => {
+it("from a shell, the server prints its addresses and stops on Ctrl-C", async () => {
   const dataDir = mkdtempSync(path.join(tmpdir(), "test-server-"));
   const program = path.join(ROOT, "dist/cmd/testing/main.js");
   const serve = async (args: readonly string[], use: (http: string) => Promise<void>) => {

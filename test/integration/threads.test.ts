@@ -5,9 +5,12 @@ import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, it } from "vitest";
 import { runNode } from "../harness/run-program.js";
 
-/** How long one side is kept busy without a pause. */
+/** How long the other thread is kept continuously busy. */
 const BUSY_MS = 5_000;
-/** A loop that waits for the busy side stands for all of that time; other work costs less of it. */
+/**
+ * An event loop blocked by the busy thread stalls for all of `BUSY_MS`; ordinary load stalls it for
+ * less than half.
+ */
 const STALL_MS = BUSY_MS / 2;
 const application = fileURLToPath(
   new URL("../harness/workloads/busy-application.mjs", import.meta.url),
@@ -27,22 +30,22 @@ async function run(what: string, threads = "worker"): Promise<Report> {
   return JSON.parse(ended.out) as Report;
 }
 
-/** The delay of one thread while another is kept busy is what these two are about. */
+/** These tests measure the event loop delay of one thread while another is busy. */
 describe("the replication thread", () => {
-  it("WI-3 goes on while the application computes (FC-178)", async () => {
+  it("WI-3 is not blocked by a CPU-bound application (FC-178)", async () => {
     const { longestMs, loopDelay } = await run("main");
     expect(longestMs).toBeGreaterThanOrEqual(BUSY_MS);
     expect(loopDelay.maxMs).toBeLessThan(STALL_MS);
   });
 
-  it("WI-3 goes on while the SQLite writer is busy with one command (FC-060, FC-178)", async () => {
+  it("WI-3 is not blocked by a long command in the SQLite writer (FC-060, FC-178)", async () => {
     const { longestMs, loopDelay } = await run("writer");
     expect(longestMs).toBeGreaterThanOrEqual(BUSY_MS);
     expect(loopDelay.maxMs).toBeLessThan(STALL_MS);
   });
 });
 
-it("WI-9 replication beside the application goes on while the SQLite writer is busy with one command (FC-060)", async () => {
+it("WI-9 replication on the application's thread is not blocked by a long command in the SQLite writer (FC-060)", async () => {
   const { longestMs, loopDelay } = await run("writer", "storage");
   expect(longestMs).toBeGreaterThanOrEqual(BUSY_MS);
   expect(loopDelay.maxMs).toBeLessThan(STALL_MS);

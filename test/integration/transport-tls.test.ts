@@ -42,7 +42,7 @@ async function untilRejected(peer: TransportPeer, reason: string): Promise<PeerS
 }
 
 describe("mutual TLS between two processes", () => {
-  it("TR-30 certificates of the cluster's authority let both in, without any secret (FC-168)", async () => {
+  it("TR-30 certificates from the cluster's CA authenticate both sides without a secret (FC-168)", async () => {
     const server = await start({ nodeId: "b", tls: b });
     const client = await start({ nodeId: "a", tls: a });
     await client.connect(server.port, "b");
@@ -51,7 +51,7 @@ describe("mutual TLS between two processes", () => {
     expect((await server.state()).rejected).toEqual({});
   });
 
-  it("TR-30 a name that binds node and cluster fits only both (FC-170)", async () => {
+  it("TR-30 a certificate bound to a node and a cluster is valid only if both match (FC-170)", async () => {
     const bound = await issueCertificate(ours, "b", "nornic://c1/b");
     const server = await start({ nodeId: "b", tls: bound });
     const client = await start({
@@ -72,7 +72,7 @@ describe("mutual TLS between two processes", () => {
     expect(count(await other.state(), "wrong_certificate")).toBeGreaterThan(0);
   });
 
-  it("TR-30 a valid certificate of another node is refused and named on both sides (FC-170)", async () => {
+  it("TR-30 another node's valid certificate is rejected, and both sides report it (FC-170)", async () => {
     const server = await start({ nodeId: "b", tls: b });
     const client = await start({ nodeId: "c", tls: a });
     await client.connect(server.port, "b");
@@ -84,7 +84,7 @@ describe("mutual TLS between two processes", () => {
     expect(count(await client.state(), "wrong_certificate")).toBeGreaterThan(0);
   });
 
-  it("TR-30 the dialler too checks for whom the certificate is (FC-170)", async () => {
+  it("TR-30 the dialing side also checks the certificate's identity (FC-170)", async () => {
     const server = await start({ nodeId: "b", tls: a });
     const client = await start({ nodeId: "a", tls: a });
     await client.connect(server.port, "b");
@@ -95,7 +95,7 @@ describe("mutual TLS between two processes", () => {
     ).toBeGreaterThan(0);
   });
 
-  it("TR-30 a server of another authority is refused by the dialler, and hears of it", async () => {
+  it("TR-30 the dialing side rejects a server from another CA, and the server learns of it", async () => {
     const server = await start({ nodeId: "b", tls: await issueCertificate(foreign, "b") });
     const client = await start({ nodeId: "a", tls: a });
     await client.connect(server.port, "b");
@@ -107,7 +107,7 @@ describe("mutual TLS between two processes", () => {
   });
 
   it.each(["of another authority", "that signed itself"])(
-    "TR-30 a client certificate %s is refused and named on both sides",
+    "TR-30 a client certificate %s is rejected, and both sides report it",
     async (kind) => {
       const server = await start({ nodeId: "b", tls: b });
       const own = await makeAuthority("a");
@@ -125,7 +125,7 @@ describe("mutual TLS between two processes", () => {
     },
   );
 
-  it("TR-30 a client without certificate is refused and named on both sides (FC-168)", async () => {
+  it("TR-30 a client without a certificate is rejected, and both sides report it (FC-168)", async () => {
     const server = await start({ nodeId: "b", tls: b });
     const client = await start({ nodeId: "a", tls: { ...a, certificate: "", key: "" } });
     await client.connect(server.port, "b");
@@ -135,7 +135,7 @@ describe("mutual TLS between two processes", () => {
     expect((await untilRejected(server, "tls")).handled).toBe(0);
   });
 
-  it("TR-30 a plain client is refused by a TLS server, a TLS client by a plain one (FC-165)", async () => {
+  it("TR-30 a TLS server rejects a plaintext client, and a plaintext server a TLS client (FC-165)", async () => {
     const secret = Buffer.alloc(32, 5);
     const covered = await start({ nodeId: "b", tls: b, secret });
     const plain = await start({ nodeId: "a", secret });
@@ -153,7 +153,7 @@ describe("mutual TLS between two processes", () => {
     expect((await untilRejected(bare, "bad_frame")).handled).toBe(0);
   });
 
-  it("TR-38 new certificates hold for new links, open ones stay; unusable ones change nothing", async () => {
+  it("TR-38 reloaded certificates apply to new connections only, and invalid ones are ignored", async () => {
     const server = await start({ nodeId: "b", tls: b });
     const client = await start({ nodeId: "a", tls: a });
     await client.connect(server.port, "b");
@@ -174,8 +174,8 @@ describe("mutual TLS between two processes", () => {
   });
 });
 
-describe("a port that speaks something else", () => {
-  it("TR-33 a socket that says nothing, and one that talks HTTP, are given up by name (FC-139)", async () => {
+describe("a port that speaks another protocol", () => {
+  it("TR-33 a silent socket and an HTTP server each fail with a named reason (FC-139)", async () => {
     const server = await start({ nodeId: "b", secret: Buffer.alloc(32, 5) });
     const mute = connect(server.port, "127.0.0.1");
     mute.on("error", () => {});

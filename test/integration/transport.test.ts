@@ -45,7 +45,7 @@ async function pair(options: PeerOptions) {
 const rejections = (states: readonly PeerState[], reason: string) =>
   states.reduce((sum, { rejected }) => sum + (rejected[reason] ?? 0), 0);
 
-/** Nothing that the peer did not send was handled, and nothing that it sent was handled twice. */
+/** Checks that every handled message was sent by the peer, and that none was handled twice. */
 function expectUnharmed(state: PeerState): void {
   expect(state).toMatchObject({ handledTwice: 0, malformed: 0, unknown: 0 });
 }
@@ -55,7 +55,7 @@ describe("two processes", () => {
     ["sealed", sealed],
     ["open", open],
   ])(
-    "TR-20 thousands of calls in flight, answered in random order, each reach their caller: %s",
+    "TR-20 matches out-of-order responses to thousands of in-flight requests: %s",
     async (_, options) => {
       const { a, b } = await pair(options);
       const burst = { count: 8000, inFlight: 4000, waitMs: 20, timeoutMs: 60_000 };
@@ -65,7 +65,7 @@ describe("two processes", () => {
     },
   );
 
-  it("TR-1 a link fed a byte at a time works as any other (FC-131)", async () => {
+  it("TR-1 works when data arrives one byte at a time (FC-131)", async () => {
     const { a, b, proxy } = await pair(sealed);
     proxy.rates = { trickle: 1000 };
     const result = await a.burst({ count: 100, inFlight: 10, size: 500, timeoutMs: 60_000 });
@@ -74,7 +74,7 @@ describe("two processes", () => {
     expectUnharmed(await b.state());
   });
 
-  it("TR-24 urgent calls are answered while 64 pieces of 1 MiB cross the bulk lane (FC-027, FC-178)", async () => {
+  it("TR-24 answers urgent requests while 64 chunks of 1 MiB cross the bulk lane (FC-027, FC-178)", async () => {
     const { a } = await pair({ ...sealed, limits: {} });
     const bulk = a.burst({
       count: 64,
@@ -90,11 +90,11 @@ describe("two processes", () => {
   });
 });
 
-describe("tampering with sealed links", () => {
+describe("tampering with authenticated links", () => {
   const detected: Fault[] = ["drop", "duplicate", "reorder", "corrupt", "replay", "reflect"];
 
   it.each(detected)(
-    "TR-35 %s: found each time, once; nothing of it is handled or answered (FC-140, FC-174)",
+    "TR-35 %s: is detected exactly once each time, and the frame is neither handled nor answered (FC-140, FC-174)",
     async (fault) => {
       const { a, b, proxy } = await pair(sealed);
       for (let round = 1; round <= 8; round++) {
@@ -115,7 +115,7 @@ describe("tampering with sealed links", () => {
     },
   );
 
-  it("TR-35 all faults at once, also in handshakes: no wrong answer, and the link recovers", async () => {
+  it("TR-35 all faults at once, also in handshakes: no response is wrong, and the link recovers", async () => {
     const { a, b, proxy } = await pair(sealed);
     proxy.graceFrames = 0;
     proxy.rates = {
@@ -145,8 +145,8 @@ describe("tampering with sealed links", () => {
   });
 });
 
-describe("faults on open links", () => {
-  it("TR-14 a frame that is no JSON closes the link; no part of it is used (FC-140)", async () => {
+describe("faults on unauthenticated links", () => {
+  it("TR-14 a frame with invalid JSON closes the link and is discarded (FC-140)", async () => {
     const { a, b, proxy } = await pair(open);
     proxy.corruptByte = () => 0;
     proxy.rates = { corrupt: 10 };
@@ -160,7 +160,7 @@ describe("faults on open links", () => {
     await expectRecovery(a, proxy);
   });
 
-  it("TR-22 frames lost, late, cut or swapped: every call ends, none with another's answer", async () => {
+  it("TR-22 with lost, delayed, truncated or reordered frames, every call settles and none gets another's response", async () => {
     const { a, b, proxy } = await pair(open);
     const rates = { drop: 5, delay: 20, reorder: 20, trickle: 2 };
     const burst = { count: 2000, inFlight: 50, timeoutMs: 300 };
@@ -181,7 +181,7 @@ describe("faults on open links", () => {
   });
 });
 
-describe("hostile bytes on a real socket", () => {
+describe("malformed input on a real socket", () => {
   const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
   const body = (text: string) => {
     const bytes = Buffer.alloc(4 + Buffer.byteLength(text));
@@ -194,7 +194,10 @@ describe("hostile bytes on a real socket", () => {
     bytes.writeUInt32BE(length);
     return bytes;
   };
-  /** Greets as an open node does, so that what follows reaches the codec of requests. */
+  /**
+   * The handshake of an unauthenticated node, so that the following bytes reach the request
+   * decoder.
+   */
   const greeting = Buffer.concat([
     encodeFrame({
       type: MessageType.hello,
@@ -225,7 +228,7 @@ describe("hostile bytes on a real socket", () => {
     ["no JSON", body("GET / HTTP/1.1")],
     ["a request without id", body('{"t":36,"p":{"n":1}}')],
   ])(
-    "TR-2 %s closes the connection, counted; the node goes on (FC-132, FC-175, FC-189)",
+    "TR-2 %s closes the connection and is counted; the node keeps running (FC-132, FC-175, FC-189)",
     async (_, bytes) => {
       const b = await start({ ...open, nodeId: "b", limits });
       const before = await b.state();
@@ -250,7 +253,7 @@ describe("hostile bytes on a real socket", () => {
   );
 });
 
-describe("who is at the other end", () => {
+describe("peer identity", () => {
   it.each([
     ["another cluster", { clusterId: "c2" }, "b", "wrong_cluster"],
     ["another secret", { secret: Buffer.alloc(32, 1) }, "b", "wrong_secret"],
@@ -258,7 +261,7 @@ describe("who is at the other end", () => {
     ["another node's address", {}, "z", "wrong_node"],
     ["its own id", { nodeId: "b" }, "b", "self_connection"],
   ] as const)(
-    "TR-30 %s is refused and named on both sides (FC-073, FC-143, FC-168)",
+    "TR-30 %s is rejected, and both sides report it (FC-073, FC-143, FC-168)",
     async (_, more, id, reason) => {
       const b = await start({ ...sealed, nodeId: "b", limits });
       const a = await start({ ...sealed, nodeId: "a", limits, ...more });
@@ -277,7 +280,7 @@ describe("who is at the other end", () => {
     },
   );
 
-  it("TR-36 two processes of one name do not take turns; the older is refused by name", async () => {
+  it("TR-36 of two processes with the same node id, the older is rejected as a duplicate, without flapping", async () => {
     const b = await start({ ...sealed, nodeId: "b", limits });
     const first = await start({ ...sealed, nodeId: "a", limits });
     await first.connect(b.port, "b");

@@ -23,7 +23,7 @@ describe("nornicd --witness", () => {
   });
   afterAll(() => witness.close());
 
-  /** One witness for all cases: each has clusters of its own. */
+  /** All cases share one witness; each uses its own cluster names. */
   async function world(): Promise<ArbiterUnderTest> {
     worlds += 1;
     const prefix = `w${worlds}`;
@@ -50,7 +50,7 @@ describe("nornicd --witness", () => {
     one.run(),
   );
 
-  it(`AR-10 killed at the acknowledgement, ${KILLS} times, it has what it acknowledged`, async () => {
+  it(`AR-10 keeps what it acknowledged when killed right after the acknowledgement, ${KILLS} times`, async () => {
     const arbiter = witness.node("kills", "a");
     for (let kill = 1; kill <= KILLS; kill += 1) {
       await realTime.until(async () => (await arbiter.read().catch(() => null)) !== null);
@@ -63,7 +63,7 @@ describe("nornicd --witness", () => {
     }
   });
 
-  it("AR-25 tells how it is, for probes and for Prometheus", async () => {
+  it("AR-25 serves health probes and Prometheus metrics", async () => {
     await realTime.until(async () =>
       witness
         .node("told", "a")
@@ -85,7 +85,7 @@ describe("nornicd --witness", () => {
     expect((await httpRequest(`${url}/health`, "POST", {})).status).toBe(404);
   });
 
-  it("AR-25 asks for credentials where there are any, but for health", async () => {
+  it("AR-25 requires configured credentials, except for health checks", async () => {
     const guarded = await WitnessProcess.start({ NORNICDB_AUTH: "u:a password" });
     try {
       const { url } = guarded.server;
@@ -103,7 +103,7 @@ describe("nornicd --witness", () => {
     }
   });
 
-  it("AR-25 a second one on the same data is refused; SIGTERM ends it with 0", async () => {
+  it("AR-25 refuses a second process on the same data, and exits with 0 on SIGTERM", async () => {
     const server = witness.server;
     const args = ["--witness", "--data-dir", witness.folder];
     const environment = {
@@ -117,14 +117,14 @@ describe("nornicd --witness", () => {
     await witness.start();
   });
 
-  it("AR-25 a port that others reach needs proof of who calls", async () => {
+  it("AR-25 requires authentication on a port that accepts remote connections", async () => {
     const open = { NORNICDB_CLUSTER_BIND_ADDR: "0.0.0.0:0" };
     const { code, err } = await runNornicd(["--witness", "--data-dir", witness.folder], open);
     expect(code).toBe(78);
     expect(err).toContain("NORNICDB_CLUSTER_SECRET");
   });
 
-  it("AR-22 a damaged record keeps it from starting, and is named", async () => {
+  it("AR-22 refuses to start with a corrupt record, and names it", async () => {
     await witness.kill();
     const file = path.join(witness.folder, "leases", "broken.json");
     writeFileSync(file, '{"format":1}');
@@ -136,7 +136,7 @@ describe("nornicd --witness", () => {
 });
 
 describe("a witness with certificates", () => {
-  it("AR-21 a certificate that is bound to a cluster counts in that one only (FC-170)", async () => {
+  it("AR-21 a certificate bound to a cluster is valid only for that cluster (FC-170)", async () => {
     const authority = await makeAuthority("authority of all pairs");
     const own = await issueCertificate(authority, "witness");
     const folder = mkdtempSync(path.join(tmpdir(), "witness-tls-"));

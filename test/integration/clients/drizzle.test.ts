@@ -41,7 +41,7 @@ const texts = pgTable("texts", {
   tags: text("tags").array().notNull().default([]),
 });
 
-/** Nodes of the graph. */
+/** Graph nodes, exposed as a table. */
 const people = pgTable("Person", { name: text("name"), born: bigint("born", { mode: "number" }) });
 
 const schema = {
@@ -71,10 +71,10 @@ afterAll(async () => {
   await database.close();
 });
 
-/** Drizzle has what the server said as the cause. */
+/** Drizzle wraps the server's error in `cause`. */
 const failure = (cause: object) => ({ cause: expect.objectContaining(cause) });
 
-it("SQ-1 migrates with generated files, once", async () => {
+it("SQ-1 applies generated migrations once", async () => {
   await migrate(db, { migrationsFolder });
   await migrate(db, { migrationsFolder });
   const done = await db.execute(sql`SELECT count(*)::int AS n FROM drizzle.__drizzle_migrations`);
@@ -117,7 +117,7 @@ it("SQ-12 inserts, upserts, updates and reads every type", async () => {
   expect(await changed).toEqual([{ sold: 1n, tags: ["new"] }]);
 });
 
-it("SQ-2 joins, counts and pages, also with the graph", async () => {
+it("SQ-2 joins, counts and paginates tables and the graph", async () => {
   const totals = db
     .select({ name: writers.name, texts: count(texts.id), price: sum(texts.price) })
     .from(writers)
@@ -145,7 +145,7 @@ it("SQ-2 joins, counts and pages, also with the graph", async () => {
   expect(await db.with(late).select({ id: late.writerId }).from(late)).toEqual([{ id: 2 }]);
 });
 
-it("SQ-1 reads rows with those that refer to them", async () => {
+it("SQ-1 reads rows with their relations", async () => {
   const found = await db.query.writers.findMany({
     columns: { name: true },
     with: {
@@ -167,7 +167,7 @@ it("SQ-1 reads rows with those that refer to them", async () => {
   expect(text?.writer).toMatchObject({ name: "Ada", details: { town: "London" } });
 });
 
-it("SQ-13 SQ-14 PW-21 takes transactions back, whole and in parts", async () => {
+it("SQ-13 SQ-14 PW-21 rolls back transactions and savepoints", async () => {
   const twice = db.insert(writers).values({ name: "Ada" });
   const constraint = "writers_name_unique";
   await expect(twice).rejects.toMatchObject(failure({ code: "23505", constraint }));

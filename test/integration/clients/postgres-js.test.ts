@@ -4,7 +4,7 @@ import postgres from "postgres";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
 
-/** Numbers of 64 bits as they are. */
+/** Decodes 64-bit integers as BigInt, without loss of precision. */
 const types = { bigint: postgres.BigInt };
 const open = (url: string) => postgres(url, { max: 4, types, onnotice: () => {} });
 
@@ -19,7 +19,7 @@ afterAll(async () => {
   await database.close();
 });
 
-it("PW-1 SQ-1 makes a schema and keeps every type", async () => {
+it("PW-1 SQ-1 creates a schema and round-trips every type", async () => {
   await sql.begin(async (tx) => {
     await tx`CREATE SCHEMA IF NOT EXISTS lab`;
     await tx`
@@ -58,7 +58,7 @@ it("PW-1 SQ-1 makes a schema and keeps every type", async () => {
   ]);
 });
 
-it("SQ-12 inserts many rows, updates, upserts and reads, many at once", async () => {
+it("SQ-12 inserts in bulk, updates, upserts and runs concurrent queries", async () => {
   const rows = Array.from({ length: 200 }, (_, at) => ({
     place: `place ${at}`,
     depth: at,
@@ -85,7 +85,7 @@ it("SQ-12 inserts many rows, updates, upserts and reads, many at once", async ()
   await sql`
     UPDATE lab.probes SET depth = (new.depth)::int FROM (VALUES ${sql(batch as never)}) AS new (place, depth)
     WHERE probes.place = new.place`;
-  // On few connections: statements wait for each other's answers in the pipe.
+  // With more statements than connections, the client pipelines them.
   const depths = await Promise.all(
     Array.from(
       { length: 50 },
@@ -99,7 +99,7 @@ it("SQ-12 inserts many rows, updates, upserts and reads, many at once", async ()
   expect([...page]).toEqual([["place 199"], ["place 198"]]);
 });
 
-it("SQ-2 joins and counts, also with the graph", async () => {
+it("SQ-2 joins and counts tables and the graph", async () => {
   await sql`INSERT INTO lab.results (probe, value) SELECT id, length(place) FROM lab.probes WHERE depth < 3`;
   const found = await sql`
     SELECT p.place, sum(r.value)::int AS value FROM lab.probes p JOIN lab.results r ON r.probe = p.id
@@ -110,7 +110,7 @@ it("SQ-2 joins and counts, also with the graph", async () => {
   expect([...people]).toEqual([{ name: "Ada", born: 1815n }]);
 });
 
-it("SQ-13 SQ-14 PW-21 takes transactions back, whole and in parts", async () => {
+it("SQ-13 SQ-14 PW-21 rolls back transactions and savepoints", async () => {
   const day = new Date("2024-05-06");
   await expect(sql`INSERT INTO lab.probes ${sql({ place: "Bath", day })}`).rejects.toMatchObject({
     code: "23505",
@@ -135,7 +135,7 @@ it("SQ-13 SQ-14 PW-21 takes transactions back, whole and in parts", async () => 
     return tx`SELECT DISTINCT value FROM lab.results`;
   });
   expect([...kept]).toEqual([{ value: 2 }]);
-  // Statements of one transaction, all sent at once.
+  // Pipelines the statements of one transaction.
   const all = await sql.begin((tx) => [1, 2, 3].map((n) => tx`SELECT ${n}::int AS n`));
   expect(all.map(([row]) => row?.n)).toEqual([1, 2, 3]);
 });

@@ -11,7 +11,10 @@ const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "psql-"));
 let database: Database;
 
-/** Runs a script as a person types it. @returns what psql shows, with what went wrong */
+/**
+ * Runs a script in psql.
+ * @returns the output, including error messages
+ */
 async function psql(script: string, url = database.url): Promise<string> {
   const file = path.join(folder, "script.sql");
   writeFileSync(file, script);
@@ -83,7 +86,7 @@ describe("psql", requires("psql"), () => {
     `);
   });
 
-  it("SQ-11 lists what there is", async () => {
+  it("SQ-11 lists database objects", async () => {
     const commands = ["\\dt books", "\\di books*", "\\dv old", "\\ds *_seq", "\\d books_year"];
     const shown = await psql(commands.join("\n"));
     expect(shown).toMatchInlineSnapshot(`
@@ -133,7 +136,7 @@ describe("psql", requires("psql"), () => {
     expect(copied).toBe('cyd\t{a,"b c"}\ndee\t\\N\n');
   });
 
-  it("PW-1 keeps answers in variables, and turns them into tables", async () => {
+  it("PW-1 stores results in variables, and pivots them into tables", async () => {
     const script = `SELECT max(year) AS last, count(*) AS n FROM books \\gset book_
       \\echo :book_last :book_n
       SELECT a.name, b.year, count(*) FROM books b JOIN authors a ON a.id = author_id GROUP BY 1, 2 ORDER BY 1, 2 \\crosstabview
@@ -174,7 +177,7 @@ describe("psql", requires("psql"), () => {
     expect(shown).toContain("ERROR:  division by zero");
   });
 
-  it("PW-21 goes on after an error inside of a transaction", async () => {
+  it("PW-21 continues after an error inside a transaction", async () => {
     const script = `\\set ON_ERROR_ROLLBACK on
       BEGIN;
       INSERT INTO authors (name) VALUES ('eve');

@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(async () => database?.close());
 
-/** @returns the lines that a program prints */
+/** @returns the lines that the Python program prints */
 async function python(program: string): Promise<readonly string[]> {
   const urls = [database.url, database.followerUrl];
   const { stdout } = await run(PYTHON, ["-c", program, ...urls]);
@@ -139,7 +139,7 @@ describe("psycopg", requires("psycopg"), () => {
     ]);
   });
 
-  it("PW-1 version 3 writes, copies, reads and goes on in a pipeline", async () => {
+  it("PW-1 version 3 writes, copies, reads and uses pipeline mode", async () => {
     expect(await python(NEW)).toEqual([
       "('ada False', datetime.date(1815, 12, 10), Decimal('4.50')) True {'a': [1, None]} True True True True",
       "('ada True', datetime.date(1815, 12, 10), Decimal('4.50')) True {'a': [1, None]} True True True True",

@@ -5,7 +5,7 @@ import { type Database, replicated, startDatabase } from "../../harness/sql-data
 let database: Database;
 let db: Sequelize;
 
-/** As an application has it: two models, one of which belongs to the other. */
+/** Defines two models with a belongs-to association. */
 function define(sequelize: Sequelize, nameLength = 40) {
   const Author = sequelize.define(
     "Author",
@@ -60,7 +60,7 @@ const ADA = {
 };
 
 describe("sequelize", () => {
-  it("PW-1 makes tables, and changes them until they are as the models say", async () => {
+  it("PW-1 creates tables, and alters them to match the models", async () => {
     await db.sync();
     await db.sync({ alter: true });
     models = define(db, 60);
@@ -124,7 +124,7 @@ describe("sequelize", () => {
     expect(await db.query(text, options)).toEqual([{ name: "Bob", rating: "9.75" }]);
   });
 
-  it("PW-1 tells a value that is there from a reference to nothing", async () => {
+  it("PW-1 distinguishes unique violations from foreign key violations", async () => {
     const { Author, Book } = models;
     await expect(Author.create({ name: "ada" })).rejects.toMatchObject({
       name: "SequelizeUniqueConstraintError",
@@ -138,7 +138,7 @@ describe("sequelize", () => {
     });
   });
 
-  it("PW-21 rolls back a transaction, and one inside of another", async () => {
+  it("PW-21 rolls back transactions and nested transactions", async () => {
     const { Author } = models;
     const failing = db.transaction(async (transaction) => {
       await Author.create({ name: "nobody" }, { transaction });

@@ -121,7 +121,7 @@ const open = (url: string, entities: readonly EntitySchema[]) =>
     migrations: [Things1700000000000],
   }).initialize();
 
-/** What a generated migration would hold. */
+/** The statements that a generated migration would contain. */
 async function difference(source: DataSource): Promise<readonly string[]> {
   const { upQueries } = await source.driver.createSchemaBuilder().log();
   return upQueries.map(({ query }) => query);
@@ -137,7 +137,7 @@ afterAll(async () => {
 });
 
 describe("typeorm", () => {
-  it("PW-1 makes tables that need no change", async () => {
+  it("PW-1 creates tables that need no further migration", async () => {
     await db.synchronize();
     expect(await difference(db)).toEqual([]);
   });
@@ -192,7 +192,7 @@ describe("typeorm", () => {
     expect(await db.query(text, [1900])).toEqual([{ name: "Bob", rating: "9.75" }]);
   });
 
-  it("PW-1 tells a value that is there from a reference to nothing", async () => {
+  it("PW-1 distinguishes unique violations from foreign key violations", async () => {
     await expect(db.getRepository("Author").insert({ name: "ada" })).rejects.toMatchObject({
       code: "23505",
       driverError: { table: "authors", detail: "Key (name)=(ada) already exists." },
@@ -206,7 +206,7 @@ describe("typeorm", () => {
     });
   });
 
-  it("PW-21 rolls back a transaction, and one inside of another", async () => {
+  it("PW-21 rolls back transactions and nested transactions", async () => {
     const failing = db.transaction(async (manager) => {
       await manager.insert("Author", { name: "nobody" });
       throw new Error("no");
@@ -226,7 +226,7 @@ describe("typeorm", () => {
     expect(names).toMatchObject([{ name: "outer" }]);
   });
 
-  it("PW-1 migrates, and finds what a changed entity asks for", async () => {
+  it("PW-1 migrates, and generates the migration for a changed entity", async () => {
     await db.runMigrations();
     const runner = db.createQueryRunner();
     const table = await runner.getTable("things");
@@ -259,7 +259,7 @@ describe("typeorm", () => {
     await other.destroy();
   });
 
-  it("PW-1 drops all tables, and leaves the graph", async ({ skip }) => {
+  it("PW-1 drops all tables, and leaves the graph intact", async ({ skip }) => {
     skip(!database.isOurs, "PostgreSQL has no graph");
     await db.dropDatabase();
     expect(await db.query(`SELECT count(*)::int AS people FROM "Person"`)).toEqual([{ people: 2 }]);
