@@ -93,7 +93,7 @@ module.exports = {
     {
       name: "cores-are-pure",
       severity: "error",
-      comment: "A core sees no Node module, no clock, no socket: base, ports and pure leaves only.",
+      comment: "A pure core imports only base/, ports and other pure modules: no Node module, clock or socket.",
       from: { path: "^pkg/replication/(core|[a-z-]+/core)/", pathNot: "\\.test\\.ts$" },
       to: {
         pathNot: [

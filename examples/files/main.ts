@@ -1,5 +1,5 @@
-// An application that keeps a graph in its own process and serves it to Neo4j's drivers: the files
-// below a folder, who contains whom, and how large they are.
+// Embeds a graph and serves it to Neo4j's drivers. The graph holds the files and folders below a
+// directory, with their sizes and CONTAINS edges.
 import { createHash } from "node:crypto";
 import { readdir, stat } from "node:fs/promises";
 import path from "node:path";
@@ -8,7 +8,7 @@ import { openGraph, type PlainOperation } from "../../pkg/api/index.js";
 
 const BATCH = 1000;
 
-/** Paths may be longer than an id. */
+/** Hashes the path, which may exceed the maximum length of an id. */
 const idOf = (file: string) => createHash("sha256").update(file).digest("hex");
 
 function node(file: string, label: string, properties: object): PlainOperation {
@@ -16,7 +16,7 @@ function node(file: string, label: string, properties: object): PlainOperation {
   return { op: "put_node", id: idOf(file), labels: [label], properties: { name, ...properties } };
 }
 
-/** What is in the folder, and in the folders in it. */
+/** Yields the nodes and edges for a folder's contents, recursively. */
 async function* contents(folder: string): AsyncGenerator<PlainOperation> {
   for (const entry of await readdir(folder, { withFileTypes: true })) {
     const file = path.join(folder, entry.name);

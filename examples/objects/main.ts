@@ -17,7 +17,10 @@ Settings come from the environment, as for nornicd: without any, it is one node.
 const LEASE_MS_MAX = 10_000;
 const MEGABYTE = 1024 * 1024;
 
-/** Stands still but for `pass`, so that nobody has to wait; an application takes the real one. */
+/**
+ * A manual clock, so that the example need not wait for leases to expire. An application uses the
+ * system clock.
+ */
 const clock = { nowMs: 0, monotonicMs: () => clock.nowMs, wallMs: () => Date.now() };
 const pass = (ms: number) => {
   clock.nowMs += ms;
@@ -25,7 +28,7 @@ const pass = (ms: number) => {
 
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
-/** What an application puts between its callers and the replicator. */
+/** The application's object API on top of the replicator. */
 class Objects {
   constructor(
     readonly replicator: Replicator,
@@ -38,14 +41,20 @@ class Objects {
     return { index, result };
   }
 
-  /** The bytes travel between the two entries; nobody sees the object before the second. */
+  /**
+   * A real client uploads the data between the two log entries. The object is invisible until
+   * `put_end`.
+   */
   async put(key: string, segment: string, offset: number): Promise<void> {
     const replicas = [{ segment, offset, bytes: MEGABYTE }];
     const { index } = await this.write({ op: "put_start", key, replicas });
     await this.write({ op: "put_end", key, put: index });
   }
 
-  /** Whoever is told where an object lies may read it there for a while. */
+  /**
+   * Looks up an object and grants a lease, which protects it from eviction while the caller reads
+   * it.
+   */
   async get(key: string) {
     const at = await this.replicator.read("LEADER");
     const found = await this.catalogue.getObject(key, at);

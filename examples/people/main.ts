@@ -1,5 +1,5 @@
-// An application with an HTTP interface of its own over a graph in its process: people, whom they
-// know, and whom they may want to know.
+// An HTTP service on an embedded graph: people, their acquaintances, and friend-of-friend
+// suggestions.
 import { createServer, type IncomingMessage } from "node:http";
 import { parseArgs } from "node:util";
 import { type ErrorCode, openGraph, ReplicationError } from "../../pkg/api/index.js";
@@ -70,7 +70,10 @@ async function answer(request: IncomingMessage): Promise<readonly [status: numbe
   return [404, { error: "no such route" }];
 }
 
-/** A failure says what became of the write: the caller is told. */
+/**
+ * Maps an error to a response. The message of a `ReplicationError` states the outcome of the write,
+ * so it is passed on.
+ */
 function failure(error: unknown): readonly [status: number, body: unknown] {
   if (error instanceof ReplicationError)
     return [STATUS[error.code] ?? 503, { error: error.message }];

@@ -18,7 +18,7 @@ export interface WorldEdge {
 
 const TRIES_MAX = 5;
 
-/** The few requests that the example makes. Nothing here is more than `fetch`. */
+/** A minimal HTTP client that uses only `fetch`. */
 export class WorldClient {
   readonly #endpoint: string;
   #bookmark: string | null = null;
@@ -27,7 +27,7 @@ export class WorldClient {
     this.#endpoint = endpoint.replace(/\/$/, "");
   }
 
-  /** @returns how many of the commands changed something; the others found it as they would leave it */
+  /** @returns the number of commands whose outcome is not `unchanged` */
   async write(commands: readonly Command[]): Promise<number> {
     const body = JSON.stringify({ commands });
     const answer = (await this.#ask("POST", "/commands", body)) as {
@@ -44,7 +44,7 @@ export class WorldClient {
     return (await this.#ask("GET", "/counts")) as { nodes: number; edges: number };
   }
 
-  /** All nodes with that label and those properties, over as many pages as it takes. */
+  /** Fetches every page of the nodes with the given label and properties. */
   nodes(label: string, where: Readonly<Record<string, string>> = {}): Promise<WorldNode[]> {
     const query = new URLSearchParams({ label, limit: "1000" });
     for (const [key, value] of Object.entries(where)) {
@@ -68,7 +68,10 @@ export class WorldClient {
     }
   }
 
-  /** Tries again when the server says so; every write here may safely be repeated. */
+  /**
+   * Retries when the response has `Retry-After`. This is safe because every write here is
+   * idempotent.
+   */
   async #ask(method: string, path: string, body?: string): Promise<unknown> {
     const url = new URL(this.#endpoint + path);
     if (method === "GET" && this.#bookmark !== null) url.searchParams.set("after", this.#bookmark);

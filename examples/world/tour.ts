@@ -4,7 +4,7 @@ import { countryId } from "./data.js";
 const name = (node: WorldNode): string => String(node.properties.name);
 const sorted = (names: readonly string[]): string => [...names].sort().join(", ");
 
-/** Answers a few questions from the graph, each with the requests a program would make. */
+/** Runs sample queries over HTTP and prints the results. */
 export async function tour(client: WorldClient, withCities: boolean): Promise<void> {
   const countries = new Map((await client.nodes("Country")).map((node) => [node.id, node]));
   const named = (ids: Iterable<string>) => [...ids].map((id) => name(countries.get(id)!));
@@ -36,7 +36,10 @@ async function neighbours(client: WorldClient, id: string): Promise<readonly str
   return borders.map(({ from, to }) => (from === id ? to : from));
 }
 
-/** Breadth first: each country with the number of borders on the way, without the start. */
+/**
+ * Breadth-first search.
+ * @returns the number of border crossings to each reachable country, excluding the start
+ */
 async function reachable(client: WorldClient, start: string): Promise<Map<string, number>> {
   const found = new Map([[start, 0]]);
   for (const [id, borders] of found) {

@@ -10,7 +10,7 @@ beforeEach(async () => {
 afterEach(() => room.close());
 
 const LONG = "x".repeat(150);
-/** All types that a property holds, several of each, near each other. */
+/** Several adjacent values of every property type. */
 const VALUES = [
   ..."0 1 -1 2 1.0 1.5 -0.0 1e300 9007199254740991 9007199254740992 9007199254740993".split(" "),
   ..."9007199254740992.0 -9007199254740993 (0.0/0.0) (1.0/0.0) (-1.0/0.0) true false".split(" "),
@@ -64,7 +64,7 @@ const create = () => {
   return (id: number) => `(:P {id: ${id}${values.join("")}})`;
 };
 
-it("QU-27 an index changes no row of any answer, whatever the types of the values", async () => {
+it("QU-27 an index changes no query result, for any value type", async () => {
   const nodes = Array.from({ length: 200 }, (_, id) => create()(id));
   await room.rows(`CREATE ${nodes.join(", ")}`);
   const statements = Array.from({ length: Number(process.env.SIM_OPERATIONS ?? 150) }, statement);
@@ -84,7 +84,7 @@ async function planOf(text: string): Promise<string> {
   return `${summary?.plan?.map(({ operator, details }) => `${operator} ${details}`)}`;
 }
 
-it("QU-28 comparisons, prefixes, alternatives, the first rows and parts of an index use it", async () => {
+it("QU-28 uses an index for comparisons, prefixes, disjunctions, top-N queries and parts of a composite key", async () => {
   await room.rows("UNWIND range(1, 2000) AS i CREATE (:P {a: i, b: i % 10, c: -i, s: 'n' + i})");
   for (const on of ["n.a", "n.b, n.c", "n.s"]) await room.rows(`CREATE INDEX FOR (n:P) ON (${on})`);
   const range = "NodeIndexSeekByRange n:P";
@@ -110,7 +110,7 @@ it("QU-28 comparisons, prefixes, alternatives, the first rows and parts of an in
   expect(summary?.plan?.[0]?.rows).toBeLessThan(10);
 });
 
-it("QU-29 a statement can wait until indexes are filled", async () => {
+it("QU-29 a statement can wait for index backfill", async () => {
   await room.close();
   room = await openQueryFixture({ timers: systemTimers });
   await room.rows("UNWIND range(1, 3000) AS i CREATE (:P {a: i})");

@@ -1,3 +1,24 @@
+/**
+ * Sessions and transactions for Cypher and SQL: the layer between the protocol front ends and the
+ * query engines.
+ *
+ * Algorithm: optimistic concurrency control. A statement runs on the node that the client is
+ * connected to, over a read snapshot, and buffers its writes. A commit proposes their net effect as
+ * ordinary storage operations, each guarded by the version that the transaction read. Locks are
+ * local to a node: they turn most conflicts into waits, but only the version checks guarantee
+ * isolation.
+ *
+ * Invariants:
+ * - The log holds effects, never statements, so applying an entry runs no query engine.
+ * - An open transaction never holds the SQLite writer.
+ * - After a conflict, a Cypher transaction is retried with its original time and random seed, and
+ *   fails instead if the records already returned would differ.
+ *
+ * Path of a request: a front end opens a transaction (`Queries`) or a SQL session (`openSql`). The
+ * session waits for the requested log position, runs the statement on a worker thread or in time
+ * slices on its own thread, returns rows in batches, and commits through the replicator.
+ */
+
 export type { Notice } from "../cypher/index.js";
 export {
   ENCODINGS_HINT,

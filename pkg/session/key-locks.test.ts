@@ -4,7 +4,7 @@ import { KeyLocks } from "./key-locks.js";
 
 const LONG_MS = 60_000;
 
-it("QU-5 a thing goes to those who wait in their order, but not to one who has left", async () => {
+it("QU-5 grants a lock in FIFO order, and skips cancelled waiters", async () => {
   const locks = new KeyLocks(systemTimers);
   expect(await locks.acquire(1, ["n:a"], LONG_MS)).toBe("free");
   const second = locks.acquire(2, ["n:a", "n:b"], LONG_MS);
@@ -16,7 +16,7 @@ it("QU-5 a thing goes to those who wait in their order, but not to one who has l
   expect(await locks.acquire(4, ["n:b"], LONG_MS)).toBe("free");
 });
 
-it("QU-5 a circle of those who wait for each other ends at once", async () => {
+it("QU-5 detects a deadlock immediately", async () => {
   const locks = new KeyLocks(systemTimers);
   for (const [owner, key] of [
     [1, "n:a"],
@@ -33,7 +33,7 @@ it("QU-5 a circle of those who wait for each other ends at once", async () => {
   expect(await first).toBe("waited");
 });
 
-it("QU-5 a thing that several share waits for all of them, and goes to one who has it already first", async () => {
+it("QU-5 an exclusive lock waits for all shared holders, and an upgrade goes first", async () => {
   const locks = new KeyLocks(systemTimers);
   expect(await locks.acquire(1, [], LONG_MS, ["n:a"])).toBe("free");
   expect(await locks.acquire(2, [], LONG_MS, ["n:a"])).toBe("free");

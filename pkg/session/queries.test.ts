@@ -11,7 +11,7 @@ afterEach(() => room.close());
 const JSON_ROWS = { kind: "json", jsonFormat: "readable" } as const;
 
 describe("statements", () => {
-  it("QU-1 what a statement creates is one command, and the next one reads it", async () => {
+  it("QU-1 a statement's writes form one command, and are visible to the next statement", async () => {
     await room.rows(
       "CREATE (:Person {name: $name})-[:KNOWS {since: 1840}]->(:Person {name: 'Charles'})",
       {
@@ -24,7 +24,7 @@ describe("statements", () => {
     ).toEqual([["Ada", 1840, "Charles"]]);
   });
 
-  it("QU-1 a statement that fails leaves nothing", async () => {
+  it("QU-1 a failed statement writes nothing", async () => {
     const failing = room.rows("CREATE (n:Thing) WITH n RETURN 1 / 0");
     await expect(failing).rejects.toMatchObject({
       code: "Neo.ClientError.Statement.ArithmeticError",
@@ -33,7 +33,7 @@ describe("statements", () => {
     expect(await room.rows("MATCH (n) RETURN count(n)")).toEqual([[0]]);
   });
 
-  it("QU-2 a transaction sees its own writes, others see them after the commit", async () => {
+  it("QU-2 a transaction reads its own writes, and others see them after the commit", async () => {
     const mine = await room.queries.begin();
     await allRows(await mine.run("CREATE (:Thing {n: 1})", {}, JSON_ROWS));
     expect(await allRows(await mine.run("MATCH (t:Thing) RETURN t.n", {}, JSON_ROWS))).toEqual([
@@ -44,14 +44,14 @@ describe("statements", () => {
     expect(await room.rows("MATCH (t:Thing) RETURN t.n")).toEqual([[1]]);
   });
 
-  it("QU-2 nothing of a transaction that is rolled back remains", async () => {
+  it("QU-2 a rollback discards every write", async () => {
     const mine = await room.queries.begin();
     await allRows(await mine.run("CREATE (:Thing)", {}, JSON_ROWS));
     await mine.rollback();
     expect(await room.rows("MATCH (t) RETURN count(t)")).toEqual([[0]]);
   });
 
-  it("QU-3 a change is a patch: what others write beside it stays", async () => {
+  it("QU-3 an update is a patch that preserves concurrent writes to other properties", async () => {
     await room.rows("CREATE (:Thing {a: 1, b: 1})");
     const mine = await room.queries.begin();
     await allRows(await mine.run("MATCH (t:Thing) SET t.a = 2", {}, JSON_ROWS));
@@ -61,7 +61,7 @@ describe("statements", () => {
     expect(await room.rows("MATCH (t:Thing) RETURN t.a, t.b")).toEqual([[2, 2]]);
   });
 
-  it("QU-4 a transaction whose reads were overtaken is run again, once the client saw nothing else", async () => {
+  it("QU-4 retries a transaction after a write conflict if the rows already returned are unchanged", async () => {
     await room.rows("CREATE (:Counter {n: 0})");
     const mine = await room.queries.begin();
     await mine.run("MATCH (c:Counter) SET c.n = c.n + 1 RETURN c.n", {}, JSON_ROWS);
@@ -71,7 +71,7 @@ describe("statements", () => {
     expect(await room.rows("MATCH (c:Counter) RETURN c.n")).toEqual([[11]]);
   });
 
-  it("QU-4 it is refused as transient when the client has seen what would now differ", async () => {
+  it("QU-4 fails with a transient error if a retry would change rows already returned", async () => {
     await room.rows("CREATE (:Counter {n: 0})");
     const mine = await room.queries.begin();
     await allRows(await mine.run("MATCH (c:Counter) RETURN c.n", {}, JSON_ROWS));
@@ -85,7 +85,7 @@ describe("statements", () => {
   });
 });
 
-describe("many at once", () => {
+describe("concurrency", () => {
   it("QU-5 16 workers claim 100 jobs, each once", async () => {
     await room.rows("UNWIND range(1, 100) AS n CREATE (:Job {n: n, state: 'open'})");
     const claimed: unknown[] = [];
@@ -104,7 +104,7 @@ describe("many at once", () => {
     expect(new Set(claimed).size).toBe(100);
   });
 
-  it("QU-5 clients that add to one counter lose nothing", async () => {
+  it("QU-5 concurrent increments of one counter lose no update", async () => {
     await room.rows("CREATE (:Counter {n: 0})");
     const add = async () => {
       for (let i = 0; i < 10; i += 1) await room.rows("MATCH (c:Counter) SET c.n = c.n + 1");
@@ -113,7 +113,7 @@ describe("many at once", () => {
     expect(await room.rows("MATCH (c:Counter) RETURN c.n")).toEqual([[320]]);
   });
 
-  it("QU-6 clients that MERGE the same things make each once", async () => {
+  it("QU-6 concurrent MERGEs create each entity once", async () => {
     const merge = async () => {
       for (let n = 0; n < 20; n += 1) await room.rows("MERGE (:Thing {n: $n})", { n });
     };
@@ -124,8 +124,8 @@ describe("many at once", () => {
   });
 });
 
-describe("for clients", () => {
-  it("QU-7 CALL IN TRANSACTIONS commits in parts, as a statement of its own", async () => {
+describe("client features", () => {
+  it("QU-7 CALL IN TRANSACTIONS commits in batches, and requires autocommit", async () => {
     await room.rows(
       "UNWIND range(1, 10) AS n CALL (n) { CREATE (:Thing {n: n}) } IN TRANSACTIONS OF 4 ROWS",
     );
@@ -136,7 +136,7 @@ describe("for clients", () => {
     await mine.rollback();
   });
 
-  it("QU-8 procedures tell what the graph holds and what answers", async () => {
+  it("QU-8 procedures describe the graph and the server", async () => {
     await room.rows(
       "CREATE (:Person {name: 'Ada', tags: ['a']})-[:KNOWS {since: 1840}]->(:Person {name: 'B'})",
     );
@@ -161,7 +161,7 @@ describe("for clients", () => {
   });
 });
 
-it("QU-9 values that JSON lacks are stored with their types", async () => {
+it("QU-9 stores values without a JSON equivalent with their types", async () => {
   await room.rows(`CREATE (:Event {day: date('2026-02-03'), whole: 2.0, large: 9007199254740993,
     place: point({latitude: 46.9, longitude: 7.4}), lasts: duration('PT1H')})`);
   const types = ["day", "whole", "large", "place", "lasts"].map((name) => `e.${name} IS :: `);
@@ -174,7 +174,7 @@ it("QU-9 values that JSON lacks are stored with their types", async () => {
 });
 
 describe("indexes and constraints", () => {
-  it("ST-65 QU-10 a unique constraint refuses a second node with the value, by whatever way", async () => {
+  it("ST-65 QU-10 a unique constraint rejects a duplicate on every write path", async () => {
     await room.rows("CREATE CONSTRAINT mail IF NOT EXISTS FOR (p:Person) REQUIRE p.mail IS UNIQUE");
     await room.rows("CREATE CONSTRAINT mail IF NOT EXISTS FOR (p:Person) REQUIRE p.mail IS UNIQUE");
     await room.rows("CREATE (:Person {mail: 'a@b.example'}), (:Person)");
@@ -194,7 +194,7 @@ describe("indexes and constraints", () => {
     await room.rows("CREATE (:Person {mail: 'a@b.example'})");
   });
 
-  it("QU-10 a value moves from one node to another within a command", async () => {
+  it("QU-10 a unique value can move between nodes within one command", async () => {
     await room.rows("CREATE CONSTRAINT key FOR (p:Seat) REQUIRE (p.row, p.seat) IS NODE KEY");
     await room.rows(
       "CREATE (:Seat {row: 1, seat: 1, by: 'a'}), (:Seat {row: 1, seat: 2, by: 'b'})",
@@ -204,14 +204,14 @@ describe("indexes and constraints", () => {
     await expect(room.rows("CREATE (:Seat {row: 1})")).rejects.toThrow("has no seat");
   });
 
-  it("QU-10 a constraint that does not hold yet is refused and names two nodes", async () => {
+  it("QU-10 rejects a constraint that existing data violates, and names two nodes", async () => {
     await room.rows("CREATE (:Person {n: 1}), (:Person {n: 1})");
     const create = room.rows("CREATE CONSTRAINT FOR (p:Person) REQUIRE p.n IS UNIQUE");
     await expect(create).rejects.toThrow("have the same n");
     expect(await room.rows("SHOW CONSTRAINTS YIELD name")).toEqual([]);
   });
 
-  it("QU-26 a constraint over many nodes is made ready beside writes, and names what breaks it", async () => {
+  it("QU-26 builds a constraint over many nodes concurrently with writes, and reports violations", async () => {
     await room.rows("UNWIND range(1, 2500) AS n CREATE (:Part {n: n, m: n % 1250})");
     const entries = room.entries.length;
     await room.rows("CREATE CONSTRAINT n FOR (p:Part) REQUIRE p.n IS NODE KEY");
@@ -230,7 +230,7 @@ describe("indexes and constraints", () => {
     expect(await room.rows("SHOW INDEXES YIELD name")).toEqual([["n"]]);
   });
 
-  it("QU-11 indexes have names, find by one property, and change no answer", async () => {
+  it("QU-11 indexes are named, serve single-property lookups, and change no result", async () => {
     await room.rows("UNWIND range(1, 20) AS n CREATE (:Thing {n: n, m: n % 3})");
     await room.rows("CREATE INDEX by_n IF NOT EXISTS FOR (t:Thing) ON (t.n)");
     await room.rows("CREATE INDEX FOR (t:Thing) ON (t.m)");

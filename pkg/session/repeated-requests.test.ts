@@ -14,7 +14,7 @@ const TAKE = `MATCH (j:Job {state: 'open'}) WITH j ORDER BY j.n LIMIT 1
               SET j.state = 'taken', j.by = $by RETURN j.n AS n`;
 const taken = () => room.rows("MATCH (j:Job {state: 'taken'}) RETURN j.n ORDER BY j.n");
 
-/** As a driver does it: the records come before the commit. */
+/** Fetches the records before the commit, as a driver does. */
 async function take(requestId: string, parameters: JsonObject = { by: "a" }) {
   const format: RowFormat = { kind: "json", jsonFormat: "readable" };
   const transaction = await room.queries.begin({ requestId });
@@ -23,27 +23,27 @@ async function take(requestId: string, parameters: JsonObject = { by: "a" }) {
   return rows;
 }
 
-it("QU-20 a statement that is repeated tells what it did, not what it would do now", async () => {
+it("QU-20 a repeated statement returns its cached result instead of running again", async () => {
   const first = await room.rows(TAKE, { by: "a" }, { requestId: "r" });
   expect(await room.rows(TAKE, { by: "a" }, { requestId: "r" })).toEqual(first);
   expect(await room.rows(TAKE, { by: "a" }, { requestId: "other" })).toEqual([[2]]);
   expect(await taken()).toEqual([[1], [2]]);
 });
 
-it("QU-20 a transaction that is repeated is refused once, and then told again", async () => {
+it("QU-20 a repeated transaction fails once, and its retry returns the cached result", async () => {
   expect(await take("r")).toEqual([[1]]);
   await expect(take("r")).rejects.toMatchObject({ isTransient: true });
   expect(await take("r")).toEqual([[1]]);
   expect(await taken()).toEqual([[1]]);
 });
 
-it("QU-20 also when there is nothing left to do", async () => {
+it("QU-20 returns the cached result even if the repeated statement would write nothing", async () => {
   await room.rows("MATCH (j:Job) WHERE j.n > 1 DELETE j");
   expect(await room.rows(TAKE, { by: "a" }, { requestId: "r" })).toEqual([[1]]);
   expect(await room.rows(TAKE, { by: "a" }, { requestId: "r" })).toEqual([[1]]);
 });
 
-it("QU-20 a request id belongs to its statements and parameters", async () => {
+it("QU-20 a request id is bound to its statements and parameters", async () => {
   await take("r");
   await expect(take("r", { by: "b" })).rejects.toMatchObject({ code: "KEY_REUSED" });
   const other = room.rows("MATCH (j:Job) RETURN count(j)", {}, { requestId: "r" });
@@ -53,7 +53,7 @@ it("QU-20 a request id belongs to its statements and parameters", async () => {
   expect(await room.rows("MATCH (j:Job) RETURN count(j)")).toEqual([[9]]);
 });
 
-it("QU-20 what is too long to be kept is not told as something else", async () => {
+it("QU-20 never returns a different result in place of one too large to cache", async () => {
   const long = `MATCH (j:Job {n: 1}) SET j.seen = coalesce(j.seen, 0) + 1
                 RETURN [n IN range(1, 9999) | n + j.seen] AS all`;
   const [[all]] = (await room.rows(long, {}, { requestId: "r" })) as [[number[]]];
@@ -64,7 +64,7 @@ it("QU-20 what is too long to be kept is not told as something else", async () =
   });
 });
 
-it("QU-20 beside members of an older version transactions may have a name as well", async () => {
+it("QU-20 accepts request ids in a cluster with members of an older version", async () => {
   const older = await openQueryFixture({ level: 1 });
   await older.rows("CREATE (:Job {n: 1})", {}, { requestId: "a" });
   await older.rows("MATCH (j:Job {n: 2}) SET j.n = 3", {}, { requestId: "b" });

@@ -20,7 +20,7 @@ const WORLD = { clock: systemClock, timers: systemTimers };
 const TERMINATED = { code: "Neo.ClientError.Transaction.TransactionTerminated" };
 
 describe("indexes and constraints in a transaction", () => {
-  it("QU-12 all of them take effect, and what is written beside them", async () => {
+  it("QU-12 commit together with the transaction's data writes", async () => {
     const mine = await room.queries.begin();
     await mine.run("CREATE INDEX first FOR (t:Thing) ON (t.a)", {}, JSON_ROWS);
     await mine.run("CREATE (:Thing {a: 1})", {}, JSON_ROWS);
@@ -30,7 +30,7 @@ describe("indexes and constraints in a transaction", () => {
     expect(await room.rows("MATCH (t:Thing) RETURN t.a")).toEqual([[1]]);
   });
 
-  it("QU-12 a name that is taken is refused, unless that is asked for", async () => {
+  it("QU-12 a duplicate name is rejected, except with IF NOT EXISTS", async () => {
     await room.rows("CREATE INDEX first FOR (t:Thing) ON (t.a)");
     const again = room.rows("CREATE CONSTRAINT first FOR (t:Thing) REQUIRE t.b IS UNIQUE");
     await expect(again).rejects.toThrow('already an index or constraint called "first"');
@@ -38,11 +38,11 @@ describe("indexes and constraints in a transaction", () => {
   });
 });
 
-describe("how a transaction ends", () => {
+describe("transaction life cycle", () => {
   beforeEach(() => room.rows("CREATE (:Counter {n: 0})"));
   const add = "MATCH (c:Counter) SET c.n = c.n + 1";
 
-  it("QU-13 an error ends it, and others write what it had written", async () => {
+  it("QU-13 an error aborts the transaction and releases its locks", async () => {
     const mine = await room.queries.begin();
     await mine.run(add, {}, JSON_ROWS);
     await expect(mine.run("RETURN 1 / 0", {}, JSON_ROWS)).rejects.toThrow("zero");
@@ -51,7 +51,7 @@ describe("how a transaction ends", () => {
     expect(await room.rows("MATCH (c:Counter) RETURN c.n")).toEqual([[1]]);
   });
 
-  it("QU-14 a client that goes away while it waits for another one leaves nothing locked", async () => {
+  it("QU-14 a client that disconnects during a lock wait leaves no locks", async () => {
     const first = await room.queries.begin();
     await first.run(add, {}, JSON_ROWS);
     const leaving = new AbortController();
@@ -65,14 +65,14 @@ describe("how a transaction ends", () => {
     expect(await room.rows("MATCH (c:Counter) RETURN c.n")).toEqual([[2]]);
   });
 
-  it("QU-14 its time limit ends what runs", async () => {
+  it("QU-14 the timeout cancels the running statement", async () => {
     const long = "UNWIND range(1, 9999) AS a UNWIND range(1, 9999) AS b RETURN count(a + b)";
     await expect(room.rows(long, {}, { openMsMax: 50 })).rejects.toMatchObject({
       code: "Neo.ClientError.Transaction.TransactionTimedOutClientConfiguration",
     });
   });
 
-  it("QU-17 who has read to the end is told of a record that came since", async () => {
+  it("QU-17 a fully consumed result fails validation if a retry would return another record", async () => {
     const mine = await room.queries.begin();
     expect(await allRows(await mine.run("MATCH (j:Job) RETURN j.n", {}, JSON_ROWS))).toEqual([]);
     await mine.run(add, {}, JSON_ROWS);
@@ -85,7 +85,7 @@ describe("how a transaction ends", () => {
   });
 });
 
-it("QU-15 MERGE finds what a rival has made under a unique value", async () => {
+it("QU-15 MERGE finds the node that a concurrent transaction created with the same unique value", async () => {
   await room.rows("CREATE CONSTRAINT FOR (p:Person) REQUIRE p.mail IS UNIQUE");
   const mine = await room.queries.begin();
   const merge = "MERGE (p:Person {mail: 'a@b.example'}) SET p.seen = true";
@@ -96,7 +96,7 @@ it("QU-15 MERGE finds what a rival has made under a unique value", async () => {
   expect(await room.rows("MATCH (p:Person) RETURN p.name, p.seen")).toEqual([["Ada", true]]);
 });
 
-it("QU-16 a property that is set and removed again keeps two writers apart", async () => {
+it("QU-16 setting and then removing a property serializes two writers", async () => {
   await room.rows("CREATE (:Room {seats: 1})");
   const book = async () => {
     const mine = await room.queries.begin();
@@ -107,7 +107,7 @@ it("QU-16 a property that is set and removed again keeps two writers apart", asy
   };
   const mine = await book();
   const [[id]] = (await room.rows("MATCH (r:Room) RETURN elementId(r)")) as [[string]];
-  // What another node of the cluster commits, whose locks are not these.
+  // Simulates a commit on another cluster node, which bypasses this node's locks.
   await room.write([
     { op: "touch_node", id },
     { op: "put_node", id: "1", labels: ["Guest"] },
@@ -117,7 +117,7 @@ it("QU-16 a property that is set and removed again keeps two writers apart", asy
   expect(await room.rows("MATCH (g:Guest) RETURN count(g)")).toEqual([[1]]);
 });
 
-it("QU-18 parts that were committed before a failure stay, and the error says so", async () => {
+it("QU-18 batches committed before a failure persist, and the error reports them", async () => {
   const failing = room.rows(
     "UNWIND [1, 2, 3, 0] AS n CALL (n) { CREATE (:Thing {n: 6 / n}) } IN TRANSACTIONS OF 2 ROWS",
   );
@@ -128,7 +128,7 @@ it("QU-18 parts that were committed before a failure stay, and the error says so
   expect(await room.rows("MATCH (t:Thing) RETURN count(t)")).toEqual([[2]]);
 });
 
-it("queries that have ended let go of the file, which then is one without others beside it", async () => {
+it("closing the query engine releases the database file and leaves no auxiliary files", async () => {
   const folder = mkdtempSync(join(tmpdir(), "ended-"));
   const storage = await openSqliteStorage({ path: join(folder, "graph.db"), threads: "single" });
   const queries = await openQueries({
@@ -149,7 +149,7 @@ it("queries that have ended let go of the file, which then is one without others
   rmSync(folder, { recursive: true });
 });
 
-it("QU-19 reads that do not say how fresh they must be follow the node's setting", async () => {
+it("QU-19 reads without a consistency level use the node's default", async () => {
   const levels: string[] = [];
   const read = async (level: string) => {
     levels.push(level);

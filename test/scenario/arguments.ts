@@ -1,4 +1,4 @@
-/** What stands behind a command's name: words, and `name=value`. */
+/** The arguments of a script command: positional words and `name=value` options. */
 export class Arguments {
   readonly words: readonly string[];
   readonly #named: ReadonlyMap<string, string>;
@@ -21,7 +21,7 @@ export class Arguments {
     return word;
   }
 
-  /** Names separated by commas. */
+  /** A positional argument as a comma-separated list. */
   list(at: number, what: string): readonly string[] {
     return this.word(at, what).split(",");
   }
@@ -34,18 +34,18 @@ export class Arguments {
   number(name: string, otherwise: number): number {
     const text = this.text(name);
     if (text === undefined) return otherwise;
-    if (!/^\d+$/.test(text)) throw new Error(`${name} must be a whole number`);
+    if (!/^\d+$/.test(text)) throw new Error(`${name} must be an integer`);
     return Number(text);
   }
 
-  /** What nobody has asked for so far. */
+  /** Consumes the options that have not been read yet. */
   rest(): readonly [string, string][] {
     const rest = [...this.#named].filter(([name]) => this.#unread.has(name));
     this.#unread.clear();
     return rest;
   }
 
-  /** @throws Error when something was given that the command does not know */
+  /** @throws Error if the command did not read every option */
   finish(): void {
     const unknown = [...this.#unread];
     if (unknown.length > 0) throw new Error(`unknown: ${unknown.join(", ")}`);

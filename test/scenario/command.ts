@@ -1,7 +1,7 @@
 import type { Arguments } from "./arguments.js";
 import type { World } from "./world.js";
 
-/** One command of the scripts. Its output is one line, the same at every run. */
+/** A script command. Its output is one deterministic line. */
 export interface Command {
   readonly usage: string;
   run(world: World, args: Arguments): Promise<string>;

@@ -7,16 +7,17 @@ const HELLO_BYTES_MAX = 64 * 1024;
 
 export interface Delay {
   readonly latencyMs: number;
-  /** The latency varies by up to this share of it, in percent. */
+  /** The maximum deviation from `latencyMs`. */
   readonly jitterPercent: number;
 }
 
 const NO_DELAY: Delay = { latencyMs: 0, jitterPercent: 0 };
 
 /**
- * Every node's cluster address is a door of this process; behind it the bytes go on to where the
- * node listens. A door learns from the first frame who is calling, so that the link between two
- * nodes can be slow, or cut: then bytes wait, as on a network that drops and resends.
+ * Injects latency and partitions between nodes. Each node advertises the address of a TCP proxy in
+ * this process, which identifies the caller from the first frame and forwards to the node's real
+ * port. During a partition, bytes are held rather than lost, as TCP retransmission would deliver
+ * them later.
  */
 export class Links {
   readonly #doors = new Map<string, Door>();
@@ -24,7 +25,10 @@ export class Links {
   readonly #cuts = new Set<string>();
   readonly #pipes = new Set<Pipe>();
 
-  /** @param listenPort - where the node itself listens @returns the port that peers dial */
+  /**
+   * @param listenPort - the node's real port
+   * @returns the proxy port that peers dial
+   */
   async open(node: string, listenPort: number): Promise<number> {
     const door = new Door(node, listenPort, this);
     this.#doors.set(node, door);
@@ -37,7 +41,7 @@ export class Links {
     }
   }
 
-  /** Both ways. */
+  /** Sets the delay in both directions. */
   setDelayBetween(some: readonly string[], others: readonly string[], delay: Delay): void {
     for (const from of some) {
       for (const to of others) {
@@ -51,7 +55,7 @@ export class Links {
     return this.#delays.get(`${from} ${to}`) ?? NO_DELAY;
   }
 
-  /** Nothing gets from one to the other any more. */
+  /** Blocks traffic in one direction. */
   cut(from: string, to: string): void {
     this.#cuts.add(`${from} ${to}`);
   }
@@ -106,7 +110,7 @@ class Door {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  /** Holds a connection back until its first frame says whose it is. */
+  /** Buffers a new connection until its first frame identifies the caller. */
   #welcome(near: Socket): void {
     this.#keep(near);
     const held: Buffer[] = [];
@@ -119,7 +123,7 @@ class Door {
       });
       if (caller === undefined) return;
       near.off("data", onData);
-      // Between regions a node bears its region's name before its own.
+      // Across regions, the node id is prefixed with the region id.
       this.#join(near, caller.replace(/^.*\./, ""), held);
     };
     near.on("data", onData);
@@ -146,7 +150,7 @@ class Door {
   }
 }
 
-/** One direction of one connection; keeps the order of its bytes. */
+/** One direction of a proxied connection. Preserves byte order despite jitter. */
 class Pipe {
   readonly #links: Links;
   readonly #from: string;
@@ -176,7 +180,7 @@ class Pipe {
     systemTimers.after(this.#lastDueMs - nowMs, () => this.#letOne());
   }
 
-  /** All that waits goes on, unless the link is cut. */
+  /** Delivers all queued bytes, unless the link is partitioned. */
   flush(): void {
     while (this.#letOne());
   }

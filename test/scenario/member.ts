@@ -6,7 +6,7 @@ import type { LogFields, Logger, LogLevel } from "../../pkg/runtime/index.js";
 import { type RunningServer, startServer } from "../../pkg/server/index.js";
 import type { Links } from "./links.js";
 
-/** Timings of a cluster whose network is this machine's. */
+/** Short timeouts for a cluster on loopback. */
 const FAST: Readonly<Record<string, string>> = {
   NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "300ms",
   NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT: "50ms",
@@ -25,7 +25,7 @@ export interface LogLine {
   readonly message: string;
 }
 
-/** One server of this project in this process, on sockets of its own. */
+/** An in-process server with its own sockets. */
 export class Member {
   readonly id: string;
   readonly folder: string;
@@ -47,7 +47,7 @@ export class Member {
     return new Member(id, home, listenPort, await links.open(id, listenPort));
   }
 
-  /** Where peers reach it: its door. */
+  /** The advertised address, which is that of the node's proxy. */
   get address(): string {
     return `127.0.0.1:${this.#dialPort}`;
   }
@@ -58,11 +58,11 @@ export class Member {
 
   get url(): string {
     const url = this.#server?.httpUrl;
-    if (url === undefined || url === null) throw new Error(`${this.id} does not run`);
+    if (url === undefined || url === null) throw new Error(`${this.id} is not running`);
     return url;
   }
 
-  /** What it is started with from now on; a value of "" takes a setting back. */
+  /** Merges settings for later starts. An empty string unsets a setting. */
   configure(environment: Readonly<Record<string, string>>): void {
     this.#environment = { ...this.#environment, ...environment };
   }

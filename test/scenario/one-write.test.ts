@@ -7,7 +7,7 @@ import { httpRequest } from "../harness/http-request.js";
 import { until } from "../harness/until.js";
 import { World } from "./world.js";
 
-/** One after the other: none shares its way with the next one. */
+/** Sequential writes, so that no two share a batch. */
 const WRITES = 40;
 const CALLS_MAX = 25;
 const MEMBERS = ["n1", "n2", "n3"];
@@ -24,7 +24,7 @@ beforeAll(async () => {
 });
 afterAll(() => world.close());
 
-/** The rows of the page's table, as `file function`. */
+/** The write path in the overview's table, as `file function` strings. */
 function shownWay(): readonly string[] {
   const page = readFileSync(overview, "utf8");
   const [, part = ""] = page.split("### In a cluster, by function\n");
@@ -34,7 +34,7 @@ function shownWay(): readonly string[] {
   );
 }
 
-/** How often each function was called, by `file function`. */
+/** Call counts, keyed by `file function`. */
 function countCalls(scripts: readonly Profiler.ScriptCoverage[]): ReadonlyMap<string, number> {
   const calls = new Map<string, number>();
   const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -48,7 +48,7 @@ function countCalls(scripts: readonly Profiler.ScriptCoverage[]): ReadonlyMap<st
   return calls;
 }
 
-it("a write passes through every function that the overview names, and those are few", async () => {
+it("a write calls every function of the overview's write path, and that path is short", async () => {
   const way = shownWay();
   expect(way.length).toBeGreaterThan(0);
   expect(way.length).toBeLessThanOrEqual(CALLS_MAX);

@@ -1,10 +1,10 @@
 import type { Arguments } from "./arguments.js";
 
-/** What the time that writes took is held to; a bound that was not given is null. */
+/** Bounds on the duration of a command's writes. Null means unbounded. */
 export interface Bounds {
   readonly minMs: number | null;
   readonly maxMs: number | null;
-  /** Writes a second. */
+  /** Writes per second. */
   readonly minRate: number | null;
 }
 
@@ -20,7 +20,7 @@ export function toBounds(args: Arguments): Bounds {
   };
 }
 
-/** Says only whether each bound holds, so that the output is the same at every run. */
+/** Reports only whether each bound holds, so that the output of a passing run is deterministic. */
 export function judge(
   { tookMs, count }: { readonly tookMs: number; readonly count: number },
   { minMs, maxMs, minRate }: Bounds,
@@ -31,7 +31,7 @@ export function judge(
   if (minMs !== null) said.push(tookMs >= minMs ? "not too soon" : `too soon: ${took}`);
   if (maxMs !== null) said.push(tookMs <= maxMs ? "in time" : `late: ${took}`);
   if (minRate !== null) {
-    said.push(rate >= minRate ? "fast enough" : `too slow: ${Math.round(rate)} a second`);
+    said.push(rate >= minRate ? "fast enough" : `too slow: ${Math.round(rate)} per second`);
   }
   return said;
 }

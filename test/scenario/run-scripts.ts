@@ -16,11 +16,13 @@ import { World } from "./world.js";
 
 const SCRIPTS = path.join(path.dirname(fileURLToPath(import.meta.url)), "scripts");
 
-/** Every wait inside has a limit of its own; this one is for a machine that is busy with others. */
+/** Detects hangs only: every wait has its own timeout, and a loaded machine is slow. */
 const SCENARIO_MS_MAX = 180_000;
-/** `UPDATE=1` rewrites the expected outputs by what was seen. */
+/** `UPDATE=1` replaces the expected outputs with the actual ones. */
 const UPDATES = process.env.UPDATE === "1";
-/** What `npm run scenario` was asked for: letters of suites, folders, or parts of names. */
+/**
+ * The filters given to `npm run scenario`: suite letters, folders, or substrings of suite names.
+ */
 const WANTED = (process.env.SCENARIO ?? "").split(" ").filter((word) => word !== "");
 
 interface Found {
@@ -29,10 +31,10 @@ interface Found {
   readonly script: Script;
 }
 
-/** Makes a suite of every script in the folder, as far as it was asked for. */
+/** Registers a suite for each script in the folder that matches the filters. */
 export function runScripts(folder: string): void {
   const wanted = findScripts().filter((one) => WANTED.every((word) => isMeant(word, one)));
-  if (wanted.length === 0) throw new Error(`no suite is meant by "${WANTED.join(" ")}"`);
+  if (wanted.length === 0) throw new Error(`no suite matches "${WANTED.join(" ")}"`);
   for (const { name, script } of wanted.filter((one) => one.folder === folder)) {
     describe(script.suite, () => {
       const seen = new Map<Step, string>();
@@ -60,7 +62,7 @@ function findScripts(): readonly Found[] {
   );
 }
 
-/** A single letter names the suites of all modes and roles that bear it; a mode's name, its folder. */
+/** A single letter selects that suite in every mode and role; a mode name selects its folder. */
 function isMeant(word: string, { folder, script: { suite } }: Found): boolean {
   if (/^[A-Da-d]$/.test(word)) return suite.includes(`_${word.toUpperCase()}_`);
   const lower = word.toLowerCase();
@@ -72,7 +74,7 @@ async function play(world: World, steps: readonly Step[], seen: Map<Step, string
     const [name = ""] = step.command.split(/\s+/, 1);
     const command = COMMANDS.get(name);
     if (command === undefined) {
-      throw new Error(`there is no command "${name}": ${[...COMMANDS.keys()].join(", ")}`);
+      throw new Error(`unknown command "${name}"; available: ${[...COMMANDS.keys()].join(", ")}`);
     }
     const args = new Arguments(step.command.slice(name.length));
     const output = await command.run(world, args).catch((error: unknown) => {

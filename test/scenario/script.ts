@@ -34,7 +34,7 @@ export interface Scenario {
 const ARROW = "->";
 const COMMAND_WIDTH = 44;
 
-/** @throws Error naming the line that is neither heading, command nor empty */
+/** @throws Error naming the first line that is not a heading, a command or empty */
 export function parseScript(text: string): Script {
   const all = text.trimEnd().split("\n");
   const proseEnd = all.indexOf("");
@@ -50,7 +50,7 @@ export function parseScript(text: string): Script {
     if (heading !== null) return { kind: "scenario", name: heading[1] as string };
     const split = line.indexOf(ARROW);
     const command = (split < 0 ? line : line.slice(0, split)).trim();
-    if (!/^[a-z]/.test(command)) throw new Error(`line ${at + 1} is no command: ${line}`);
+    if (!/^[a-z]/.test(command)) throw new Error(`line ${at + 1} is not a command: ${line}`);
     return {
       kind: "step",
       command,
@@ -60,7 +60,7 @@ export function parseScript(text: string): Script {
   return { suite, lines };
 }
 
-/** The commands before the first scenario. */
+/** The setup commands, which precede the first scenario. */
 export function setUpOf({ lines }: Script): readonly Step[] {
   const first = lines.findIndex(({ kind }) => kind === "scenario");
   return (first < 0 ? lines : lines.slice(0, first)).filter(isStep);
@@ -75,7 +75,9 @@ export function scenariosOf({ lines }: Script): readonly Scenario[] {
   return found;
 }
 
-/** The script with the outputs that were really seen; a step that never ran keeps its own. */
+/**
+ * Renders the script with the actual outputs. A step that did not run keeps its expected output.
+ */
 export function renderScript(script: Script, seen: ReadonlyMap<Step, string>): string {
   const lines = script.lines.map((line) => {
     if (line.kind === "text") return line.text;

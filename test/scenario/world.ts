@@ -7,7 +7,6 @@ import { systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
 import { Links } from "./links.js";
 import { Member } from "./member.js";
 
-/** Longest that a condition is waited for, in milliseconds. */
 const PATIENCE_MS = 15_000;
 const LOOK_MS = 10;
 const CONNECTIONS_MAX = 128;
@@ -19,19 +18,19 @@ export interface Answer {
   readonly body: any;
 }
 
-/** Everything one script has set up: nodes, the links between them, and what was written. */
+/** The state of one script: its nodes, the links between them, and its write counter. */
 export class World {
   readonly links = new Links();
-  /** Replicators that a script opened as a library. */
+  /** The embedded replicators created by the `open` command. */
   readonly libraries = new Map<string, ReplicatorClient>();
   readonly home = mkdtempSync(path.join(tmpdir(), "nornic-scenario-"));
   readonly #members = new Map<string, Member>();
   readonly #agent = new Agent({ connections: CONNECTIONS_MAX });
-  /** What `mark` remembered. */
+  /** The term and leader recorded by the `mark` command. */
   mark: { readonly term: number; readonly leader: string | null } = { term: 0, leader: null };
   #written = 0;
 
-  /** A name for the next thing written; none is used twice. */
+  /** A unique id for the next graph node. */
   nextId(): string {
     this.#written += 1;
     return `w${this.#written}`;
@@ -43,13 +42,13 @@ export class World {
 
   member(id: string): Member {
     const member = this.#members.get(id);
-    if (member === undefined) throw new Error(`there is no node ${id}`);
+    if (member === undefined) throw new Error(`unknown node ${id}`);
     return member;
   }
 
   library(name: string): ReplicatorClient {
     const library = this.libraries.get(name);
-    if (library === undefined) throw new Error(`nobody opened ${name}`);
+    if (library === undefined) throw new Error(`${name} has not been opened`);
     return library;
   }
 
@@ -89,7 +88,10 @@ export class World {
     return (await this.ask(id, "GET", "/health")).body.replication;
   }
 
-  /** @throws Error saying what did not come true, and how it looked last */
+  /**
+   * Polls until the callback returns a value other than `undefined` or `false`.
+   * @throws Error on timeout, with the condition and the last error
+   */
   async until<T>(what: string, look: () => Promise<T | undefined | false>): Promise<T> {
     const deadlineMs = systemClock.monotonicMs() + PATIENCE_MS;
     let last = "";
@@ -98,7 +100,7 @@ export class World {
         const found = await look();
         if (found !== undefined && found !== false) return found;
       } catch (error) {
-        last = `; the last look failed: ${error instanceof Error ? error.message : String(error)}`;
+        last = `; last error: ${error instanceof Error ? error.message : String(error)}`;
       }
       await new Promise<void>((done) => void systemTimers.after(LOOK_MS, done));
     }

@@ -9,7 +9,7 @@ import { NoticeFeed } from "./notice-feed.js";
 const CHANNELS = new Set(["x"]);
 const notice = (payload: string) => ({ channel: "x", payload, processId: 1 });
 
-/** Changes are kept for two entries. */
+/** The change stream retains only two entries. */
 async function listening() {
   const time = new VirtualTime();
   const parts = { clock: time, timers: time };
@@ -25,7 +25,7 @@ async function listening() {
   return { time, service, put, feed, listener, woken: () => woken };
 }
 
-it("PW-24 a listener is told when changes went by that it has not seen", async () => {
+it("PW-24 reports to a listener that it has missed changes", async () => {
   const { time, put, listener, woken } = await listening();
   await put("a");
   await time.advance(50);
@@ -37,7 +37,7 @@ it("PW-24 a listener is told when changes went by that it has not seen", async (
   expect(woken()).toBe(before + 1);
 });
 
-it("PW-24 a listener that takes nothing for too long is told, too; others go on", async () => {
+it("PW-24 reports the gap to a slow listener too, without blocking the others", async () => {
   const { time, put, feed, listener } = await listening();
   const other = feed.listener(() => {});
   await other.listen(CHANNELS);
@@ -50,7 +50,7 @@ it("PW-24 a listener that takes nothing for too long is told, too; others go on"
   expect([other.lost, other.reached]).toEqual([undefined, 2]);
 });
 
-it("PW-24 a listener hears its channels alone, from LISTEN on, and no more once it has gone", async () => {
+it("PW-24 a listener receives only its channels, from LISTEN until it disconnects", async () => {
   const { service, listener } = await listening();
   listener.hear(notice("a"), 1);
   expect(listener.take()).toEqual([]);
@@ -64,7 +64,7 @@ it("PW-24 a listener hears its channels alone, from LISTEN on, and no more once 
   expect(listener.lost).toBeUndefined();
 });
 
-it("PW-24 a listener on a node that catches up does not hear what was sent before LISTEN", async () => {
+it("PW-24 a listener on a lagging node receives no notification sent before LISTEN", async () => {
   const { service } = await listening();
   const replaying = {
     appliedIndex: 1,

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { NumberSupply, Numbers, NumbersMissing } from "./numbers.js";
 
-/** What is replicated: the first number that nobody has. */
+/** Simulates the replicated state of a sequence: its first unreserved value. */
 function sequence(first: bigint) {
   const state = { next: first };
   const reserve = async (_: string, count: number, from = state.next) => {
@@ -11,7 +11,7 @@ function sequence(first: bigint) {
   return { state, supply: new NumberSupply({ reserve }) };
 }
 
-/** Draws as a statement does, which runs again when numbers are missing. */
+/** Takes values as a statement does, which is retried when the sequence cache runs out. */
 async function draw(numbers: Numbers, supply: NumberSupply, count: number) {
   for (let [again, given] = [{}, {}]; ; ) {
     numbers.begin(again, given);
@@ -27,7 +27,7 @@ async function draw(numbers: Numbers, supply: NumberSupply, count: number) {
   }
 }
 
-it("SQ-13 numbers of a serial column are drawn once, by all threads in turn, without gaps", async () => {
+it("SQ-13 threads take turns at a serial column's values, without duplicates or gaps", async () => {
   const { supply } = sequence(1n);
   const [one, other] = [new Numbers(), new Numbers()];
   expect(await draw(one, supply, 2)).toEqual([1, 2]);
@@ -36,7 +36,7 @@ it("SQ-13 numbers of a serial column are drawn once, by all threads in turn, wit
   expect(many).toEqual(Array.from({ length: 100 }, (_, at) => at + 5));
 });
 
-it("SQ-13 a sequence goes on where it is told to", async () => {
+it("SQ-13 a sequence continues from the value that it is set to", async () => {
   const { supply } = sequence(1n);
   const numbers = new Numbers();
   expect(await draw(numbers, supply, 1)).toEqual([1]);
@@ -44,7 +44,7 @@ it("SQ-13 a sequence goes on where it is told to", async () => {
   expect(await draw(numbers, supply, 2)).toEqual([70, 71]);
 });
 
-it("SQ-13 after a restore numbers are reserved anew", async () => {
+it("SQ-13 reserves sequence values again after a restore", async () => {
   const { state, supply } = sequence(1n);
   const numbers = new Numbers();
   expect(await draw(numbers, supply, 1)).toEqual([1]);

@@ -16,7 +16,7 @@ beforeEach(() => {
 
 async function signedIn() {
   const peer = await openAuthenticated(room);
-  /** Letters of the answers, and the fields of rows. */
+  /** The message types of the responses, and the fields of data rows. */
   const heard = () =>
     peer.received
       .splice(0)
@@ -47,7 +47,7 @@ const both = () => Promise.all([signedIn(), signedIn()]);
 const state = () => room.show("select id, n from acc order by id").replaceAll("\n", " ");
 
 describe("READ COMMITTED", () => {
-  it("SQ-7 each statement sees what is committed when it begins, and the transaction's own rows", async () => {
+  it("SQ-7 each statement sees the rows committed before it began, and the transaction's own writes", async () => {
     const [one, other] = await both();
     expect(await one.say("begin", "select n from acc where id < 3")).toBe("C(10)(20)C");
     await one.say("update acc set n = 11 where id = 1");
@@ -57,7 +57,7 @@ describe("READ COMMITTED", () => {
     expect(state()).toBe("1|11 2|21 3|30");
   });
 
-  it("SQ-12 a statement that waited for a row goes on from what the other one has left", async () => {
+  it("SQ-12 a statement that waited for a row lock continues from the updated row", async () => {
     const [one, other] = await both();
     await one.say("begin", "update acc set n = n + 1 where id = 1");
     expect(await other.say("begin", "update acc set n = 0 where id = 2")).toBe("CC");
@@ -69,7 +69,7 @@ describe("READ COMMITTED", () => {
     expect(state()).toBe("1|24 2|0 3|30");
   });
 
-  it("SQ-12 a row that no longer fits, once it is free, is left alone", async () => {
+  it("SQ-12 skips a row that no longer matches once its lock is released", async () => {
     const [one, other] = await both();
     await one.say("begin", "update acc set n = 0 where id = 1", "delete from acc where id = 2");
     await other.say("begin");
@@ -80,7 +80,7 @@ describe("READ COMMITTED", () => {
     expect(state()).toBe("1|0 3|30");
   });
 
-  it("SQ-14 what a transaction has only read may change", async () => {
+  it("SQ-14 rows that a transaction has only read may change concurrently", async () => {
     const [one, other] = await both();
     await one.say(
       "begin",
@@ -92,7 +92,7 @@ describe("READ COMMITTED", () => {
     expect(state()).toBe("1|0 2|0 3|60");
   });
 
-  it("PW-21 savepoints take back what was written under several states", async () => {
+  it("PW-21 a savepoint rolls back writes made under several snapshots", async () => {
     const [one, other] = await both();
     await one.say("begin", "update acc set n = 11 where id = 1", "savepoint a");
     await other.say("update acc set n = 21 where id = 2");
@@ -112,7 +112,7 @@ describe("READ COMMITTED", () => {
     expect(state()).toBe("1|11 2|21 3|30 4|40");
   });
 
-  it("PW-21 what was written after a released savepoint belongs to the one before it", async () => {
+  it("PW-21 writes after a released savepoint belong to the enclosing savepoint", async () => {
     const { say } = await signedIn();
     await say("begin", "savepoint a", "update acc set n = 11 where id = 1", "savepoint b");
     await say("update acc set n = 12 where id = 1", "delete from acc where id = 2", "release b");
@@ -137,7 +137,7 @@ describe("READ COMMITTED", () => {
     expect(state()).toBe("1|11 2|21 3|30");
   });
 
-  it("SQ-14 a transaction may be idle for any time", async () => {
+  it("SQ-14 a transaction may stay idle indefinitely", async () => {
     const { say, idle } = await signedIn();
     await say("begin", "update acc set n = 11 where id = 1", "savepoint a");
     await say("update acc set n = 0");
@@ -150,8 +150,8 @@ describe("READ COMMITTED", () => {
   });
 });
 
-describe("those who meet at one node", () => {
-  it("SQ-13 wait for whoever deletes the row that they refer to, and the other way round", async () => {
+describe("concurrent transactions on one node", () => {
+  it("SQ-13 serialize a delete and a new reference to the same row, in either order", async () => {
     const [one, other] = await both();
     await one.say("begin", "delete from acc where id = 1");
     expect(await other.say("begin", "insert into parts values (7, 1)")).toBe("C");
@@ -166,7 +166,7 @@ describe("those who meet at one node", () => {
     expect([state(), room.show("select * from parts")]).toEqual(["3|30", ""]);
   });
 
-  it("SQ-13 refer to one row at the same time, and to one that is changed", async () => {
+  it("SQ-13 may reference the same row concurrently, even while it is updated", async () => {
     const [one, other] = await both();
     await one.say("begin", "insert into parts values (7, 1)", "update acc set n = 0 where id = 1");
     expect(await other.say("begin", "insert into parts values (8, 1)", "commit")).toBe("CCC");
@@ -174,7 +174,7 @@ describe("those who meet at one node", () => {
     expect(room.show("select * from parts order by id")).toBe("7|1\n8|1");
   });
 
-  it("SQ-13 insert one key: the second waits, and takes it if the first gives it up", async () => {
+  it("SQ-13 insert the same key: the second waits, and succeeds if the first rolls back", async () => {
     const [one, other] = await both();
     await one.say("begin", "insert into acc values (4, 40)");
     expect(await other.say("begin", "insert into acc values (4, 41)")).toBe("C");
@@ -189,7 +189,7 @@ describe("those who meet at one node", () => {
     expect(state()).toBe("1|10 2|20 3|30 4|41 5|50");
   });
 
-  it("SQ-13 change a table's definition once those who write it have ended", async () => {
+  it("SQ-13 alter a table only after its writers have finished", async () => {
     const [one, other] = await both();
     await one.say("begin", "update acc set n = 11 where id = 1");
     expect(await other.say("alter table acc add more int default 7")).toBe("");
@@ -201,7 +201,7 @@ describe("those who meet at one node", () => {
     ]);
   });
 
-  it("SQ-12 are refused with 40P01 if each waits for the other", async () => {
+  it("SQ-12 fail with 40P01 on a deadlock", async () => {
     const [one, other] = await both();
     await one.say("begin", "update acc set n = 11 where id = 1");
     await other.say("begin", "update acc set n = 22 where id = 2");
@@ -212,7 +212,7 @@ describe("those who meet at one node", () => {
     expect(state()).toBe("1|11 2|21 3|30");
   });
 
-  it("SQ-12 need not wait for rows: NOWAIT and SKIP LOCKED", async () => {
+  it("SQ-12 avoid waiting for row locks with NOWAIT and SKIP LOCKED", async () => {
     const [one, other] = await both();
     const next = "select id from acc order by id limit 1 for update";
     expect(await one.say("begin", next)).toBe("C(1)C");
@@ -224,7 +224,7 @@ describe("those who meet at one node", () => {
     expect(state()).toBe("2|20 3|30");
   });
 
-  it("SQ-12 take one job each: FOR UPDATE SKIP LOCKED inside of another statement", async () => {
+  it("SQ-12 claim one job each with FOR UPDATE SKIP LOCKED in a subquery", async () => {
     const [one, other] = await both();
     const next = "select id from acc where n > 0 order by id for update skip locked limit 1";
     const take = `update acc set n = 0 where id = (${next}) returning id`;
@@ -238,7 +238,7 @@ describe("those who meet at one node", () => {
     expect(state()).toBe("1|0 2|20 3|0");
   });
 
-  it("SQ-12 share rows that they only want to stay: FOR SHARE", async () => {
+  it("SQ-12 take shared row locks with FOR SHARE", async () => {
     const [one, other] = await both();
     const read = "select n from acc where id = 1 for share";
     expect(await one.say("begin", read)).toBe("C(10)C");
@@ -251,7 +251,7 @@ describe("those who meet at one node", () => {
   });
 });
 
-it("SQ-7 statements know the settings of their session, and those that a rollback takes back", async () => {
+it("SQ-7 statements see session settings, and a rollback reverts them", async () => {
   const { say } = await signedIn();
   const shown = "select current_setting('my.name')";
   expect(await say("set my.name = 'one'", shown)).toBe("C(one)C");
@@ -259,7 +259,7 @@ it("SQ-7 statements know the settings of their session, and those that a rollbac
   expect(await say("rollback", shown)).toBe("C(one)C");
 });
 
-it("SQ-7 REPEATABLE READ keeps one view, and ends at a row that others have changed", async () => {
+it("SQ-7 REPEATABLE READ keeps one snapshot, and fails on a concurrently updated row", async () => {
   const [one, other] = await both();
   await one.say("begin isolation level repeatable read", "select n from acc where id = 1");
   await other.say("update acc set n = 0 where id = 1");

@@ -11,7 +11,7 @@ import type { World } from "../world.js";
 
 export const apply: Command = {
   usage:
-    "apply NAME,… [count=N] [data=none] [id=ID] [bytes=N] [timeout_ms=N] [min_rate=N]: all at once, in each",
+    "apply NAME,… [count=N] [data=none] [id=ID] [bytes=N] [timeout_ms=N] [min_rate=N]: writes concurrently to each embedded replicator",
   async run(world, args) {
     const names = args.list(0, "the names");
     const count = args.number("count", 1);

@@ -1,7 +1,8 @@
 import type { Command } from "../command.js";
 
 export const awaits: Command = {
-  usage: "await NODE [/ROUTE] FIELD=VALUE…: its health, or what the route answers, comes to say so",
+  usage:
+    "await NODE [/ROUTE] FIELD=VALUE…: waits until the node's health, or the route's response, has these values",
   async run(world, args) {
     const id = args.word(0, "the node");
     const route = args.words[1];

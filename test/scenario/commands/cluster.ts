@@ -4,7 +4,8 @@ import { lead } from "./lead.js";
 import { configure } from "./start.js";
 
 export const cluster: Command = {
-  usage: "cluster NODE,… [election=D] …: founds a raft cluster of them; the first is to lead it",
+  usage:
+    "cluster NODE,… [election=D] …: bootstraps a Raft cluster and makes the first node its leader",
   async run(world, args) {
     const ids = args.list(0, "the nodes");
     const given = new Arguments(

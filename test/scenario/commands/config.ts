@@ -2,7 +2,8 @@ import { ConfigError, loadConfig } from "../../../pkg/config/index.js";
 import type { Command } from "../command.js";
 
 export const config: Command = {
-  usage: "config NAME=VALUE…: what the configuration says to these variables, without NORNICDB_",
+  usage:
+    "config NAME=VALUE…: validates these environment variables, given without the NORNICDB_ prefix",
   async run(_world, args) {
     const given = args.rest().map(([name, value]) => [`NORNICDB_${name}`, value]);
     try {

@@ -25,7 +25,8 @@ const shown = ({ origin, value }: Side) =>
   `${origin} ${value === undefined ? "took it away" : JSON.stringify(value)}`;
 
 export const conflicts: Command = {
-  usage: "conflicts NODE COUNT: it comes to list so many; what won over what",
+  usage:
+    "conflicts NODE COUNT: waits until COUNT conflicts are listed, and prints their winners and losers",
   async run(world, args) {
     const id = args.word(0, "the node");
     const count = Number(args.word(1, "the count"));

@@ -2,7 +2,7 @@ import type { Command } from "../command.js";
 
 export const cut: Command = {
   usage:
-    "cut NODE,… [from=NODE,…] [ways=both|in|out]: bytes between them and those, or all others, wait until `heal`",
+    "cut NODE,… [from=NODE,…] [ways=both|in|out]: partitions the nodes from the given ones, or from all others, until `heal`",
   async run(world, args) {
     const ids = args.list(0, "the nodes");
     const ways = args.text("ways") ?? "both";

@@ -5,10 +5,10 @@ import { listConflicts } from "./conflicts.js";
 const PAGE = 1_000;
 
 export const equal: Command = {
-  usage: "equal NODE,…: of any regions; they come to show the same nodes and the same conflicts",
+  usage: "equal NODE,…: waits until nodes of any regions have the same graph nodes and conflicts",
   async run(world, args) {
     const ids = args.list(0, "the nodes");
-    await world.until("they are equal", async () => {
+    await world.until("the nodes converge", async () => {
       const pictures = await Promise.all(ids.map((id) => picture(world, id)));
       return new Set(pictures).size === 1;
     });
@@ -16,7 +16,9 @@ export const equal: Command = {
   },
 };
 
-/** Without versions, which are positions in the log of one region. */
+/**
+ * The node's graph nodes and conflicts. Omits versions, which are log positions local to a region.
+ */
 async function picture(world: World, id: string): Promise<string> {
   const nodes: unknown[] = [];
   let cursor: string | undefined;

@@ -1,7 +1,7 @@
 import type { Command } from "../command.js";
 
 export const heal: Command = {
-  usage: "heal: every link works again",
+  usage: "heal: ends all partitions",
   async run(world) {
     world.links.heal();
     return "healed";

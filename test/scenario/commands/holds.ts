@@ -1,7 +1,7 @@
 import type { Command } from "../command.js";
 
 export const holds: Command = {
-  usage: "holds NODE,… COUNT: each comes to have exactly so many graph nodes, by its own account",
+  usage: "holds NODE,… COUNT: waits until each node has exactly COUNT graph nodes locally",
   async run(world, args) {
     const ids = args.list(0, "the nodes");
     const wanted = Number(args.word(1, "the count"));

@@ -1,7 +1,7 @@
 import type { Command } from "../command.js";
 
 export const http: Command = {
-  usage: "http NODE GET|PUT|POST ROUTE: the status, the code of a refusal, whose place it names",
+  usage: "http NODE GET|PUT|POST ROUTE: prints the status, the error code and the redirect target",
   async run(world, args) {
     const id = args.word(0, "the node");
     const method = args.word(1, "the method") as "GET" | "PUT" | "POST";

@@ -35,7 +35,6 @@ import { wipe } from "./wipe.js";
 import { witness } from "./witness.js";
 import { write } from "./write.js";
 
-/** Every command of the scripts by its name. */
 export const COMMANDS: ReadonlyMap<string, Command> = new Map(
   Object.entries({
     apply,

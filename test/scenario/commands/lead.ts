@@ -1,7 +1,7 @@
 import type { Command } from "../command.js";
 
 export const lead: Command = {
-  usage: "lead NODE: leadership is handed to it, unless it has it",
+  usage: "lead NODE: transfers leadership to the node, unless it is the leader",
   async run(world, args) {
     const id = args.word(0, "the node");
     await world.until(`${id} leads`, async () => {

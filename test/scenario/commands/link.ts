@@ -2,7 +2,7 @@ import type { Command } from "../command.js";
 
 export const link: Command = {
   usage:
-    "link latency=MS [jitter=PERCENT] [from=NODE,… to=NODE,…]: of the links between these, or of every link, each way",
+    "link latency=MS [jitter=PERCENT] [from=NODE,… to=NODE,…]: sets the one-way latency between these nodes, or of every link",
   async run(world, args) {
     const latencyMs = args.number("latency", 0);
     const delay = { latencyMs, jitterPercent: args.number("jitter", 0) };

@@ -1,7 +1,7 @@
 import type { Command } from "../command.js";
 
 export const logged: Command = {
-  usage: "logged NODE,… EVENT: one of them comes to log it",
+  usage: "logged NODE,… EVENT: waits until one of the nodes logs the event",
   async run(world, args) {
     const ids = args.list(0, "the nodes");
     const event = args.word(1, "the event");

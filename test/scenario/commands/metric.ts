@@ -1,7 +1,7 @@
 import type { Command } from "../command.js";
 
 export const metric: Command = {
-  usage: "metric NODE NAME…: samples of /metrics, by name with labels",
+  usage: "metric NODE NAME…: prints samples of /metrics, selected by name and labels",
   async run(world, args) {
     const [id = "", ...names] = args.words;
     const { body } = await world.ask(id, "GET", "/metrics");

@@ -6,7 +6,7 @@ import { createReplicator } from "../../../pkg/wiring/index.js";
 import type { Command } from "../command.js";
 
 export const open: Command = {
-  usage: "open NAME: a standalone replicator as a library, where a node of that name would be",
+  usage: "open NAME: opens an embedded standalone replicator on the data directory of node NAME",
   async run(world, args) {
     const name = args.word(0, "the name");
     const directory = path.join(world.home, name);

@@ -5,10 +5,13 @@ export const order: Command = {
   usage:
     "order NODE add|remove|transfer|switch-over MEMBER, or order NODE step-down|promote-region, or order NODE promote [force]",
   async run(world, args) {
-    const { status, body } = await world.until("no other change is under way", async () => {
-      const answer = await send(world, args.words);
-      return /change .* is under way/.test(answer.body?.detail ?? "") ? undefined : answer;
-    });
+    const { status, body } = await world.until(
+      "no other membership change is in progress",
+      async () => {
+        const answer = await send(world, args.words);
+        return /change .* is under way/.test(answer.body?.detail ?? "") ? undefined : answer;
+      },
+    );
     return status === 200 ? "done" : `refused ${status} ${body.code}`;
   },
 };
@@ -32,6 +35,6 @@ async function send(world: World, [at = "", action = "", member = ""]: readonly 
     case "step-down":
       return world.ask(at, "POST", "/admin/raft/step-down");
     default:
-      throw new Error(`there is no order "${action}"`);
+      throw new Error(`unknown admin command "${action}"`);
   }
 }

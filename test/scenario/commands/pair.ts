@@ -3,7 +3,8 @@ import type { Command } from "../command.js";
 import { configure } from "./start.js";
 
 export const pair: Command = {
-  usage: "pair NODE,… [witness=NODE] [sync=M] …: the first is the primary, the others its standbys",
+  usage:
+    "pair NODE,… [witness=NODE] [sync=M] …: starts the first node as primary and the others as its standbys",
   async run(world, args) {
     const ids = args.list(0, "the nodes");
     const [primary, ...standbys] = ids;
@@ -18,8 +19,9 @@ export const pair: Command = {
       const all = await Promise.all(ids.map((id) => world.health(id)));
       return all.every(({ is_leader, in_sync }, at) => (at === 0 ? is_leader : in_sync));
     });
-    // A new pair raises its format level by itself, with an entry that later indexes count.
-    await world.until("the pair is at its format level", async () => {
+    // A new pair raises its format level automatically. That entry shifts the log indexes that
+    // scripts expect.
+    await world.until("the pair has raised its format level", async () => {
       const { body } = await world.ask(primary as string, "GET", "/admin/upgrade");
       return body.level === body.newest;
     });

@@ -1,7 +1,7 @@
 import type { Command } from "../command.js";
 
 export const position: Command = {
-  usage: "position NAME: what a replicator that runs as a library has logged and applied",
+  usage: "position NAME: prints the last and applied indexes of an embedded replicator",
   async run(world, args) {
     const { lastIndex, appliedIndex } = await world.library(args.word(0, "the name")).health();
     return `logged ${lastIndex}, applied ${appliedIndex}`;

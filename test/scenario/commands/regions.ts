@@ -6,7 +6,7 @@ import { environmentOf } from "./start.js";
 
 export const regions: Command = {
   usage:
-    "regions REGION=NODE,… … [strategy=S] [cross=M] [election=D] …: each a cluster that its first node is to lead",
+    "regions REGION=NODE,… … [strategy=S] [cross=M] [election=D] …: starts a Raft cluster per region, led by its first node",
   async run(world, args) {
     const settings = environmentOf(args);
     const all = args.rest().map(([name, nodes]) => ({ name, nodes }));
@@ -29,7 +29,7 @@ export const regions: Command = {
     const leaders = all.map(({ nodes }) => nodes.split(",", 1)[0] as string);
     for (const id of leaders) await lead.run(world, new Arguments(id));
     for (const id of leaders) {
-      await world.until(`${id} is in touch with all`, async () => {
+      await world.until(`${id} streams to every remote region`, async () => {
         const { regions: seen } = await world.health(id);
         return seen.every(({ state }: { readonly state: string }) => state === "streaming");
       });

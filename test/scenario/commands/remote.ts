@@ -1,7 +1,8 @@
 import type { Command } from "../command.js";
 
 export const remote: Command = {
-  usage: "remote NODE REGION FIELD=VALUE…: its picture of the other region comes to say so",
+  usage:
+    "remote NODE REGION FIELD=VALUE…: waits until the node reports these values for the remote region",
   async run(world, args) {
     const id = args.word(0, "the node");
     const name = args.word(1, "the region");

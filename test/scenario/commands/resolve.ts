@@ -2,13 +2,14 @@ import type { Command } from "../command.js";
 import { listConflicts } from "./conflicts.js";
 
 export const resolve: Command = {
-  usage: "resolve NODE KEY [keep=REGION] [value=TEXT]: its conflict, by a side or something else",
+  usage:
+    "resolve NODE KEY [keep=REGION] [value=TEXT]: resolves the key's conflict with one region's value or a new one",
   async run(world, args) {
     const id = args.word(0, "the node");
     const key = args.word(1, "the key");
     const [keep, value] = [args.text("keep"), args.text("value")];
     const conflict = (await listConflicts(world, id)).find((one) => one.key === key);
-    if (conflict === undefined) throw new Error(`${id} lists no conflict of ${key}`);
+    if (conflict === undefined) throw new Error(`${id} lists no conflict for ${key}`);
     const loser = conflict.losers.find(({ origin }) => origin === keep);
     const choice =
       value !== undefined

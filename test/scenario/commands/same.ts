@@ -4,16 +4,17 @@ import type { World } from "../world.js";
 const PAGE = 1_000;
 
 export const same: Command = {
-  usage: "same NODE,…: they come to one commit, one applied index, and the same nodes and versions",
+  usage:
+    "same NODE,…: waits until the nodes have the same commit index, applied index, graph nodes and versions",
   async run(world, args) {
     const ids = args.list(0, "the nodes");
-    await world.until("they are the same", async () => {
+    await world.until("the replicas converge", async () => {
       const pictures = await Promise.all(ids.map((id) => picture(world, id)));
       return new Set(pictures).size === 1;
     });
     for (const id of ids) {
-      // Unknown is no answer: a link may be on its way back.
-      const body = await world.until(`${id} compares them`, async () => {
+      // Retry on `unknown`: a link may still be reconnecting.
+      const body = await world.until(`${id} verifies the replicas`, async () => {
         const answer = await world.ask(id, "POST", "/admin/verify");
         return answer.body.replicas?.result === "unknown" ? undefined : answer.body;
       });

@@ -1,7 +1,7 @@
 import type { Command } from "../command.js";
 
 export const sees: Command = {
-  usage: "sees NODE PEER FIELD=VALUE…: its picture of the peer comes to say so",
+  usage: "sees NODE PEER FIELD=VALUE…: waits until the node reports these values for the peer",
   async run(world, args) {
     const id = args.word(0, "the node");
     const peer = args.word(1, "the peer");

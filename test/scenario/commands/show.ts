@@ -1,7 +1,8 @@
 import type { Command } from "../command.js";
 
 export const show: Command = {
-  usage: "show NODE [/ROUTE] FIELD…: fields of its health, or of what the route answers",
+  usage:
+    "show NODE [/ROUTE] FIELD…: prints fields of the node's health, or of the route's response",
   async run(world, args) {
     const id = args.word(0, "the node");
     const route = args.words[1]?.startsWith("/") ? args.words[1] : undefined;

@@ -27,7 +27,7 @@ const SHORT: Readonly<Record<string, string>> = {
   strategy: "NORNICDB_CLUSTER_CONFLICT_STRATEGY",
 };
 
-/** Those of the arguments that are settings of one value. */
+/** The environment variables for the options that map directly to one setting. */
 export function environmentOf(args: Arguments): Record<string, string> {
   const settings = Object.entries(SHORT).flatMap(([short, name]) => {
     const value = args.text(short);
@@ -36,7 +36,10 @@ export function environmentOf(args: Arguments): Record<string, string> {
   return Object.fromEntries(settings);
 }
 
-/** Settings by their short names; a restart keeps those that are not given again. */
+/**
+ * Applies settings given by their short names. A restart keeps the settings that are not given
+ * again.
+ */
 export async function configure(world: World, ids: readonly string[], args: Arguments) {
   const members = await Promise.all(ids.map((id) => world.make(id)));
   const founders = args.text("founders");
@@ -57,7 +60,7 @@ export async function configure(world: World, ids: readonly string[], args: Argu
   return members;
 }
 
-/** Names with the addresses where the nodes reach each other. */
+/** The peer list for the named nodes, with their advertised addresses. */
 async function listed(world: World, names: string): Promise<string> {
   const ids = names.split(",").filter((id) => id !== "");
   await Promise.all(ids.map((id) => world.make(id)));

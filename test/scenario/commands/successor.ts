@@ -1,10 +1,11 @@
 import type { Command } from "../command.js";
 
 export const successor: Command = {
-  usage: "successor NODE,…: exactly one of them comes to lead, in a later term than the mark's",
+  usage:
+    "successor NODE,…: waits until exactly one of the nodes leads, in a later term than `mark` recorded",
   async run(world, args) {
     const ids = args.list(0, "the nodes");
-    await world.until("there is a successor", async () => {
+    await world.until("a new leader is elected", async () => {
       const all = await Promise.all(ids.map((id) => world.health(id)));
       const leaders = all.filter(({ is_leader }) => is_leader);
       const term = leaders[0]?.term;

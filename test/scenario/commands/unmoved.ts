@@ -1,7 +1,7 @@
 import type { Command } from "../command.js";
 
 export const unmoved: Command = {
-  usage: "unmoved NODE,…: they have the term and the leader of the mark",
+  usage: "unmoved NODE,…: checks that the term and the leader are those that `mark` recorded",
   async run(world, args) {
     const { term, leader } = world.mark;
     for (const id of args.list(0, "the nodes")) {

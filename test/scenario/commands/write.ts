@@ -51,7 +51,10 @@ export const write: Command = {
 
 const DURABILITIES = ["local", "received", "persisted", "quorum"];
 
-/** A receipt may tell of more than was waited for, so a script may ask for a least. */
+/**
+ * A receipt may report more durability than the write waited for. Anything at or above `least`
+ * prints as `least`, to keep the output deterministic.
+ */
 async function writeOne(
   world: World,
   id: string,
