@@ -45,7 +45,7 @@ export class World extends CoreWorld<RaftKind, SimNode> {
         // A sole initial voter has no peer to reject a second bootstrap, so after losing its disk
         // it restarts without `bootstrap`, as the manual tells operators.
         bootstrap: bootstrap && (swarm.voters > 1 || disk === firstDiskOf(id)),
-        founders: initialVoters,
+        initialVoters,
         ticks: {
           heartbeatTicks: 2,
           electionTicks: ELECTION_TICKS,

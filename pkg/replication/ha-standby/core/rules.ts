@@ -25,7 +25,7 @@ export interface Rules {
   acceptsEpoch(messageEpoch: Term, epoch: Term): boolean;
   /** HA-2: outgoing messages wait until a pending change of the epoch is durable. */
   mustHold(isEpochSyncPending: boolean): boolean;
-  /** HA-4: whether a lease or promise requested at tick `askedAt` is still valid at tick `now`. */
+  /** HA-4: whether a lease or promise requested at tick `requestedAt` is still valid at tick `now`. */
   isUnexpired(request: {
     readonly now: number;
     readonly requestedAt: number;
