@@ -28,7 +28,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "a lease never expires (FC-086)",
     seed: 10,
-    rules: { isUnexpired: ({ requestedAt: askedAt }) => askedAt > 0 },
+    rules: { isUnexpired: ({ requestedAt }) => requestedAt > 0 },
   },
   {
     name: "a lease is trusted for twice its TTL",

@@ -129,7 +129,7 @@ export const MUTATIONS: readonly Mutation[] = [
     name: "a lease as long as two election timeouts",
     seed: 57,
     rules: {
-      leaseHolds: ({ now, requestedAt: askedAt, leaseTicks }) => now - askedAt < 4 * leaseTicks,
+      leaseHolds: ({ now, requestedAt, leaseTicks }) => now - requestedAt < 4 * leaseTicks,
     },
   },
   {

@@ -143,7 +143,7 @@ export type Rejoin =
       readonly cutFrom: LogIndex | null;
     }
   | { readonly kind: "full_sync" }
-  | { readonly kind: "installing"; readonly position: Position; readonly asked: boolean };
+  | { readonly kind: "installing"; readonly position: Position; readonly requested: boolean };
 
 /** `aligned` means that the whole log is a prefix of the followed primary's. */
 export interface HaState extends LogState<HaMessage> {

@@ -67,7 +67,7 @@ export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   }
   countOwnVote(turn);
   sendPendingAck(turn);
-  if (s.role === "follower") followCommit(turn, s.told);
+  if (s.role === "follower") followCommit(turn, s.receivedCommit);
   advanceCommit(turn);
   applyCommitted(turn);
 }

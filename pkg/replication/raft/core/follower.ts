@@ -93,8 +93,8 @@ function acknowledge(turn: Turn, upTo: LogIndex, commit: LogIndex): void {
  */
 export function followCommit(turn: Turn, leaderCommit: LogIndex): void {
   const { s, rules } = turn;
-  s.told = Math.max(s.told, leaderCommit) as LogIndex;
-  setCommit(turn, Math.min(s.durable, rules.commitBound(s.told, s.verified)) as LogIndex);
+  s.receivedCommit = Math.max(s.receivedCommit, leaderCommit) as LogIndex;
+  setCommit(turn, Math.min(s.durable, rules.commitBound(s.receivedCommit, s.verified)) as LogIndex);
 }
 
 /** RA-8: sends the leader the durable match index if it has advanced. */

@@ -36,7 +36,7 @@ export function becomeFollower(
   const wasRole = s.role;
   if (term > s.hard.term || leader !== s.leader) {
     s.verified = 0 as LogIndex;
-    s.told = 0 as LogIndex;
+    s.receivedCommit = 0 as LogIndex;
     s.leaderCommit = 0 as LogIndex;
     s.acked = -1;
     s.ackOwed = false;

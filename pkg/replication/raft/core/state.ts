@@ -95,7 +95,7 @@ export interface RaftState extends LogState<RaftMessage> {
   /** The log matches that of `leader` up to this index, as verified in this term. */
   readonly verified: LogIndex;
   /** The highest commit index accepted from `leader` in this term. */
-  readonly told: LogIndex;
+  readonly receivedCommit: LogIndex;
   /** The highest commit index seen from `leader`, even in rejected appends or during an install. */
   readonly leaderCommit: LogIndex;
   /** The highest match index sent to `leader` in this term; -1 if none. */
@@ -140,7 +140,7 @@ export const INITIAL_RAFT_STATE: RaftState = {
   leader: null,
   configs: [],
   verified: ZERO,
-  told: ZERO,
+  receivedCommit: ZERO,
   leaderCommit: ZERO,
   acked: -1,
   ackOwed: false,
@@ -189,7 +189,7 @@ export function copyState(s: RaftState): RaftState {
     leader: s.leader,
     configs: s.configs,
     verified: s.verified,
-    told: s.told,
+    receivedCommit: s.receivedCommit,
     leaderCommit: s.leaderCommit,
     acked: s.acked,
     ackOwed: s.ackOwed,

@@ -6,7 +6,7 @@ import type { Turn } from "../turn.js";
 
 /** The next action of a promotion attempt. */
 export type Decision =
-  | { readonly kind: "go"; readonly grounds: PromotionReason }
+  | { readonly kind: "go"; readonly promotionReason: PromotionReason }
   | { readonly kind: "wait" }
   /** `yields`: back off, so that a node with a newer log can be promoted without being fenced. */
   | {
@@ -20,7 +20,7 @@ export type Decision =
 const WAIT: Decision = { kind: "wait" };
 const proceed = (promotionReason: PromotionReason): Decision => ({
   kind: "go",
-  grounds: promotionReason,
+  promotionReason,
 });
 const fail = (reason: string, hint?: string, yields = false): Decision => ({
   kind: "fail",

@@ -132,7 +132,7 @@ export function advancePromotion(turn: Turn): void {
   if (attempt.stage === "asking") {
     const decision = decidePromotion(turn, attempt);
     if (decision.kind === "fail") abortPromotion(turn, decision.reason, decision.hint);
-    if (decision.kind === "go") fence(turn, attempt, decision.grounds);
+    if (decision.kind === "go") fence(turn, attempt, decision.promotionReason);
   } else if (attempt.stage === "fencing" && attempt.promotionReason !== null) {
     const decision = decideAfterFencing(turn, attempt, attempt.promotionReason);
     if (decision.kind === "fail") {

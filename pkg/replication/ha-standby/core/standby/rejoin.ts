@@ -115,7 +115,7 @@ export function onSnapshotReceived(turn: Turn, input: Of<"copy_received">): void
     note(turn, "copy_ignored", `the snapshot at entry ${input.position.index} is no longer needed`);
     return;
   }
-  s.rejoin = { kind: "installing", position: input.position, asked: false };
+  s.rejoin = { kind: "installing", position: input.position, requested: false };
   startInstall(turn);
 }
 
@@ -127,8 +127,8 @@ export function onSnapshotFailed(turn: Turn, input: Of<"copy_failed">): void {
 /** Starts the snapshot install once no apply is in flight: the two must not overlap. */
 export function startInstall(turn: Turn): void {
   const { s } = turn;
-  if (s.rejoin?.kind !== "installing" || s.rejoin.asked || s.applying !== s.applied) return;
-  s.rejoin = { ...s.rejoin, asked: true };
+  if (s.rejoin?.kind !== "installing" || s.rejoin.requested || s.applying !== s.applied) return;
+  s.rejoin = { ...s.rejoin, requested: true };
   turn.effects.push({ kind: "install", position: s.rejoin.position });
 }
 
