@@ -1,4 +1,4 @@
-/** Something due at a point of virtual time; `order` breaks ties in the order of scheduling. */
+/** An event in virtual time. `order` breaks ties by scheduling order. */
 export interface QueuedEvent {
   readonly atUs: number;
   readonly order: number;

@@ -1,4 +1,4 @@
-/** Bytes that grow in place; what is cut off reads as zeros when the size grows again. */
+/** A growable buffer. Truncated bytes read as zeros if it grows again. */
 export class GrowingBytes {
   #buffer: Uint8Array;
   #size: number;

@@ -11,9 +11,8 @@ interface TrueTime {
 }
 
 /**
- * Clock and timers of one simulated process. `pause` is a stopped process or a blocked event loop:
- * what falls due meanwhile runs at `resume`, all at once, in order. `halt` is its end: nothing that
- * it had scheduled runs any more.
+ * The clock and timers of one simulated process. `pause` models a stopped process or a blocked
+ * event loop: overdue timers run in order at `resume`. `halt` models its exit and drops all timers.
  */
 export class NodeTime implements Clock, Timers {
   readonly #time: TrueTime;
@@ -29,7 +28,7 @@ export class NodeTime implements Clock, Timers {
     this.#skewMs = options.skewMs ?? 0;
     invariant(
       Number.isSafeInteger(this.#ratePpm) && Math.abs(this.#ratePpm) < MILLION,
-      "a clock rate is a whole number of millionths, less than one million",
+      "a clock rate is an integer in ppm, below one million",
     );
   }
 

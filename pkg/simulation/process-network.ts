@@ -10,21 +10,21 @@ import type {
 } from "../runtime/index.js";
 
 /**
- * The network as one process sees it: what arrives is handled by the process's own event loop, so
- * it waits while the loop stands still, and goes nowhere once the process has ended.
+ * One process's view of the network. Events run on its own event loop, so they are delayed while it
+ * is paused and dropped after it exits.
  */
 export class ProcessNetwork implements Network {
   readonly #network: Network;
   readonly #timers: Timers;
   #ended = false;
 
-  /** @param timers - the process's own: they pause and die with it */
+  /** @param timers - the process's timers, which pause and halt with it */
   constructor(network: Network, timers: Timers) {
     this.#network = network;
     this.#timers = timers;
   }
 
-  /** The process is gone; the host resets what it had open. */
+  /** Marks the process as exited. The host resets its open connections. */
   end(): void {
     this.#ended = true;
   }
@@ -54,7 +54,7 @@ export class ProcessNetwork implements Network {
   }
 }
 
-/** A stream whose events are handled by turns of one process. */
+/** A stream whose events run on one process's event loop. */
 class ProcessStream implements Stream {
   readonly remote: string;
   readonly peerNames: readonly string[];

@@ -3,10 +3,10 @@ import type { Random } from "../runtime/index.js";
 
 const WORDS = 2 ** 32;
 
-/** A probability as whole numbers: `[1, 10]` is one in ten. */
+/** A probability as a ratio of integers: `[1, 10]` is one in ten. */
 export type Ratio = readonly [numerator: number, denominator: number];
 
-/** Randomness of a simulation: the same seed gives the same numbers, in whole numbers only. */
+/** A deterministic random generator. It produces integers only. */
 export interface SeededRandom extends Random {
   readonly seed: string;
   /** True in `numerator` of `denominator` cases; always draws one number. */
@@ -16,7 +16,7 @@ export interface SeededRandom extends Random {
   pick<T>(choices: readonly T[]): T;
   /** A new array in random order. */
   shuffle<T>(items: readonly T[]): T[];
-  /** A generator of its own for one part; depends on the seed and the label, not on what was drawn. */
+  /** An independent generator derived from the seed and the label, regardless of earlier draws. */
   fork(label: string): SeededRandom;
 }
 
@@ -37,7 +37,7 @@ class Xoshiro128 implements SeededRandom {
   below(boundExclusive: number): number {
     invariant(
       Number.isSafeInteger(boundExclusive) && boundExclusive > 0 && boundExclusive <= WORDS,
-      "a random bound is a whole number from 1 to 2^32",
+      "a random bound is an integer from 1 to 2^32",
     );
     const fair = WORDS - (WORDS % boundExclusive);
     for (;;) {

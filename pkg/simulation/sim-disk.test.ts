@@ -43,7 +43,7 @@ describe("SimDisk", () => {
     expect(torn).toBeGreaterThan(0);
   });
 
-  test("RT-20 sectors go each on its own: a later one may be there without an earlier one (FC-044)", async () => {
+  test("RT-20 sectors persist independently and out of order (FC-044)", async () => {
     let reordered = 0;
     for (let seed = 0; seed < 200; seed += 1) {
       const { disk } = newDisk(seed);
@@ -58,7 +58,7 @@ describe("SimDisk", () => {
     expect(reordered).toBeGreaterThan(0);
   });
 
-  test("RT-20 a sync covers what was written before it was asked for, not what came after", async () => {
+  test("RT-20 a sync covers only the writes before its start", async () => {
     const { time, disk } = newDisk(1);
     const file = await syncedFile(disk, "/d/log", bytes(10, 1));
     disk.syncDelayMs = 5;
@@ -96,7 +96,7 @@ describe("SimDisk", () => {
     }
   });
 
-  test("RT-21 a folder that was never synced into its parent takes its files with it (FC-037)", async () => {
+  test("RT-21 an unsynced directory is lost together with its files (FC-037)", async () => {
     const { disk } = newDisk(3);
     disk.stall();
     void disk.makeDirectory("/a/b");
@@ -107,7 +107,7 @@ describe("SimDisk", () => {
     expect(disk.hits.crash_lost_name).toBe(1);
   });
 
-  test("RT-21 what was cut off may be back when the cut was not synced (FC-040)", async () => {
+  test("RT-21 a crash may undo an unsynced truncation (FC-040)", async () => {
     let back = 0;
     for (let seed = 0; seed < 100; seed += 1) {
       const { disk } = newDisk(seed);
@@ -141,7 +141,7 @@ describe("SimDisk", () => {
     expect(lost).toBeGreaterThan(0);
   });
 
-  test("RT-22 a full disk takes a prefix and says ENOSPC (FC-036)", async () => {
+  test("RT-22 a full disk writes a prefix and throws ENOSPC (FC-036)", async () => {
     const { disk } = newDisk(1);
     const file = await syncedFile(disk, "/d/log", bytes(100, 1));
     disk.capacityBytes = 130;
@@ -154,7 +154,7 @@ describe("SimDisk", () => {
     expect(disk.hits.disk_full).toBe(1);
   });
 
-  test("RT-22 a disk that says ENOSPC never took all, one that fails may have", async () => {
+  test("RT-22 an ENOSPC write is always partial, and an EIO write may be complete", async () => {
     const sizes = { ENOSPC: new Set<number>(), EIO: new Set<number>() };
     for (let seed = 0; seed < 100; seed += 1) {
       for (const code of ["ENOSPC", "EIO"] as const) {
@@ -169,7 +169,7 @@ describe("SimDisk", () => {
     expect([...sizes.EIO].sort()).toEqual([0, 1, 2, 3, 4]);
   });
 
-  test("RT-22 a failed write puts down a prefix; a failed read and folder sync are told", async () => {
+  test("RT-22 injected write, read and directory sync failures are reported", async () => {
     const { disk } = newDisk(1);
     const file = await syncedFile(disk, "/d/log", bytes(10, 1));
     disk.failNextWrite("EIO");
@@ -182,7 +182,7 @@ describe("SimDisk", () => {
     expect(disk.hits).toMatchObject({ write_failed: 1, read_failed: 1, sync_failed: 1 });
   });
 
-  test("RT-22 a stalled sync ends when the disk goes on (FC-047)", async () => {
+  test("RT-22 a stalled sync completes when the disk resumes (FC-047)", async () => {
     const { time, disk } = newDisk(1);
     const file = await syncedFile(disk, "/d/log", bytes(10, 1));
     disk.stall();
@@ -205,7 +205,7 @@ describe("SimDisk", () => {
     expect(disk.snapshotFiles().get("/d/log")?.[4]).toBe(129);
   });
 
-  test("RT-23 handles and locks of the ended process are dead, those of the next work (FC-041)", async () => {
+  test("RT-23 a killed process's handles and locks are invalid, and its successor's work (FC-041)", async () => {
     const { disk } = newDisk(1);
     const file = await syncedFile(disk, "/d/log", bytes(10, 1));
     const lock = disk.lock("/d/lock");

@@ -8,7 +8,7 @@ import type { VirtualTime } from "./virtual-time.js";
 export interface SimDiskOptions {
   readonly time: VirtualTime;
   readonly random: SeededRandom;
-  /** Room for the content of all files; without it there is always enough. */
+  /** Total capacity for file contents. Default: unlimited. */
   readonly capacityBytes?: number;
 }
 
@@ -167,7 +167,7 @@ export class SimDisk implements FileSystem {
     };
   }
 
-  /** The next write puts a random prefix down, then fails. */
+  /** The next write stores a random prefix, then fails. */
   failNextWrite(code: string): void {
     this.#failures.write = code;
   }
@@ -176,7 +176,7 @@ export class SimDisk implements FileSystem {
     this.#failures.read = code;
   }
 
-  /** The next `File.sync` fails; what it was to write is lost to later syncs as well (FC-035). */
+  /** The next `File.sync` fails, and later syncs do not retry its pages (FC-035). */
   failNextSync(code: string): void {
     this.#failures.sync = code;
   }
@@ -185,7 +185,7 @@ export class SimDisk implements FileSystem {
     this.#failures.directorySync = code;
   }
 
-  /** What was to fail next will not. */
+  /** Clears the pending injected failures. */
   forgetFailures(): void {
     this.#failures = {};
   }
@@ -211,7 +211,7 @@ export class SimDisk implements FileSystem {
     this.hits.bit_flipped += 1;
   }
 
-  /** The power goes. What was synced stays; of the rest each part by chance. */
+  /** Simulates a power failure. Synced data survives; each unsynced change survives at random. */
   crash(chances: Partial<CrashChances> = {}): void {
     const odds = { ...CHANCES, ...chances };
     this.#endProcess();
@@ -297,7 +297,7 @@ export class SimDisk implements FileSystem {
     const code = this.#takeFailure("write");
     if (code) {
       const taken = this.#random.below(source.length + 1);
-      // A disk takes less than all before it says that it is full.
+      // An ENOSPC write is always partial.
       const most = code === "ENOSPC" ? Math.max(0, source.length - 1) : source.length;
       inode.write(source.subarray(0, Math.min(taken, most)), position);
       throw this.#hit("write_failed", failure(code, "write", path));

@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import type { SeededRandom } from "./seeded-random.js";
 import type { CrashChances, SimInode } from "./sim-inode.js";
 
-/** What a name stands for: a file, or a folder. */
+/** A directory entry. */
 type Entry = SimInode | "folder";
 
 type Change =
@@ -16,15 +16,15 @@ interface Pending {
   readonly change: Change;
 }
 
-/** The names of a simulated disk, as readers see them and as they certainly are on the disk. */
+/** The directory tree of a simulated disk, in its visible and its durable state. */
 export class SimFolders {
   #view = new Map<string, Entry>([["/", "folder"]]);
   #disk = new Map<string, Entry>([["/", "folder"]]);
-  /** Not yet durable, in order, with the folder whose sync makes it so. */
+  /** Unsynced changes in order, each with the directory whose sync persists it. */
   #changes: Pending[] = [];
   #made = 0;
 
-  /** Changes ever made; the mark that a sync takes when it is asked for. */
+  /** The number of changes so far. A sync captures it when it starts. */
   get mark(): number {
     return this.#made;
   }
@@ -62,7 +62,7 @@ export class SimFolders {
     this.#change(posix.dirname(to), { kind: "rename", from, to, entry });
   }
 
-  /** A folder sync that was asked for at `mark` has succeeded. */
+  /** Completes a directory sync that started at `mark`. */
   makeDurable(folder: string, mark: number): void {
     const kept: Pending[] = [];
     for (const item of this.#changes) {
@@ -72,7 +72,10 @@ export class SimFolders {
     this.#changes = kept;
   }
 
-  /** The power goes: each change that was not synced is there or not. @returns how many were lost */
+  /**
+   * Simulates a power failure: each unsynced change survives at random.
+   * @returns the number lost
+   */
   crash(random: SeededRandom, chances: CrashChances): number {
     let lost = 0;
     for (const { change } of this.#changes) {
@@ -102,7 +105,7 @@ function perform(names: Map<string, Entry>, change: Change): void {
   }
 }
 
-/** A name whose folder did not make it to the disk is gone, whatever was synced below it. */
+/** Drops entries whose parent directory is not durable, even if they were synced. */
 function reachable(names: ReadonlyMap<string, Entry>): Map<string, Entry> {
   const out = new Map<string, Entry>();
   for (const path of [...names.keys()].sort()) {

@@ -7,17 +7,16 @@ type Change =
   | { readonly kind: "write"; readonly position: number; readonly bytes: Uint8Array }
   | { readonly kind: "truncate"; readonly sizeBytes: number };
 
-/** Chances, each out of one hundred, for what was not synced when the power went. */
+/** Probabilities, in percent, for unsynced changes at a power failure. */
 export interface CrashChances {
-  /** That one changed sector, or one change of a folder, is on the disk. */
+  /** Probability that a changed sector or a directory change persists. */
   readonly keepPercent: number;
-  /** That a kept sector holds only the beginning of what was written to it. */
+  /** Probability that a persisted sector is torn. */
   readonly tornPercent: number;
 }
 
 /**
- * Content of one simulated file, twice: as readers see it (`view`) and as the disk certainly holds
- * it (`#disk`), with the changes in between in the order they were made.
+ * One simulated file: its visible content, its durable content and the unsynced changes in order.
  */
 export class SimInode {
   #view = new GrowingBytes();
@@ -37,7 +36,7 @@ export class SimInode {
     return this.#disk.bytes();
   }
 
-  /** Changes ever made; the mark that a sync takes when it is asked for. */
+  /** The number of changes so far. A sync captures it when it starts. */
   get mark(): number {
     return this.#forgotten + this.#changes.length;
   }
@@ -53,14 +52,14 @@ export class SimInode {
     this.#changes.push({ kind: "truncate", sizeBytes });
   }
 
-  /** Damage on the medium: readers and the disk see it alike. */
+  /** Corrupts one bit in both the visible and the durable content. */
   flip(offset: number, bit: number): void {
     for (const content of [this.view, this.synced]) {
       if (offset < content.length) content[offset] = (content[offset] ?? 0) ^ (1 << bit);
     }
   }
 
-  /** A sync that was asked for at `mark` has succeeded. */
+  /** Completes a sync that started at `mark`. */
   makeDurable(mark: number): void {
     for (const change of this.#takeUpTo(mark)) {
       if (change.kind === "write") this.#disk.patch(change.position, change.bytes);
@@ -69,15 +68,18 @@ export class SimInode {
   }
 
   /**
-   * A sync that was asked for at `mark` has failed. The system holds the pages for clean from now
-   * on: readers still see them, a part is on the disk, and no later sync writes the rest (FC-035).
-   * @returns whether anything was lost
+   * Fails a sync that started at `mark`. The kernel marks the pages clean: they stay readable, only
+   * some are durable, and no later sync writes the rest (FC-035).
+   * @returns whether any data was lost
    */
   failSync(mark: number, random: SeededRandom, chances: CrashChances): boolean {
     return this.#settleByChance(this.#takeUpTo(mark), random, chances);
   }
 
-  /** The power goes. @returns whether anything that was written is gone or torn */
+  /**
+   * Simulates a power failure.
+   * @returns whether any write was lost or torn
+   */
   crash(random: SeededRandom, chances: CrashChances): boolean {
     const before = this.view;
     this.#settleByChance(this.#takeUpTo(this.mark), random, chances);
@@ -93,9 +95,8 @@ export class SimInode {
   }
 
   /**
-   * Sizes are metadata, which a file system keeps in order: some prefix of the size changes is on
-   * the disk. Sectors go each on its own: so data may miss where the size grew (zeros), and what
-   * was cut off may be back.
+   * File size is journaled metadata, so a prefix of the size changes persists. Sectors persist
+   * independently, so a grown file may contain zeros and a truncation may be undone.
    */
   #settleByChance(
     changes: readonly Change[],
@@ -131,7 +132,7 @@ function keptEnd(from: number, to: number, random: SeededRandom, chances: CrashC
   return random.chance(chances.tornPercent, 100) ? from + random.below(to - from) : to;
 }
 
-/** The pieces of a write, cut where sectors begin. */
+/** Splits a write at sector boundaries. */
 function* sectorsOf(change: { position: number; bytes: Uint8Array }): Iterable<[number, number]> {
   const end = change.position + change.bytes.length;
   for (let from = change.position; from < end; ) {

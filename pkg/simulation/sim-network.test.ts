@@ -33,7 +33,7 @@ function record(stream: Stream) {
 }
 
 describe("SimNetwork", () => {
-  test("RT-33 bytes arrive complete, in order, cut anywhere, and only after start (FC-131)", async () => {
+  test("RT-33 bytes arrive complete and in order, in random chunks, only after start (FC-131)", async () => {
     const { time, client, server } = await pair();
     const text = Array.from({ length: 1000 }, (_, i) => String.fromCharCode(97 + (i % 26))).join(
       "",
@@ -48,7 +48,7 @@ describe("SimNetwork", () => {
     expect(client.pendingBytes).toBe(0);
   });
 
-  test("RT-33 a cut direction holds bytes and end back until it is healed; the other works (FC-135)", async () => {
+  test("RT-33 a one-way partition delays data in that direction until it heals (FC-135)", async () => {
     const { time, network, dial, client, server } = await pair();
     const atServer = record(server);
     const atClient = record(client);
@@ -63,7 +63,7 @@ describe("SimNetwork", () => {
     expect(atServer.text).toBe("late");
   });
 
-  test("RT-34 a reader that pauses makes write answer false; resuming drains (FC-136)", async () => {
+  test("RT-34 a paused reader causes backpressure, and resuming drains it (FC-136)", async () => {
     const { time, client, server } = await pair();
     const atClient = record(client);
     const atServer = record(server);
@@ -90,7 +90,7 @@ describe("SimNetwork", () => {
     expect(seen.text).toHaveLength(5000);
   });
 
-  test("RT-35 each end hears of the close once: clean, by reset, by a killed host (FC-182)", async () => {
+  test("RT-35 each end gets one close event after a close, a reset or a host kill (FC-182)", async () => {
     for (const how of ["destroy", "reset", "kill"] as const) {
       const { time, network, dial, client, server } = await pair();
       const atClient = record(client);
@@ -112,7 +112,7 @@ describe("SimNetwork", () => {
     }
   });
 
-  test("RT-35 a host that lost power leaves its peer without a word (FC-135)", async () => {
+  test("RT-35 a host's power failure leaves its peer half-open (FC-135)", async () => {
     const { time, network, client, server } = await pair();
     const atClient = record(client);
     record(server);

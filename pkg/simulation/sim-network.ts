@@ -31,8 +31,8 @@ interface Connection {
 }
 
 /**
- * Byte streams between simulated hosts. A host's name is its address. TLS is taken for granted:
- * when both sides ask for it each sees the other host's name as the peer's only name.
+ * Byte streams between simulated hosts, addressed by name. TLS is not simulated: a TLS connection
+ * reports the remote host name as the peer's only certificate name.
  */
 export class SimNetwork {
   readonly hits: StreamHits = { connected: 0, refused: 0, timed_out: 0, reset: 0, vanished: 0 };
@@ -62,7 +62,7 @@ export class SimNetwork {
     };
   }
 
-  /** One direction. */
+  /** Configures one direction of a link. */
   setLink(from: string, to: string, settings: Partial<StreamLink>): void {
     this.#links.set(keyOf(from, to), { ...this.#link(from, to), ...settings });
     if (settings.cut === false) this.#wakeAll();
@@ -88,7 +88,7 @@ export class SimNetwork {
     this.#leave(name, (own) => own.reset());
   }
 
-  /** The host has lost power: its peers hear nothing at all. */
+  /** Simulates a power failure of the host. Its peers are not notified. */
   vanishHost(name: string): void {
     this.#leave(name, (own) => {
       this.hits.vanished += 1;

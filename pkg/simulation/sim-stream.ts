@@ -3,19 +3,19 @@ import type { Stream, StreamHandlers } from "../runtime/index.js";
 import type { SeededRandom } from "./seeded-random.js";
 import type { VirtualTime } from "./virtual-time.js";
 
-/** What one direction between two hosts is like. */
+/** The properties of one direction of a link. */
 export interface StreamLink {
   readonly delayMsMin: number;
   readonly delayMsMax: number;
-  /** Bytes a millisecond; 0 is without limit. */
+  /** Bandwidth; 0 is unlimited. */
   readonly bytesPerMs: number;
-  /** Bytes are held back, and the end of a stream too, until it is healed: TCP sends again. */
+  /** Delays data and the close until the link heals, as TCP retransmission does. */
   readonly cut: boolean;
-  /** Whoever dials is refused. */
+  /** Refuses new connections. */
   readonly refuse: boolean;
 }
 
-/** Bytes on their way that make `write` answer false. */
+/** `write` returns false once this many bytes are in flight. */
 const WINDOW_BYTES = 256 * 1024;
 
 interface Ports {
@@ -25,7 +25,7 @@ interface Ports {
   readonly link: () => StreamLink;
 }
 
-/** One end of a simulated connection; what it sends arrives at `peer`, cut anywhere. */
+/** One end of a simulated connection. Data reaches the peer in random chunks. */
 export class SimStream implements Stream {
   readonly remote: string;
   readonly peerNames: readonly string[];
@@ -36,7 +36,7 @@ export class SimStream implements Stream {
   #closed = false;
   #draining = false;
   #lastArrivalUs = 0;
-  /** Sent and not yet taken by the peer's handler, oldest first. */
+  /** Chunks not yet delivered to the peer's handler, oldest first. */
   #underWay: { atUs: number; bytes: Uint8Array }[] = [];
   #pendingBytes = 0;
   #ending: { readonly atUs: number; readonly error: Error | undefined } | undefined;
@@ -101,19 +101,19 @@ export class SimStream implements Stream {
     this.#end(undefined, undefined, this.#ports.random.below(this.#underWay.length + 1));
   }
 
-  /** Breaks the connection: this end learns it now, the other as soon as the link lets it. */
+  /** Resets the connection. The peer is notified after the link delay. */
   reset(): void {
     this.#end(resetError(), resetError(), 0);
   }
 
-  /** The host is gone with its power: nobody here is called again, and the other end hears nothing. */
+  /** Simulates a power failure: no handler runs again, and the peer is not notified. */
   vanish(): void {
     this.#closed = true;
     this.#handlers = undefined;
     this.#underWay = [];
   }
 
-  /** Hands over what has arrived, in pieces cut at random, and then the end if it was sent. */
+  /** Delivers the data that is due in random chunks, then a pending close. */
   wake(): void {
     const { time, random, link } = this.#ports;
     const peer = this.#peer;

@@ -15,7 +15,7 @@ interface SimWorld {
   readonly network: SimNetwork;
 }
 
-/** The witness of a pair on a machine of its own, to which everyone is let in. */
+/** The witness of an HA pair, on its own host and without authentication. */
 export class SimWitness {
   readonly #name: string;
   readonly #world: SimWorld;

@@ -1,4 +1,4 @@
-/** Where each node's settings come from: the same variables that an operator sets. */
+/** A node's environment variables, as an operator would set them. */
 type Settings = Readonly<Record<string, string>>;
 
 /** Machines that share one log: a whole cluster, or the one of a region. */
@@ -14,7 +14,7 @@ export type ModeName = (typeof MODES)[number];
 export const WITNESS = "w";
 const PORT = 7688;
 
-/** @param syncMode - what a write of a pair waits for */
+/** @param syncMode - the sync mode of an HA pair */
 export function sitesOf(mode: ModeName, syncMode: "sync" | "semi_sync"): readonly Site[] {
   switch (mode) {
     case "standalone":

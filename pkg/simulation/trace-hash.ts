@@ -9,7 +9,7 @@ export class TraceHash {
     return this.#notes;
   }
 
-  /** Takes down one happening: a constant name and the numbers or texts that belong to it. */
+  /** Adds an event name and its details to the hash. */
   note(event: string, ...details: readonly (string | number | boolean)[]): void {
     this.#notes += 1;
     this.#text(event);

@@ -135,7 +135,7 @@ describe("VirtualTime", () => {
 });
 
 describe("seededRandom", () => {
-  test("RT-24 draws are fair enough, repeatable, and forks do not depend on what was drawn", () => {
+  test("RT-24 draws are uniform and repeatable, and forks are independent of earlier draws", () => {
     const random = seededRandom(1);
     const counts = new Array<number>(6).fill(0);
     for (let i = 0; i < 60_000; i += 1) {

@@ -27,7 +27,7 @@ export interface RunLimit {
  * that awaits simulated ports takes the same path in every run.
  */
 export class VirtualTime implements Clock, Timers {
-  /** What happened so far; the simulated ports write to it too. */
+  /** The hash of all events so far, including those of the simulated ports. */
   readonly trace = new TraceHash();
   readonly #queue = new EventQueue();
   readonly #wallStartMs: number;
@@ -35,7 +35,7 @@ export class VirtualTime implements Clock, Timers {
   #nowUs = 0;
   #order = 0;
 
-  /** @param options.settle - what is waited for after each event; promises alone if missing */
+  /** @param options.settle - awaited after each event; by default it drains the microtask queue */
   constructor(
     options: { readonly wallStartMs?: number; readonly settle?: () => Promise<void> } = {},
   ) {
@@ -106,7 +106,7 @@ export class VirtualTime implements Clock, Timers {
 
   /**
    * Runs events until the condition holds.
-   * @throws Error when `ticksMax` events did not bring it about, or nothing is left that could
+   * @throws Error after `ticksMax` events, or if the queue runs empty
    */
   async runUntil(condition: () => boolean, { ticksMax }: RunLimit): Promise<void> {
     await this.#settle();

@@ -1,7 +1,7 @@
 import type { RegionId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
 
-/** While it goes on, it is said again this often, in milliseconds. */
+/** Interval at which a persisting alarm is logged again. */
 const AGAIN_MS = 60_000;
 
 export interface ClockAlarmsParts {
@@ -9,7 +9,7 @@ export interface ClockAlarmsParts {
   note(event: "region_clock_ahead" | "region_clock_back", region: RegionId, reason: string): void;
 }
 
-/** MR-46: which other regions' clocks are too far ahead, by the changes that came last. */
+/** MR-46: tracks which regions' clocks exceed the drift bound, judged by their latest changes. */
 export class ClockAlarms {
   readonly #parts: ClockAlarmsParts;
   readonly #ahead = new Map<RegionId, { ms: number; saidAtMs: number }>();
@@ -18,12 +18,12 @@ export class ClockAlarms {
     this.#parts = parts;
   }
 
-  /** In milliseconds beyond what is allowed for. */
+  /** The region's clock lead in milliseconds, or 0 if it is within the bound. */
   of(region: RegionId): number {
     return this.#ahead.get(region)?.ms ?? 0;
   }
 
-  /** Changes of the region were taken. */
+  /** Called after changes of the region were applied. */
   heard(region: RegionId, aheadMs: number): void {
     const before = this.#ahead.get(region);
     const nowMs = this.#parts.clock.monotonicMs();
@@ -31,7 +31,7 @@ export class ClockAlarms {
       const isDue = before === undefined || nowMs - before.saidAtMs >= AGAIN_MS;
       const saidAtMs = isDue ? nowMs : before.saidAtMs;
       this.#ahead.set(region, { ms: aheadMs, saidAtMs });
-      const reason = `by ${aheadMs / 1_000} s: set it right, until then its writes win conflicts against later ones`;
+      const reason = `by ${aheadMs / 1_000} s: correct its clock; until then its writes win conflicts against later ones`;
       if (isDue) this.#parts.note("region_clock_ahead", region, reason);
     } else if (before !== undefined) {
       this.#ahead.delete(region);

@@ -27,7 +27,7 @@ function open(pauseMs = 0) {
   return { time, asked, seen, failures, state, pump };
 }
 
-test("MR-45 the state is asked once at a time, and again only when something was applied", async () => {
+test("MR-45 one poll is in flight at a time, and only after an entry was applied", async () => {
   const { asked, seen, state, pump } = open();
   pump.look();
   state.applied = 5;
@@ -35,7 +35,7 @@ test("MR-45 the state is asked once at a time, and again only when something was
   expect(asked.length).toBe(1);
   asked[0]?.resolve(undefined);
   await settle();
-  // As of when it was asked: what was applied meanwhile it may not have seen.
+  // The result is attributed to the index at the start of the poll; it may miss later entries.
   expect(seen).toEqual([1]);
   pump.look();
   asked[1]?.resolve(undefined);
@@ -47,7 +47,7 @@ test("MR-45 the state is asked once at a time, and again only when something was
   expect(asked.length).toBe(3);
 });
 
-test("MR-45 where nobody waits for it the state is asked now and then", async () => {
+test("MR-45 polls respect the minimum interval", async () => {
   const { time, asked, state, pump } = open(1_000);
   pump.look();
   asked[0]?.resolve(undefined);
@@ -60,7 +60,7 @@ test("MR-45 where nobody waits for it the state is asked now and then", async ()
   expect(asked.length).toBe(2);
 });
 
-test("MR-45 a state that cannot be read is asked again, and nobody is told after the end", async () => {
+test("MR-45 a failed poll is retried, and no result is delivered after close", async () => {
   const { asked, seen, failures, pump } = open();
   pump.look();
   asked[0]?.reject(new Error("being replaced"));

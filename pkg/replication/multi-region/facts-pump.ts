@@ -6,18 +6,21 @@ export interface FactsPumpParts {
   readonly log: Pick<RegionLog, "facts">;
   readonly clock: Clock;
   applied(): LogIndex;
-  /** Between two questions, in milliseconds; 0 while somebody waits for the answer. */
+  /** Minimum interval between polls; 0 while a write waits for the result. */
   pauseMs(): number;
-  /** What the state says, at least as of that entry. */
+  /** Delivers a result that reflects at least the entry at `index`. */
   seen(facts: RegionInfo | undefined, index: LogIndex): void;
   failed(error: unknown): void;
 }
 
-/** MR-45: asks the state machine for its facts after something was applied, once at a time. */
+/**
+ * MR-45: polls the state machine for its `RegionInfo` after entries are applied, one poll at a
+ * time.
+ */
 export class FactsPump {
   readonly #parts: FactsPumpParts;
   #underWay = false;
-  /** What was applied when it was asked last; null: it must be asked again. */
+  /** The applied index at the last poll; null forces another poll. */
   #askedAt: LogIndex | null = null;
   #askedMs = Number.NEGATIVE_INFINITY;
   #closed = false;
@@ -34,7 +37,7 @@ export class FactsPump {
     void this.#ask(applied());
   }
 
-  /** Asks even if nothing was applied. */
+  /** Forces the next poll even if nothing was applied. */
   again(): void {
     this.#askedAt = null;
   }

@@ -5,18 +5,18 @@ import type { OperationOutcome } from "./region-proposals.js";
 
 export interface ForgettingParts {
   readonly clock: Clock;
-  /** Tombstones stay at least so long, in milliseconds. */
+  /** Minimum age of a collected tombstone. */
   readonly retentionMs: number;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
 }
 
-/** Between two passes over everything that fades, in milliseconds. */
+/** Bounds of the interval between full GC passes. */
 const PASS_MS_MIN = 10_000;
 const PASS_MS_MAX = 3_600_000;
-/** Between two commands of one pass: each looks at a bounded piece of it. */
+/** Interval between the commands of one pass, each of which scans a bounded key range. */
 const PIECE_MS = 1_000;
 
-/** MR-48: what a region's leader does so that tombstones which all regions know go away. */
+/** MR-48: the leader's schedule for collecting causally stable tombstones. */
 export class Forgetting {
   readonly #parts: ForgettingParts;
   readonly #passMs: number;
@@ -30,7 +30,7 @@ export class Forgetting {
     this.#dueMs = parts.clock.monotonicMs() + this.#passMs;
   }
 
-  /** Called now and then by who leads. */
+  /** Called periodically on the leader. */
   tick(): void {
     const { clock, retentionMs, propose } = this.#parts;
     if (this.#underWay || clock.monotonicMs() < this.#dueMs) return;

@@ -4,7 +4,7 @@ import { ReplicationError } from "../errors.js";
 import { EU, US } from "./core/testing.js";
 import { Founding } from "./founding.js";
 
-test("MR-43 settings that are refused at once are written at a later look, not at once again", () => {
+test("MR-43 a settings proposal refused synchronously is retried at the next poll", () => {
   let asked = 0;
   let looks = 0;
   const founding = new Founding({

@@ -7,13 +7,13 @@ import type { OperationOutcome } from "./region-proposals.js";
 
 export interface FoundingParts {
   readonly settings: RegionSettings;
-  /** Why the region may not be founded yet; undefined: it may. */
+  /** The reason why the region cannot be bootstrapped yet, if any. */
   objection(): Promise<string | undefined>;
-  /** Into the core. */
+  /** Passes writes to the Raft core. */
   append(writes: readonly Write[]): void;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   applied(): LogIndex;
-  /** The state must be looked at again. */
+  /** Requests a fresh poll of the state. */
   lookAgain(): void;
   note(
     event: "region_settled" | "region_foreign" | "region_unsettled" | "region_waits",
@@ -22,16 +22,15 @@ export interface FoundingParts {
 }
 
 /**
- * `following`: this node does not lead. `looking`: what the state says is not known since it does.
- * `asking`: the other members are asked whether they run this mode, too. `settling`: the settings
- * are on their way into the log. `open`: the state says what the
- * configuration says. `closed`: it never will without an operator.
+ * `following`: not the leader. `looking`: waiting for a poll of the state. `asking`: checking that
+ * all members run this mode. `settling`: the settings are being committed. `open`: the stored
+ * settings match the configuration. `closed`: they cannot match without an operator.
  */
 type Phase = "following" | "looking" | "asking" | "settling" | "open" | "closed";
 
 /**
- * MR-43: a leader founds its region, and settles it anew when its configuration says something
- * else. Writes wait for that: one that came before the founding would be told to nobody.
+ * MR-43: the leader bootstraps its region, and updates the stored settings when its configuration
+ * differs. Client writes wait, because a write from before bootstrap would not be streamed.
  */
 export class Founding {
   readonly #parts: FoundingParts;
@@ -45,19 +44,21 @@ export class Founding {
     this.#parts = parts;
   }
 
-  /** The region may send, take and write. */
+  /** Whether the region may send, receive and accept writes. */
   get isOpen(): boolean {
     return this.#phase === "open";
   }
 
-  /** Why it is not open, if that is known. */
+  /** The reason why the region is not open, if known. */
   get obstacle(): ReplicationError | undefined {
     if (this.#phase === "closed") return this.#obstacle;
     if (this.#phase === "following" || this.#waitsFor === undefined) return undefined;
     return new ReplicationError("NO_LEADER", this.#waitsFor, { retryAfterMs: 1_000 });
   }
 
-  /** What goes to the core; writes of a leader wait until the region is open. */
+  /**
+   * Forwards writes to the core. On the leader, client writes are queued until the region is open.
+   */
   pass(all: readonly Write[], leads: boolean): void {
     if (!leads || this.#phase === "open") {
       this.#parts.append(all);
@@ -82,7 +83,7 @@ export class Founding {
     }
   }
 
-  /** What the state says, at least as of that entry. */
+  /** Handles a poll result that reflects at least the entry at `index`. */
   seen(facts: RegionInfo | undefined, index: LogIndex): void {
     const isBusy = this.#phase === "asking" || this.#phase === "settling";
     if (this.#phase === "following" || isBusy || index < this.#since) return;
@@ -96,7 +97,7 @@ export class Founding {
     }
   }
 
-  /** MR-53: a member in another mode could not apply what the log holds from then on. */
+  /** MR-53: checks the members first, since one in another mode could not apply region commands. */
   async #found(): Promise<void> {
     this.#phase = "asking";
     const objection = await this.#parts.objection();
@@ -124,7 +125,7 @@ export class Founding {
         this.#phase = "looking";
         this.#parts.lookAgain();
       } else if (isFinal(outcome.error)) this.#close(outcome.error);
-      // Refused at once, it would be refused again at once: the next look comes by itself.
+      // An immediate retry would be refused again, so wait for the next periodic poll.
       else this.#phase = "looking";
     });
   }
@@ -155,7 +156,7 @@ function isSame(facts: RegionInfo, { others, strategy, driftMsMax }: RegionSetti
   return isSameList && facts.strategy === strategy && facts.driftMsMax === driftMsMax;
 }
 
-/** Another attempt would end the same way. */
+/** Whether a retry would fail the same way. */
 function isFinal({ code }: ReplicationError): boolean {
   return code === "CONFLICT" || code === "INVALID";
 }

@@ -5,19 +5,19 @@ import type { RegionLinks } from "./links.js";
 
 export interface RegionHealthParts {
   readonly lag: ReadonlyMap<RegionId, RegionLag>;
-  /** This node sends: it knows more than what its state says. */
+  /** Only the leader streams, so only the leader knows the stream states. */
   readonly isLeading: boolean;
   readonly tickMs: number;
-  /** Mean size of a change, in bytes; undefined while none was read. */
+  /** Mean size of a change; undefined until one has been read. */
   readonly changeBytes: number | undefined;
-  /** Where nothing is to be told nobody notices that a region is gone, but for its link. */
+  /** On an idle stream, only the connection state shows that a region is down. */
   readonly links: Pick<RegionLinks, "isConnected" | "addressOf">;
   clockAheadMs(region: RegionId): number;
-  /** What this node itself has against the region's changes. */
+  /** The local reason for not exchanging changes with the region, if any. */
   objection(region: RegionId): string | undefined;
 }
 
-/** What the health page says of the other regions, by name. */
+/** The health report of each other region. */
 export function regionsHealth(parts: RegionHealthParts): readonly RegionHealth[] {
   const { lag, isLeading, tickMs, changeBytes, links, clockAheadMs, objection } = parts;
   return [...lag].map(([region, { entries, ticks, state: doing, reason }]) => {
@@ -43,10 +43,10 @@ function bytesOf(entries: number, changeBytes: number | undefined): number | nul
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  asking: "it does not answer, or nobody leads there",
-  waiting: "it lacks changes of a third region, on which these build",
-  needs_copy: "what it lacks is not kept any more: it needs a copy of this region",
-  given_up: "it was given up, and is told nothing until it is readmitted",
+  asking: "it does not answer, or has no leader",
+  waiting: "it lacks changes of a third region that these changes depend on",
+  needs_copy: "the changes it lacks are no longer retained: it needs a copy of this region",
+  given_up: "it was given up, and receives no changes until it is readmitted",
   stranger: "it does not have this region in its list",
   lost: "it has given this region up; readmit it there",
   settings: "it has another strategy or another list of regions",

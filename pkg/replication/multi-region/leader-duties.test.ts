@@ -8,7 +8,7 @@ import type { OperationOutcome } from "./region-proposals.js";
 
 const HOUR = 3_600_000;
 
-test("MR-48 a pass goes on piece by piece, and the next one begins much later", async () => {
+test("MR-48 a GC pass proceeds in batches, and the next pass starts after the interval", async () => {
   const time = new VirtualTime();
   const asked: (readonly [RegionOperation, (outcome: OperationOutcome) => void])[] = [];
   const forgetting = new Forgetting({
@@ -36,7 +36,7 @@ test("MR-48 a pass goes on piece by piece, and the next one begins much later", 
   expect(asked.length).toBe(2);
 });
 
-test("MR-46 a clock that is ahead is said once a minute, and that it is right again once", async () => {
+test("MR-46 clock drift is logged once a minute, and its recovery once", async () => {
   const time = new VirtualTime();
   const said: string[] = [];
   const alarms = new ClockAlarms({ clock: time, note: (event) => void said.push(event) });

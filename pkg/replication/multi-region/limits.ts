@@ -1,17 +1,17 @@
-/** Bounds and times of the streams between regions; times in milliseconds. */
+/** Limits and timeouts of cross-region streams. Times are in milliseconds. */
 export const REGION_STREAM_LIMITS = {
-  /** Changes in one message when there are many; a larger batch that is configured makes it larger. */
+  /** Maximum changes per message, unless the configured batch size is larger. */
   messageChanges: 256,
   messageCharsMax: 1_048_576,
-  /** Messages under way to one region, and commands of one region under way here. */
+  /** Maximum messages in flight to a region, and proposals in flight from a region. */
   window: 8,
-  /** Two ways over the slowest link there may be, 2.5 s each, and a commit there. */
+  /** Covers a round trip on the slowest supported link (2.5 s each way) plus a remote commit. */
   callMsMax: 10_000,
   backoffMs: 100,
   backoffMsMax: 500,
-  /** How long a change that another one waits for may take to come from where it was made. */
+  /** How long a missing dependency may take to arrive from its origin before it is relayed. */
   relayMs: 5_000,
-  /** Between two messages that say nothing but what is contained. */
+  /** Minimum interval between vector-only messages. */
   tellMs: 1_000,
   /** Groups of writes that wait for another region. */
   waitsMax: 4_096,

@@ -9,7 +9,7 @@ import { toAnswerFrame } from "./wire/index.js";
 const MESSAGE = { from: EU, contains: new Map(), runs: [] };
 const TAKEN = toAnswerFrame({ kind: "accepted", have: new Map(), learned: true });
 
-/** Links to `us` at two addresses; `answers` says what comes from where. */
+/** Links to `us` at two addresses, with a stubbed response per address. */
 function open(answers: (address: string) => Promise<PeerMessage>, level = 1) {
   const time = new VirtualTime();
   const events: string[] = [];
@@ -35,7 +35,7 @@ function open(answers: (address: string) => Promise<PeerMessage>, level = 1) {
   return { links, formats, events, time };
 }
 
-test("MR-44 nothing is dialled before there is something to send, nor after that is over", async () => {
+test("MR-44 a connection is dialled on the first send, and again after a disconnect", async () => {
   const { links, events } = open(async () => TAKEN);
   expect([links.addressOf(US), links.isConnected(US), events]).toEqual(["a:1", false, []]);
   await links.send(US, MESSAGE);
@@ -47,7 +47,7 @@ test("MR-44 nothing is dialled before there is something to send, nor after that
   await expect(links.send(AP, MESSAGE)).rejects.toThrow(/no address of region ap/);
 });
 
-test("MR-44 who does not answer is passed over, once for all that were sent there", async () => {
+test("MR-44 an unresponsive address is skipped once, however many sends failed", async () => {
   const { links } = open(async (address) => {
     if (address === "a:1") throw new Error("gone");
     return TAKEN;
@@ -61,7 +61,7 @@ test("MR-44 who does not answer is passed over, once for all that were sent ther
   expect(await links.send(US, MESSAGE)).toMatchObject({ kind: "accepted" });
 });
 
-test("MR-44 whoever is named as leader is asked, even where no setting names it", async () => {
+test("MR-44 a redirect is followed even to an unconfigured address", async () => {
   const { links, events } = open(async () => TAKEN);
   await links.send(US, MESSAGE);
   links.retarget(US, "leader:1");
@@ -71,7 +71,7 @@ test("MR-44 whoever is named as leader is asked, even where no setting names it"
   expect(links.addressOf(US)).toBe("b:1");
 });
 
-test("MR-51 a region is asked until its leader answers, and not for ever", async () => {
+test("MR-51 a probe retries for the region's leader until its timeout", async () => {
   const asked: string[] = [];
   const { links, time } = open(async (address) => {
     asked.push(address);
@@ -85,7 +85,7 @@ test("MR-51 a region is asked until its leader answers, and not for ever", async
   expect(time.monotonicMs()).toBeLessThan(5_000);
 });
 
-test("MR-54 a region at a lower format level is asked, and told nothing until it has followed", async () => {
+test("MR-54 a region at a lower format level gets probes but no changes until it upgrades", async () => {
   let said: FormatInfo | undefined;
   const have = new Map();
   const answer = async () => toAnswerFrame({ kind: "accepted", have, learned: true }, said);
@@ -104,7 +104,7 @@ test("MR-54 a region at a lower format level is asked, and told nothing until it
   expect(await links.send(US, changes)).toMatchObject({ kind: "accepted" });
 });
 
-test("MR-54 who is asked for its format too slowly keeps the link over which changes go", async () => {
+test("MR-54 a format survey that times out does not close a streaming link", async () => {
   const { links, events } = open(async () => {
     throw new Error("no answer yet");
   });

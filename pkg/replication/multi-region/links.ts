@@ -14,31 +14,31 @@ export interface RegionLinksParts {
   readonly transport: Pick<Transport, "connect">;
   /** Nodes of each other region, in the order in which they are tried. */
   readonly remotes: ReadonlyMap<RegionId, readonly string[]>;
-  /** Longest wait for the answer to one message, in milliseconds. */
+  /** Timeout of one request. */
   readonly callTimeoutMs: number;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** What every message says beside changes. */
+  /** The metadata sent with every message. */
   remarks(): RegionRemarks;
   readonly formats: Pick<RegionFormats, "heard" | "objection">;
 }
 
-/** How long somebody is looked for who answers, in milliseconds. */
+/** Total timeout of a probe, including retries. */
 const ASK_MS_MAX = 3_000;
 const ASK_PAUSE_MS = 100;
 
 interface Link {
-  /** Which of the region's nodes is tried when nobody names one. */
+  /** Index of the configured address to use when there is no redirect. */
   at: number;
   address: string;
-  /** Something was sent there: only then is it a reason to try another one that nothing came back. */
+  /** A request was sent to `address`. Only then does a failure advance to the next address. */
   isTried: boolean;
   connection: PeerConnection | undefined;
 }
 
 /**
- * MR-44: the way to each other region: a connection to one of its nodes, made when something is to
- * be sent. Whoever answers that another node leads is followed; who does not answer is passed over.
+ * MR-44: one lazily dialled connection per remote region. Follows leader redirects and skips
+ * unresponsive addresses.
  */
 export class RegionLinks {
   readonly #parts: RegionLinksParts;
@@ -52,13 +52,13 @@ export class RegionLinks {
     }
   }
 
-  /** Rejects when no answer came, whatever became of the message. */
+  /** Rejects if no response arrives; the message may still have been applied. */
   async send(region: RegionId, message: ChangesMessage): Promise<ChangesAnswer> {
     const link = this.#links.get(region);
     if (link === undefined) throw new Error(`no address of region ${region} is known`);
     const { transport, callTimeoutMs, remarks, formats } = this.#parts;
     const objection = message.runs.length === 0 ? undefined : formats.objection(region);
-    // It is there, and asked anew after a pause.
+    // The sender backs off and probes the region again.
     if (objection !== undefined) return { kind: "failed" };
     link.isTried = true;
     link.connection ??= transport.connect({ address: link.address });
@@ -70,10 +70,10 @@ export class RegionLinks {
   }
 
   /**
-   * What all members of the region can apply, by the word of any one of them. It goes over the link that
-   * there is: a second connection of this node would take the place of the first one.
-   * @param isStreaming - changes go over that link: however slow it is, it stays
-   * @throws Error saying why nobody answered
+   * Asks one member for the format levels that its whole region supports. Reuses the existing link,
+   * because a second connection from this node would replace the first.
+   * @param isStreaming - whether the link carries changes; if so, a timeout does not close it
+   * @throws Error if no member responded
    */
   async survey(
     region: RegionId,
@@ -102,7 +102,7 @@ export class RegionLinks {
     throw reason;
   }
 
-  /** @param leader - where the region's leader is said to be; null: the next of its nodes is tried */
+  /** @param leader - the redirect address, or null to try the next configured one */
   retarget(region: RegionId, leader: string | null): void {
     const link = this.#links.get(region);
     const addresses = this.#parts.remotes.get(region) ?? [];
@@ -119,8 +119,8 @@ export class RegionLinks {
   }
 
   /**
-   * What the region's state contains, by its leader's word.
-   * @throws Error saying why nobody answered
+   * Fetches the region's version vector from its leader.
+   * @throws Error if no leader responded
    */
   async ask(region: RegionId, message: ChangesMessage): Promise<Vector> {
     const { clock, timers } = this.#parts;
@@ -147,7 +147,7 @@ export class RegionLinks {
     return this.#links.get(region)?.connection?.isConnected() ?? false;
   }
 
-  /** This node has nothing to send any more; a later message connects anew. */
+  /** Closes all connections. A later send reconnects. */
   disconnect(): void {
     for (const link of this.#links.values()) {
       void link.connection?.close();

@@ -13,31 +13,33 @@ export type RegionMessageHandler = (from: string, payload: PeerPayload) => Promi
 
 export interface MultiRegionParts extends Omit<RegionLinksParts, "remarks" | "formats"> {
   readonly settings: RegionSettings;
-  /** The raft of this region, which the mode owns; `work` is what its leader can be ordered besides. */
+  /**
+   * Opens the region's Raft mode, which this mode owns. `work` handles the additional admin
+   * commands.
+   */
   readonly openRaft: (work: RegionWork, neighbours: LinkedClusters) => RaftMode;
-  /** Of the state machine; missing: it has none. */
+  /** The state machine's format level, if it has one. */
   readonly level?: FormatLevelCache | undefined;
   readonly regionCore: RegionCore;
-  /** Of the state machine. */
   readonly regions: RegionLog;
   readonly encode: EncodeRegionOperation;
   /** One tick of the region's core, in milliseconds. */
   readonly tickMs: number;
   /** Every write waits for another region. */
   readonly semiSync: boolean;
-  /** Longest that a write waits for another region, in milliseconds. */
+  /** Timeout for a remote acknowledgement. */
   readonly waitMs: number;
-  /** Tombstones stay at least so long, in milliseconds. */
+  /** Minimum age of a collected tombstone. */
   readonly tombstoneMs: number;
-  /** Names who handles the messages of other regions that reach this node; called once. */
+  /** Registers the handler for messages from other regions. Called once. */
   readonly onChanges: (handler: RegionMessageHandler) => void;
-  /** Ends the transport to other regions. */
+  /** Closes the cross-region transport. */
   readonly closeLinks: () => Promise<void>;
   readonly logger: Logger;
   readonly metrics: Metrics;
 }
 
-/** The regions a deployment consists of, this one among them, ascending. */
+/** All regions, including this one, sorted. */
 export function allRegions({ self, others }: RegionSettings): readonly RegionId[] {
   return [self, ...others].sort();
 }

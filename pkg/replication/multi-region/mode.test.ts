@@ -22,7 +22,7 @@ async function started(...args: ConstructorParameters<typeof RegionsLab>): Promi
   return lab;
 }
 
-test("MR-43 a write that comes before the founding waits for it, and is told to the others", async () => {
+test("MR-43 a write before bootstrap waits for it and is replicated", async () => {
   const world = await started([EU, US], 1);
   const [eu, us] = world.nodes;
   await eu?.write([put("early")]);
@@ -33,7 +33,7 @@ test("MR-43 a write that comes before the founding waits for it, and is told to 
   expect(eu?.countLogged("region_needs_copy")).toBe(0);
 });
 
-test("MR-43 a leader whose configuration says something else settles the region anew", async () => {
+test("MR-43 a leader with a changed configuration updates the stored settings", async () => {
   const world = await started([EU, US], 1);
   const [eu, us] = world.nodes;
   await eu?.write([put("a")]);
@@ -59,7 +59,7 @@ test("MR-44 regions of three nodes each, with equal names, reach each other thro
   await follower?.awaitRegionHealth(EU, { state: "unknown", lagEntries: 0 });
 });
 
-test("MR-44 a region goes on through its other nodes when the one that was told is gone", async () => {
+test("MR-44 streaming continues when the remote leader stops", async () => {
   const world = await started([EU, US], 3);
   const eu = await world.leader(EU);
   await eu.write([put("a")]);
@@ -70,13 +70,13 @@ test("MR-44 a region goes on through its other nodes when the one that was told 
   expect(eu.countLogged("node_failed")).toBe(0);
 });
 
-test("MR-44 a leader that does not serve yet sends nobody to itself by another address", async () => {
+test("MR-44 a leader that is not serving yet does not redirect to its own internal address", async () => {
   lab = new RegionsLab([EU, US], 1, { us: { innerName: "inside" } });
   const world = lab;
   const [eu, us] = world.nodes;
   await world.start(world.of(EU));
   await eu?.write([put("a")]);
-  // As a copy of the other region it leads, and takes nothing until it is adopted.
+  // Restored from the other region, the node leads but accepts nothing until it is adopted.
   await us?.copyFrom(eu as NonNullable<typeof eu>);
   await eu?.write([put("b")]);
   await world.start(world.of(US));
@@ -89,7 +89,7 @@ test("MR-44 a leader that does not serve yet sends nobody to itself by another a
   expect([...found]).toEqual(["us-1:7688"]);
 });
 
-test("MR-47 a write waits until another region has it, if all do, or if it asks", async () => {
+test("MR-47 a write waits for another region under semi_sync or region durability", async () => {
   const world = await started([EU, US], 1, { eu: { mode: "semi_sync" } });
   const [eu, us] = world.nodes;
   expect(await eu?.write([put("a")])).toMatchObject({ durability: "region" });
@@ -99,7 +99,7 @@ test("MR-47 a write waits until another region has it, if all do, or if it asks"
   expect(await eu?.has("c")).toBe(true);
 });
 
-test("MR-47 where no other region says so the answer is that the write is committed, and where", async () => {
+test("MR-47 without a remote acknowledgement, the error names the committed entry", async () => {
   const world = await started([EU, US], 3, { eu: { mode: "semi_sync" } });
   await (await world.leader(EU)).write([put("a")]);
   world.cut(EU, US);
@@ -115,7 +115,7 @@ test("MR-47 where no other region says so the answer is that the write is commit
   await world.everywhere("b");
 });
 
-test("MR-47 a refused write waits for nobody", async () => {
+test("MR-47 a refused write does not wait for another region", async () => {
   const world = await started([EU, US], 1, { eu: { mode: "semi_sync" } });
   const [eu] = world.nodes;
   await eu?.write([put("a")]);
@@ -164,7 +164,7 @@ test("MR-50 a promotion is part of every region's state, and late writes of anot
   expect(await eu?.order("promote region")).toMatchObject({ epoch: 2, was: "us" });
 });
 
-test("MR-51 a region that was given up is told nothing until it is readmitted", async () => {
+test("MR-51 a given-up region receives nothing until it is readmitted", async () => {
   const world = await started([EU, US], 1);
   const [eu, us] = world.nodes;
   await eu?.write([put("a")]);
@@ -201,7 +201,7 @@ test("MR-51 a region that was given up and comes back is readmitted, and lacks n
   await world.everywhere("c");
 });
 
-test("MR-43 MR-51 a copy takes no write until it is adopted, then goes on from where it was (FC-120)", async () => {
+test("MR-43 MR-51 a restored snapshot refuses writes until adopted, then catches up (FC-120)", async () => {
   lab = new RegionsLab([EU, US], 1);
   const world = lab;
   const [eu, us] = world.nodes;
@@ -222,7 +222,7 @@ test("MR-43 MR-51 a copy takes no write until it is adopted, then goes on from w
   await eu?.awaitRegionHealth(US, { state: "streaming", lagEntries: 0 });
 });
 
-test("MR-52 the leader measures how far the others are behind, and whose clock is ahead", async () => {
+test("MR-52 the leader measures the lag and clock drift of other regions", async () => {
   const metrics = prometheusMetrics();
   const world = await started([EU, US], 1, { us: { skewMs: 3_600_000 } }, metrics);
   const [eu, us] = world.nodes;
@@ -242,7 +242,7 @@ test("MR-52 the leader measures how far the others are behind, and whose clock i
   expect(text).toMatch(/nornicdb_region_streaming\{region="us"\} 0/);
 });
 
-test("MR-46 a clock that is ahead is reported, and when it is right again", async () => {
+test("MR-46 clock drift is logged once while it persists", async () => {
   const world = await started([EU, US], 1, { us: { skewMs: 3_600_000 } });
   const [eu, us] = world.nodes;
   for (const id of ["a", "b", "c"]) await us?.write([put(id)]);
@@ -251,7 +251,7 @@ test("MR-46 a clock that is ahead is reported, and when it is right again", asyn
   expect(eu?.countLogged("region_clock_back")).toBe(0);
 });
 
-test("MR-51 nobody but a leader of a founded region takes orders about regions", async () => {
+test("MR-51 region admin commands check their preconditions", async () => {
   const world = await started([EU, US, AP], 1);
   const [eu] = world.nodes;
   await eu?.write([put("a")]);
@@ -272,7 +272,7 @@ test("MR-51 nobody but a leader of a founded region takes orders about regions",
   });
 });
 
-test("MR-53 a region is not founded, and takes no write, before all its members run the mode", async () => {
+test("MR-53 bootstrap and writes wait until all members run the mode", async () => {
   lab = new RegionsLab([EU, US], 3);
   const world = lab;
   const [first, second, third] = world.of(EU);
@@ -299,7 +299,7 @@ test("MR-53 a member in another mode is named", async () => {
   expect(await objectionOf(raft)).toBeUndefined();
 });
 
-test("MR-52 a region that is gone is not told to be streaming, though nothing is to be told to it", async () => {
+test("MR-52 a stopped region is not reported as streaming, even when idle", async () => {
   const world = await started([EU, US], 1);
   const [eu, us] = world.nodes;
   await eu?.write([put("a")]);

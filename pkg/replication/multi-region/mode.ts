@@ -36,10 +36,10 @@ import { RegionWaits } from "./region-waits.js";
 import { toProposed } from "./to-proposed.js";
 import type { RegionRemarks } from "./wire/index.js";
 
-/** Between two looks at what changes seldom, in milliseconds. */
+/** Interval of background maintenance. */
 const SELDOM_MS = 1_000;
 
-/** Raft at home, and a stream of changes to and from every other region beside it. */
+/** Raft within the region, plus a change stream to and from every other region. */
 export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect> {
   readonly core: RaftCore;
   readonly #parts: MultiRegionParts;
@@ -175,7 +175,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       retarget: (region, leader) => this.#links.retarget(region, leader),
       propose: (operation, done) => this.#receive(operation, done),
       release: (request, reached) => this.#waits.released(request, reached),
-      // Whose clock is ahead the alarms say, and not with every message.
+      // `ClockAlarms` logs clock drift, at a limited rate.
       note: (event, region, reason) => {
         if (event !== "region_clock_ahead") this.#note(event, region, reason);
       },
@@ -290,13 +290,13 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#proposals.propose(operation, done);
   }
 
-  /** Who leads asks once a tick, unless a write or the founding waits for it; others seldom. */
+  /** The leader polls once per tick, or immediately if a write or the bootstrap waits. */
   #pauseMs(): number {
     if (!this.#leads()) return SELDOM_MS;
     return this.#founding.isOpen && !this.#waits.areFresh ? this.#parts.tickMs : 0;
   }
 
-  /** Another region's changes, or a region that is given up, on their way into the log. */
+  /** Proposes remote changes or a `give_up` on behalf of the streamer. */
   #receive(operation: RegionProposal, done: (outcome: Proposed) => void): void {
     this.#proposals.propose(operation, (outcome) => {
       const proposed = toProposed(outcome);
@@ -319,7 +319,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#follow();
   }
 
-  /** What follows from the state of the core; once more if that changes on the way. */
+  /** Reacts to the core's state. A reentrant call causes another iteration. */
   #follow(): void {
     this.#wanted = true;
     if (!this.#started || this.#following) return;
@@ -363,7 +363,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     const { leader, role } = this.#bound().state();
     if (leading === was && leader === this.#leader) return;
     this.#leader = leader;
-    // A leader that does not serve yet sends nobody to itself: they are there already.
+    // A leader that is not serving yet must not redirect to itself.
     const elsewhere = role === "leader" ? null : this.#raft.health().leaderAddr;
     this.#streamer.input({ kind: "role", leading, leader: elsewhere });
     if (leading && !was) this.#promotions.begin();
@@ -393,7 +393,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     return { agreement, promotion: this.#facts?.promotion, format };
   }
 
-  /** One that was given up is told nothing any more. */
+  /** Given-up regions are skipped. */
   #surveyFormats(patienceMs: number): ReturnType<LinkedClusters> {
     const { self, others } = this.#parts.settings;
     const message = { from: self, contains: this.#facts?.have ?? new Map(), runs: [] };
@@ -408,7 +408,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     );
   }
 
-  /** Where another region is, by its own word. */
+  /** Fetches another region's version vector. */
   async #ask(region: RegionId): Promise<Vector> {
     const contains = this.#facts?.have ?? new Map();
     return this.#links.ask(region, { from: this.#parts.settings.self, contains, runs: [] });

@@ -17,7 +17,7 @@ export type RegionEvent =
   | "region_disagrees"
   | "region_facts_unknown";
 
-/** How each event of a region reads in the log. */
+/** The log level and message of each region event. */
 export const REGION_NOTES: Readonly<Record<RegionEvent, NoteText>> = {
   region_reached: {
     level: "info",
@@ -26,7 +26,7 @@ export const REGION_NOTES: Readonly<Record<RegionEvent, NoteText>> = {
   region_unreachable: { level: "warn", text: "[region] Another region does not answer" },
   region_needs_copy: {
     level: "error",
-    text: "[region] Another region needs a copy: what it lacks is not kept",
+    text: "[region] Another region needs a copy: the changes it lacks are no longer retained",
   },
   region_is_ahead: {
     level: "error",
@@ -35,7 +35,7 @@ export const REGION_NOTES: Readonly<Record<RegionEvent, NoteText>> = {
   region_refuses: { level: "error", text: "[region] Another region refuses this region's changes" },
   region_clock_ahead: {
     level: "warn",
-    text: "[region] Another region's clock is further ahead than is allowed for",
+    text: "[region] Another region's clock exceeds the drift bound",
   },
   region_clock_back: { level: "info", text: "[region] Another region's clock is in bounds again" },
   region_promoted: { level: "info", text: "[region] The promoted region has changed" },
@@ -43,7 +43,7 @@ export const REGION_NOTES: Readonly<Record<RegionEvent, NoteText>> = {
     level: "error",
     text: "[region] A region was given up: it gets no changes until nornicctl region readmit",
   },
-  region_relayed: { level: "info", text: "[region] Passing a third region's changes on" },
+  region_relayed: { level: "info", text: "[region] Relaying a third region's changes" },
   region_settled: { level: "info", text: "[region] The region's settings are in force" },
   region_foreign: {
     level: "error",

@@ -11,46 +11,51 @@ import type { RegionMessageHandler, RegionWork } from "./mode-parts.js";
 import type { EncodeRegionOperation, RegionSettings } from "./operations.js";
 import { REGION_WIRE_LIMITS } from "./wire/index.js";
 
-/** What an operator sets of regions; times in milliseconds. */
+/** The operator's multi-region configuration. Times are in milliseconds. */
 export interface MultiRegionSettings {
   readonly self: RegionId;
   /** Nodes of the other regions; a region may be named several times. */
   readonly remotes: readonly { readonly region: RegionId; readonly address: string }[];
   readonly mode: "async" | "semi_sync";
-  /** Changes that leave without waiting for more. */
+  /** A batch of this size is sent without waiting for `batchMs`. */
   readonly batchChanges: number;
-  /** How long a change waits for more. */
+  /** Maximum delay of a partial batch. */
   readonly batchMs: number;
   readonly strategy: RegionSettings["strategy"];
-  /** How far another region's clock may be ahead before it is reported and not followed. */
+  /** A remote clock that leads by more than this is reported and not followed. */
   readonly driftMsMax: number;
-  /** Tombstones stay at least so long. */
+  /** Minimum age of a collected tombstone. */
   readonly tombstoneMs: number;
-  /** Changes that are kept for a region before it is given up; 0: it never is. */
+  /** A region is given up once more changes than this are retained for it. 0 disables the limit. */
   readonly keptChangesMax: number;
 }
 
 export interface OpenMultiRegionParts extends Omit<OpenRaftDeps, "work" | "neighbours"> {
   readonly region: MultiRegionSettings;
-  /** To other regions, under a name that says of which one this node is; it never listens. */
+  /**
+   * The outgoing cross-region transport. It identifies itself as `region.node` and never listens.
+   */
   readonly links: Pick<Transport, "connect" | "close">;
   readonly encode: EncodeRegionOperation;
 }
 
 /**
- * Makes the mode of a node on its disk, after finishing what a crash interrupted. It owns both
- * transports from then on.
- * @throws ReplicationError `INVALID` for a state machine that no regions write; `STORAGE_FAILED`
- * when the members' file cannot be understood
+ * Opens the mode after crash recovery. The mode takes ownership of both transports.
+ * @throws ReplicationError `INVALID` if the state machine does not support regions;
+ * `STORAGE_FAILED` if the membership file is unreadable
  */
 export async function openMultiRegion(parts: OpenMultiRegionParts): Promise<MultiRegionMode> {
   const { region, stateMachine, settings, clock, logger } = parts;
   const { regions } = stateMachine;
   if (regions === undefined) {
-    throw new ReplicationError("INVALID", "this storage cannot hold what several regions write", {
-      field: "storage",
-      hint: "open it with openRegionStorage",
-    });
+    throw new ReplicationError(
+      "INVALID",
+      "this storage does not support multi-region replication",
+      {
+        field: "storage",
+        hint: "open it with openRegionStorage",
+      },
+    );
   }
   let handle: RegionMessageHandler | undefined;
   let work: RegionWork = () => undefined;
@@ -102,7 +107,9 @@ export async function openMultiRegion(parts: OpenMultiRegionParts): Promise<Mult
   });
 }
 
-/** Of a write's patience, for its way to another region: what is left is for its commit here. */
+/**
+ * The share of a write's timeout for the remote acknowledgement. The rest is for the local commit.
+ */
 const WAIT_SHARE = 0.75;
 
 function regionSettings({ self, remotes, strategy, driftMsMax }: MultiRegionSettings) {

@@ -1,17 +1,17 @@
 import type { RegionId } from "../../base/index.js";
 import type { RegionProposal, Vector } from "./core/index.js";
 
-/** What the log of a region says of it; all its nodes and all regions must be set alike. */
+/** The settings stored in a region's log. All nodes and regions must be configured consistently. */
 export interface RegionSettings {
   readonly self: RegionId;
   /** All regions but this one, ascending. */
   readonly others: readonly RegionId[];
   readonly strategy: "last_write_wins" | "first_write_wins" | "manual" | "resolver";
-  /** How far another region's clock may be ahead, in milliseconds. */
+  /** Maximum tolerated lead of another region's clock. */
   readonly driftMsMax: number;
 }
 
-/** What a region's leader puts into its log beside its clients' writes. */
+/** The commands that a region's leader appends in addition to client writes. */
 export type RegionOperation =
   | RegionProposal
   | { readonly op: "settle"; readonly settings: RegionSettings }

@@ -3,7 +3,7 @@ import type { RegionId } from "../../base/index.js";
 import type { RegionInfo } from "../ports/index.js";
 import { Promotions } from "./promotions.js";
 
-it("MR-50 a promotion that this node sees come is told once, and none that was there before", () => {
+it("MR-50 a new promotion is reported once, and one from before startup is not", () => {
   const changed: string[] = [];
   let facts = { others: [], lost: new Set() } as unknown as RegionInfo;
   const look = (region?: string, epoch = 1) => {

@@ -6,30 +6,30 @@ import type { OperationOutcome } from "./region-proposals.js";
 export interface PromotionsParts {
   facts(): RegionInfo | undefined;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
-  /** Tells a region at once; rejects when it did not answer. */
+  /** Sends a message to the region now. Rejects if there is no response. */
   tell(region: RegionId): Promise<void>;
-  /** Another region is the promoted one than when this node last looked. */
+  /** Called when the promotion has changed since the last tick. */
   changed(promotion: Promotion): void;
 }
 
 /**
- * MR-50: which region was promoted is part of every region's state. Each message says it; a leader
- * that knows of a newer one than it has told sees to it that every other region hears.
+ * MR-50: propagates the latest promotion, which every region stores. Each message carries it, and
+ * the leader sends an extra message to regions that it has not yet notified.
  */
 export class Promotions {
   readonly #parts: PromotionsParts;
   readonly #told = new Map<RegionId, string>();
   readonly #telling = new Set<RegionId>();
-  /** As last looked at; undefined: not yet. */
+  /** The promotion at the last tick; undefined before the first. */
   #seen: string | undefined;
-  /** On its way into the log. */
+  /** The promotion being proposed. */
   #written: string | undefined;
 
   constructor(parts: PromotionsParts) {
     this.#parts = parts;
   }
 
-  /** What another region says of it. */
+  /** Proposes a promotion reported by another region, if it is newer. */
   heard(promotion: Promotion | undefined): void {
     const { facts, propose } = this.#parts;
     const name = nameOf(promotion);
@@ -41,12 +41,12 @@ export class Promotions {
     });
   }
 
-  /** This node begins to lead: whom its predecessor told it does not know. */
+  /** A new leader does not know which regions its predecessor notified. */
   begin(): void {
     this.#told.clear();
   }
 
-  /** Called now and then by who leads. */
+  /** Called periodically on the leader. */
   tick(): void {
     const facts = this.#parts.facts();
     if (facts === undefined) return;
@@ -67,14 +67,14 @@ export class Promotions {
       await this.#parts.tell(region);
       this.#told.set(region, name);
     } catch {
-      // It is told again at the next look.
+      // Retried at the next tick.
     } finally {
       this.#telling.delete(region);
     }
   }
 }
 
-/** The highest number counts, and of two with the same one the later name. */
+/** The highest epoch wins, and the greater region name breaks ties. */
 function isNewer(promotion: Promotion, before: Promotion | undefined): boolean {
   if (before === undefined || promotion.epoch !== before.epoch) {
     return promotion.epoch > (before?.epoch ?? 0);

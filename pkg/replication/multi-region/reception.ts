@@ -19,21 +19,21 @@ import {
 export interface ReceptionParts {
   facts(): RegionInfo | undefined;
   isLeading(): boolean;
-  /** Into the core. */
+  /** Passes the request to the streamer. */
   take(message: ChangesMessage): Promise<ChangesAnswer>;
-  /** What the sender says of the promoted region. */
+  /** Reports the promotion that the sender knows. */
   promoted(promotion: Promotion | undefined): void;
-  /** Of this node's state machine. */
+  /** The format level of this node's state machine. */
   format(): FormatInfo | undefined;
-  /** What all members of this region can apply. */
+  /** The format levels that all members of this region support. */
   surveyFormat(): Promise<FormatInfo>;
-  /** The other region's members apply everything at that level. */
+  /** Reports that the sending region has reached this format level. */
   followFormat(level: number): void;
-  /** Once, until it changes. */
+  /** Logs a settings mismatch, once per distinct reason. */
   note(region: RegionId, reason: string): void;
 }
 
-/** What other regions send to this node, before the core sees it. */
+/** Authenticates and checks requests from other regions before they reach the streamer. */
 export class Reception {
   readonly #parts: ReceptionParts;
   readonly #heard = new Map<RegionId, number>();
@@ -43,19 +43,19 @@ export class Reception {
     this.#parts = parts;
   }
 
-  /** How many changes the region said it had made itself; undefined while it said nothing here. */
+  /** The region's own sequence number as it last reported to this node, if ever. */
   heard(region: RegionId): number | undefined {
     return this.#heard.get(region);
   }
 
-  /** Why this region takes nothing from that one. */
+  /** The settings mismatch for which the region's changes are refused, if any. */
   objection(region: RegionId): string | undefined {
     return this.#objections.get(region);
   }
 
   /**
-   * @param from - the name under which the caller has proven itself: `region.node`
-   * @throws ReplicationError `INVALID` naming what is wrong with the message
+   * @param from - the caller's authenticated name, `region.node`
+   * @throws ReplicationError `INVALID` naming the bad field
    */
   async handle(from: string, payload: PeerPayload): Promise<PeerMessage> {
     const message = readChangesFrame(payload);
@@ -85,7 +85,7 @@ export class Reception {
     return this.#parts.take(message);
   }
 
-  /** MR-49: what is merged by different rules would differ for ever. */
+  /** MR-49: regions that merge under different settings would diverge permanently. */
   #disagrees(region: RegionId, facts: RegionInfo, theirs: RegionAgreement | undefined): boolean {
     const reason = theirs && difference(facts, theirs);
     if (reason === undefined) this.#objections.delete(region);

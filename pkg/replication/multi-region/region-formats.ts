@@ -2,8 +2,8 @@ import type { RegionId } from "../../base/index.js";
 import type { FormatInfo } from "../ports/index.js";
 
 /**
- * MR-54: the format level of each other region, as its nodes said last. What a region writes at its
- * level all members of a lower one may not apply alike, so it is told nothing until it is there, too.
+ * MR-54: the last reported format level of each other region. Members at a lower level might apply
+ * a change differently, so changes are withheld from a region until it reaches the local level.
  */
 export class RegionFormats {
   readonly #own: () => FormatInfo | undefined;
@@ -19,7 +19,10 @@ export class RegionFormats {
     if (this.#behind(region) === undefined) this.#held.delete(region);
   }
 
-  /** Asked before changes are told; @returns why they may not be. */
+  /**
+   * Called before sending changes.
+   * @returns the reason to withhold them, if any
+   */
   objection(region: RegionId): string | undefined {
     const reason = this.#behind(region);
     if (reason !== undefined) this.#held.set(region, reason);

@@ -1,7 +1,7 @@
 import type { Gauge, Metrics } from "../../runtime/index.js";
 import type { RegionHealth } from "../replicator.js";
 
-/** What a region's leader measures of the others; a node that does not lead tells nothing. */
+/** Per-region gauges. Only the leader exports them. */
 export class RegionMeters {
   readonly #gauges: {
     readonly entries: Gauge;
@@ -16,11 +16,17 @@ export class RegionMeters {
     const gauge = (name: string, help: string) =>
       metrics.gauge(`nornicdb_region_${name}`, help, ["region"]);
     this.#gauges = {
-      entries: gauge("lag_entries", "Changes of this region that another is not known to contain"),
-      bytes: gauge("lag_bytes", "Those changes' bytes, by the mean size of what was sent"),
-      seconds: gauge("lag_seconds", "For how long the oldest of those changes has been there"),
-      clock: gauge("clock_ahead_seconds", "How far a region's clock is beyond what is allowed for"),
-      streaming: gauge("streaming", "1 while another region answers and takes changes"),
+      entries: gauge("lag_entries", "Local changes that another region has not acknowledged"),
+      bytes: gauge(
+        "lag_bytes",
+        "Size of the unacknowledged changes, estimated from the mean change size",
+      ),
+      seconds: gauge("lag_seconds", "Age of the oldest unacknowledged change"),
+      clock: gauge(
+        "clock_ahead_seconds",
+        "Lead of a region's clock while it exceeds the drift bound",
+      ),
+      streaming: gauge("streaming", "1 while another region responds and accepts changes"),
     };
   }
 
@@ -35,7 +41,7 @@ export class RegionMeters {
     }
   }
 
-  /** This node leads no more. */
+  /** Removes the gauges when leadership is lost. */
   forget(): void {
     for (const region of this.#told) {
       for (const gauge of Object.values(this.#gauges)) gauge.forget({ region });

@@ -12,18 +12,18 @@ export interface RegionOrdersParts {
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   facts(): RegionInfo | undefined;
   regions(): readonly RegionHealth[];
-  /** How many changes a region said it had made itself. */
+  /** A region's own sequence number, as it last reported. */
   heard(region: RegionId): number | undefined;
   /** Why this region is not open. */
   obstacle(): ReplicationError | undefined;
-  /** What another region's state contains, by its own word. */
+  /** Fetches another region's version vector. */
   ask(region: RegionId): Promise<Vector>;
   lookAgain(): void;
 }
 
 type Work = (args: AdminCommand["args"]) => Promise<JsonValue>;
 
-/** Orders of operators about regions, carried out by the region's leader. */
+/** The admin commands for regions. They run on the region's leader. */
 export class RegionOrders {
   readonly #parts: RegionOrdersParts;
   readonly #works: Readonly<Record<string, Work>>;
@@ -39,7 +39,7 @@ export class RegionOrders {
     };
   }
 
-  /** @returns undefined for an action that is none of these */
+  /** @returns undefined if the action is not a region command */
   work({ action, args }: AdminCommand): (() => Promise<JsonValue>) | undefined {
     const work = Object.hasOwn(this.#works, action) ? this.#works[action] : undefined;
     if (work === undefined) return undefined;
@@ -83,7 +83,7 @@ export class RegionOrders {
     };
   }
 
-  /** What the others had told that is not here is shown, and no reason to refuse: it may be lost. */
+  /** Missing remote changes are reported but do not block the promotion, since they may be lost. */
   async #promote(args: AdminCommand["args"]): Promise<JsonValue> {
     const { settings, heard, obstacle } = this.#parts;
     const { self } = settings;
@@ -93,7 +93,7 @@ export class RegionOrders {
     if (facts === undefined)
       throw new ReplicationError(
         "NO_LEADER",
-        "the region is not founded yet: that needs all its members",
+        "the region is not bootstrapped yet: all its members must be running",
       );
     if (args.region !== undefined && toRegion(args.region) !== self) {
       throw new ReplicationError("CONFLICT", `this node is of region "${self}"`, {
@@ -119,7 +119,7 @@ export class RegionOrders {
     return { region, given_up: true };
   }
 
-  /** The region itself says what it contains: whether that is enough the state decides. */
+  /** Fetches the region's version vector. The state machine decides whether it is recent enough. */
   async #readmit(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);
     const { facts, ask } = this.#parts;
@@ -133,7 +133,7 @@ export class RegionOrders {
       contains = await ask(region);
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      const text = `region "${region}" did not say what it contains: ${reason}`;
+      const text = `region "${region}" did not report its version vector: ${reason}`;
       throw new ReplicationError("CONFLICT", text, {
         hint: "start it, and see that it can be reached from here; then try again",
       });
@@ -165,8 +165,8 @@ export class RegionOrders {
 }
 
 /**
- * What of that region is here, and how much anybody is known to have of it: where that is more,
- * it is on its way, or will never come if the region is lost and nobody passes it on.
+ * Compares a region's changes applied here with the most that any region is known to have. The
+ * difference is in transit, or lost if that region is gone and no other region relays it.
  */
 function toldOf(
   region: RegionId,

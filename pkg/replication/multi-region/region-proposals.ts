@@ -8,7 +8,7 @@ import type { EncodeRegionOperation, RegionOperation } from "./operations.js";
 export interface RegionProposalsParts {
   readonly clock: Clock;
   readonly encode: EncodeRegionOperation;
-  /** Into the core of this region's log. */
+  /** Passes the write to the Raft core. */
   append(write: Write): void;
 }
 
@@ -16,10 +16,10 @@ export type OperationOutcome =
   | { readonly ok: true; readonly value: JsonValue }
   | { readonly ok: false; readonly error: ReplicationError };
 
-/** No request id: each of these may come twice without harm, so nothing has to be remembered. */
+/** Region operations are idempotent, so they need no request id. */
 const NO_ID = "" as RequestId;
 
-/** What a region's leader writes into its own log, from the operation to what came of it. */
+/** Encodes a region operation, appends it to the local log and reports the outcome. */
 export class RegionProposals {
   readonly #parts: RegionProposalsParts;
   readonly #packer = new PayloadPacker();
@@ -28,7 +28,7 @@ export class RegionProposals {
     this.#parts = parts;
   }
 
-  /** `done` is called once, never before this returns unless the operation cannot be written. */
+  /** `done` is called once, and synchronously only if the operation cannot be appended. */
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void {
     const { clock, encode, append } = this.#parts;
     let payload: Uint8Array;

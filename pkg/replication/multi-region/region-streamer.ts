@@ -17,13 +17,13 @@ import type {
 export interface RegionStreamerDeps {
   readonly core: RegionCore;
   readonly log: Pick<RegionLog, "changes">;
-  /** Rejects when no answer came. */
+  /** Rejects if no response arrives. */
   send(region: RegionId, message: ChangesMessage): Promise<ChangesAnswer>;
   retarget(region: RegionId, leader: string | null): void;
   propose(operation: RegionProposal, done: (outcome: Proposed) => void): void;
   release(request: RequestId, reached: boolean): void;
   note(event: RegionNote, region: RegionId, reason: string): void;
-  /** Kept changes cannot be read: the node must end. */
+  /** Stops the node because retained changes cannot be read. */
   fail(error: unknown): void;
 }
 
@@ -56,7 +56,7 @@ export class RegionStreamer {
     return this.#deps.core.lag(this.#state);
   }
 
-  /** Effects of this input are carried out, or under way, when the call returns. */
+  /** The input's effects have been performed or started when the call returns. */
   input(input: RegionInput): void {
     if (this.#closed) return;
     this.#inbox.push(input);
@@ -75,7 +75,7 @@ export class RegionStreamer {
     }
   }
 
-  /** Another region's message; resolves with what it is to be answered. */
+  /** Handles another region's request. */
   request(message: ChangesMessage): Promise<ChangesAnswer> {
     if (this.#closed) return Promise.resolve({ kind: "failed" });
     this.#lastCall += 1;
@@ -123,7 +123,7 @@ export class RegionStreamer {
 
   async #load(effect: EffectOf<"load">): Promise<void> {
     const { region, ticket, origin, after, charsMax } = effect;
-    // The state may be further than what the core knows of it, and must not be told ahead of that.
+    // The storage may be ahead of the core's view, and changes beyond the view must not be sent.
     const known = (this.#state.view.have.get(origin) ?? 0) - after;
     const countMax = Math.max(1, Math.min(effect.countMax, known));
     try {

@@ -6,11 +6,11 @@ import { ReplicationError } from "../errors.js";
 export interface RegionWaitsParts {
   readonly clock: Clock;
   readonly self: RegionId;
-  /** Every write waits; else those that ask for it. */
+  /** Whether every write waits, or only those with `region` durability. */
   readonly all: boolean;
-  /** Longest that an answer waits for another region, in milliseconds. */
+  /** Timeout for a remote acknowledgement. */
   readonly patienceMs: number;
-  /** Into the core; `released` follows unless `forsake` comes before. */
+  /** Starts a wait in the core. `released` follows unless the wait is cancelled. */
   wait(request: RequestId, seq: number): void;
   forsake(request: RequestId): void;
 }
@@ -25,12 +25,12 @@ interface Group {
 }
 
 /**
- * MR-47: answers of writes that wait until another region contains them. Which of the region's
- * changes a write made nobody says; once the state was looked at after it, it is one of those.
+ * MR-47: holds write responses until another region acknowledges them. A result does not name its
+ * change, so a write waits for all local changes seen by the first poll after it was applied.
  */
 export class RegionWaits {
   readonly #parts: RegionWaitsParts;
-  /** Applied, and the state was not looked at since. */
+  /** Writes applied since the last poll. */
   #fresh: Done[] = [];
   readonly #groups = new Map<RequestId, Group>();
   #last = 0;
@@ -39,12 +39,12 @@ export class RegionWaits {
     this.#parts = parts;
   }
 
-  /** Writes wait that nobody looked at the state for yet. */
+  /** Whether any write is waiting for the next poll. */
   get areFresh(): boolean {
     return this.#fresh.length > 0;
   }
 
-  /** The same write on its way to the core; if it must wait for another region, its answer comes here. */
+  /** Wraps a write that needs a remote acknowledgement, to intercept its response. */
   hold(write: Write): Write {
     const { kind, payload, durability, onResult: onAnswer } = write;
     if (kind !== undefined || !(this.#parts.all || durability === "region")) return write;
@@ -55,7 +55,7 @@ export class RegionWaits {
     return { payload, durability, onResult: wait };
   }
 
-  /** @param seq - changes of this region as of that entry, or a later one */
+  /** @param seq - the local sequence number at or after `index` */
   appliedUpTo(index: LogIndex, seq: number): void {
     if (this.#fresh.length === 0) return;
     const answers = this.#fresh.filter(({ result }) => result.index <= index);
@@ -94,7 +94,7 @@ export class RegionWaits {
     }
   }
 
-  /** This node leads no more, or is leaving: what waits will not be heard here. */
+  /** Fails all waits, on loss of leadership or on shutdown. */
   end(reason: string): void {
     for (const [request, { answers }] of [...this.#groups]) {
       this.#groups.delete(request);
@@ -113,7 +113,7 @@ export class RegionWaits {
           `the write is committed in region "${this.#parts.self}" and stays there, as entry ${index}; whether another region has it is not known: ${reason}`,
           {
             committed: { index, term },
-            hint: "it goes to the other regions as soon as they can be reached; nothing has to be written again",
+            hint: "it is sent to the other regions once they are reachable; do not repeat the write",
           },
         ),
       });

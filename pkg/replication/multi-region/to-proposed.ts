@@ -3,7 +3,7 @@ import type { Proposed } from "./core/index.js";
 
 type Outcome = { readonly ok: true; readonly value: JsonValue } | { readonly ok: false };
 
-/** What the core is told of an operation that was applied, or was not. */
+/** Converts an operation's result into the core's input. */
 export function toProposed(outcome: Outcome): Proposed {
   if (!outcome.ok) return { ok: false };
   const value = outcome.value as {

@@ -2,24 +2,24 @@ import type { RegionId, RequestId } from "../../../base/index.js";
 import type { ChangesAnswer, ChangesMessage, ChangesRun, Vector } from "./messages.js";
 import type { RegionView } from "./state.js";
 
-/** What came of a command that the core asked for. */
+/** The outcome of a command that the core proposed. */
 export type Proposed =
   | {
       readonly ok: true;
       readonly have: Vector;
-      /** Something before it is missing. */
+      /** Set if a change could not be applied because of a gap or a missing dependency. */
       readonly stopped: { readonly outcome: string; readonly missing: Vector } | null;
-      /** How far the other region's clock is ahead of what is allowed for. */
+      /** The remote clock's lead if it exceeds the drift bound, otherwise 0. */
       readonly clockAheadMs: number;
     }
   | { readonly ok: false };
 
 export type RegionInput =
   | { readonly kind: "tick" }
-  /** This node leads its region, and may write, or does not any more. */
+  /** This node became, or ceased to be, the serving leader of its region. */
   | { readonly kind: "role"; readonly leading: boolean; readonly leader: string | null }
   | { readonly kind: "applied"; readonly view: RegionView }
-  /** What was asked for by `load`. */
+  /** The result of a `load` effect. */
   | {
       readonly kind: "loaded";
       readonly region: RegionId;
@@ -27,7 +27,7 @@ export type RegionInput =
       readonly run: ChangesRun;
     }
   | { readonly kind: "not_kept"; readonly region: RegionId; readonly ticket: number }
-  /** Another region's message, to be answered under `call`. */
+  /** A request from another region. `call` identifies its response. */
   | { readonly kind: "request"; readonly call: number; readonly message: ChangesMessage }
   | {
       readonly kind: "reply";
@@ -37,9 +37,9 @@ export type RegionInput =
     }
   | { readonly kind: "unreachable"; readonly region: RegionId; readonly ticket: number }
   | { readonly kind: "proposed"; readonly ticket: number; readonly outcome: Proposed }
-  /** A client's write is this region's change `seq`; it is answered once another region has it. */
+  /** Holds a client's response until another region has the local change `seq`. */
   | { readonly kind: "wait"; readonly request: RequestId; readonly seq: number }
-  /** It does not wait any longer. */
+  /** Cancels a `wait`. */
   | { readonly kind: "forsake"; readonly request: RequestId };
 
 export type RegionProposal =
@@ -63,7 +63,7 @@ export type RegionNote =
   | "region_relayed";
 
 export type RegionEffect =
-  /** Read changes that are kept; answered by `loaded` or `not_kept`. */
+  /** Reads retained changes. Completes with `loaded` or `not_kept`. */
   | {
       readonly kind: "load";
       readonly region: RegionId;
@@ -73,18 +73,18 @@ export type RegionEffect =
       readonly countMax: number;
       readonly charsMax: number;
     }
-  /** Answered by `reply` or `unreachable`. */
+  /** Completes with `reply` or `unreachable`. */
   | {
       readonly kind: "send";
       readonly region: RegionId;
       readonly ticket: number;
       readonly message: ChangesMessage;
     }
-  /** Other nodes of the region should be tried; `leader` if one was named. */
+  /** Switches to another node of the region: `leader` if known, otherwise the next one. */
   | { readonly kind: "retarget"; readonly region: RegionId; readonly leader: string | null }
   | { readonly kind: "propose"; readonly ticket: number; readonly operation: RegionProposal }
   | { readonly kind: "answer"; readonly call: number; readonly answer: ChangesAnswer }
-  /** `reached` false: whether another region has it is not known. */
+  /** If `reached` is false, it is unknown whether another region has the write. */
   | { readonly kind: "release"; readonly request: RequestId; readonly reached: boolean }
   | {
       readonly kind: "note";

@@ -3,17 +3,17 @@ import { NOTHING, type RegionState } from "./state.js";
 import { seqOf } from "./vectors.js";
 
 export interface RegionLag {
-  /** Changes of this region that the other has not said it contains. */
+  /** Local changes that the other region has not acknowledged. */
   readonly entries: number;
-  /** For how long the oldest of them has been there. */
+  /** Age of the oldest unacknowledged change. */
   readonly ticks: number;
-  /** `asking`: where it is is not known yet, or it does not answer. */
-  /** Why it is `refused`; null otherwise. */
+  /** In state `asking`, the region's position is unknown or the region does not respond. */
+  /** The reason for state `refused`, otherwise null. */
   readonly reason: string | null;
   readonly state: "asking" | "streaming" | "waiting" | "refused" | "needs_copy" | "given_up";
 }
 
-/** MR-39: what this node knows as leader; a node that does not lead knows what the state says. */
+/** MR-39: the lag of each region. A follower has only the version vectors in the applied state. */
 export function lagOf(state: RegionState, self: RegionId): ReadonlyMap<RegionId, RegionLag> {
   const { view, senders, marks, now } = state;
   const own = seqOf(view.have, self);

@@ -3,39 +3,41 @@ import type { Vector } from "../../ports/index.js";
 
 export type { Vector } from "../../ports/index.js";
 
-/** Changes of one region, without gaps. */
+/** Consecutive changes of one region. */
 export interface ChangesRun {
   readonly origin: RegionId;
   readonly firstSeq: number;
   readonly texts: readonly string[];
 }
 
-/** What the leader of one region tells another region. */
+/** A request from one region's leader to another region. */
 export interface ChangesMessage {
   readonly from: RegionId;
-  /** What its region contained when it said this; its own changes among it. */
+  /** The sender's version vector at send time, including its own changes. */
   readonly contains: Vector;
-  /** Those that others build on come first; empty: it only says what it contains. */
+  /** In causal order. Empty if the message only reports the version vector. */
   readonly runs: readonly ChangesRun[];
 }
 
-/** `settings`: the two do not agree about strategy or list of regions. */
+/**
+ * `stranger`: unknown region. `lost`: given up. `settings`: the strategies or region lists differ.
+ */
 export type Refusal = "stranger" | "lost" | "settings";
 
-/** What comes back. `have` is what the receiver's committed state contains. */
+/** The response. `have` is the version vector of the receiver's committed state. */
 export type ChangesAnswer =
   | {
       readonly kind: "accepted";
       readonly have: Vector;
-      /** What the sender's region contains is part of the receiver's state, too. */
+      /** The receiver's state has also recorded the sender's version vector. */
       readonly learned: boolean;
     }
-  /** Something is missing before it; `missing` must come first. */
+  /** The changes in `missing` must be applied first. */
   | { readonly kind: "gap" | "missing_dependency"; readonly have: Vector; readonly missing: Vector }
-  /** Too much is under way; nothing of it was taken. */
+  /** Too many proposals are in flight; nothing was accepted. */
   | { readonly kind: "busy"; readonly have: Vector }
-  /** Whether it was taken is not known. */
+  /** The outcome is unknown. */
   | { readonly kind: "failed" }
   | { readonly kind: "not_leader"; readonly leader: string | null }
-  /** Until somebody changes settings or copies data nothing will be taken. */
+  /** Permanent until an operator changes the settings or reseeds the region. */
   | { readonly kind: "refused"; readonly reason: Refusal };

@@ -4,25 +4,26 @@ export interface RegionCoreOptions {
   readonly self: RegionId;
   /** All times are in ticks of the driver. */
   readonly batchTicks: number;
-  /** Changes that leave without waiting for more. */
+  /** A batch of this size is sent without waiting for `batchTicks`. */
   readonly batchChanges: number;
-  /** Changes that go in one message when there are many. */
   readonly messageChangesMax: number;
   readonly messageCharsMax: number;
-  /** Messages to one region without an answer. */
+  /** Maximum unacknowledged messages per region. */
   readonly windowMax: number;
-  /** Commands of one region under way in the log of this one. */
+  /** Maximum local proposals in flight per sending region. */
   readonly proposalsMax: number;
-  /** Before a region that cannot be reached is asked again: doubled each time, up to the second. */
+  /** Initial retry delay for an unreachable region. It doubles up to `backoffTicksMax`. */
   readonly backoffTicks: number;
   readonly backoffTicksMax: number;
-  /** How long a change that another one waits for may take to come from where it was made. */
+  /** How long a missing dependency may take to arrive from its origin before it is relayed. */
   readonly relayTicks: number;
-  /** Between two messages that tell nothing but what is contained, and two entries about it. */
+  /**
+   * Minimum interval between vector-only messages, and between the log entries that record them.
+   */
   readonly tellTicks: number;
-  /** Clients that wait until another region has what they wrote. */
+  /** Maximum waits for a remote acknowledgement. */
   readonly waitsMax: number;
-  /** Changes that are kept for a region before it is given up; 0: it never is. */
+  /** A region is given up once more changes than this are retained for it. 0 disables the limit. */
   readonly keptChangesMax: number;
 }
 
@@ -31,8 +32,14 @@ export function checkRegionOptions(options: RegionCoreOptions): void {
   const { batchChanges, messageChangesMax, backoffTicks, backoffTicksMax } = options;
   invariant(batchChanges >= 1, "a batch has at least one change");
   invariant(messageChangesMax >= batchChanges, "a message holds a batch");
-  invariant(options.windowMax >= 1, "a message may be under way");
-  invariant(options.proposalsMax >= 1, "a command may be under way");
-  invariant(backoffTicks >= 1 && backoffTicksMax >= backoffTicks, "backing off takes time");
-  invariant(options.tellTicks >= 1 && options.relayTicks >= 1, "waiting takes time");
+  invariant(options.windowMax >= 1, "the window holds at least one message");
+  invariant(options.proposalsMax >= 1, "at least one proposal may be in flight");
+  invariant(
+    backoffTicks >= 1 && backoffTicksMax >= backoffTicks,
+    "the backoff is positive and within its maximum",
+  );
+  invariant(
+    options.tellTicks >= 1 && options.relayTicks >= 1,
+    "the report and relay intervals are positive",
+  );
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { AP, Driven, kinds, runOf, US, vector } from "./testing.js";
 
-/** A leader that contains so much. */
+/** A leader with the given version vector. */
 function leader(have: Readonly<Record<string, number>> = {}): Driven {
   return Driven.streaming(have);
 }
@@ -14,7 +14,7 @@ function ticketOf(effects: ReturnType<Driven["request"]>): number {
   return proposal?.kind === "propose" ? proposal.ticket : 0;
 }
 
-test("MR-30 a node that does not lead says who does", () => {
+test("MR-30 a follower responds with the leader's address", () => {
   const node = new Driven();
   node.lead();
   node.lead(false);
@@ -23,14 +23,14 @@ test("MR-30 a node that does not lead says who does", () => {
   ]);
 });
 
-test("MR-30 a leader that is one no more answers that it does not know what became of it", () => {
+test("MR-30 a deposed leader fails its pending requests", () => {
   const node = leader();
   const ticket = ticketOf(node.request({ runs: [runOf(US, 1, 2)], contains: vector({ us: 2 }) }));
   expect(node.lead(false)).toEqual([{ kind: "answer", call: 1, answer: { kind: "failed" } }]);
   expect(node.input({ kind: "proposed", ticket, outcome: result({ us: 2 }) })).toEqual([]);
 });
 
-test("MR-33 what begins at the end of what is here or under way is taken, and of that what is new", () => {
+test("MR-33 only changes beyond those applied or in flight are proposed", () => {
   const node = leader({ us: 2 });
   const contains = vector({ us: 9 });
   expect(node.request({ runs: [runOf(US, 1, 4)], contains })).toMatchObject([
@@ -47,7 +47,7 @@ test("MR-33 what begins at the end of what is here or under way is taken, and of
   ]);
 });
 
-test("MR-33 behind a gap nothing is written, and what is missing is named", () => {
+test("MR-33 changes after a gap are not proposed, and the response names the gap", () => {
   const node = leader({ us: 2 });
   expect(node.request({ runs: [runOf(US, 4, 5)] })).toEqual([
     {
@@ -61,7 +61,7 @@ test("MR-33 behind a gap nothing is written, and what is missing is named", () =
   ]);
 });
 
-test("MR-33 what is here already costs no entry", () => {
+test("MR-33 duplicate changes create no log entry", () => {
   const node = leader({ us: 4 });
   expect(node.request({ runs: [runOf(US, 1, 4)] })).toEqual([
     {
@@ -72,7 +72,7 @@ test("MR-33 what is here already costs no entry", () => {
   ]);
 });
 
-test("MR-34 the answer says what the state contains, and comes once it does", () => {
+test("MR-34 the response is sent after apply and carries the applied version vector", () => {
   const node = leader();
   const message = { runs: [runOf(US, 1, 2)], contains: vector({ us: 2 }) };
   const first = ticketOf(node.request(message));
@@ -92,7 +92,7 @@ test("MR-34 the answer says what the state contains, and comes once it does", ()
   ]);
 });
 
-test("MR-34 where something is missing first the answer names it, and a clock that is ahead is reported", () => {
+test("MR-34 a missing dependency is named in the response, and clock drift is logged", () => {
   const node = leader();
   const ticket = ticketOf(node.request({ runs: [runOf(US, 1, 2)] }));
   const stopped = { outcome: "early", missing: vector({ ap: 3 }) };
@@ -103,7 +103,7 @@ test("MR-34 where something is missing first the answer names it, and a clock th
   ]);
 });
 
-test("MR-36 what another region contains is worth one entry, once its changes are here, not often", () => {
+test("MR-36 a remote version vector is logged after its changes are applied, at a limited rate", () => {
   const node = leader({ us: 2, eu: 5 });
   node.see({ known: new Map([[US, vector({ us: 2, eu: 5 })]]) });
   node.ticks(3);
@@ -120,7 +120,7 @@ test("MR-36 what another region contains is worth one entry, once its changes ar
   expect(kinds(node.request({ contains }, 4))).toEqual(["propose"]);
 });
 
-test("MR-9 a region that nobody knows, or that was given up, is refused", () => {
+test("MR-9 an unknown or given-up region is refused", () => {
   const node = leader();
   node.see({ lost: new Set([US]) });
   expect(node.request({ from: AP })).toMatchObject([

@@ -5,7 +5,7 @@ import { NOTHING, type Proposal, type Receiver } from "./state.js";
 import { note, receiverOf, setReceiver, type Turn, takeTicket } from "./turn.js";
 import { includes, join, seqOf } from "./vectors.js";
 
-/** MR-33, MR-34: another region's changes go into this one's log, and are answered once applied. */
+/** MR-33, MR-34: proposes another region's changes, and responds once they are applied. */
 export function onRequest(turn: Turn, call: number, message: ChangesMessage): void {
   const refusal = refusalOf(turn, message.from);
   if (refusal !== undefined) {
@@ -45,8 +45,8 @@ function newTexts({ origin, firstSeq, texts }: ChangesRun, planned: Vector): rea
 }
 
 /**
- * Everything in it is here or under way. What the other region contains is worth an entry of its
- * own, but not often: it only lets go of what is kept for it.
+ * Handles a message whose changes are all applied or in flight. Its version vector gets a log entry
+ * of its own at a limited rate, since it only allows retained changes to be dropped.
  */
 function onNothingNew(turn: Turn, call: number, message: ChangesMessage, receiver: Receiver): void {
   const { s, options } = turn;
@@ -105,7 +105,7 @@ function answerOf(from: RegionId, { upTo }: Proposal, outcome: Proposed): Change
   return { kind, have, missing: stopped.missing };
 }
 
-/** This node does not lead any more: what became of what is under way it will not hear. */
+/** Fails the pending requests when leadership is lost, since their outcome is unknown. */
 export function endReceiving(turn: Turn): void {
   for (const { proposals } of turn.s.receivers.values()) {
     for (const { call } of proposals) answer(turn, call, { kind: "failed" });

@@ -2,18 +2,17 @@ import type { Vector } from "./messages.js";
 import { includes } from "./vectors.js";
 
 /**
- * The decisions on which it rests that nothing is lost, told too early or told for ever, one
- * function each, so that tests can plant a wrong one and see the checkers find it. Production uses
- * `STREAM_RULES`.
+ * The decisions that rule out loss, premature acknowledgement and endless traffic, one function
+ * each, so that tests can inject a wrong one. Production uses `STREAM_RULES`.
  */
 export interface StreamRules {
-  /** MR-31: where the sender goes on: where the receiver's state is, not where it had been itself. */
+  /** MR-31: the sender resumes from the receiver's position, not from its own send position. */
   resumeAt(have: number, sent: number): number;
-  /** MR-34: what a receiver says that it contains: what is applied, not what is under way. */
+  /** MR-34: a receiver reports applied changes only, not those in flight. */
   contained(have: Vector, planned: Vector): Vector;
-  /** MR-36: there is something to tell besides changes. */
+  /** MR-36: whether the version vector has advanced since it was last reported. */
   isNews(contains: Vector, told: Vector): boolean;
-  /** MR-38: a wait is over once a region has said that it contains the change. */
+  /** MR-38: a wait ends once a region has acknowledged the change. */
   isThere(seq: number, acknowledged: number): boolean;
 }
 

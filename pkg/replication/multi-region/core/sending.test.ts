@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import type { RequestId } from "../../../base/index.js";
 import { AP, Driven, EU, kinds, OPTIONS, runOf, sent, US, vector } from "./testing.js";
 
-test("MR-30 a node that does not lead sends nothing", () => {
+test("MR-30 a follower sends nothing", () => {
   const node = new Driven();
   expect([...node.see({ have: vector({ eu: 9 }) }), ...node.ticks(20)]).toEqual([]);
 });
 
-test("MR-31 whoever begins to lead asks where the others are, and goes on from there (FC-114)", () => {
+test("MR-31 a new leader probes each region's position and resumes from it (FC-114)", () => {
   const node = new Driven();
   node.see({ have: vector({ eu: 9 }) });
   const [question] = sent(node.lead());
@@ -19,7 +19,7 @@ test("MR-31 whoever begins to lead asks where the others are, and goes on from t
   expect(sent(node.loaded())).toMatchObject([{ runs: [runOf(EU, 6, 9)] }]);
 });
 
-test("MR-31 after a gap everything behind it goes out again; after a failure it is asked first", () => {
+test("MR-31 the sender rewinds after a gap, and probes after a failure", () => {
   const node = Driven.streaming({});
   node.see({ have: vector({ eu: 8 }) });
   node.loaded();
@@ -38,7 +38,7 @@ test("MR-31 after a gap everything behind it goes out again; after a failure it 
   expect(node.ticks(2)).toMatchObject([{ kind: "load", after: 6 }]);
 });
 
-test("MR-31 pauses grow while a region cannot be reached, up to a bound", () => {
+test("MR-31 the backoff for an unreachable region grows up to a bound", () => {
   const node = new Driven();
   node.lead();
   const pauses: number[] = [];
@@ -52,7 +52,7 @@ test("MR-31 pauses grow while a region cannot be reached, up to a bound", () => 
   expect(pauses).toEqual([2, 4, 8, 8, 8]);
 });
 
-test("MR-31 another node is tried where one does not lead, the one that was named if there is one", () => {
+test("MR-31 a not_leader response redirects to the named leader", () => {
   const node = new Driven();
   node.lead();
   expect(node.reply({ kind: "not_leader", leader: "us-2" })).toEqual([
@@ -60,7 +60,7 @@ test("MR-31 another node is tried where one does not lead, the one that was name
   ]);
 });
 
-test("MR-31 one that is reached after a long time is asked again soon, should it not lead", () => {
+test("MR-31 a not_leader response resets the backoff", () => {
   const node = new Driven();
   node.lead();
   for (let failure = 0; failure < 5; failure += 1) {
@@ -73,7 +73,7 @@ test("MR-31 one that is reached after a long time is asked again soon, should it
   expect(sent(node.ticks(1))).toMatchObject([{ runs: [] }]);
 });
 
-test("MR-31 what was read for a region counts for nothing if it says meanwhile that it has more", () => {
+test("MR-31 a stale load does not move the send position backwards", () => {
   const node = Driven.streaming({});
   node.see({ have: vector({ eu: 20 }) });
   const load = node.loaded().find(({ kind }) => kind === "load");
@@ -84,7 +84,7 @@ test("MR-31 what was read for a region counts for nothing if it says meanwhile t
   expect(node.state.senders.get(US)).toMatchObject({ next: 12 });
 });
 
-test("MR-32 changes leave when they are enough or have waited, and no more than the window holds", () => {
+test("MR-32 a batch is sent when full or timed out, within the window", () => {
   const node = Driven.streaming({});
   expect(node.see({ have: vector({ eu: 1 }) })).toEqual([]);
   expect(kinds(node.ticks(1))).toEqual([]);
@@ -96,7 +96,7 @@ test("MR-32 changes leave when they are enough or have waited, and no more than 
   expect(kinds(node.taken({ eu: 1 }))).toEqual(["load"]);
 });
 
-test("MR-32 what was read of a state that is newer than the view waits for it", () => {
+test("MR-32 loaded changes beyond the view are held back", () => {
   const node = Driven.streaming({});
   const effects = node.see({ have: vector({ eu: 3 }) });
   const ticket = effects[0]?.kind === "load" ? effects[0].ticket : 0;
@@ -106,7 +106,7 @@ test("MR-32 what was read of a state that is newer than the view waits for it", 
   ]);
 });
 
-test("MR-35 a third region's changes are passed on once the receiver has waited for them", () => {
+test("MR-35 a third region's changes are relayed after the relay delay", () => {
   const node = Driven.streaming({}, {}, [US, AP]);
   node.see({ have: vector({ eu: 1, ap: 7 }) });
   node.ticks(2);
@@ -133,7 +133,7 @@ test("MR-35 a third region's changes are passed on once the receiver has waited 
   expect(node.state.senders.get(US)?.held).toBeNull();
 });
 
-test("MR-35 that something is missing is heard also when what went out behind it was answered first", () => {
+test("MR-35 a missing dependency is noticed when responses arrive out of order", () => {
   const node = Driven.streaming({}, {}, [US, AP]);
   node.see({ have: vector({ eu: 8, ap: 7 }) });
   node.loaded();
@@ -156,7 +156,7 @@ test("MR-35 that something is missing is heard also when what went out behind it
   ]);
 });
 
-test("MR-35 what is here of a region that was given up is passed on to who lacks it, unasked", () => {
+test("MR-35 changes of a given-up region are relayed immediately", () => {
   const node = Driven.streaming({ ap: 2 }, {}, [US, AP]);
   expect(node.see({ have: vector({ ap: 6 }) })).toEqual([]);
   expect(node.see({ lost: new Set([AP]) })).toMatchObject([
@@ -168,7 +168,7 @@ test("MR-35 what is here of a region that was given up is passed on to who lacks
   expect(node.taken({ ap: 6 })).toEqual([]);
 });
 
-test("MR-36 what is contained is told once, not often, and then there is silence (FC-113)", () => {
+test("MR-36 the version vector is reported at a limited rate until recorded (FC-113)", () => {
   const node = Driven.streaming({});
   node.see({ have: vector({ us: 4 }) });
   expect(sent(node.ticks(2))).toEqual([]);
@@ -180,7 +180,7 @@ test("MR-36 what is contained is told once, not often, and then there is silence
   expect(node.ticks(100)).toEqual([]);
 });
 
-test("MR-37 what is not kept is not left out: the region is asked until it has a copy (FC-121)", () => {
+test("MR-37 dropped changes are never skipped: the region is probed until it is reseeded (FC-121)", () => {
   const node = new Driven();
   node.see({ have: vector({ eu: 9 }), floor: vector({ eu: 5 }) });
   node.lead();
@@ -197,7 +197,7 @@ test("MR-37 what is not kept is not left out: the region is asked until it has a
   expect(kinds(node.ticks(2))).toEqual(["load"]);
 });
 
-test("MR-37 a region that contains more of ours than there is gets nothing", () => {
+test("MR-37 nothing is sent to a region that has more of this region's changes than exist here", () => {
   const node = new Driven();
   node.see({ have: vector({ eu: 3 }) });
   node.lead();
@@ -207,7 +207,7 @@ test("MR-37 a region that contains more of ours than there is gets nothing", () 
   expect(node.lag()).toMatchObject({ state: "refused" });
 });
 
-test("MR-38 a client is answered once another region contains the write, and told when that is not known", () => {
+test("MR-38 a wait ends on remote acknowledgement, or reports an unknown outcome", () => {
   const ask = (name: string, seq: number) =>
     ({ kind: "wait", request: name as RequestId, seq }) as const;
   const node = Driven.streaming({ eu: 2 });
@@ -225,7 +225,7 @@ test("MR-38 a client is answered once another region contains the write, and tol
   expect(node.lead(false)).toEqual([]);
 });
 
-test("MR-39 how far a region is behind is told in changes and in time", () => {
+test("MR-39 lag is reported in changes and in ticks", () => {
   const node = Driven.streaming({});
   expect(node.lag()).toEqual({ entries: 0, ticks: 0, reason: null, state: "streaming" });
   node.see({ have: vector({ eu: 1 }) });
@@ -237,7 +237,7 @@ test("MR-39 how far a region is behind is told in changes and in time", () => {
   expect(node.lag()).toEqual({ entries: 2, ticks: 3, reason: null, state: "streaming" });
 });
 
-test("MR-41 a region for which too much is kept is given up, if that is wanted", () => {
+test("MR-41 a region is given up when its backlog exceeds the configured limit", () => {
   const node = Driven.streaming({}, { keptChangesMax: 10 });
   expect(kinds(node.see({ have: vector({ eu: 10 }) }))).toEqual(["load"]);
   const effects = node.see({ have: vector({ eu: 11 }) });

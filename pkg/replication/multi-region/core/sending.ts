@@ -5,7 +5,9 @@ import { note, senderOf, setSender, type Turn, takeTicket } from "./turn.js";
 import { includes, join, seqOf } from "./vectors.js";
 import { releaseWaits } from "./waits.js";
 
-/** Does what is due towards a region: asks where it is, reads changes for it, or tells it news. */
+/**
+ * Takes the next step for a region: probe its position, load changes or report the version vector.
+ */
 export function tendSender(turn: Turn, region: RegionId): void {
   const { s, options } = turn;
   const sender = senderOf(turn, region);
@@ -34,13 +36,13 @@ export function tendSender(turn: Turn, region: RegionId): void {
     sendMessage(turn, region, []);
 }
 
-/** A region that was given up and will not tell its last changes itself to the one that lacks them. */
+/** Finds a given-up region whose last changes the receiver lacks and can get only by relay. */
 function orphanOf({ s }: Turn, position: Vector): RegionId | undefined {
   return [...s.view.lost].find((lost) => seqOf(s.view.have, lost) > seqOf(position, lost));
 }
 
 function passOn(turn: Turn, region: RegionId, origin: RegionId, after: number): void {
-  note(turn, "region_relayed", region, `changes of ${origin} behind ${after}`);
+  note(turn, "region_relayed", region, `changes of ${origin} after ${after}`);
   load(turn, region, origin, after);
 }
 
@@ -56,7 +58,7 @@ function tendBacklog(turn: Turn, region: RegionId, backlog: number): void {
   }
 }
 
-/** What it waits for may come from where it was made; after a while this region passes it on. */
+/** Gives a missing dependency `relayTicks` to arrive from its origin, then relays it. */
 function tendHeld(turn: Turn, region: RegionId, held: { missing: Vector; since: number }): void {
   const { s, options } = turn;
   const position = senderOf(turn, region).position ?? NOTHING;
@@ -96,14 +98,14 @@ function sendMessage(turn: Turn, region: RegionId, runs: readonly ChangesRun[]):
   const own = runs.find(({ origin }) => origin === self);
   const upTo = own === undefined ? sender.next : own.firstSeq + own.texts.length - 1;
   const inFlight = [...sender.inFlight, { ticket, upTo, contains }];
-  // It may have said meanwhile that it contains more, by what another leader of ours had sent.
+  // The receiver may meanwhile have reported a later position, reached under a previous leader.
   const next = Math.max(sender.next, upTo);
   setSender(turn, region, { inFlight, next, toldAt: turn.s.now, waitingSince: null });
   const message = { from: self, contains, runs };
   turn.effects.push({ kind: "send", region, ticket, message });
 }
 
-/** What is newer than the view stays behind: a message says that its changes are contained. */
+/** Drops changes beyond the view, because a message's version vector must cover its changes. */
 export function onLoaded(turn: Turn, region: RegionId, ticket: number, run: ChangesRun): void {
   if (senderOf(turn, region).loading?.ticket !== ticket) return;
   setSender(turn, region, { loading: null });
@@ -114,20 +116,20 @@ export function onLoaded(turn: Turn, region: RegionId, ticket: number, run: Chan
   else sendMessage(turn, region, [{ origin, firstSeq, texts }]);
 }
 
-/** MR-37: nothing is left out; the region is asked again, should somebody have given it a copy. */
+/** MR-37: changes are never skipped. The region is probed again in case it has been reseeded. */
 export function onNotKept(turn: Turn, region: RegionId, ticket: number): void {
   const { loading } = senderOf(turn, region);
   if (loading?.ticket !== ticket) return;
   setSender(turn, region, { loading: null });
   backOff(turn, region, { needsCopy: true });
-  note(turn, "region_needs_copy", region, `changes of ${loading.origin} are not kept any more`);
+  note(turn, "region_needs_copy", region, `changes of ${loading.origin} are no longer retained`);
 }
 
 export function onReply(turn: Turn, region: RegionId, ticket: number, answer: ChangesAnswer): void {
   const sender = senderOf(turn, region);
   const sent = sender.inFlight.find((message) => message.ticket === ticket);
   if (sent === undefined) {
-    // What went out behind it was answered first; that something is missing is true all the same.
+    // A later message was answered first, but the dependency is still missing.
     if (answer.kind === "missing_dependency" && sender.position !== null)
       hold(turn, region, answer.missing);
     return;
@@ -153,7 +155,7 @@ export function onReply(turn: Turn, region: RegionId, ticket: number, answer: Ch
       if (sender.refused === null) note(turn, "region_refuses", region, answer.reason);
       return;
     case "not_leader":
-      // It is reached: however long it was away, its leader is soon found.
+      // The region is reachable, so reset the backoff to find its leader quickly.
       setSender(turn, region, { failures: 0 });
       turn.effects.push({ kind: "retarget", region, leader: answer.leader });
       backOff(turn, region, {});
@@ -178,8 +180,8 @@ function isSameWait({ held, position }: Sender, missing: Vector): boolean {
 }
 
 /**
- * A region that contains more of this one's changes than there are: this one was put back to an old
- * copy, and would give the same numbers to other changes, which nobody would take.
+ * Detects that the receiver has more of this region's changes than exist here. This region was then
+ * restored from an old snapshot and would reuse sequence numbers, which others drop as duplicates.
  */
 function isAhead(turn: Turn, region: RegionId, have: Vector): boolean {
   const { self } = turn.options;
@@ -190,7 +192,7 @@ function isAhead(turn: Turn, region: RegionId, have: Vector): boolean {
       turn,
       "region_is_ahead",
       region,
-      `it contains change ${there} of this one, the last is ${here}`,
+      `it has change ${there} of this region, but the last local change is ${here}`,
     );
   }
   backOff(turn, region, { refused: "ahead" });
@@ -211,7 +213,7 @@ function onTaken(
   }
   const isAsked = sender.position === null;
   if (isAsked) {
-    note(turn, "region_reached", region, `it contains ${seqOf(have, self)} changes of this one`);
+    note(turn, "region_reached", region, `it has ${seqOf(have, self)} changes of this region`);
   }
   const position = join(sender.position ?? NOTHING, have);
   const own = seqOf(position, self);
@@ -228,7 +230,7 @@ function onTaken(
   releaseWaits(turn, own);
 }
 
-/** The receiver's state is behind what was sent: everything since goes out again. */
+/** Rewinds to the receiver's position, so that all later changes are sent again. */
 function goBack(turn: Turn, region: RegionId, have: Vector): void {
   const { next } = senderOf(turn, region);
   setSender(turn, region, {
@@ -239,7 +241,7 @@ function goBack(turn: Turn, region: RegionId, have: Vector): void {
   });
 }
 
-/** The receiver must be asked anew where it is, after a pause. */
+/** Discards the receiver's position and probes it again after a delay. */
 function backOff(turn: Turn, region: RegionId, change: Partial<Sender>): void {
   const { failures } = senderOf(turn, region);
   const { backoffTicks, backoffTicksMax } = turn.options;

@@ -1,58 +1,58 @@
 import type { RegionId, RequestId } from "../../../base/index.js";
 import type { Refusal, Vector } from "./messages.js";
 
-/** What this region's applied state says; replaced whenever it has changed. */
+/** The part of the applied state that the core needs. Replaced on every change. */
 export interface RegionView {
   readonly have: Vector;
-  /** Changes up to there are not kept any more. */
+  /** Changes up to this version vector have been dropped. */
   readonly floor: Vector;
-  /** What each other region is known to contain. */
+  /** The latest known version vector of each other region. */
   readonly known: ReadonlyMap<RegionId, Vector>;
   readonly lost: ReadonlySet<RegionId>;
 }
 
 export interface SentMessage {
   readonly ticket: number;
-  /** This region's own changes up to there are with the receiver when it is taken. */
+  /** The local sequence number that the receiver reaches by accepting this message. */
   readonly upTo: number;
   readonly contains: Vector;
 }
 
-/** How this region stands towards another one to which it sends. */
+/** The state of the outgoing stream to one region. */
 export interface Sender {
-  /** What the receiver said that it contains; null: it must be asked. */
+  /** The receiver's reported version vector; null if it must be probed. */
   readonly position: Vector | null;
-  /** Own changes up to there were sent since. */
+  /** The highest local sequence number sent. */
   readonly next: number;
   readonly inFlight: readonly SentMessage[];
-  /** Changes are being read for it: of whom, and under which ticket. */
+  /** The `load` in flight, if any. */
   readonly loading: { readonly ticket: number; readonly origin: RegionId } | null;
   /** Nothing is sent before that tick. */
   readonly retryAt: number;
   readonly failures: number;
-  /** The tick since which a change has been waiting to leave. */
+  /** The tick at which the current batch started. */
   readonly waitingSince: number | null;
-  /** What it waits for from others, and since when. */
+  /** The dependencies that block the receiver, and since which tick. */
   readonly held: { readonly missing: Vector; readonly since: number } | null;
-  /** What it was told last, and when. */
+  /** The version vector that the receiver has recorded, and the tick of the last send. */
   readonly told: Vector;
   readonly toldAt: number;
   readonly needsCopy: boolean;
-  /** `ahead`: it contains changes of this region that this region does not know. */
+  /** `ahead`: the receiver has changes of this region that do not exist here. */
   readonly refused: Refusal | "ahead" | null;
 }
 
 export interface Proposal {
   readonly ticket: number;
-  /** The call that gets the answer. */
+  /** The request to respond to. */
   readonly call: number;
-  /** The sender's own changes that must be here for what it contains to count. */
+  /** The sender's sequence number that must be applied before its version vector is recorded. */
   readonly upTo: number;
 }
 
-/** How this region stands towards another one from which it takes. */
+/** The state of the incoming stream from one region. */
 export interface Receiver {
-  /** What it will contain of each region when all that is under way is applied. */
+  /** The version vector after all proposals in flight are applied. */
   readonly planned: Vector;
   readonly proposals: readonly Proposal[];
   readonly learnedAt: number;
@@ -61,18 +61,20 @@ export interface Receiver {
 export interface RegionState {
   readonly now: number;
   readonly leading: boolean;
-  /** Where the leader of this region is reached, for those who ask the wrong node. */
+  /** The address of this region's leader, for redirects. */
   readonly leader: string | null;
   readonly nextTicket: number;
   readonly view: RegionView;
   readonly senders: ReadonlyMap<RegionId, Sender>;
   readonly receivers: ReadonlyMap<RegionId, Receiver>;
   readonly waits: readonly { readonly request: RequestId; readonly seq: number }[];
-  /** When this region's own changes were there, the oldest first, thinned out. */
+  /** Samples of when local changes were applied, oldest first, for measuring lag. */
   readonly marks: readonly { readonly seq: number; readonly at: number }[];
-  /** A region is being given up under that ticket. */
+  /** The ticket of the `give_up` proposal in flight. */
   readonly givingUp: number | null;
-  /** None is given up before that tick: what became of the last one is seen a little later. */
+  /**
+   * The earliest tick for the next `give_up`, since the view reflects the last one with a delay.
+   */
   readonly giveUpAt: number;
 }
 

@@ -11,11 +11,11 @@ import { note, type Turn, takeTicket } from "./turn.js";
 import { seqOf } from "./vectors.js";
 import { endWaits, onForsake, onWait } from "./waits.js";
 
-/** What one node of a region does about other regions, as a pure function of state and input. */
+/** The cross-region streaming protocol of one node, as a pure function of state and input. */
 export interface RegionCore {
   readonly initial: RegionState;
   step(state: RegionState, input: RegionInput): RegionStep<RegionState>;
-  /** How far each other region is behind this one, as far as this node knows. */
+  /** The lag of each other region, as known to this node. */
   lag(state: RegionState): ReadonlyMap<RegionId, RegionLag>;
   /** @throws InvariantViolation when the state breaks a rule */
   assertInvariants(state: RegionState): void;
@@ -83,7 +83,7 @@ function handle(turn: Turn, input: RegionInput): void {
   }
 }
 
-/** Whoever begins to lead knows nothing but what is in the state: everybody is asked. */
+/** A role change resets all streams, so a new leader probes every region. */
 function onRole(turn: Turn, leading: boolean, leader: string | null): void {
   const { s } = turn;
   s.leader = leader;
@@ -109,7 +109,7 @@ function onApplied(turn: Turn, view: RegionView): void {
   s.marks = [...thinned, { seq, at: s.now }];
 }
 
-/** MR-41: an unreachable region must not fill the disk of those that go on, where that is wanted. */
+/** MR-41: optionally gives up an unreachable region before its backlog fills the disk. */
 function tendKept(turn: Turn): void {
   const { s, options } = turn;
   if (options.keptChangesMax === 0 || s.givingUp !== null || s.now < s.giveUpAt) return;
@@ -121,7 +121,7 @@ function tendKept(turn: Turn): void {
     s.giveUpAt = s.now + options.backoffTicksMax;
     const operation = { op: "give_up", region } as const;
     turn.effects.push({ kind: "propose", ticket: s.givingUp, operation });
-    note(turn, "region_given_up", region, `${kept} changes were kept for it`);
+    note(turn, "region_given_up", region, `${kept} changes were retained for it`);
     return;
   }
 }

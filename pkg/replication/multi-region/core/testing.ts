@@ -38,7 +38,7 @@ export function runOf(origin: RegionId, firstSeq: number, lastSeq: number): Chan
   return { origin, firstSeq, texts };
 }
 
-/** A core with what it asked for, step by step. */
+/** Drives a core step by step and records its effects. */
 export class Driven {
   readonly #core;
   state: RegionState;
@@ -53,7 +53,7 @@ export class Driven {
     this.see({});
   }
 
-  /** A leader whose other region has said that it contains `have`. */
+  /** A leader whose peer region has acknowledged `have`. */
   static streaming(
     have: Readonly<Record<string, number>> = {},
     options: Partial<RegionCoreOptions> = {},
@@ -89,17 +89,17 @@ export class Driven {
     return all;
   }
 
-  /** What was asked for last is there, up to the last change. */
+  /** Completes the last `load` effect. */
   loaded(region: RegionId = US): readonly RegionEffect[] {
     const load = this.effects.find((effect) => effect.kind === "load");
-    if (load?.kind !== "load") throw new Error("nothing was asked for");
+    if (load?.kind !== "load") throw new Error("no load is pending");
     const have = this.#view.have.get(load.origin) ?? 0;
     const last = Math.min(have, load.after + load.countMax);
     const run = runOf(load.origin, load.after + 1, last);
     return this.input({ kind: "loaded", region, ticket: load.ticket, run });
   }
 
-  /** The oldest message is taken. */
+  /** Acknowledges the oldest message in flight. */
   taken(have: Readonly<Record<string, number>>, learned = true): readonly RegionEffect[] {
     return this.reply({ kind: "accepted", have: vector(have), learned });
   }

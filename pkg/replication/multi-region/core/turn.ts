@@ -6,11 +6,11 @@ import { NEW_RECEIVER, NEW_SENDER, type Receiver, type RegionState, type Sender 
 
 type Draft = { -readonly [Key in keyof RegionState]: RegionState[Key] };
 
-/** One step under way: a private copy of the state, and what the step asks for. */
+/** One step in progress: a private copy of the state, and the effects so far. */
 export interface Turn {
   readonly options: RegionCoreOptions;
   readonly rules: StreamRules;
-  /** Handlers change fields of it, never what a field holds. */
+  /** Handlers replace fields and never mutate their values. */
   readonly s: Draft;
   readonly effects: RegionEffect[];
 }

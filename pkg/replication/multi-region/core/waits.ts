@@ -2,7 +2,7 @@ import type { RequestId } from "../../../base/index.js";
 import type { Turn } from "./turn.js";
 import { seqOf } from "./vectors.js";
 
-/** MR-38: a client waits until another region has what it wrote. */
+/** MR-38: holds a client's response until another region has its write. */
 export function onWait(turn: Turn, request: RequestId, seq: number): void {
   const { s, options, rules } = turn;
   const isThere = [...s.senders].some(([region, { position }]) => {
@@ -20,7 +20,7 @@ export function onForsake(turn: Turn, request: RequestId): void {
   turn.s.waits = turn.s.waits.filter((wait) => wait.request !== request);
 }
 
-/** @param acknowledged - changes of this region that another one has said it contains */
+/** @param acknowledged - the local sequence number that another region has acknowledged */
 export function releaseWaits(turn: Turn, acknowledged: number): void {
   const { s, rules } = turn;
   if (s.waits.length === 0) return;
@@ -30,7 +30,7 @@ export function releaseWaits(turn: Turn, acknowledged: number): void {
   for (const { request } of over) turn.effects.push({ kind: "release", request, reached: true });
 }
 
-/** Whether another region will get them is not known to this node any more. */
+/** Releases all waits with an unknown outcome. */
 export function endWaits(turn: Turn): void {
   for (const { request } of turn.s.waits) {
     turn.effects.push({ kind: "release", request, reached: false });

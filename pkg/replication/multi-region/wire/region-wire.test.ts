@@ -52,7 +52,7 @@ function crossed(payload: PeerPayload): PeerPayload {
   return JSON.parse(JSON.stringify(payload));
 }
 
-test("MR-42 a message and an answer say the same after they were sent", () => {
+test("MR-42 requests and responses round-trip", () => {
   fc.assert(
     fc.property(messages, answers, (message, answer) => {
       const frame = toChangesFrame(message);
@@ -65,7 +65,7 @@ test("MR-42 a message and an answer say the same after they were sent", () => {
   );
 });
 
-test("MR-42 what goes beside changes says the same after it was sent, and may be missing", () => {
+test("MR-42 message metadata round-trips and is optional", () => {
   const eu = parseRegionId("eu") as RegionId;
   const message = { from: eu, contains: new Map(), runs: [] };
   const remarks = {
@@ -106,7 +106,7 @@ test.each<[string, Readonly<Record<string, unknown>>]>([
   ["runs", { runs: [["eu", 1, ["{}\n{}"]]] }],
   ["runs", { runs: [["eu", 1, TOO_MANY]] }],
   ["runs", { runs: Array.from({ length: 17 }, () => ["eu", 1, ["{}"]]) }],
-])("MR-42 a message with a wrong %s is refused by its name: %j (FC-140)", (field, change) => {
+])("MR-42 a request with a bad %s is refused, naming the field: %j (FC-140)", (field, change) => {
   const payload = { ...MESSAGE, ...change } as PeerPayload;
   expect(() => readChangesFrame(payload)).toThrow(
     expect.objectContaining({ code: "INVALID", details: { field: `region_changes.${field}` } }),
@@ -122,7 +122,7 @@ test.each<[string, unknown]>([
   ["leader", { kind: "not_leader", leader: 7 }],
   ["leader", { kind: "not_leader", leader: "x".repeat(301) }],
   ["reason", { kind: "refused", reason: "mood" }],
-])("MR-42 an answer with a wrong %s is refused by its name: %j", (field, payload) => {
+])("MR-42 a response with a bad %s is refused, naming the field: %j", (field, payload) => {
   expect(() => readAnswerFrame(payload as PeerPayload)).toThrow(
     expect.objectContaining({ details: { field: `region_changes_response.${field}` } }),
   );

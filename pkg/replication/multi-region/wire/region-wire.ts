@@ -13,23 +13,23 @@ import { REGION_WIRE_LIMITS } from "./limits.js";
 
 const { regionsMax, changesMax, addressLengthMax } = REGION_WIRE_LIMITS;
 
-/** What all regions must have set alike. */
+/** The settings that must match in all regions. */
 export interface RegionAgreement {
   readonly strategy: string;
-  /** All of them, ascending. */
+  /** All regions, sorted. */
   readonly regions: readonly RegionId[];
 }
 
-/** What goes with every message beside changes. */
+/** The metadata sent with every message. */
 export interface RegionRemarks {
   readonly agreement?: RegionAgreement | undefined;
   readonly promotion?: Promotion | undefined;
   readonly format?: FormatInfo | undefined;
-  /** The answer is to say what all members there can apply, not only who answers. */
+  /** Requests the format levels of the whole region, not only of the responding node. */
   readonly survey?: boolean | undefined;
 }
 
-/** What a region tells another one, as it crosses the wire; each change as its origin wrote it. */
+/** Encodes a request. Changes are sent verbatim, as their origin encoded them. */
 export function toChangesFrame(
   { from, contains, runs }: ChangesMessage,
   { agreement, promotion, format, survey }: RegionRemarks = {},
@@ -47,8 +47,8 @@ export function toChangesFrame(
 }
 
 /**
- * What a sender says beside its changes; of an older version it says nothing.
- * @throws ReplicationError `INVALID` naming what is wrong
+ * Decodes the metadata of a request. Older versions send none.
+ * @throws ReplicationError `INVALID` naming the bad field
  */
 export function readRemarks(payload: PeerPayload): RegionRemarks {
   const fields = new PayloadFields(payload, "region_changes");
@@ -60,7 +60,7 @@ export function readRemarks(payload: PeerPayload): RegionRemarks {
   };
 }
 
-/** Of the node that answers, or of all members there if that was asked for. */
+/** The format levels of the responding node, or of its whole region for a survey. */
 export function readAnswerFormat(payload: PeerPayload): FormatInfo {
   return toFormat(new PayloadFields(payload, "region_changes_response").value("format"));
 }
@@ -80,11 +80,11 @@ function readPromotion(all: PayloadFields): Promotion | undefined {
   if (all.value("promotion") === undefined) return undefined;
   const fields = all.fields("promotion");
   const epoch = fields.count("epoch");
-  if (epoch === 0) throw fields.bad("epoch", "a whole number from 1");
+  if (epoch === 0) throw fields.bad("epoch", "a positive integer");
   return { region: readRegion(fields, "region"), epoch };
 }
 
-/** @throws ReplicationError `INVALID` naming what is wrong */
+/** @throws ReplicationError `INVALID` naming the bad field */
 export function readChangesFrame(payload: PeerPayload): ChangesMessage {
   const fields = new PayloadFields(payload, "region_changes");
   const runs = fields.list("runs", regionsMax).map((run) => readRun(fields, run));
@@ -122,7 +122,7 @@ function answerPayload(answer: ChangesAnswer): { readonly [field: string]: PeerP
 
 const KINDS = ["taken", "gap", "early", "busy", "failed", "not_leader", "refused"] as const;
 
-/** @throws ReplicationError `INVALID` naming what is wrong */
+/** @throws ReplicationError `INVALID` naming the bad field */
 export function readAnswerFrame(payload: PeerPayload): ChangesAnswer {
   const fields = new PayloadFields(payload, "region_changes_response");
   const kind = fields.oneOf("kind", KINDS);
@@ -178,12 +178,12 @@ function readRun(fields: PayloadFields, run: PeerPayload): ChangesRun {
     throw fields.bad("runs", "lists of a region, its first change's number, and changes");
   }
   if (texts.length === 0 || !texts.every(isChange)) {
-    throw fields.bad("runs", "changes, each a text in one line");
+    throw fields.bad("runs", "changes, each a single-line string");
   }
   return { origin, firstSeq, texts: texts as readonly string[] };
 }
 
-/** A line's end would make two changes of one in the receiver's log. */
+/** A newline would split the change in two in the receiver's log entry. */
 function isChange(text: unknown): boolean {
   return typeof text === "string" && text !== "" && !text.includes("\n");
 }
