@@ -63,7 +63,7 @@ class ProcessStream implements Stream {
   readonly #events: (() => void)[] = [];
   #paused = false;
   #destroyed = false;
-  #turnComes = false;
+  #isScheduled = false;
 
   constructor(stream: Stream, timers: Timers) {
     this.#stream = stream;
@@ -114,10 +114,10 @@ class ProcessStream implements Stream {
   }
 
   #turnSoon(): void {
-    if (this.#turnComes) return;
-    this.#turnComes = true;
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
     this.#timers.soon(() => {
-      this.#turnComes = false;
+      this.#isScheduled = false;
       while (!this.#paused && this.#events.length > 0) this.#events.shift()?.();
     });
   }

@@ -30,7 +30,7 @@ export type DiskHits = Record<
 
 type Failing = "write" | "read" | "sync" | "directorySync";
 
-const ROOMY_BYTES = 2 ** 50;
+const UNLIMITED_BYTES = 2 ** 50;
 const CHANCES: CrashChances = { keepPercent: 50, tornPercent: 10 };
 
 /**
@@ -66,7 +66,7 @@ export class SimDisk implements FileSystem {
   constructor(options: SimDiskOptions) {
     this.#time = options.time;
     this.#random = options.random;
-    this.capacityBytes = options.capacityBytes ?? ROOMY_BYTES;
+    this.capacityBytes = options.capacityBytes ?? UNLIMITED_BYTES;
   }
 
   get generation(): number {

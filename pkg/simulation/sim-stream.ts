@@ -37,7 +37,7 @@ export class SimStream implements Stream {
   #draining = false;
   #lastArrivalUs = 0;
   /** Chunks not yet delivered to the peer's handler, oldest first. */
-  #underWay: { atUs: number; bytes: Uint8Array }[] = [];
+  #inFlight: { atUs: number; bytes: Uint8Array }[] = [];
   #pendingBytes = 0;
   #ending: { readonly atUs: number; readonly error: Error | undefined } | undefined;
   #finished: { readonly error: Error | undefined } | undefined;
@@ -68,7 +68,7 @@ export class SimStream implements Stream {
     invariant(this.#handlers === undefined, "a stream is started once");
     this.#handlers = handlers;
     this.#paused = false;
-    if (this.#finished) this.#tellClosed(this.#finished.error);
+    if (this.#finished) this.#emitClose(this.#finished.error);
     else this.#peer?.wake();
   }
 
@@ -80,7 +80,7 @@ export class SimStream implements Stream {
     const busyUs = bytesPerMs === 0 ? 0 : Math.ceil((bytes.length * 1000) / bytesPerMs);
     const atUs = Math.max(time.nowUs + delayUs, this.#lastArrivalUs) + busyUs;
     this.#lastArrivalUs = atUs;
-    this.#underWay.push({ atUs, bytes: bytes.slice() });
+    this.#inFlight.push({ atUs, bytes: bytes.slice() });
     this.#pendingBytes += bytes.length;
     time.at(atUs, () => this.wake());
     this.#draining ||= this.#pendingBytes >= WINDOW_BYTES;
@@ -98,7 +98,7 @@ export class SimStream implements Stream {
   }
 
   destroy(): void {
-    this.#end(undefined, undefined, this.#ports.random.below(this.#underWay.length + 1));
+    this.#end(undefined, undefined, this.#ports.random.below(this.#inFlight.length + 1));
   }
 
   /** Resets the connection. The peer is notified after the link delay. */
@@ -110,7 +110,7 @@ export class SimStream implements Stream {
   vanish(): void {
     this.#closed = true;
     this.#handlers = undefined;
-    this.#underWay = [];
+    this.#inFlight = [];
   }
 
   /** Delivers the data that is due in random chunks, then a pending close. */
@@ -119,8 +119,8 @@ export class SimStream implements Stream {
     const peer = this.#peer;
     if (!peer || peer.#closed || link().cut) return;
     const ready: Uint8Array[] = [];
-    while (this.#canTake(peer) && (this.#underWay[0]?.atUs ?? Infinity) <= time.nowUs) {
-      ready.push(this.#underWay.shift()?.bytes ?? new Uint8Array(0));
+    while (this.#canTake(peer) && (this.#inFlight[0]?.atUs ?? Infinity) <= time.nowUs) {
+      ready.push(this.#inFlight.shift()?.bytes ?? new Uint8Array(0));
     }
     let bytes: Uint8Array = Buffer.concat(ready);
     while (bytes.length > 0 && this.#canTake(peer)) {
@@ -131,10 +131,10 @@ export class SimStream implements Stream {
       time.trace.note(`bytes to ${this.remote}`, size);
       peer.#handlers?.onData(piece);
     }
-    if (bytes.length > 0) this.#underWay.unshift({ atUs: time.nowUs, bytes });
-    this.#tellDrained();
+    if (bytes.length > 0) this.#inFlight.unshift({ atUs: time.nowUs, bytes });
+    this.#emitDrain();
     const ending = this.#ending;
-    if (ending && ending.atUs <= time.nowUs && this.#underWay.length === 0)
+    if (ending && ending.atUs <= time.nowUs && this.#inFlight.length === 0)
       peer.#finish(ending.error);
   }
 
@@ -142,7 +142,7 @@ export class SimStream implements Stream {
     return !peer.#closed && !peer.#paused;
   }
 
-  #tellDrained(): void {
+  #emitDrain(): void {
     if (!this.#draining || this.#pendingBytes > 0 || this.#closed) return;
     this.#draining = false;
     this.#ports.time.soon(() => {
@@ -154,9 +154,9 @@ export class SimStream implements Stream {
     if (this.#closed) return;
     const { time, random, link } = this.#ports;
     const { delayMsMin, delayMsMax } = link();
-    this.#underWay.length = kept;
+    this.#inFlight.length = kept;
     const delayUs = random.between(delayMsMin * 1000, delayMsMax * 1000);
-    const atUs = Math.max(time.nowUs + delayUs, this.#underWay.at(-1)?.atUs ?? 0);
+    const atUs = Math.max(time.nowUs + delayUs, this.#inFlight.at(-1)?.atUs ?? 0);
     this.#ending = { atUs, error: theirs };
     time.at(atUs, () => this.wake());
     this.#close(own);
@@ -171,10 +171,10 @@ export class SimStream implements Stream {
     this.#closed = true;
     this.#finished = { error };
     this.#pendingBytes = 0;
-    if (this.#handlers) this.#tellClosed(error);
+    if (this.#handlers) this.#emitClose(error);
   }
 
-  #tellClosed(error: Error | undefined): void {
+  #emitClose(error: Error | undefined): void {
     this.#ports.time.soon(() => {
       const handlers = this.#handlers;
       this.#handlers = undefined;

@@ -9,7 +9,7 @@ import type { VirtualTime } from "./virtual-time.js";
 
 const PORT = 7688;
 
-interface SimWorld {
+interface SimContext {
   readonly time: VirtualTime;
   readonly random: SeededRandom;
   readonly network: SimNetwork;
@@ -18,15 +18,15 @@ interface SimWorld {
 /** The witness of an HA pair, on its own host and without authentication. */
 export class SimWitness {
   readonly #name: string;
-  readonly #world: SimWorld;
+  readonly #context: SimContext;
 
-  constructor(name: string, world: SimWorld) {
+  constructor(name: string, world: SimContext) {
     this.#name = name;
-    this.#world = world;
+    this.#context = world;
   }
 
   async start(): Promise<void> {
-    const { time, random, network } = this.#world;
+    const { time, random, network } = this.#context;
     const ports = { clock: time, timers: time, metrics: noMetrics };
     const register = await LeaseRegister.open({
       directory: "/leases",

@@ -2,20 +2,20 @@ import type { RegionId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
 
 /** Interval at which a persisting alarm is logged again. */
-const AGAIN_MS = 60_000;
+const REPEAT_MS = 60_000;
 
-export interface ClockAlarmsParts {
+export interface ClockAlarmsDeps {
   readonly clock: Clock;
   note(event: "region_clock_ahead" | "region_clock_back", region: RegionId, reason: string): void;
 }
 
 /** MR-46: tracks which regions' clocks exceed the drift bound, judged by their latest changes. */
 export class ClockAlarms {
-  readonly #parts: ClockAlarmsParts;
+  readonly #deps: ClockAlarmsDeps;
   readonly #ahead = new Map<RegionId, { ms: number; saidAtMs: number }>();
 
-  constructor(parts: ClockAlarmsParts) {
-    this.#parts = parts;
+  constructor(deps: ClockAlarmsDeps) {
+    this.#deps = deps;
   }
 
   /** The region's clock lead in milliseconds, or 0 if it is within the bound. */
@@ -24,18 +24,18 @@ export class ClockAlarms {
   }
 
   /** Called after changes of the region were applied. */
-  heard(region: RegionId, aheadMs: number): void {
+  observe(region: RegionId, aheadMs: number): void {
     const before = this.#ahead.get(region);
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     if (aheadMs > 0) {
-      const isDue = before === undefined || nowMs - before.saidAtMs >= AGAIN_MS;
+      const isDue = before === undefined || nowMs - before.saidAtMs >= REPEAT_MS;
       const saidAtMs = isDue ? nowMs : before.saidAtMs;
       this.#ahead.set(region, { ms: aheadMs, saidAtMs });
       const reason = `by ${aheadMs / 1_000} s: correct its clock; until then its writes win conflicts against later ones`;
-      if (isDue) this.#parts.note("region_clock_ahead", region, reason);
+      if (isDue) this.#deps.note("region_clock_ahead", region, reason);
     } else if (before !== undefined) {
       this.#ahead.delete(region);
-      this.#parts.note("region_clock_back", region, "");
+      this.#deps.note("region_clock_back", region, "");
     }
   }
 }

@@ -2,14 +2,14 @@ import type { LogIndex } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
 import type { RegionInfo, RegionLog } from "../ports/index.js";
 
-export interface FactsPumpParts {
+export interface RegionInfoPollerDeps {
   readonly log: Pick<RegionLog, "facts">;
   readonly clock: Clock;
   applied(): LogIndex;
   /** Minimum interval between polls; 0 while a write waits for the result. */
   pauseMs(): number;
   /** Delivers a result that reflects at least the entry at `index`. */
-  seen(facts: RegionInfo | undefined, index: LogIndex): void;
+  seen(info: RegionInfo | undefined, index: LogIndex): void;
   failed(error: unknown): void;
 }
 
@@ -17,49 +17,49 @@ export interface FactsPumpParts {
  * MR-45: polls the state machine for its `RegionInfo` after entries are applied, one poll at a
  * time.
  */
-export class FactsPump {
-  readonly #parts: FactsPumpParts;
-  #underWay = false;
+export class RegionInfoPoller {
+  readonly #deps: RegionInfoPollerDeps;
+  #inFlight = false;
   /** The applied index at the last poll; null forces another poll. */
-  #askedAt: LogIndex | null = null;
-  #askedMs = Number.NEGATIVE_INFINITY;
+  #polledIndex: LogIndex | null = null;
+  #polledMs = Number.NEGATIVE_INFINITY;
   #closed = false;
 
-  constructor(parts: FactsPumpParts) {
-    this.#parts = parts;
+  constructor(deps: RegionInfoPollerDeps) {
+    this.#deps = deps;
   }
 
   /** Called after every step. */
-  look(): void {
-    const { applied, clock, pauseMs } = this.#parts;
-    if (this.#underWay || this.#closed || applied() === this.#askedAt) return;
-    if (clock.monotonicMs() - this.#askedMs < pauseMs()) return;
-    void this.#ask(applied());
+  poll(): void {
+    const { applied, clock, pauseMs } = this.#deps;
+    if (this.#inFlight || this.#closed || applied() === this.#polledIndex) return;
+    if (clock.monotonicMs() - this.#polledMs < pauseMs()) return;
+    void this.#fetch(applied());
   }
 
   /** Forces the next poll even if nothing was applied. */
-  again(): void {
-    this.#askedAt = null;
+  invalidate(): void {
+    this.#polledIndex = null;
   }
 
   close(): void {
     this.#closed = true;
   }
 
-  async #ask(index: LogIndex): Promise<void> {
-    this.#underWay = true;
-    this.#askedAt = index;
-    this.#askedMs = this.#parts.clock.monotonicMs();
-    let facts: RegionInfo | undefined;
+  async #fetch(index: LogIndex): Promise<void> {
+    this.#inFlight = true;
+    this.#polledIndex = index;
+    this.#polledMs = this.#deps.clock.monotonicMs();
+    let info: RegionInfo | undefined;
     try {
-      facts = await this.#parts.log.facts();
+      info = await this.#deps.log.facts();
     } catch (error) {
-      this.#underWay = false;
-      this.#askedAt = null;
-      if (!this.#closed) this.#parts.failed(error);
+      this.#inFlight = false;
+      this.#polledIndex = null;
+      if (!this.#closed) this.#deps.failed(error);
       return;
     }
-    this.#underWay = false;
-    if (!this.#closed) this.#parts.seen(facts, index);
+    this.#inFlight = false;
+    if (!this.#closed) this.#deps.seen(info, index);
   }
 }

@@ -3,7 +3,7 @@ import type { Clock } from "../../runtime/index.js";
 import type { RegionOperation } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
 
-export interface ForgettingParts {
+export interface TombstoneGcDeps {
   readonly clock: Clock;
   /** Minimum age of a collected tombstone. */
   readonly retentionMs: number;
@@ -14,36 +14,36 @@ export interface ForgettingParts {
 const PASS_MS_MIN = 10_000;
 const PASS_MS_MAX = 3_600_000;
 /** Interval between the commands of one pass, each of which scans a bounded key range. */
-const PIECE_MS = 1_000;
+const BATCH_INTERVAL_MS = 1_000;
 
 /** MR-48: the leader's schedule for collecting causally stable tombstones. */
-export class Forgetting {
-  readonly #parts: ForgettingParts;
+export class TombstoneGc {
+  readonly #deps: TombstoneGcDeps;
   readonly #passMs: number;
-  #underWay = false;
+  #inFlight = false;
   #after = "";
   #dueMs: number;
 
-  constructor(parts: ForgettingParts) {
-    this.#parts = parts;
-    this.#passMs = Math.min(PASS_MS_MAX, Math.max(PASS_MS_MIN, Math.floor(parts.retentionMs / 4)));
-    this.#dueMs = parts.clock.monotonicMs() + this.#passMs;
+  constructor(deps: TombstoneGcDeps) {
+    this.#deps = deps;
+    this.#passMs = Math.min(PASS_MS_MAX, Math.max(PASS_MS_MIN, Math.floor(deps.retentionMs / 4)));
+    this.#dueMs = deps.clock.monotonicMs() + this.#passMs;
   }
 
   /** Called periodically on the leader. */
   tick(): void {
-    const { clock, retentionMs, propose } = this.#parts;
-    if (this.#underWay || clock.monotonicMs() < this.#dueMs) return;
-    this.#underWay = true;
+    const { clock, retentionMs, propose } = this.#deps;
+    if (this.#inFlight || clock.monotonicMs() < this.#dueMs) return;
+    this.#inFlight = true;
     const beforeMs = Math.max(0, clock.wallMs() - retentionMs);
     propose({ op: "forget", beforeMs, after: this.#after }, (outcome) => this.#done(outcome));
   }
 
   #done(outcome: OperationOutcome): void {
-    this.#underWay = false;
+    this.#inFlight = false;
     const next = outcome.ok ? (outcome.value as { readonly next?: JsonValue }).next : null;
     this.#after = typeof next === "string" ? next : "";
-    const waitMs = this.#after === "" ? this.#passMs : PIECE_MS;
-    this.#dueMs = this.#parts.clock.monotonicMs() + waitMs;
+    const waitMs = this.#after === "" ? this.#passMs : BATCH_INTERVAL_MS;
+    this.#dueMs = this.#deps.clock.monotonicMs() + waitMs;
   }
 }

@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import { type LogIndex, toLogIndex } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
 import { EU, US } from "./core/testing.js";
-import { Founding } from "./founding.js";
+import { RegionBootstrap } from "./founding.js";
 
 test("MR-43 a settings proposal refused synchronously is retried at the next poll", () => {
   let asked = 0;
   let looks = 0;
-  const founding = new Founding({
+  const bootstrap = new RegionBootstrap({
     settings: { self: EU, others: [US], strategy: "manual", driftMsMax: 0 },
     objection: async () => undefined,
     append: () => {},
@@ -32,10 +32,10 @@ test("MR-43 a settings proposal refused synchronously is retried at the next pol
     lost: new Set<typeof EU>(),
     clockMs: 0,
   };
-  founding.follow({ leads: true, serves: true });
+  bootstrap.follow({ leads: true, serves: true });
   expect(looks).toBe(1);
-  founding.seen(others, toLogIndex(1));
-  expect([asked, looks, founding.isOpen]).toEqual([1, 1, false]);
-  founding.seen(others, toLogIndex(1));
+  bootstrap.seen(others, toLogIndex(1));
+  expect([asked, looks, bootstrap.isOpen]).toEqual([1, 1, false]);
+  bootstrap.seen(others, toLogIndex(1));
   expect([asked, looks]).toEqual([2, 1]);
 });

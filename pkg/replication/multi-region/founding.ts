@@ -5,7 +5,7 @@ import type { RegionInfo } from "../ports/index.js";
 import type { RegionOperation, RegionSettings } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
 
-export interface FoundingParts {
+export interface RegionBootstrapDeps {
   readonly settings: RegionSettings;
   /** The reason why the region cannot be bootstrapped yet, if any. */
   objection(): Promise<string | undefined>;
@@ -32,16 +32,16 @@ type Phase = "following" | "looking" | "asking" | "settling" | "open" | "closed"
  * MR-43: the leader bootstraps its region, and updates the stored settings when its configuration
  * differs. Client writes wait, because a write from before bootstrap would not be streamed.
  */
-export class Founding {
-  readonly #parts: FoundingParts;
+export class RegionBootstrap {
+  readonly #deps: RegionBootstrapDeps;
   #phase: Phase = "following";
   #since: LogIndex = 0 as LogIndex;
   #early: Write[] = [];
   #obstacle: ReplicationError | undefined;
   #waitsFor: string | undefined;
 
-  constructor(parts: FoundingParts) {
-    this.#parts = parts;
+  constructor(deps: RegionBootstrapDeps) {
+    this.#deps = deps;
   }
 
   /** Whether the region may send, receive and accept writes. */
@@ -61,11 +61,11 @@ export class Founding {
    */
   pass(all: readonly Write[], leads: boolean): void {
     if (!leads || this.#phase === "open") {
-      this.#parts.append(all);
+      this.#deps.append(all);
       return;
     }
     const others = all.filter(({ kind }) => kind !== undefined);
-    if (others.length > 0) this.#parts.append(others);
+    if (others.length > 0) this.#deps.append(others);
     const writes = all.filter(({ kind }) => kind === undefined);
     if (this.#phase === "closed") this.#refuse(writes);
     else for (const write of writes) this.#early.push(write);
@@ -78,19 +78,19 @@ export class Founding {
       this.#flush();
     } else if (serves && this.#phase === "following") {
       this.#phase = "looking";
-      this.#since = this.#parts.applied();
-      this.#parts.lookAgain();
+      this.#since = this.#deps.applied();
+      this.#deps.lookAgain();
     }
   }
 
   /** Handles a poll result that reflects at least the entry at `index`. */
-  seen(facts: RegionInfo | undefined, index: LogIndex): void {
+  seen(info: RegionInfo | undefined, index: LogIndex): void {
     const isBusy = this.#phase === "asking" || this.#phase === "settling";
     if (this.#phase === "following" || isBusy || index < this.#since) return;
-    const { settings } = this.#parts;
-    if (facts !== undefined && facts.self !== settings.self) this.#close(foreign(facts, settings));
-    else if (facts === undefined) void this.#found();
-    else if (!isSame(facts, settings)) this.#settle();
+    const { settings } = this.#deps;
+    if (info !== undefined && info.self !== settings.self) this.#close(foreign(info, settings));
+    else if (info === undefined) void this.#bootstrap();
+    else if (!isSame(info, settings)) this.#proposeSettings();
     else {
       this.#phase = "open";
       this.#flush();
@@ -98,32 +98,32 @@ export class Founding {
   }
 
   /** MR-53: checks the members first, since one in another mode could not apply region commands. */
-  async #found(): Promise<void> {
+  async #bootstrap(): Promise<void> {
     this.#phase = "asking";
-    const objection = await this.#parts.objection();
+    const objection = await this.#deps.objection();
     if (this.#phase !== "asking") return;
     const isNews = objection !== this.#waitsFor;
     this.#waitsFor = objection;
-    if (objection === undefined) this.#settle();
+    if (objection === undefined) this.#proposeSettings();
     else {
       this.#phase = "looking";
-      if (isNews) this.#parts.note("region_waits", objection);
+      if (isNews) this.#deps.note("region_waits", objection);
     }
   }
 
-  #settle(): void {
-    const { settings, propose } = this.#parts;
+  #proposeSettings(): void {
+    const { settings, propose } = this.#deps;
     this.#phase = "settling";
     propose({ op: "settle", settings }, (outcome) => {
       if (this.#phase !== "settling") return;
       if (outcome.ok) {
         const { others, strategy } = settings;
-        this.#parts.note(
+        this.#deps.note(
           "region_settled",
           `${strategy}; other regions: ${others.join(", ") || "none"}`,
         );
         this.#phase = "looking";
-        this.#parts.lookAgain();
+        this.#deps.lookAgain();
       } else if (isFinal(outcome.error)) this.#close(outcome.error);
       // An immediate retry would be refused again, so wait for the next periodic poll.
       else this.#phase = "looking";
@@ -133,7 +133,7 @@ export class Founding {
   #close(error: ReplicationError): void {
     if (this.#phase !== "closed") {
       const event = error.details.field === undefined ? "region_unsettled" : "region_foreign";
-      this.#parts.note(event, error.message);
+      this.#deps.note(event, error.message);
     }
     this.#phase = "closed";
     this.#obstacle = error;
@@ -147,13 +147,13 @@ export class Founding {
 
   #flush(): void {
     if (this.#early.length === 0) return;
-    this.#parts.append(this.#early.splice(0));
+    this.#deps.append(this.#early.splice(0));
   }
 }
 
-function isSame(facts: RegionInfo, { others, strategy, driftMsMax }: RegionSettings): boolean {
-  const isSameList = facts.others.join() === others.join();
-  return isSameList && facts.strategy === strategy && facts.driftMsMax === driftMsMax;
+function isSame(info: RegionInfo, { others, strategy, driftMsMax }: RegionSettings): boolean {
+  const isSameList = info.others.join() === others.join();
+  return isSameList && info.strategy === strategy && info.driftMsMax === driftMsMax;
 }
 
 /** Whether a retry would fail the same way. */
@@ -161,13 +161,13 @@ function isFinal({ code }: ReplicationError): boolean {
   return code === "CONFLICT" || code === "INVALID";
 }
 
-function foreign(facts: RegionInfo, { self }: RegionSettings): ReplicationError {
+function foreign(info: RegionInfo, { self }: RegionSettings): ReplicationError {
   return new ReplicationError(
     "CONFLICT",
-    `the data of this node is that of region "${facts.self}"; the configuration says "${self}"`,
+    `the data of this node is that of region "${info.self}"; the configuration says "${self}"`,
     {
       field: "NORNICDB_CLUSTER_REGION_ID",
-      hint: `if it is a copy that shall become region "${self}": nornicctl region adopt; else set it to ${facts.self}`,
+      hint: `if it is a copy that shall become region "${self}": nornicctl region adopt; else set it to ${info.self}`,
     },
   );
 }

@@ -3,7 +3,7 @@ import type { RegionHealth } from "../replicator.js";
 import type { RegionLag } from "./core/index.js";
 import type { RegionLinks } from "./links.js";
 
-export interface RegionHealthParts {
+export interface RegionHealthInput {
   readonly lag: ReadonlyMap<RegionId, RegionLag>;
   /** Only the leader streams, so only the leader knows the stream states. */
   readonly isLeading: boolean;
@@ -18,8 +18,8 @@ export interface RegionHealthParts {
 }
 
 /** The health report of each other region. */
-export function regionsHealth(parts: RegionHealthParts): readonly RegionHealth[] {
-  const { lag, isLeading, tickMs, changeBytes, links, clockAheadMs, objection } = parts;
+export function regionsHealth(deps: RegionHealthInput): readonly RegionHealth[] {
+  const { lag, isLeading, tickMs, changeBytes, links, clockAheadMs, objection } = deps;
   return [...lag].map(([region, { entries, ticks, state: doing, reason }]) => {
     const isGone = doing === "streaming" && !links.isConnected(region);
     const known = isGone ? "asking" : doing;

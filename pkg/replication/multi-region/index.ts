@@ -13,7 +13,7 @@
 export type { MultiRegionMode } from "./mode.js";
 export {
   type MultiRegionSettings,
-  type OpenMultiRegionParts,
+  type OpenMultiRegionDeps,
   openMultiRegion,
 } from "./open-multi-region.js";
 export type { EncodeRegionOperation, RegionOperation, RegionSettings } from "./operations.js";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
 import { ClockAlarms } from "./clock-alarms.js";
 import { US } from "./core/testing.js";
-import { Forgetting } from "./forgetting.js";
+import { TombstoneGc } from "./forgetting.js";
 import type { RegionOperation } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
 
@@ -11,7 +11,7 @@ const HOUR = 3_600_000;
 test("MR-48 a GC pass proceeds in batches, and the next pass starts after the interval", async () => {
   const time = new VirtualTime();
   const asked: (readonly [RegionOperation, (outcome: OperationOutcome) => void])[] = [];
-  const forgetting = new Forgetting({
+  const gc = new TombstoneGc({
     clock: time,
     retentionMs: HOUR,
     propose: (operation, done) => void asked.push([operation, done]),
@@ -19,7 +19,7 @@ test("MR-48 a GC pass proceeds in batches, and the next pass starts after the in
   const pass = async (ms: number) => {
     for (let at = 0; at < ms; at += 1_000) {
       await time.advance(1_000);
-      forgetting.tick();
+      gc.tick();
     }
   };
   await pass(HOUR / 4 - 1_000);
@@ -40,13 +40,13 @@ test("MR-46 clock drift is logged once a minute, and its recovery once", async (
   const time = new VirtualTime();
   const said: string[] = [];
   const alarms = new ClockAlarms({ clock: time, note: (event) => void said.push(event) });
-  alarms.heard(US, 0);
+  alarms.observe(US, 0);
   for (let second = 0; second < 90; second += 1) {
-    alarms.heard(US, 5_000);
+    alarms.observe(US, 5_000);
     await time.advance(1_000);
   }
   expect([said, alarms.of(US)]).toEqual([["region_clock_ahead", "region_clock_ahead"], 5_000]);
-  alarms.heard(US, 0);
-  alarms.heard(US, 0);
+  alarms.observe(US, 0);
+  alarms.observe(US, 0);
   expect([said.at(-1), said.length, alarms.of(US)]).toEqual(["region_clock_back", 3, 0]);
 });

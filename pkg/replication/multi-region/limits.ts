@@ -12,7 +12,7 @@ export const REGION_STREAM_LIMITS = {
   /** How long a missing dependency may take to arrive from its origin before it is relayed. */
   relayMs: 5_000,
   /** Minimum interval between vector-only messages. */
-  tellMs: 1_000,
+  reportMs: 1_000,
   /** Groups of writes that wait for another region. */
   waitsMax: 4_096,
 } as const;

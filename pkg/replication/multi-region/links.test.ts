@@ -4,10 +4,10 @@ import type { FormatInfo, PeerConnection, PeerMessage } from "../ports/index.js"
 import { AP, EU, US } from "./core/testing.js";
 import { RegionLinks } from "./links.js";
 import { RegionFormats } from "./region-formats.js";
-import { toAnswerFrame } from "./wire/index.js";
+import { toResponseFrame } from "./wire/index.js";
 
 const MESSAGE = { from: EU, contains: new Map(), runs: [] };
-const TAKEN = toAnswerFrame({ kind: "accepted", have: new Map(), learned: true });
+const TAKEN = toResponseFrame({ kind: "accepted", have: new Map(), learned: true });
 
 /** Links to `us` at two addresses, with a stubbed response per address. */
 function open(answers: (address: string) => Promise<PeerMessage>, level = 1) {
@@ -29,7 +29,7 @@ function open(answers: (address: string) => Promise<PeerMessage>, level = 1) {
     callTimeoutMs: 1_000,
     clock: time,
     timers: time,
-    remarks: () => ({}),
+    metadata: () => ({}),
     formats,
   });
   return { links, formats, events, time };
@@ -76,7 +76,7 @@ test("MR-51 a probe retries for the region's leader until its timeout", async ()
   const { links, time } = open(async (address) => {
     asked.push(address);
     if (address === "a:1") throw new Error("gone");
-    return toAnswerFrame({ kind: "not_leader", leader: "a:1" });
+    return toResponseFrame({ kind: "not_leader", leader: "a:1" });
   });
   const answer = time.run(links.ask(US, MESSAGE), { ticksMax: 1_000 });
   await expect(answer).rejects.toThrow(/gone|not_leader/);
@@ -88,14 +88,14 @@ test("MR-51 a probe retries for the region's leader until its timeout", async ()
 test("MR-54 a region at a lower format level gets probes but no changes until it upgrades", async () => {
   let said: FormatInfo | undefined;
   const have = new Map();
-  const answer = async () => toAnswerFrame({ kind: "accepted", have, learned: true }, said);
+  const answer = async () => toResponseFrame({ kind: "accepted", have, learned: true }, said);
   const { links, formats, events } = open(answer, 2);
   const changes = { ...MESSAGE, runs: [{ origin: EU, firstSeq: 1, texts: ["{}"] }] };
   await links.send(US, MESSAGE);
   expect(await links.send(US, changes)).toEqual({ kind: "failed" });
   expect(formats.held(US)).toMatch(/^its format level is 1, here it is 2/);
   expect(events).toEqual(["dial a:1"]);
-  expect(await links.survey(US, MESSAGE, { patienceMs: 1, isStreaming: () => false })).toEqual({
+  expect(await links.survey(US, MESSAGE, { timeoutMs: 1, isStreaming: () => false })).toEqual({
     level: 1,
     newest: 1,
   });
@@ -108,10 +108,10 @@ test("MR-54 a format survey that times out does not close a streaming link", asy
   const { links, events } = open(async () => {
     throw new Error("no answer yet");
   });
-  const slow = links.survey(US, MESSAGE, { patienceMs: 1, isStreaming: () => true });
+  const slow = links.survey(US, MESSAGE, { timeoutMs: 1, isStreaming: () => true });
   await expect(slow).rejects.toThrow("no answer yet");
   expect(events).toEqual(["dial a:1"]);
-  const gone = links.survey(US, MESSAGE, { patienceMs: 1, isStreaming: () => false });
+  const gone = links.survey(US, MESSAGE, { timeoutMs: 1, isStreaming: () => false });
   await expect(gone).rejects.toThrow("no answer yet");
   expect(events).toEqual(["dial a:1", "close a:1", "dial b:1", "close b:1"]);
 });

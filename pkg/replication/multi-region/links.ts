@@ -1,16 +1,16 @@
 import type { RegionId } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
 import type { FormatInfo, PeerConnection, Transport } from "../ports/index.js";
-import type { ChangesAnswer, ChangesMessage, Vector } from "./core/index.js";
+import type { ChangesMessage, ChangesResponse, Vector } from "./core/index.js";
 import type { RegionFormats } from "./region-formats.js";
 import {
-  type RegionRemarks,
-  readAnswerFormat,
-  readAnswerFrame,
+  type MessageMetadata,
+  readResponseFormat,
+  readResponseFrame,
   toChangesFrame,
 } from "./wire/index.js";
 
-export interface RegionLinksParts {
+export interface RegionLinksDeps {
   readonly transport: Pick<Transport, "connect">;
   /** Nodes of each other region, in the order in which they are tried. */
   readonly remotes: ReadonlyMap<RegionId, readonly string[]>;
@@ -19,13 +19,13 @@ export interface RegionLinksParts {
   readonly clock: Clock;
   readonly timers: Timers;
   /** The metadata sent with every message. */
-  remarks(): RegionRemarks;
+  metadata(): MessageMetadata;
   readonly formats: Pick<RegionFormats, "heard" | "objection">;
 }
 
 /** Total timeout of a probe, including retries. */
-const ASK_MS_MAX = 3_000;
-const ASK_PAUSE_MS = 100;
+const PROBE_MS_MAX = 3_000;
+const PROBE_RETRY_MS = 100;
 
 interface Link {
   /** Index of the configured address to use when there is no redirect. */
@@ -41,22 +41,22 @@ interface Link {
  * unresponsive addresses.
  */
 export class RegionLinks {
-  readonly #parts: RegionLinksParts;
+  readonly #deps: RegionLinksDeps;
   readonly #links = new Map<RegionId, Link>();
 
-  constructor(parts: RegionLinksParts) {
-    this.#parts = parts;
-    for (const [region, [address]] of parts.remotes) {
+  constructor(deps: RegionLinksDeps) {
+    this.#deps = deps;
+    for (const [region, [address]] of deps.remotes) {
       if (address === undefined) continue;
       this.#links.set(region, { at: 0, address, isTried: false, connection: undefined });
     }
   }
 
   /** Rejects if no response arrives; the message may still have been applied. */
-  async send(region: RegionId, message: ChangesMessage): Promise<ChangesAnswer> {
+  async send(region: RegionId, message: ChangesMessage): Promise<ChangesResponse> {
     const link = this.#links.get(region);
     if (link === undefined) throw new Error(`no address of region ${region} is known`);
-    const { transport, callTimeoutMs, remarks, formats } = this.#parts;
+    const { transport, callTimeoutMs, metadata: remarks, formats } = this.#deps;
     const objection = message.runs.length === 0 ? undefined : formats.objection(region);
     // The sender backs off and probes the region again.
     if (objection !== undefined) return { kind: "failed" };
@@ -65,8 +65,8 @@ export class RegionLinks {
     const frame = toChangesFrame(message, remarks());
     const options = { timeoutMs: callTimeoutMs, priority: "normal" } as const;
     const { payload } = await link.connection.call(frame, options);
-    formats.heard(region, readAnswerFormat(payload));
-    return readAnswerFrame(payload);
+    formats.heard(region, readResponseFormat(payload));
+    return readResponseFrame(payload);
   }
 
   /**
@@ -78,21 +78,21 @@ export class RegionLinks {
   async survey(
     region: RegionId,
     message: ChangesMessage,
-    { patienceMs, isStreaming }: { readonly patienceMs: number; isStreaming(): boolean },
+    { timeoutMs, isStreaming }: { readonly timeoutMs: number; isStreaming(): boolean },
   ): Promise<FormatInfo> {
     const link = this.#links.get(region);
-    const addresses = this.#parts.remotes.get(region) ?? [];
+    const addresses = this.#deps.remotes.get(region) ?? [];
     if (link === undefined) throw new Error(`no address of region ${region} is known`);
-    const { transport, remarks } = this.#parts;
+    const { transport, metadata: remarks } = this.#deps;
     const frame = toChangesFrame(message, { ...remarks(), survey: true });
     const tries = isStreaming() ? 1 : addresses.length;
-    const options = { timeoutMs: patienceMs / tries, priority: "normal" } as const;
+    const options = { timeoutMs: timeoutMs / tries, priority: "normal" } as const;
     let reason: unknown;
     for (let left = tries; left > 0; left -= 1) {
       link.isTried = true;
       link.connection ??= transport.connect({ address: link.address });
       try {
-        return readAnswerFormat((await link.connection.call(frame, options)).payload);
+        return readResponseFormat((await link.connection.call(frame, options)).payload);
       } catch (error) {
         reason = error;
         if (isStreaming()) break;
@@ -105,7 +105,7 @@ export class RegionLinks {
   /** @param leader - the redirect address, or null to try the next configured one */
   retarget(region: RegionId, leader: string | null): void {
     const link = this.#links.get(region);
-    const addresses = this.#parts.remotes.get(region) ?? [];
+    const addresses = this.#deps.remotes.get(region) ?? [];
     if (link === undefined) return;
     const isNew = leader !== null && leader !== link.address;
     if (!isNew && !link.isTried) return;
@@ -123,8 +123,8 @@ export class RegionLinks {
    * @throws Error if no leader responded
    */
   async ask(region: RegionId, message: ChangesMessage): Promise<Vector> {
-    const { clock, timers } = this.#parts;
-    const untilMs = clock.monotonicMs() + ASK_MS_MAX;
+    const { clock, timers } = this.#deps;
+    const untilMs = clock.monotonicMs() + PROBE_MS_MAX;
     let reason = "nobody answered";
     while (clock.monotonicMs() < untilMs) {
       const answer = await this.send(region, message).catch((error: unknown) => {
@@ -134,7 +134,7 @@ export class RegionLinks {
       if (answer?.kind === "refused") throw new Error(`it refuses this region: ${answer.reason}`);
       if (answer !== undefined) reason = `it answered ${answer.kind}`;
       this.retarget(region, answer?.kind === "not_leader" ? answer.leader : null);
-      await new Promise<void>((next) => void timers.after(ASK_PAUSE_MS, next));
+      await new Promise<void>((next) => void timers.after(PROBE_RETRY_MS, next));
     }
     throw new Error(reason);
   }

@@ -5,7 +5,7 @@ import type { RaftMode } from "../raft/index.js";
  * Checks that all other members respond and run `multi_region`, as bootstrap requires.
  * @returns the reason if they do not
  */
-export async function objectionOf(
+export async function checkMemberModes(
   raft: Pick<RaftMode, "callMembers">,
 ): Promise<string | undefined> {
   const answers = await raft.callMembers({ action: "describe", args: {} });

@@ -5,19 +5,19 @@ import type { PeerMessage, PeerPayload, RegionLog } from "../ports/index.js";
 import type { RaftMode } from "../raft/index.js";
 import type { FormatLevelCache, LinkedClusters } from "../upgrade/index.js";
 import type { RegionCore } from "./core/index.js";
-import type { RegionLinksParts } from "./links.js";
+import type { RegionLinksDeps } from "./links.js";
 import type { EncodeRegionOperation, RegionSettings } from "./operations.js";
 
-export type RegionWork = (order: AdminCommand) => (() => Promise<JsonValue>) | undefined;
+export type RegionAdminHandler = (command: AdminCommand) => (() => Promise<JsonValue>) | undefined;
 export type RegionMessageHandler = (from: string, payload: PeerPayload) => Promise<PeerMessage>;
 
-export interface MultiRegionParts extends Omit<RegionLinksParts, "remarks" | "formats"> {
+export interface MultiRegionDeps extends Omit<RegionLinksDeps, "remarks" | "formats"> {
   readonly settings: RegionSettings;
   /**
    * Opens the region's Raft mode, which this mode owns. `work` handles the additional admin
    * commands.
    */
-  readonly openRaft: (work: RegionWork, neighbours: LinkedClusters) => RaftMode;
+  readonly openRaft: (work: RegionAdminHandler, neighbours: LinkedClusters) => RaftMode;
   /** The state machine's format level, if it has one. */
   readonly level?: FormatLevelCache | undefined;
   readonly regionCore: RegionCore;

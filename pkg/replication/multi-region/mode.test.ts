@@ -9,7 +9,7 @@ import {
 } from "../../../test/simulation/support/regions-lab.js";
 import { prometheusMetrics } from "../../runtime/node/index.js";
 import { ReplicationError } from "../errors.js";
-import { objectionOf } from "./members-mode.js";
+import { checkMemberModes } from "./members-mode.js";
 
 let lab: RegionsLab | undefined;
 afterEach(async () => {
@@ -294,9 +294,9 @@ test("MR-53 bootstrap and writes wait until all members run the mode", async () 
 test("MR-53 a member in another mode is named", async () => {
   const answer = { mode: "raft" };
   const raft = { callMembers: async () => [{ node: "n2" as never, response: answer }] };
-  expect(await objectionOf(raft)).toMatch(/n2 runs mode raft/);
+  expect(await checkMemberModes(raft)).toMatch(/n2 runs mode raft/);
   answer.mode = "multi_region";
-  expect(await objectionOf(raft)).toBeUndefined();
+  expect(await checkMemberModes(raft)).toBeUndefined();
 });
 
 test("MR-52 a stopped region is not reported as streaming, even when idle", async () => {

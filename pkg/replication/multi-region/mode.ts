@@ -17,150 +17,150 @@ import type { ReadLevel, RegionHealth } from "../replicator.js";
 import type { LinkedClusters } from "../upgrade/index.js";
 import { ClockAlarms } from "./clock-alarms.js";
 import type { Proposed, RegionProposal, Vector } from "./core/index.js";
-import { FactsPump } from "./facts-pump.js";
-import { Forgetting } from "./forgetting.js";
-import { Founding } from "./founding.js";
+import { RegionInfoPoller } from "./facts-pump.js";
+import { TombstoneGc } from "./forgetting.js";
+import { RegionBootstrap } from "./founding.js";
 import { regionsHealth } from "./health.js";
 import { RegionLinks } from "./links.js";
-import { objectionOf } from "./members-mode.js";
-import { allRegions, type MultiRegionParts } from "./mode-parts.js";
+import { checkMemberModes } from "./members-mode.js";
+import { allRegions, type MultiRegionDeps } from "./mode-parts.js";
 import { REGION_NOTES, type RegionEvent } from "./notes.js";
 import { Promotions } from "./promotions.js";
-import { Reception } from "./reception.js";
+import { RequestHandler } from "./reception.js";
 import { RegionFormats } from "./region-formats.js";
-import { RegionMeters } from "./region-meters.js";
-import { RegionOrders } from "./region-orders.js";
+import { RegionMetrics } from "./region-meters.js";
+import { RegionAdminCommands } from "./region-orders.js";
 import { type OperationOutcome, RegionProposals } from "./region-proposals.js";
 import { RegionStreamer } from "./region-streamer.js";
 import { RegionWaits } from "./region-waits.js";
 import { toProposed } from "./to-proposed.js";
-import type { RegionRemarks } from "./wire/index.js";
+import type { MessageMetadata } from "./wire/index.js";
 
 /** Interval of background maintenance. */
-const SELDOM_MS = 1_000;
+const MAINTENANCE_MS = 1_000;
 
 /** Raft within the region, plus a change stream to and from every other region. */
 export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect> {
   readonly core: RaftCore;
-  readonly #parts: MultiRegionParts;
+  readonly #deps: MultiRegionDeps;
   readonly #raft: RaftMode;
   readonly #proposals: RegionProposals;
-  readonly #founding: Founding;
+  readonly #bootstrap: RegionBootstrap;
   readonly #links: RegionLinks;
   readonly #formats: RegionFormats;
   readonly #streamer: RegionStreamer;
   readonly #waits: RegionWaits;
-  readonly #pump: FactsPump;
+  readonly #poller: RegionInfoPoller;
   readonly #alarms: ClockAlarms;
-  readonly #forgetting: Forgetting;
-  readonly #meters: RegionMeters;
+  readonly #tombstoneGc: TombstoneGc;
+  readonly #metrics: RegionMetrics;
   readonly #promotions: Promotions;
-  readonly #reception: Reception;
-  readonly #orders: RegionOrders;
+  readonly #requestHandler: RequestHandler;
+  readonly #adminCommands: RegionAdminCommands;
   readonly #ticks: TickClock;
   #host: ModeHost<RaftState, RaftInput> | undefined;
-  #facts: RegionInfo | undefined;
+  #info: RegionInfo | undefined;
   #read = { chars: 0, changes: 0 };
   #leader: string | null = null;
-  #seldomMs: number;
+  #lastMaintenanceMs: number;
   #started = false;
   #following = false;
   #wanted = false;
 
-  constructor(parts: MultiRegionParts) {
-    const { settings, clock, metrics } = parts;
-    this.#parts = parts;
-    this.#raft = parts.openRaft(
-      (order) => this.#orders.work(order),
-      (patienceMs) => this.#surveyFormats(patienceMs),
+  constructor(deps: MultiRegionDeps) {
+    const { settings, clock, metrics } = deps;
+    this.#deps = deps;
+    this.#raft = deps.openRaft(
+      (command) => this.#adminCommands.work(command),
+      (timeoutMs) => this.#surveyFormats(timeoutMs),
     );
     this.core = this.#raft.core;
-    this.#seldomMs = clock.monotonicMs();
-    this.#ticks = new TickClock({ clock, tickMs: parts.tickMs, stallMs: Number.MAX_SAFE_INTEGER });
-    this.#formats = new RegionFormats(() => parts.level?.current);
+    this.#lastMaintenanceMs = clock.monotonicMs();
+    this.#ticks = new TickClock({ clock, tickMs: deps.tickMs, stallMs: Number.MAX_SAFE_INTEGER });
+    this.#formats = new RegionFormats(() => deps.level?.current);
     this.#links = new RegionLinks({
-      ...parts,
-      remarks: () => this.#remarks(),
+      ...deps,
+      metadata: () => this.#metadata(),
       formats: this.#formats,
     });
-    this.#meters = new RegionMeters(metrics);
+    this.#metrics = new RegionMetrics(metrics);
     const note = this.#note.bind(this);
     this.#alarms = new ClockAlarms({ clock, note });
     const propose = this.#propose.bind(this);
     this.#proposals = new RegionProposals({
       clock,
-      encode: parts.encode,
+      encode: deps.encode,
       append: (write) => this.#bound().append([write]),
     });
-    this.#founding = new Founding({
+    this.#bootstrap = new RegionBootstrap({
       settings,
-      objection: () => objectionOf(this.#raft),
+      objection: () => checkMemberModes(this.#raft),
       propose,
       append: (writes) => this.#bound().append(writes.map((write) => this.#waits.hold(write))),
       applied: () => this.#bound().applied().index,
-      lookAgain: () => this.#pump.again(),
+      lookAgain: () => this.#poller.invalidate(),
       note: (event, reason) => this.#note(event, settings.self, reason),
     });
-    this.#forgetting = new Forgetting({ clock, propose, retentionMs: parts.tombstoneMs });
+    this.#tombstoneGc = new TombstoneGc({ clock, propose, retentionMs: deps.tombstoneMs });
     this.#promotions = new Promotions({
       propose,
-      facts: () => this.#facts,
-      tell: async (region) => void (await this.#ask(region)),
+      facts: () => this.#info,
+      tell: async (region) => void (await this.#probe(region)),
       changed: ({ region }) => this.#note("region_promoted", region, "by an operator"),
     });
-    this.#reception = this.#openReception();
+    this.#requestHandler = this.#openRequestHandler();
     this.#streamer = this.#openStreamer();
     this.#waits = new RegionWaits({
       clock,
       self: settings.self,
-      patienceMs: parts.waitMs,
-      all: parts.semiSync,
+      timeoutMs: deps.waitMs,
+      all: deps.semiSync,
       wait: (request, seq) => this.#streamer.input({ kind: "wait", request, seq }),
-      forsake: (request) => this.#streamer.input({ kind: "forsake", request }),
+      cancel: (request) => this.#streamer.input({ kind: "forsake", request }),
     });
-    this.#pump = new FactsPump({
-      log: parts.regions,
+    this.#poller = new RegionInfoPoller({
+      log: deps.regions,
       clock,
       applied: () => this.#bound().applied().index,
       pauseMs: () => this.#pauseMs(),
-      seen: (facts, index) => this.#seen(facts, index),
+      seen: (info, index) => this.#seen(info, index),
       failed: (error) => this.#note("region_facts_unknown", settings.self, String(error)),
     });
-    this.#orders = this.#openOrders();
+    this.#adminCommands = this.#openAdminCommands();
   }
 
-  #openReception(): Reception {
-    return new Reception({
-      promoted: (promotion) => this.#promotions.heard(promotion),
-      facts: () => this.#facts,
+  #openRequestHandler(): RequestHandler {
+    return new RequestHandler({
+      promoted: (promotion) => this.#promotions.observe(promotion),
+      facts: () => this.#info,
       isLeading: () => this.#streamer.isLeading,
       take: (message) => this.#streamer.request(message),
-      format: () => this.#parts.level?.current,
+      format: () => this.#deps.level?.current,
       surveyFormat: () => this.#raft.surveyFormat(),
       followFormat: (level) => this.#raft.followFormat(level),
       note: (region, reason) => this.#note("region_disagrees", region, reason),
     });
   }
 
-  #openOrders(): RegionOrders {
-    return new RegionOrders({
-      settings: this.#parts.settings,
+  #openAdminCommands(): RegionAdminCommands {
+    return new RegionAdminCommands({
+      settings: this.#deps.settings,
       propose: this.#propose.bind(this),
       leads: () => this.#leads(),
-      facts: () => this.#facts,
+      facts: () => this.#info,
       regions: () => this.#regions(),
-      heard: (region) => this.#reception.heard(region),
-      obstacle: () => this.#founding.obstacle,
-      ask: (region) => this.#ask(region),
+      reportedSeq: (region) => this.#requestHandler.reportedSeq(region),
+      obstacle: () => this.#bootstrap.obstacle,
+      ask: (region) => this.#probe(region),
       lookAgain: () => {
-        this.#pump.again();
+        this.#poller.invalidate();
         this.#follow();
       },
     });
   }
 
   #openStreamer(): RegionStreamer {
-    const { regionCore, regions } = this.#parts;
+    const { regionCore, regions } = this.#deps;
     return new RegionStreamer({
       core: regionCore,
       log: {
@@ -187,7 +187,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#host = host;
     this.#raft.bind({
       ...host,
-      append: (writes) => this.#founding.pass(writes, host.state().lead !== null),
+      append: (writes) => this.#bootstrap.pass(writes, host.state().lead !== null),
     });
   }
 
@@ -196,11 +196,11 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   }
 
   async started(): Promise<void> {
-    this.#parts.onChanges((from, payload) => this.#reception.handle(from, payload));
+    this.#deps.onChanges((from, payload) => this.#requestHandler.handle(from, payload));
     await this.#raft.started();
     this.#ticks.restart();
     this.#started = true;
-    this.#pump.again();
+    this.#poller.invalidate();
     this.#follow();
   }
 
@@ -229,8 +229,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#follow();
   }
 
-  order(order: AdminCommand, settle: SettleAdminCommand): void {
-    this.#raft.order(order, settle);
+  order(command: AdminCommand, settle: SettleAdminCommand): void {
+    this.#raft.order(command, settle);
   }
 
   describe(note: string): { readonly level: LogLevel; readonly text: string } {
@@ -243,10 +243,10 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
 
   health(): ModeHealth {
     const health = this.#raft.health();
-    const obstacle = this.#founding.obstacle;
+    const obstacle = this.#bootstrap.obstacle;
     return {
       ...health,
-      region: this.#parts.settings.self,
+      region: this.#deps.settings.self,
       regions: this.#regions(),
       ...(obstacle === undefined ? {} : { reason: obstacle.message, healthy: false }),
     };
@@ -267,11 +267,11 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
 
   async close(): Promise<void> {
     this.#started = false;
-    this.#pump.close();
+    this.#poller.close();
     this.#streamer.close();
     this.#links.disconnect();
     await this.#raft.close();
-    await this.#parts.closeLinks();
+    await this.#deps.closeLinks();
   }
 
   #bound(): ModeHost<RaftState, RaftInput> {
@@ -292,8 +292,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
 
   /** The leader polls once per tick, or immediately if a write or the bootstrap waits. */
   #pauseMs(): number {
-    if (!this.#leads()) return SELDOM_MS;
-    return this.#founding.isOpen && !this.#waits.areFresh ? this.#parts.tickMs : 0;
+    if (!this.#leads()) return MAINTENANCE_MS;
+    return this.#bootstrap.isOpen && !this.#waits.areFresh ? this.#deps.tickMs : 0;
   }
 
   /** Proposes remote changes or a `give_up` on behalf of the streamer. */
@@ -301,21 +301,21 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#proposals.propose(operation, (outcome) => {
       const proposed = toProposed(outcome);
       if (operation.op === "receive" && operation.texts.length > 0 && proposed.ok) {
-        this.#alarms.heard(operation.from, proposed.clockAheadMs);
+        this.#alarms.observe(operation.from, proposed.clockAheadMs);
       }
       done(proposed);
     });
   }
 
-  #seen(facts: RegionInfo | undefined, index: LogIndex): void {
-    this.#facts = facts;
-    const { self } = this.#parts.settings;
-    if (facts?.self === self) {
-      const { have, floor, known, lost } = facts;
+  #seen(info: RegionInfo | undefined, index: LogIndex): void {
+    this.#info = info;
+    const { self } = this.#deps.settings;
+    if (info?.self === self) {
+      const { have, floor, known, lost } = info;
       this.#streamer.input({ kind: "applied", view: { have, floor, known, lost } });
       this.#waits.appliedUpTo(index, have.get(self) ?? 0);
     }
-    this.#founding.seen(facts, index);
+    this.#bootstrap.seen(info, index);
     this.#follow();
   }
 
@@ -337,28 +337,28 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   #advance(): void {
     const host = this.#bound();
     const leads = this.#leads();
-    this.#founding.follow({ leads, serves: leads && host.view().isLeader });
+    this.#bootstrap.follow({ leads, serves: leads && host.view().isLeader });
     this.#followRole();
     const ticks = this.#ticks.advance();
     for (let tick = 0; tick < Number(ticks); tick += 1) this.#streamer.input({ kind: "tick" });
     if (ticks !== 0) this.#waits.tick();
-    this.#pump.look();
-    const nowMs = this.#parts.clock.monotonicMs();
-    if (nowMs - this.#seldomMs < SELDOM_MS) return;
-    this.#seldomMs = nowMs;
-    if (!this.#founding.isOpen) {
-      this.#pump.again();
+    this.#poller.poll();
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs - this.#lastMaintenanceMs < MAINTENANCE_MS) return;
+    this.#lastMaintenanceMs = nowMs;
+    if (!this.#bootstrap.isOpen) {
+      this.#poller.invalidate();
       return;
     }
-    this.#meters.measure(this.#regions());
-    this.#forgetting.tick();
+    this.#metrics.measure(this.#regions());
+    this.#tombstoneGc.tick();
     this.#promotions.tick();
     // Idempotent, and repeated here until it has been applied.
-    if (this.#facts?.hasUnpublishedSchema) this.#propose({ op: "publish_schema" }, () => {});
+    if (this.#info?.hasUnpublishedSchema) this.#propose({ op: "publish_schema" }, () => {});
   }
 
   #followRole(): void {
-    const leading = this.#founding.isOpen;
+    const leading = this.#bootstrap.isOpen;
     const was = this.#streamer.isLeading;
     const { leader, role } = this.#bound().state();
     if (leading === was && leader === this.#leader) return;
@@ -370,7 +370,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     if (!was || leading) return;
     this.#waits.end("the leader of the region changed");
     this.#links.disconnect();
-    this.#meters.forget();
+    this.#metrics.forget();
   }
 
   #regions(): readonly RegionHealth[] {
@@ -378,30 +378,30 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     return regionsHealth({
       lag: this.#streamer.lag(),
       isLeading: this.#streamer.isLeading,
-      tickMs: this.#parts.tickMs,
+      tickMs: this.#deps.tickMs,
       changeBytes: changes === 0 ? undefined : chars / changes,
       links: this.#links,
       clockAheadMs: (region) => this.#alarms.of(region),
-      objection: (region) => this.#reception.objection(region) ?? this.#formats.held(region),
+      objection: (region) => this.#requestHandler.objection(region) ?? this.#formats.held(region),
     });
   }
 
-  #remarks(): RegionRemarks {
-    const { settings } = this.#parts;
+  #metadata(): MessageMetadata {
+    const { settings } = this.#deps;
     const agreement = { strategy: settings.strategy, regions: allRegions(settings) };
-    const format = this.#parts.level?.current;
-    return { agreement, promotion: this.#facts?.promotion, format };
+    const format = this.#deps.level?.current;
+    return { agreement, promotion: this.#info?.promotion, format };
   }
 
   /** Given-up regions are skipped. */
-  #surveyFormats(patienceMs: number): ReturnType<LinkedClusters> {
-    const { self, others } = this.#parts.settings;
-    const message = { from: self, contains: this.#facts?.have ?? new Map(), runs: [] };
-    const asked = others.filter((region) => this.#facts?.lost.has(region) !== true);
+  #surveyFormats(timeoutMs: number): ReturnType<LinkedClusters> {
+    const { self, others } = this.#deps.settings;
+    const message = { from: self, contains: this.#info?.have ?? new Map(), runs: [] };
+    const asked = others.filter((region) => this.#info?.lost.has(region) !== true);
     return Promise.all(
       asked.map(async (region) => {
         const answer = await this.#links
-          .survey(region, message, { patienceMs, isStreaming: () => this.#streamer.isLeading })
+          .survey(region, message, { timeoutMs, isStreaming: () => this.#streamer.isLeading })
           .catch((error: Error) => new ReplicationError("NO_LEADER", error.message));
         return { name: `region ${region}`, response: answer };
       }),
@@ -409,14 +409,14 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   }
 
   /** Fetches another region's version vector. */
-  async #ask(region: RegionId): Promise<Vector> {
-    const contains = this.#facts?.have ?? new Map();
-    return this.#links.ask(region, { from: this.#parts.settings.self, contains, runs: [] });
+  async #probe(region: RegionId): Promise<Vector> {
+    const contains = this.#info?.have ?? new Map();
+    return this.#links.ask(region, { from: this.#deps.settings.self, contains, runs: [] });
   }
 
   #note(event: RegionEvent, region: RegionId, reason: string): void {
     const { level, text } = REGION_NOTES[event];
-    this.#parts.logger.log(level, event, text, { region, reason });
+    this.#deps.logger.log(level, event, text, { region, reason });
     this.#raft.noted(event, `${region}: ${reason}`);
   }
 }

@@ -7,7 +7,7 @@ import type { LinkedClusters } from "../upgrade/index.js";
 import { createRegionCore, type RegionCoreOptions } from "./core/index.js";
 import { REGION_STREAM_LIMITS } from "./limits.js";
 import { MultiRegionMode } from "./mode.js";
-import type { RegionMessageHandler, RegionWork } from "./mode-parts.js";
+import type { RegionAdminHandler, RegionMessageHandler } from "./mode-parts.js";
 import type { EncodeRegionOperation, RegionSettings } from "./operations.js";
 import { REGION_WIRE_LIMITS } from "./wire/index.js";
 
@@ -30,7 +30,7 @@ export interface MultiRegionSettings {
   readonly keptChangesMax: number;
 }
 
-export interface OpenMultiRegionParts extends Omit<OpenRaftDeps, "work" | "neighbours"> {
+export interface OpenMultiRegionDeps extends Omit<OpenRaftDeps, "work" | "neighbours"> {
   readonly region: MultiRegionSettings;
   /**
    * The outgoing cross-region transport. It identifies itself as `region.node` and never listens.
@@ -44,8 +44,8 @@ export interface OpenMultiRegionParts extends Omit<OpenRaftDeps, "work" | "neigh
  * @throws ReplicationError `INVALID` if the state machine does not support regions;
  * `STORAGE_FAILED` if the membership file is unreadable
  */
-export async function openMultiRegion(parts: OpenMultiRegionParts): Promise<MultiRegionMode> {
-  const { region, stateMachine, settings, clock, logger } = parts;
+export async function openMultiRegion(deps: OpenMultiRegionDeps): Promise<MultiRegionMode> {
+  const { region, stateMachine, settings, clock, logger } = deps;
   const { regions } = stateMachine;
   if (regions === undefined) {
     throw new ReplicationError(
@@ -58,23 +58,23 @@ export async function openMultiRegion(parts: OpenMultiRegionParts): Promise<Mult
     );
   }
   let handle: RegionMessageHandler | undefined;
-  let work: RegionWork = () => undefined;
+  let work: RegionAdminHandler = () => undefined;
   const transport: Transport = {
     listen: (handler) =>
-      parts.transport.listen((from, message, cluster) =>
+      deps.transport.listen((from, message, cluster) =>
         message.type === MessageType.regionChanges && handle !== undefined
           ? handle(from, message.payload)
           : handler(from, message, cluster),
       ),
-    connect: (peer) => parts.transport.connect(peer),
-    close: () => parts.transport.close(),
+    connect: (peer) => deps.transport.connect(peer),
+    close: () => deps.transport.close(),
   };
   let neighbours: LinkedClusters = async () => [];
   const raft = await openRaft({
-    ...parts,
+    ...deps,
     transport,
-    work: (order) => work(order),
-    neighbours: (patienceMs) => neighbours(patienceMs),
+    work: (command) => work(command),
+    neighbours: (timeoutMs) => neighbours(timeoutMs),
   });
   const own = regionSettings(region);
   const tickMs = raftTickMs(settings);
@@ -85,11 +85,11 @@ export async function openMultiRegion(parts: OpenMultiRegionParts): Promise<Mult
       neighbours = asked;
       return raft;
     },
-    level: parts.level,
+    level: deps.level,
     regionCore: createRegionCore(coreOptions(region, tickMs)),
     regions,
-    encode: parts.encode,
-    transport: parts.links,
+    encode: deps.encode,
+    transport: deps.links,
     remotes: addressesOf(region),
     callTimeoutMs: REGION_STREAM_LIMITS.callMsMax,
     tickMs,
@@ -99,11 +99,11 @@ export async function openMultiRegion(parts: OpenMultiRegionParts): Promise<Mult
     onChanges: (handler) => {
       handle = handler;
     },
-    closeLinks: () => parts.links.close(),
+    closeLinks: () => deps.links.close(),
     clock,
-    timers: parts.timers,
+    timers: deps.timers,
     logger,
-    metrics: parts.metrics ?? noMetrics,
+    metrics: deps.metrics ?? noMetrics,
   });
 }
 
@@ -142,7 +142,7 @@ function coreOptions(region: MultiRegionSettings, tickMs: number): RegionCoreOpt
     backoffTicks: ticks(limits.backoffMs),
     backoffTicksMax: ticks(limits.backoffMsMax),
     relayTicks: ticks(limits.relayMs),
-    tellTicks: ticks(limits.tellMs),
+    tellTicks: ticks(limits.reportMs),
     waitsMax: limits.waitsMax,
     keptChangesMax: region.keptChangesMax,
   };

@@ -5,15 +5,15 @@ import { Promotions } from "./promotions.js";
 
 it("MR-50 a new promotion is reported once, and one from before startup is not", () => {
   const changed: string[] = [];
-  let facts = { others: [], lost: new Set() } as unknown as RegionInfo;
+  let info = { others: [], lost: new Set() } as unknown as RegionInfo;
   const look = (region?: string, epoch = 1) => {
     const promotion = region === undefined ? undefined : { region: region as RegionId, epoch };
-    facts = { ...facts, promotion };
+    info = { ...info, promotion };
     promotions.tick();
   };
-  const parts = { propose: () => {}, tell: async () => {}, facts: () => facts };
+  const deps = { propose: () => {}, tell: async () => {}, facts: () => info };
   const make = () =>
-    new Promotions({ ...parts, changed: ({ region }) => void changed.push(region) });
+    new Promotions({ ...deps, changed: ({ region }) => void changed.push(region) });
   let promotions = make();
   look();
   look("eu");

@@ -3,7 +3,7 @@ import type { Promotion, RegionInfo } from "../ports/index.js";
 import type { RegionOperation } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
 
-export interface PromotionsParts {
+export interface PromotionsDeps {
   facts(): RegionInfo | undefined;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   /** Sends a message to the region now. Rejects if there is no response. */
@@ -17,24 +17,24 @@ export interface PromotionsParts {
  * the leader sends an extra message to regions that it has not yet notified.
  */
 export class Promotions {
-  readonly #parts: PromotionsParts;
-  readonly #told = new Map<RegionId, string>();
-  readonly #telling = new Set<RegionId>();
+  readonly #deps: PromotionsDeps;
+  readonly #notified = new Map<RegionId, string>();
+  readonly #notifying = new Set<RegionId>();
   /** The promotion at the last tick; undefined before the first. */
   #seen: string | undefined;
   /** The promotion being proposed. */
   #written: string | undefined;
 
-  constructor(parts: PromotionsParts) {
-    this.#parts = parts;
+  constructor(deps: PromotionsDeps) {
+    this.#deps = deps;
   }
 
   /** Proposes a promotion reported by another region, if it is newer. */
-  heard(promotion: Promotion | undefined): void {
-    const { facts, propose } = this.#parts;
+  observe(promotion: Promotion | undefined): void {
+    const { facts: info, propose } = this.#deps;
     const name = nameOf(promotion);
     if (promotion === undefined || this.#written === name) return;
-    if (!isNewer(promotion, facts()?.promotion)) return;
+    if (!isNewer(promotion, info()?.promotion)) return;
     this.#written = name;
     propose({ op: "promote", ...promotion }, () => {
       this.#written = undefined;
@@ -43,33 +43,33 @@ export class Promotions {
 
   /** A new leader does not know which regions its predecessor notified. */
   begin(): void {
-    this.#told.clear();
+    this.#notified.clear();
   }
 
   /** Called periodically on the leader. */
   tick(): void {
-    const facts = this.#parts.facts();
-    if (facts === undefined) return;
-    const name = nameOf(facts.promotion);
+    const info = this.#deps.facts();
+    if (info === undefined) return;
+    const name = nameOf(info.promotion);
     const isNew = this.#seen !== undefined && this.#seen !== name;
     this.#seen = name;
-    if (facts.promotion === undefined) return;
-    if (isNew) this.#parts.changed(facts.promotion);
-    for (const region of facts.others) {
-      const isTold = this.#told.get(region) === name || this.#telling.has(region);
-      if (!isTold && !facts.lost.has(region)) void this.#tell(region, name);
+    if (info.promotion === undefined) return;
+    if (isNew) this.#deps.changed(info.promotion);
+    for (const region of info.others) {
+      const isNotified = this.#notified.get(region) === name || this.#notifying.has(region);
+      if (!isNotified && !info.lost.has(region)) void this.#notify(region, name);
     }
   }
 
-  async #tell(region: RegionId, name: string): Promise<void> {
-    this.#telling.add(region);
+  async #notify(region: RegionId, name: string): Promise<void> {
+    this.#notifying.add(region);
     try {
-      await this.#parts.tell(region);
-      this.#told.set(region, name);
+      await this.#deps.tell(region);
+      this.#notified.set(region, name);
     } catch {
       // Retried at the next tick.
     } finally {
-      this.#telling.delete(region);
+      this.#notifying.delete(region);
     }
   }
 }

@@ -7,20 +7,20 @@ import type {
   Promotion,
   RegionInfo,
 } from "../ports/index.js";
-import type { ChangesAnswer, ChangesMessage } from "./core/index.js";
+import type { ChangesMessage, ChangesResponse } from "./core/index.js";
 import {
+  type MessageMetadata,
   type RegionAgreement,
-  type RegionRemarks,
   readChangesFrame,
-  readRemarks,
-  toAnswerFrame,
+  readMetadata,
+  toResponseFrame,
 } from "./wire/index.js";
 
-export interface ReceptionParts {
+export interface RequestHandlerDeps {
   facts(): RegionInfo | undefined;
   isLeading(): boolean;
   /** Passes the request to the streamer. */
-  take(message: ChangesMessage): Promise<ChangesAnswer>;
+  take(message: ChangesMessage): Promise<ChangesResponse>;
   /** Reports the promotion that the sender knows. */
   promoted(promotion: Promotion | undefined): void;
   /** The format level of this node's state machine. */
@@ -34,18 +34,18 @@ export interface ReceptionParts {
 }
 
 /** Authenticates and checks requests from other regions before they reach the streamer. */
-export class Reception {
-  readonly #parts: ReceptionParts;
-  readonly #heard = new Map<RegionId, number>();
+export class RequestHandler {
+  readonly #deps: RequestHandlerDeps;
+  readonly #reported = new Map<RegionId, number>();
   readonly #objections = new Map<RegionId, string>();
 
-  constructor(parts: ReceptionParts) {
-    this.#parts = parts;
+  constructor(deps: RequestHandlerDeps) {
+    this.#deps = deps;
   }
 
   /** The region's own sequence number as it last reported to this node, if ever. */
-  heard(region: RegionId): number | undefined {
-    return this.#heard.get(region);
+  reportedSeq(region: RegionId): number | undefined {
+    return this.#reported.get(region);
   }
 
   /** The settings mismatch for which the region's changes are refused, if any. */
@@ -63,35 +63,35 @@ export class Reception {
       const text = `${from} speaks for region "${message.from}", of which it is no node`;
       throw new ReplicationError("INVALID", text, { field: "region_changes.from" });
     }
-    const remarks = readRemarks(payload);
-    const answer = await this.#answer(message, remarks);
-    const { format, surveyFormat } = this.#parts;
-    return toAnswerFrame(answer, remarks.survey ? await surveyFormat() : format());
+    const remarks = readMetadata(payload);
+    const answer = await this.#respond(message, remarks);
+    const { format, surveyFormat } = this.#deps;
+    return toResponseFrame(answer, remarks.survey ? await surveyFormat() : format());
   }
 
-  async #answer(
+  async #respond(
     message: ChangesMessage,
-    { agreement, promotion, format }: RegionRemarks,
-  ): Promise<ChangesAnswer> {
-    const facts = this.#parts.facts();
-    if (facts !== undefined && this.#parts.isLeading() && facts.known.has(message.from)) {
-      this.#heard.set(message.from, message.contains.get(message.from) ?? 0);
-      this.#parts.promoted(promotion);
-      if (format !== undefined) this.#parts.followFormat(format.level);
-      if (this.#disagrees(message.from, facts, agreement)) {
+    { agreement, promotion, format }: MessageMetadata,
+  ): Promise<ChangesResponse> {
+    const info = this.#deps.facts();
+    if (info !== undefined && this.#deps.isLeading() && info.known.has(message.from)) {
+      this.#reported.set(message.from, message.contains.get(message.from) ?? 0);
+      this.#deps.promoted(promotion);
+      if (format !== undefined) this.#deps.followFormat(format.level);
+      if (this.#disagrees(message.from, info, agreement)) {
         return { kind: "refused", reason: "settings" };
       }
     }
-    return this.#parts.take(message);
+    return this.#deps.take(message);
   }
 
   /** MR-49: regions that merge under different settings would diverge permanently. */
-  #disagrees(region: RegionId, facts: RegionInfo, theirs: RegionAgreement | undefined): boolean {
-    const reason = theirs && difference(facts, theirs);
+  #disagrees(region: RegionId, info: RegionInfo, theirs: RegionAgreement | undefined): boolean {
+    const reason = theirs && difference(info, theirs);
     if (reason === undefined) this.#objections.delete(region);
     else if (this.#objections.get(region) !== reason) {
       this.#objections.set(region, reason);
-      this.#parts.note(region, reason);
+      this.#deps.note(region, reason);
     }
     return reason !== undefined;
   }

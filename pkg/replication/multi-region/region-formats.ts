@@ -7,15 +7,15 @@ import type { FormatInfo } from "../ports/index.js";
  */
 export class RegionFormats {
   readonly #own: () => FormatInfo | undefined;
-  readonly #heard = new Map<RegionId, FormatInfo>();
+  readonly #reported = new Map<RegionId, FormatInfo>();
   readonly #held = new Map<RegionId, string>();
 
   constructor(own: () => FormatInfo | undefined) {
     this.#own = own;
   }
 
-  heard(region: RegionId, facts: FormatInfo): void {
-    this.#heard.set(region, facts);
+  heard(region: RegionId, info: FormatInfo): void {
+    this.#reported.set(region, info);
     if (this.#behind(region) === undefined) this.#held.delete(region);
   }
 
@@ -36,7 +36,7 @@ export class RegionFormats {
 
   #behind(region: RegionId): string | undefined {
     const here = this.#own()?.level ?? 1;
-    const there = this.#heard.get(region)?.level ?? here;
+    const there = this.#reported.get(region)?.level ?? here;
     if (there >= here) return undefined;
     return `its format level is ${there}, here it is ${here}: it follows once all its members run this version`;
   }

@@ -2,7 +2,7 @@ import type { Gauge, Metrics } from "../../runtime/index.js";
 import type { RegionHealth } from "../replicator.js";
 
 /** Per-region gauges. Only the leader exports them. */
-export class RegionMeters {
+export class RegionMetrics {
   readonly #gauges: {
     readonly entries: Gauge;
     readonly bytes: Gauge;
@@ -10,7 +10,7 @@ export class RegionMeters {
     readonly clock: Gauge;
     readonly streaming: Gauge;
   };
-  readonly #told = new Set<string>();
+  readonly #exported = new Set<string>();
 
   constructor(metrics: Metrics) {
     const gauge = (name: string, help: string) =>
@@ -32,7 +32,7 @@ export class RegionMeters {
 
   measure(regions: readonly RegionHealth[]): void {
     for (const { region, state, lagEntries, lagBytes, lagMs, clockAheadMs } of regions) {
-      this.#told.add(region);
+      this.#exported.add(region);
       this.#gauges.entries.set(lagEntries, { region });
       if (lagBytes !== null) this.#gauges.bytes.set(lagBytes, { region });
       this.#gauges.seconds.set(lagMs / 1000, { region });
@@ -43,9 +43,9 @@ export class RegionMeters {
 
   /** Removes the gauges when leadership is lost. */
   forget(): void {
-    for (const region of this.#told) {
+    for (const region of this.#exported) {
       for (const gauge of Object.values(this.#gauges)) gauge.forget({ region });
     }
-    this.#told.clear();
+    this.#exported.clear();
   }
 }

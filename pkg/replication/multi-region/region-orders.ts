@@ -6,14 +6,14 @@ import type { RegionHealth } from "../replicator.js";
 import type { RegionOperation, RegionSettings } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
 
-export interface RegionOrdersParts {
+export interface RegionAdminDeps {
   readonly settings: RegionSettings;
   leads(): boolean;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   facts(): RegionInfo | undefined;
   regions(): readonly RegionHealth[];
   /** A region's own sequence number, as it last reported. */
-  heard(region: RegionId): number | undefined;
+  reportedSeq(region: RegionId): number | undefined;
   /** Why this region is not open. */
   obstacle(): ReplicationError | undefined;
   /** Fetches another region's version vector. */
@@ -24,13 +24,13 @@ export interface RegionOrdersParts {
 type Work = (args: AdminCommand["args"]) => Promise<JsonValue>;
 
 /** The admin commands for regions. They run on the region's leader. */
-export class RegionOrders {
-  readonly #parts: RegionOrdersParts;
-  readonly #works: Readonly<Record<string, Work>>;
+export class RegionAdminCommands {
+  readonly #deps: RegionAdminDeps;
+  readonly #handlers: Readonly<Record<string, Work>>;
 
-  constructor(parts: RegionOrdersParts) {
-    this.#parts = parts;
-    this.#works = {
+  constructor(deps: RegionAdminDeps) {
+    this.#deps = deps;
+    this.#handlers = {
       "region status": async () => this.#status(),
       "promote region": (args) => this.#promote(args),
       "give up region": (args) => this.#giveUp(args),
@@ -41,10 +41,10 @@ export class RegionOrders {
 
   /** @returns undefined if the action is not a region command */
   work({ action, args }: AdminCommand): (() => Promise<JsonValue>) | undefined {
-    const work = Object.hasOwn(this.#works, action) ? this.#works[action] : undefined;
+    const work = Object.hasOwn(this.#handlers, action) ? this.#handlers[action] : undefined;
     if (work === undefined) return undefined;
     return async () => {
-      if (this.#parts.leads()) return work(args);
+      if (this.#deps.leads()) return work(args);
       throw new ReplicationError("NO_LEADER", "this region has no leader now", {
         retryAfterMs: 1_000,
       });
@@ -52,21 +52,21 @@ export class RegionOrders {
   }
 
   #status(): JsonValue {
-    const { settings, regions, heard, obstacle } = this.#parts;
-    const facts = this.#parts.facts();
-    const have: Vector = facts?.have ?? new Map();
+    const { settings, regions, reportedSeq: heard, obstacle } = this.#deps;
+    const info = this.#deps.facts();
+    const have: Vector = info?.have ?? new Map();
     return {
       region: settings.self,
-      data_of: facts?.self ?? null,
-      strategy: facts?.strategy ?? settings.strategy,
-      promoted: facts?.promotion?.region ?? null,
-      promotion: facts?.promotion?.epoch ?? 0,
-      clock_ms: facts?.clockMs ?? null,
+      data_of: info?.self ?? null,
+      strategy: info?.strategy ?? settings.strategy,
+      promoted: info?.promotion?.region ?? null,
+      promotion: info?.promotion?.epoch ?? 0,
+      clock_ms: info?.clockMs ?? null,
       obstacle: obstacle()?.message ?? null,
       contains: Object.fromEntries(have),
       regions: regions().map((region): JsonValue => {
         const id = region.region as RegionId;
-        const known = facts?.known.get(id);
+        const known = info?.known.get(id);
         return {
           region: id,
           state: region.state,
@@ -77,7 +77,7 @@ export class RegionOrders {
           lag_ms: region.lagMs,
           clock_ahead_ms: region.clockAheadMs,
           contains: known === undefined ? null : Object.fromEntries(known),
-          ...(facts === undefined ? {} : toldOf(id, facts, heard(id))),
+          ...(info === undefined ? {} : progressOf(id, info, heard(id))),
         };
       }),
     };
@@ -85,12 +85,12 @@ export class RegionOrders {
 
   /** Missing remote changes are reported but do not block the promotion, since they may be lost. */
   async #promote(args: AdminCommand["args"]): Promise<JsonValue> {
-    const { settings, heard, obstacle } = this.#parts;
+    const { settings, reportedSeq: heard, obstacle } = this.#deps;
     const { self } = settings;
-    const facts = this.#parts.facts();
+    const info = this.#deps.facts();
     const stopped = obstacle();
     if (stopped !== undefined) throw stopped;
-    if (facts === undefined)
+    if (info === undefined)
       throw new ReplicationError(
         "NO_LEADER",
         "the region is not bootstrapped yet: all its members must be running",
@@ -100,14 +100,14 @@ export class RegionOrders {
         hint: `ask a node of region "${String(args.region)}"`,
       });
     }
-    const epoch = (facts.promotion?.epoch ?? 0) + 1;
+    const epoch = (info.promotion?.epoch ?? 0) + 1;
     await this.#write({ op: "promote", region: self, epoch });
     return {
       promoted: self,
       epoch,
-      was: facts.promotion?.region ?? null,
-      missing: facts.others.flatMap((region): JsonValue[] => {
-        const told = toldOf(region, facts, heard(region));
+      was: info.promotion?.region ?? null,
+      missing: info.others.flatMap((region): JsonValue[] => {
+        const told = progressOf(region, info, heard(region));
         return told.missing > 0 ? [{ region, ...told }] : [];
       }),
     };
@@ -122,8 +122,8 @@ export class RegionOrders {
   /** Fetches the region's version vector. The state machine decides whether it is recent enough. */
   async #readmit(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);
-    const { facts, ask } = this.#parts;
-    if (facts()?.lost.has(region) !== true) {
+    const { facts: info, ask } = this.#deps;
+    if (info()?.lost.has(region) !== true) {
       throw new ReplicationError("CONFLICT", `region "${region}" was not given up`, {
         hint: "nothing needs to be done; nornicctl region status shows its state",
       });
@@ -143,8 +143,8 @@ export class RegionOrders {
   }
 
   async #adopt(): Promise<JsonValue> {
-    const { settings, facts } = this.#parts;
-    const before = facts()?.self;
+    const { settings, facts: info } = this.#deps;
+    const before = info()?.self;
     if (before === undefined || before === settings.self) {
       const what = before === undefined ? "of no region" : `of region "${before}" already`;
       throw new ReplicationError("CONFLICT", `the data of this node is ${what}`, {
@@ -157,9 +157,9 @@ export class RegionOrders {
 
   async #write(operation: RegionOperation): Promise<void> {
     const outcome = await new Promise<OperationOutcome>((done) => {
-      this.#parts.propose(operation, done);
+      this.#deps.propose(operation, done);
     });
-    this.#parts.lookAgain();
+    this.#deps.lookAgain();
     if (!outcome.ok) throw outcome.error;
   }
 }
@@ -168,7 +168,7 @@ export class RegionOrders {
  * Compares a region's changes applied here with the most that any region is known to have. The
  * difference is in transit, or lost if that region is gone and no other region relays it.
  */
-function toldOf(
+function progressOf(
   region: RegionId,
   { have, known }: RegionInfo,
   heard: number | undefined,

@@ -5,7 +5,7 @@ import { ReplicationError } from "../errors.js";
 import { PayloadPacker, toTimestamp } from "../payload.js";
 import type { EncodeRegionOperation, RegionOperation } from "./operations.js";
 
-export interface RegionProposalsParts {
+export interface RegionProposalsDeps {
   readonly clock: Clock;
   readonly encode: EncodeRegionOperation;
   /** Passes the write to the Raft core. */
@@ -21,16 +21,16 @@ const NO_ID = "" as RequestId;
 
 /** Encodes a region operation, appends it to the local log and reports the outcome. */
 export class RegionProposals {
-  readonly #parts: RegionProposalsParts;
+  readonly #deps: RegionProposalsDeps;
   readonly #packer = new PayloadPacker();
 
-  constructor(parts: RegionProposalsParts) {
-    this.#parts = parts;
+  constructor(deps: RegionProposalsDeps) {
+    this.#deps = deps;
   }
 
   /** `done` is called once, and synchronously only if the operation cannot be appended. */
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void {
-    const { clock, encode, append } = this.#parts;
+    const { clock, encode, append } = this.#deps;
     let payload: Uint8Array;
     try {
       const { type, data } = encode(operation);

@@ -2,8 +2,8 @@ import type { RegionId, RequestId } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
 import type { RegionLog } from "../ports/index.js";
 import type {
-  ChangesAnswer,
   ChangesMessage,
+  ChangesResponse,
   Proposed,
   RegionCore,
   RegionEffect,
@@ -18,7 +18,7 @@ export interface RegionStreamerDeps {
   readonly core: RegionCore;
   readonly log: Pick<RegionLog, "changes">;
   /** Rejects if no response arrives. */
-  send(region: RegionId, message: ChangesMessage): Promise<ChangesAnswer>;
+  send(region: RegionId, message: ChangesMessage): Promise<ChangesResponse>;
   retarget(region: RegionId, leader: string | null): void;
   propose(operation: RegionProposal, done: (outcome: Proposed) => void): void;
   release(request: RequestId, reached: boolean): void;
@@ -37,7 +37,7 @@ type EffectOf<Kind extends RegionEffect["kind"]> = Extract<RegionEffect, { reado
 export class RegionStreamer {
   readonly #deps: RegionStreamerDeps;
   readonly #inbox: RegionInput[] = [];
-  readonly #calls = new Map<number, (answer: ChangesAnswer) => void>();
+  readonly #calls = new Map<number, (answer: ChangesResponse) => void>();
   #state: RegionState;
   #lastCall = 0;
   #running = false;
@@ -76,7 +76,7 @@ export class RegionStreamer {
   }
 
   /** Handles another region's request. */
-  request(message: ChangesMessage): Promise<ChangesAnswer> {
+  request(message: ChangesMessage): Promise<ChangesResponse> {
     if (this.#closed) return Promise.resolve({ kind: "failed" });
     this.#lastCall += 1;
     const call = this.#lastCall;
@@ -138,7 +138,7 @@ export class RegionStreamer {
   }
 
   async #send({ region, ticket, message }: EffectOf<"send">): Promise<void> {
-    let answer: ChangesAnswer;
+    let answer: ChangesResponse;
     try {
       answer = await this.#deps.send(region, message);
     } catch {

@@ -3,20 +3,20 @@ import type { Clock } from "../../runtime/index.js";
 import type { Applied, Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 
-export interface RegionWaitsParts {
+export interface RegionWaitsDeps {
   readonly clock: Clock;
   readonly self: RegionId;
   /** Whether every write waits, or only those with `region` durability. */
   readonly all: boolean;
   /** Timeout for a remote acknowledgement. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   /** Starts a wait in the core. `released` follows unless the wait is cancelled. */
   wait(request: RequestId, seq: number): void;
-  forsake(request: RequestId): void;
+  cancel(request: RequestId): void;
 }
 
 interface Done extends Pick<Applied, "result" | "term"> {
-  readonly onAnswer: Write["onResult"];
+  readonly onResult: Write["onResult"];
 }
 
 interface Group {
@@ -29,14 +29,14 @@ interface Group {
  * change, so a write waits for all local changes seen by the first poll after it was applied.
  */
 export class RegionWaits {
-  readonly #parts: RegionWaitsParts;
+  readonly #deps: RegionWaitsDeps;
   /** Writes applied since the last poll. */
   #fresh: Done[] = [];
   readonly #groups = new Map<RequestId, Group>();
   #last = 0;
 
-  constructor(parts: RegionWaitsParts) {
-    this.#parts = parts;
+  constructor(deps: RegionWaitsDeps) {
+    this.#deps = deps;
   }
 
   /** Whether any write is waiting for the next poll. */
@@ -46,11 +46,11 @@ export class RegionWaits {
 
   /** Wraps a write that needs a remote acknowledgement, to intercept its response. */
   hold(write: Write): Write {
-    const { kind, payload, durability, onResult: onAnswer } = write;
-    if (kind !== undefined || !(this.#parts.all || durability === "region")) return write;
+    const { kind, payload, durability, onResult } = write;
+    if (kind !== undefined || !(this.#deps.all || durability === "region")) return write;
     const wait = (answer: WriteResult) => {
-      if ("refused" in answer || !answer.result.ok) onAnswer(answer);
-      else this.#fresh.push({ result: answer.result, term: answer.term, onAnswer });
+      if ("refused" in answer || !answer.result.ok) onResult(answer);
+      else this.#fresh.push({ result: answer.result, term: answer.term, onResult });
     };
     return { payload, durability, onResult: wait };
   }
@@ -63,9 +63,9 @@ export class RegionWaits {
     this.#fresh = this.#fresh.filter(({ result }) => result.index > index);
     this.#last += 1;
     const request = `wait-${this.#last}` as RequestId;
-    const untilMs = this.#parts.clock.monotonicMs() + this.#parts.patienceMs;
+    const untilMs = this.#deps.clock.monotonicMs() + this.#deps.timeoutMs;
     this.#groups.set(request, { answers, untilMs });
-    this.#parts.wait(request, seq);
+    this.#deps.wait(request, seq);
   }
 
   released(request: RequestId, reached: boolean): void {
@@ -73,8 +73,8 @@ export class RegionWaits {
     if (group === undefined) return;
     this.#groups.delete(request);
     if (reached) {
-      for (const { result, term, onAnswer } of group.answers) {
-        onAnswer({ result, term, durability: "region" });
+      for (const { result, term, onResult } of group.answers) {
+        onResult({ result, term, durability: "region" });
       }
     } else this.#giveUp(group.answers, "the leader of the region changed, or too many wait");
   }
@@ -82,14 +82,14 @@ export class RegionWaits {
   /** Called at every tick. */
   tick(): void {
     if (this.#groups.size === 0) return;
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     for (const [request, { answers, untilMs }] of this.#groups) {
       if (untilMs > nowMs) return;
       this.#groups.delete(request);
-      this.#parts.forsake(request);
+      this.#deps.cancel(request);
       this.#giveUp(
         answers,
-        `no other region confirmed it within ${this.#parts.patienceMs / 1_000} s`,
+        `no other region confirmed it within ${this.#deps.timeoutMs / 1_000} s`,
       );
     }
   }
@@ -98,19 +98,19 @@ export class RegionWaits {
   end(reason: string): void {
     for (const [request, { answers }] of [...this.#groups]) {
       this.#groups.delete(request);
-      this.#parts.forsake(request);
+      this.#deps.cancel(request);
       this.#giveUp(answers, reason);
     }
     this.#giveUp(this.#fresh.splice(0), reason);
   }
 
   #giveUp(answers: readonly Done[], reason: string): void {
-    for (const { result, term, onAnswer } of answers) {
+    for (const { result, term, onResult } of answers) {
       const { index } = result;
-      onAnswer({
+      onResult({
         refused: new ReplicationError(
           "COMMIT_UNKNOWN",
-          `the write is committed in region "${this.#parts.self}" and stays there, as entry ${index}; whether another region has it is not known: ${reason}`,
+          `the write is committed in region "${this.#deps.self}" and stays there, as entry ${index}; whether another region has it is not known: ${reason}`,
           {
             committed: { index, term },
             hint: "it is sent to the other regions once they are reachable; do not repeat the write",

@@ -27,14 +27,14 @@ import {
   toHaMessage,
 } from "../../../pkg/replication/ha-standby/wire/index.js";
 import type {
-  ChangesAnswer,
   ChangesMessage,
+  ChangesResponse,
 } from "../../../pkg/replication/multi-region/core/messages.js";
 import {
-  readAnswerFrame,
   readChangesFrame,
-  toAnswerFrame,
+  readResponseFrame,
   toChangesFrame,
+  toResponseFrame,
 } from "../../../pkg/replication/multi-region/wire/index.js";
 import { type Entry, MessageType, type PeerMessage } from "../../../pkg/replication/ports/index.js";
 import type { RaftMessage, VoteRefusal } from "../../../pkg/replication/raft/messages.js";
@@ -282,7 +282,7 @@ it("cross-region messages keep their bytes", () => {
       }),
     ({ payload }) => readChangesFrame(payload),
   );
-  const responses: Record<string, ChangesAnswer> = {
+  const responses: Record<string, ChangesResponse> = {
     accepted: { kind: "accepted", have: vector, learned: true },
     gap: { kind: "gap", have: vector, missing },
     "missing dependency": { kind: "missing_dependency", have: vector, missing },
@@ -296,8 +296,8 @@ it("cross-region messages keep their bytes", () => {
   expectFrames(
     "region-responses",
     responses,
-    (response) => toAnswerFrame(response, format),
-    ({ payload }) => readAnswerFrame(payload),
+    (response) => toResponseFrame(response, format),
+    ({ payload }) => readResponseFrame(payload),
   );
 });
 

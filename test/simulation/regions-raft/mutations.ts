@@ -55,17 +55,17 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: "MR-36 what is contained is told for ever (FC-113)",
     seed: 9,
-    stream: { isNews: always },
+    stream: { hasAdvanced: always },
   },
   {
     name: "MR-36 what is contained is never told",
     seed: 9,
-    stream: { isNews: () => false },
+    stream: { hasAdvanced: () => false },
   },
   {
     name: "MR-38 a write is acknowledged before another region has it",
     seed: 9,
-    stream: { isThere: (seq, acknowledged) => seq <= acknowledged + 1 },
+    stream: { isAcknowledged: (seq, acknowledged) => seq <= acknowledged + 1 },
   },
   {
     name: "MR-38 a wait that nobody knows the end of counts as reached",

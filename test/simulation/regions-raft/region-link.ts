@@ -1,14 +1,14 @@
 import type { RegionId } from "../../../pkg/base/index.js";
 import type {
-  ChangesAnswer,
   ChangesMessage,
+  ChangesResponse,
   RegionInput,
 } from "../../../pkg/replication/multi-region/core/index.js";
 import {
-  readAnswerFrame,
   readChangesFrame,
-  toAnswerFrame,
+  readResponseFrame,
   toChangesFrame,
+  toResponseFrame,
 } from "../../../pkg/replication/multi-region/wire/index.js";
 import type { SeededRandom } from "../../support/index.js";
 import type { Timeline } from "../support/timeline.js";
@@ -79,9 +79,9 @@ export class RegionLink {
         cluster.world.later(target.node, 0, () =>
           target.request(readChangesFrame(JSON.parse(frame)), (answer) => {
             if (this.#isLost(region, self)) return;
-            const reply = JSON.stringify(toAnswerFrame(answer).payload);
+            const reply = JSON.stringify(toResponseFrame(answer).payload);
             this.time.after(this.#delay(), () => {
-              const heard = this.#heard(readAnswerFrame(JSON.parse(reply)), self, region);
+              const heard = this.#heard(readResponseFrame(JSON.parse(reply)), self, region);
               end({ kind: "reply", region, ticket, answer: heard });
             });
           }),
@@ -91,7 +91,7 @@ export class RegionLink {
   }
 
   /** What was answered, as the sender's region takes it. */
-  #heard(answer: ChangesAnswer, from: RegionId, to: RegionId): ChangesAnswer {
+  #heard(answer: ChangesResponse, from: RegionId, to: RegionId): ChangesResponse {
     if (!("have" in answer)) return answer;
     const sent = this.#sent.get(`${from}>${to}`) ?? 0;
     const have = new Map(answer.have);

@@ -1,7 +1,7 @@
 import type { RegionId, RequestId } from "../../../pkg/base/index.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import {
-  type ChangesAnswer,
+  type ChangesResponse,
   createRegionCore,
   type Proposed,
   type RegionCore,
@@ -32,7 +32,7 @@ export class RegionNode {
   readonly targets = new Map<RegionId, number>();
   readonly #core: RegionCore;
   readonly #inbox: RegionInput[] = [];
-  readonly #calls = new Map<number, (answer: ChangesAnswer) => void>();
+  readonly #calls = new Map<number, (answer: ChangesResponse) => void>();
   readonly #waits = new Map<RequestId, (reached: boolean) => void>();
   #busy = false;
   #asking = false;
@@ -147,7 +147,7 @@ export class RegionNode {
   /** Another region's message; `answer` is called once, or never. */
   request(
     message: Extract<RegionInput, { kind: "request" }>["message"],
-    answer: (answer: ChangesAnswer) => void,
+    answer: (answer: ChangesResponse) => void,
   ): void {
     this.#last += 1;
     this.#calls.set(this.#last, answer);

@@ -1,16 +1,16 @@
 import { parseRegionId, type RegionId, type RequestId } from "../../../pkg/base/index.js";
 import {
-  type ChangesAnswer,
   type ChangesMessage,
+  type ChangesResponse,
   type Proposed,
   STREAM_RULES,
   type StreamRules,
 } from "../../../pkg/replication/multi-region/core/index.js";
 import {
-  readAnswerFrame,
   readChangesFrame,
-  toAnswerFrame,
+  readResponseFrame,
   toChangesFrame,
+  toResponseFrame,
 } from "../../../pkg/replication/multi-region/wire/index.js";
 import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
 import { closedName } from "../../../pkg/storage/crdt/closed-conflicts.js";
@@ -264,7 +264,7 @@ export class StreamWorld {
     }
   }
 
-  readonly #answers = new Map<number, (body: ChangesAnswer) => void>();
+  readonly #answers = new Map<number, (body: ChangesResponse) => void>();
 
   #send(node: StreamNode, region: RegionId, ticket: number, message: ChangesMessage): void {
     this.#count("sent");
@@ -282,8 +282,8 @@ export class StreamWorld {
       this.#later(8, () => {
         this.#calls += 1;
         this.#answers.set(this.#calls, (body) => {
-          const payload = JSON.stringify(toAnswerFrame(body).payload);
-          const answer = readAnswerFrame(JSON.parse(payload));
+          const payload = JSON.stringify(toResponseFrame(body).payload);
+          const answer = readResponseFrame(JSON.parse(payload));
           if (this.#isLost(region, node.region)) return;
           this.#later(8, () => {
             if (!isOver) node.input({ kind: "reply", region, ticket, answer });

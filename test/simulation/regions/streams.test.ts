@@ -26,12 +26,12 @@ const PLANTED: readonly (readonly [string, Partial<StreamOptions>])[] = [
   ["MR-34 a receiver that says that it has what is under way", { stream: { contained: join } }],
   [
     "MR-36 a region that tells for ever what it contains (FC-113)",
-    { stream: { isNews: () => true } },
+    { stream: { hasAdvanced: () => true } },
   ],
-  ["MR-36 a region that never tells what it contains", { stream: { isNews: () => false } }],
+  ["MR-36 a region that never tells what it contains", { stream: { hasAdvanced: () => false } }],
   [
     "MR-38 a wait that is over before the change is there",
-    { stream: { isThere: (seq, acknowledged) => seq <= acknowledged + 1 } },
+    { stream: { isAcknowledged: (seq, acknowledged) => seq <= acknowledged + 1 } },
   ],
   [
     "MR-10 a state that goes on behind a gap",

@@ -1,5 +1,5 @@
 import type { RegionId, RequestId } from "../../../base/index.js";
-import type { ChangesAnswer, ChangesMessage, ChangesRun, Vector } from "./messages.js";
+import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "./messages.js";
 import type { RegionView } from "./state.js";
 
 /** The outcome of a command that the core proposed. */
@@ -33,7 +33,7 @@ export type RegionInput =
       readonly kind: "reply";
       readonly region: RegionId;
       readonly ticket: number;
-      readonly answer: ChangesAnswer;
+      readonly answer: ChangesResponse;
     }
   | { readonly kind: "unreachable"; readonly region: RegionId; readonly ticket: number }
   | { readonly kind: "proposed"; readonly ticket: number; readonly outcome: Proposed }
@@ -83,7 +83,7 @@ export type RegionEffect =
   /** Switches to another node of the region: `leader` if known, otherwise the next one. */
   | { readonly kind: "retarget"; readonly region: RegionId; readonly leader: string | null }
   | { readonly kind: "propose"; readonly ticket: number; readonly operation: RegionProposal }
-  | { readonly kind: "answer"; readonly call: number; readonly answer: ChangesAnswer }
+  | { readonly kind: "answer"; readonly call: number; readonly answer: ChangesResponse }
   /** If `reached` is false, it is unknown whether another region has the write. */
   | { readonly kind: "release"; readonly request: RequestId; readonly reached: boolean }
   | {

@@ -1,6 +1,6 @@
 import { invariant } from "../../../base/index.js";
 import type { RegionCoreOptions } from "./options.js";
-import { NOTHING, type RegionState } from "./state.js";
+import { EMPTY_VECTOR, type RegionState } from "./state.js";
 import { seqOf } from "./vectors.js";
 
 /** @throws InvariantViolation when the state breaks a rule */
@@ -15,7 +15,7 @@ export function assertRegionInvariants(state: RegionState, options: RegionCoreOp
   for (const sender of state.senders.values()) {
     invariant(sender.inFlight.length <= options.windowMax, "messages in flight are bounded");
     invariant(sender.next <= own, "nothing is sent that is not applied");
-    const said = seqOf(sender.position ?? NOTHING, options.self);
+    const said = seqOf(sender.position ?? EMPTY_VECTOR, options.self);
     invariant(
       sender.position === null || said <= sender.next,
       "the acknowledged position does not exceed the send position",

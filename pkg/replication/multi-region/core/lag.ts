@@ -1,5 +1,5 @@
 import type { RegionId } from "../../../base/index.js";
-import { NOTHING, type RegionState } from "./state.js";
+import { EMPTY_VECTOR, type RegionState } from "./state.js";
 import { seqOf } from "./vectors.js";
 
 export interface RegionLag {
@@ -19,7 +19,7 @@ export function lagOf(state: RegionState, self: RegionId): ReadonlyMap<RegionId,
   const own = seqOf(view.have, self);
   const lags = [...view.known].map(([region, known]) => {
     const sender = senders.get(region);
-    const contained = Math.max(seqOf(known, self), seqOf(sender?.position ?? NOTHING, self));
+    const contained = Math.max(seqOf(known, self), seqOf(sender?.position ?? EMPTY_VECTOR, self));
     const oldest = marks.find(({ seq }) => seq > contained);
     const entries = own - contained;
     const ticks = entries === 0 || oldest === undefined ? 0 : now - oldest.at;

@@ -25,7 +25,7 @@ export interface ChangesMessage {
 export type Refusal = "stranger" | "lost" | "settings";
 
 /** The response. `have` is the version vector of the receiver's committed state. */
-export type ChangesAnswer =
+export type ChangesResponse =
   | {
       readonly kind: "accepted";
       readonly have: Vector;

@@ -1,21 +1,21 @@
 import { expect, test } from "vitest";
-import { AP, Driven, kinds, runOf, US, vector } from "./testing.js";
+import { AP, CoreDriver, kinds, runOf, US, vector } from "./testing.js";
 
 /** A leader with the given version vector. */
-function leader(have: Readonly<Record<string, number>> = {}): Driven {
-  return Driven.streaming(have);
+function leader(have: Readonly<Record<string, number>> = {}): CoreDriver {
+  return CoreDriver.streaming(have);
 }
 
 const result = (have: Readonly<Record<string, number>>) =>
   ({ ok: true, have: vector(have), stopped: null, clockAheadMs: 0 }) as const;
 
-function ticketOf(effects: ReturnType<Driven["request"]>): number {
+function ticketOf(effects: ReturnType<CoreDriver["request"]>): number {
   const proposal = effects.find(({ kind }) => kind === "propose");
   return proposal?.kind === "propose" ? proposal.ticket : 0;
 }
 
 test("MR-30 a follower responds with the leader's address", () => {
-  const node = new Driven();
+  const node = new CoreDriver();
   node.lead();
   node.lead(false);
   expect(node.request({ runs: [runOf(US, 1, 1)] })).toEqual([

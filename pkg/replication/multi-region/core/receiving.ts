@@ -1,7 +1,7 @@
 import type { RegionId } from "../../../base/index.js";
 import type { Proposed } from "./effects.js";
-import type { ChangesAnswer, ChangesMessage, ChangesRun, Vector } from "./messages.js";
-import { NOTHING, type Proposal, type Receiver } from "./state.js";
+import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "./messages.js";
+import { EMPTY_VECTOR, type Proposal, type Receiver } from "./state.js";
 import { note, receiverOf, setReceiver, type Turn, takeTicket } from "./turn.js";
 import { includes, join, seqOf } from "./vectors.js";
 
@@ -9,7 +9,7 @@ import { includes, join, seqOf } from "./vectors.js";
 export function onRequest(turn: Turn, call: number, message: ChangesMessage): void {
   const refusal = refusalOf(turn, message.from);
   if (refusal !== undefined) {
-    answer(turn, call, refusal);
+    respond(turn, call, refusal);
     return;
   }
   const { from, runs } = message;
@@ -19,11 +19,11 @@ export function onRequest(turn: Turn, call: number, message: ChangesMessage): vo
   const texts = runs.flatMap((run) => newTexts(run, planned));
   if (gap !== undefined) {
     const missing = new Map([[gap.origin, gap.firstSeq - 1]]);
-    answer(turn, call, { kind: "gap", have: contained(turn, receiver), missing });
+    respond(turn, call, { kind: "gap", have: contained(turn, receiver), missing });
   } else if (texts.length === 0) {
     onNothingNew(turn, call, message, receiver);
   } else if (receiver.proposals.length >= turn.options.proposalsMax) {
-    answer(turn, call, { kind: "busy", have: contained(turn, receiver) });
+    respond(turn, call, { kind: "busy", have: contained(turn, receiver) });
   } else {
     const reached = runs.map(({ origin, firstSeq, texts: told }) => {
       return [origin, firstSeq + told.length - 1] as const;
@@ -33,7 +33,7 @@ export function onRequest(turn: Turn, call: number, message: ChangesMessage): vo
   }
 }
 
-function refusalOf(turn: Turn, from: RegionId): ChangesAnswer | undefined {
+function refusalOf(turn: Turn, from: RegionId): ChangesResponse | undefined {
   const { leading, leader, view } = turn.s;
   if (!leading) return { kind: "not_leader", leader };
   if (!view.known.has(from)) return { kind: "refused", reason: "stranger" };
@@ -54,14 +54,14 @@ function onNothingNew(turn: Turn, call: number, message: ChangesMessage, receive
   const isHere = message.runs.every(
     ({ origin, firstSeq, texts }) => firstSeq + texts.length - 1 <= seqOf(s.view.have, origin),
   );
-  const known = s.view.known.get(from) ?? NOTHING;
-  const isNews = !includes(known, contains);
+  const known = s.view.known.get(from) ?? EMPTY_VECTOR;
+  const hasAdvanced = !includes(known, contains);
   const isBehind = seqOf(s.view.have, from) < seqOf(contains, from);
   const isSoon = s.now - receiver.learnedAt < options.tellTicks;
   const have = contained(turn, receiver);
-  if (!isHere) answer(turn, call, { kind: "busy", have });
-  else if (!isNews || isBehind || isSoon || receiver.proposals.length > 0) {
-    answer(turn, call, { kind: "accepted", have, learned: !isNews });
+  if (!isHere) respond(turn, call, { kind: "busy", have });
+  else if (!hasAdvanced || isBehind || isSoon || receiver.proposals.length > 0) {
+    respond(turn, call, { kind: "accepted", have, learned: !hasAdvanced });
   } else propose(turn, call, message, []);
 }
 
@@ -90,14 +90,14 @@ export function onProposed(turn: Turn, ticket: number, outcome: Proposed): void 
   const proposal = receiver.proposals.find((candidate) => candidate.ticket === ticket) as Proposal;
   const proposals = receiver.proposals.filter((candidate) => candidate !== proposal);
   const isPlain = outcome.ok && outcome.stopped === null;
-  setReceiver(turn, from, { proposals, planned: isPlain ? receiver.planned : NOTHING });
+  setReceiver(turn, from, { proposals, planned: isPlain ? receiver.planned : EMPTY_VECTOR });
   if (outcome.ok && outcome.clockAheadMs > 0) {
     note(turn, "region_clock_ahead", from, `its clock is ${outcome.clockAheadMs / 1_000} s ahead`);
   }
-  answer(turn, proposal.call, answerOf(from, proposal, outcome));
+  respond(turn, proposal.call, responseOf(from, proposal, outcome));
 }
 
-function answerOf(from: RegionId, { upTo }: Proposal, outcome: Proposed): ChangesAnswer {
+function responseOf(from: RegionId, { upTo }: Proposal, outcome: Proposed): ChangesResponse {
   if (!outcome.ok) return { kind: "failed" };
   const { have, stopped } = outcome;
   if (stopped === null) return { kind: "accepted", have, learned: seqOf(have, from) >= upTo };
@@ -108,7 +108,7 @@ function answerOf(from: RegionId, { upTo }: Proposal, outcome: Proposed): Change
 /** Fails the pending requests when leadership is lost, since their outcome is unknown. */
 export function endReceiving(turn: Turn): void {
   for (const { proposals } of turn.s.receivers.values()) {
-    for (const { call } of proposals) answer(turn, call, { kind: "failed" });
+    for (const { call } of proposals) respond(turn, call, { kind: "failed" });
   }
   turn.s.receivers = new Map();
 }
@@ -117,6 +117,6 @@ function contained(turn: Turn, receiver: Receiver): Vector {
   return turn.rules.contained(turn.s.view.have, receiver.planned);
 }
 
-function answer(turn: Turn, call: number, body: ChangesAnswer): void {
+function respond(turn: Turn, call: number, body: ChangesResponse): void {
   turn.effects.push({ kind: "answer", call, answer: body });
 }

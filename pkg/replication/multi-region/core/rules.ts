@@ -11,14 +11,14 @@ export interface StreamRules {
   /** MR-34: a receiver reports applied changes only, not those in flight. */
   contained(have: Vector, planned: Vector): Vector;
   /** MR-36: whether the version vector has advanced since it was last reported. */
-  isNews(contains: Vector, told: Vector): boolean;
+  hasAdvanced(contains: Vector, told: Vector): boolean;
   /** MR-38: a wait ends once a region has acknowledged the change. */
-  isThere(seq: number, acknowledged: number): boolean;
+  isAcknowledged(seq: number, acknowledged: number): boolean;
 }
 
 export const STREAM_RULES: StreamRules = {
   resumeAt: (have) => have,
   contained: (have) => have,
-  isNews: (contains, told) => !includes(told, contains),
-  isThere: (seq, acknowledged) => seq <= acknowledged,
+  hasAdvanced: (contains, told) => !includes(told, contains),
+  isAcknowledged: (seq, acknowledged) => seq <= acknowledged,
 };

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import type { RequestId } from "../../../base/index.js";
-import { AP, Driven, EU, kinds, OPTIONS, runOf, sent, US, vector } from "./testing.js";
+import { AP, CoreDriver, EU, kinds, OPTIONS, runOf, sent, US, vector } from "./testing.js";
 
 test("MR-30 a follower sends nothing", () => {
-  const node = new Driven();
+  const node = new CoreDriver();
   expect([...node.see({ have: vector({ eu: 9 }) }), ...node.ticks(20)]).toEqual([]);
 });
 
 test("MR-31 a new leader probes each region's position and resumes from it (FC-114)", () => {
-  const node = new Driven();
+  const node = new CoreDriver();
   node.see({ have: vector({ eu: 9 }) });
   const [question] = sent(node.lead());
   expect(question).toEqual({ from: EU, contains: vector({ eu: 9 }), runs: [] });
@@ -20,7 +20,7 @@ test("MR-31 a new leader probes each region's position and resumes from it (FC-1
 });
 
 test("MR-31 the sender rewinds after a gap, and probes after a failure", () => {
-  const node = Driven.streaming({});
+  const node = CoreDriver.streaming({});
   node.see({ have: vector({ eu: 8 }) });
   node.loaded();
   node.loaded();
@@ -39,7 +39,7 @@ test("MR-31 the sender rewinds after a gap, and probes after a failure", () => {
 });
 
 test("MR-31 the backoff for an unreachable region grows up to a bound", () => {
-  const node = new Driven();
+  const node = new CoreDriver();
   node.lead();
   const pauses: number[] = [];
   for (let failure = 0; failure < 5; failure += 1) {
@@ -53,7 +53,7 @@ test("MR-31 the backoff for an unreachable region grows up to a bound", () => {
 });
 
 test("MR-31 a not_leader response redirects to the named leader", () => {
-  const node = new Driven();
+  const node = new CoreDriver();
   node.lead();
   expect(node.reply({ kind: "not_leader", leader: "us-2" })).toEqual([
     { kind: "retarget", region: US, leader: "us-2" },
@@ -61,7 +61,7 @@ test("MR-31 a not_leader response redirects to the named leader", () => {
 });
 
 test("MR-31 a not_leader response resets the backoff", () => {
-  const node = new Driven();
+  const node = new CoreDriver();
   node.lead();
   for (let failure = 0; failure < 5; failure += 1) {
     const ticket = node.state.senders.get(US)?.inFlight[0]?.ticket as number;
@@ -74,7 +74,7 @@ test("MR-31 a not_leader response resets the backoff", () => {
 });
 
 test("MR-31 a stale load does not move the send position backwards", () => {
-  const node = Driven.streaming({});
+  const node = CoreDriver.streaming({});
   node.see({ have: vector({ eu: 20 }) });
   const load = node.loaded().find(({ kind }) => kind === "load");
   const ticket = load?.kind === "load" ? load.ticket : 0;
@@ -85,7 +85,7 @@ test("MR-31 a stale load does not move the send position backwards", () => {
 });
 
 test("MR-32 a batch is sent when full or timed out, within the window", () => {
-  const node = Driven.streaming({});
+  const node = CoreDriver.streaming({});
   expect(node.see({ have: vector({ eu: 1 }) })).toEqual([]);
   expect(kinds(node.ticks(1))).toEqual([]);
   expect(kinds(node.ticks(1))).toEqual(["load"]);
@@ -97,7 +97,7 @@ test("MR-32 a batch is sent when full or timed out, within the window", () => {
 });
 
 test("MR-32 loaded changes beyond the view are held back", () => {
-  const node = Driven.streaming({});
+  const node = CoreDriver.streaming({});
   const effects = node.see({ have: vector({ eu: 3 }) });
   const ticket = effects[0]?.kind === "load" ? effects[0].ticket : 0;
   const loaded = { kind: "loaded", region: US, ticket, run: runOf(EU, 1, 9) } as const;
@@ -107,7 +107,7 @@ test("MR-32 loaded changes beyond the view are held back", () => {
 });
 
 test("MR-35 a third region's changes are relayed after the relay delay", () => {
-  const node = Driven.streaming({}, {}, [US, AP]);
+  const node = CoreDriver.streaming({}, {}, [US, AP]);
   node.see({ have: vector({ eu: 1, ap: 7 }) });
   node.ticks(2);
   node.loaded();
@@ -134,7 +134,7 @@ test("MR-35 a third region's changes are relayed after the relay delay", () => {
 });
 
 test("MR-35 a missing dependency is noticed when responses arrive out of order", () => {
-  const node = Driven.streaming({}, {}, [US, AP]);
+  const node = CoreDriver.streaming({}, {}, [US, AP]);
   node.see({ have: vector({ eu: 8, ap: 7 }) });
   node.loaded();
   node.loaded();
@@ -157,7 +157,7 @@ test("MR-35 a missing dependency is noticed when responses arrive out of order",
 });
 
 test("MR-35 changes of a given-up region are relayed immediately", () => {
-  const node = Driven.streaming({ ap: 2 }, {}, [US, AP]);
+  const node = CoreDriver.streaming({ ap: 2 }, {}, [US, AP]);
   expect(node.see({ have: vector({ ap: 6 }) })).toEqual([]);
   expect(node.see({ lost: new Set([AP]) })).toMatchObject([
     { event: "region_relayed" },
@@ -169,7 +169,7 @@ test("MR-35 changes of a given-up region are relayed immediately", () => {
 });
 
 test("MR-36 the version vector is reported at a limited rate until recorded (FC-113)", () => {
-  const node = Driven.streaming({});
+  const node = CoreDriver.streaming({});
   node.see({ have: vector({ us: 4 }) });
   expect(sent(node.ticks(2))).toEqual([]);
   expect(sent(node.ticks(1))).toMatchObject([{ contains: vector({ us: 4 }), runs: [] }]);
@@ -181,7 +181,7 @@ test("MR-36 the version vector is reported at a limited rate until recorded (FC-
 });
 
 test("MR-37 dropped changes are never skipped: the region is probed until it is reseeded (FC-121)", () => {
-  const node = new Driven();
+  const node = new CoreDriver();
   node.see({ have: vector({ eu: 9 }), floor: vector({ eu: 5 }) });
   node.lead();
   const [, load] = node.taken({ eu: 2 });
@@ -198,7 +198,7 @@ test("MR-37 dropped changes are never skipped: the region is probed until it is 
 });
 
 test("MR-37 nothing is sent to a region that has more of this region's changes than exist here", () => {
-  const node = new Driven();
+  const node = new CoreDriver();
   node.see({ have: vector({ eu: 3 }) });
   node.lead();
   expect(kinds(node.taken({ eu: 4 }))).toEqual(["region_is_ahead"]);
@@ -210,7 +210,7 @@ test("MR-37 nothing is sent to a region that has more of this region's changes t
 test("MR-38 a wait ends on remote acknowledgement, or reports an unknown outcome", () => {
   const ask = (name: string, seq: number) =>
     ({ kind: "wait", request: name as RequestId, seq }) as const;
-  const node = Driven.streaming({ eu: 2 });
+  const node = CoreDriver.streaming({ eu: 2 });
   expect(node.input(ask("a", 2))).toEqual([{ kind: "release", request: "a", reached: true }]);
   node.see({ have: vector({ eu: 5 }) });
   node.loaded();
@@ -226,7 +226,7 @@ test("MR-38 a wait ends on remote acknowledgement, or reports an unknown outcome
 });
 
 test("MR-39 lag is reported in changes and in ticks", () => {
-  const node = Driven.streaming({});
+  const node = CoreDriver.streaming({});
   expect(node.lag()).toEqual({ entries: 0, ticks: 0, reason: null, state: "streaming" });
   node.see({ have: vector({ eu: 1 }) });
   node.ticks(4);
@@ -238,7 +238,7 @@ test("MR-39 lag is reported in changes and in ticks", () => {
 });
 
 test("MR-41 a region is given up when its backlog exceeds the configured limit", () => {
-  const node = Driven.streaming({}, { keptChangesMax: 10 });
+  const node = CoreDriver.streaming({}, { keptChangesMax: 10 });
   expect(kinds(node.see({ have: vector({ eu: 10 }) }))).toEqual(["load"]);
   const effects = node.see({ have: vector({ eu: 11 }) });
   expect(effects).toMatchObject([
@@ -252,6 +252,6 @@ test("MR-41 a region is given up when its backlog exceeds the configured limit",
   expect(kinds(node.ticks(OPTIONS.backoffTicksMax))).toEqual(["propose", "region_given_up"]);
   node.see({ lost: new Set([US]) });
   expect(node.lag()).toMatchObject({ state: "given_up" });
-  const never = Driven.streaming({});
+  const never = CoreDriver.streaming({});
   expect(kinds(never.see({ have: vector({ eu: 1_000_000 }) }))).toEqual(["load"]);
 });

@@ -1,6 +1,6 @@
 import type { RegionId } from "../../../base/index.js";
-import type { ChangesAnswer, ChangesRun, Vector } from "./messages.js";
-import { NOTHING, type Sender, type SentMessage } from "./state.js";
+import type { ChangesResponse, ChangesRun, Vector } from "./messages.js";
+import { EMPTY_VECTOR, type Sender, type SentMessage } from "./state.js";
 import { note, senderOf, setSender, type Turn, takeTicket } from "./turn.js";
 import { includes, join, seqOf } from "./vectors.js";
 import { releaseWaits } from "./waits.js";
@@ -8,7 +8,7 @@ import { releaseWaits } from "./waits.js";
 /**
  * Takes the next step for a region: probe its position, load changes or report the version vector.
  */
-export function tendSender(turn: Turn, region: RegionId): void {
+export function advanceSender(turn: Turn, region: RegionId): void {
   const { s, options } = turn;
   const sender = senderOf(turn, region);
   if (sender.loading !== null || s.now < sender.retryAt || s.view.lost.has(region)) return;
@@ -18,20 +18,20 @@ export function tendSender(turn: Turn, region: RegionId): void {
   }
   if (sender.inFlight.length >= options.windowMax) return;
   if (sender.held !== null) {
-    if (sender.inFlight.length === 0) tendHeld(turn, region, sender.held);
+    if (sender.inFlight.length === 0) advanceBlocked(turn, region, sender.held);
     return;
   }
   const backlog = seqOf(s.view.have, options.self) - sender.next;
   if (backlog > 0) {
-    tendBacklog(turn, region, backlog);
+    sendBacklog(turn, region, backlog);
     return;
   }
   if (sender.inFlight.length > 0) return;
   const orphan = orphanOf(turn, sender.position);
-  if (orphan !== undefined) passOn(turn, region, orphan, seqOf(sender.position, orphan));
+  if (orphan !== undefined) relay(turn, region, orphan, seqOf(sender.position, orphan));
   else if (
     s.now - sender.toldAt >= options.tellTicks &&
-    turn.rules.isNews(s.view.have, sender.told)
+    turn.rules.hasAdvanced(s.view.have, sender.told)
   )
     sendMessage(turn, region, []);
 }
@@ -41,12 +41,12 @@ function orphanOf({ s }: Turn, position: Vector): RegionId | undefined {
   return [...s.view.lost].find((lost) => seqOf(s.view.have, lost) > seqOf(position, lost));
 }
 
-function passOn(turn: Turn, region: RegionId, origin: RegionId, after: number): void {
+function relay(turn: Turn, region: RegionId, origin: RegionId, after: number): void {
   note(turn, "region_relayed", region, `changes of ${origin} after ${after}`);
   load(turn, region, origin, after);
 }
 
-function tendBacklog(turn: Turn, region: RegionId, backlog: number): void {
+function sendBacklog(turn: Turn, region: RegionId, backlog: number): void {
   const { now } = turn.s;
   const { batchChanges, batchTicks, self } = turn.options;
   const since = senderOf(turn, region).waitingSince ?? now;
@@ -59,14 +59,18 @@ function tendBacklog(turn: Turn, region: RegionId, backlog: number): void {
 }
 
 /** Gives a missing dependency `relayTicks` to arrive from its origin, then relays it. */
-function tendHeld(turn: Turn, region: RegionId, held: { missing: Vector; since: number }): void {
+function advanceBlocked(
+  turn: Turn,
+  region: RegionId,
+  held: { missing: Vector; since: number },
+): void {
   const { s, options } = turn;
-  const position = senderOf(turn, region).position ?? NOTHING;
+  const position = senderOf(turn, region).position ?? EMPTY_VECTOR;
   if (s.now - held.since >= options.relayTicks) {
     for (const [origin, seq] of held.missing) {
       const isOwn = origin === options.self || origin === region;
       if (isOwn || seqOf(position, origin) >= seq || seqOf(s.view.have, origin) < seq) continue;
-      passOn(turn, region, origin, seqOf(position, origin));
+      relay(turn, region, origin, seqOf(position, origin));
       return;
     }
   }
@@ -125,7 +129,12 @@ export function onNotKept(turn: Turn, region: RegionId, ticket: number): void {
   note(turn, "region_needs_copy", region, `changes of ${loading.origin} are no longer retained`);
 }
 
-export function onReply(turn: Turn, region: RegionId, ticket: number, answer: ChangesAnswer): void {
+export function onReply(
+  turn: Turn,
+  region: RegionId,
+  ticket: number,
+  answer: ChangesResponse,
+): void {
   const sender = senderOf(turn, region);
   const sent = sender.inFlight.find((message) => message.ticket === ticket);
   if (sent === undefined) {
@@ -139,15 +148,15 @@ export function onReply(turn: Turn, region: RegionId, ticket: number, answer: Ch
   switch (answer.kind) {
     case "accepted":
       setSender(turn, region, { inFlight });
-      onTaken(turn, region, sent, answer);
+      onAccepted(turn, region, sent, answer);
       return;
     case "gap":
     case "busy":
-      goBack(turn, region, answer.have);
+      rewind(turn, region, answer.have);
       setSender(turn, region, { retryAt: turn.s.now + 1 });
       return;
     case "missing_dependency":
-      goBack(turn, region, answer.have);
+      rewind(turn, region, answer.have);
       hold(turn, region, answer.missing);
       return;
     case "refused":
@@ -176,7 +185,7 @@ function hold(turn: Turn, region: RegionId, missing: Vector): void {
 
 function isSameWait({ held, position }: Sender, missing: Vector): boolean {
   if (held === null || !includes(held.missing, missing)) return false;
-  return !includes(position ?? NOTHING, held.missing);
+  return !includes(position ?? EMPTY_VECTOR, held.missing);
 }
 
 /**
@@ -199,11 +208,11 @@ function isAhead(turn: Turn, region: RegionId, have: Vector): boolean {
   return true;
 }
 
-function onTaken(
+function onAccepted(
   turn: Turn,
   region: RegionId,
   sent: SentMessage,
-  { have, learned }: ChangesAnswer & { readonly kind: "accepted" },
+  { have, learned }: ChangesResponse & { readonly kind: "accepted" },
 ): void {
   const sender = senderOf(turn, region);
   const { self } = turn.options;
@@ -211,16 +220,16 @@ function onTaken(
     backOff(turn, region, {});
     return;
   }
-  const isAsked = sender.position === null;
-  if (isAsked) {
+  const wasProbe = sender.position === null;
+  if (wasProbe) {
     note(turn, "region_reached", region, `it has ${seqOf(have, self)} changes of this region`);
   }
-  const position = join(sender.position ?? NOTHING, have);
+  const position = join(sender.position ?? EMPTY_VECTOR, have);
   const own = seqOf(position, self);
   const isHeld = sender.held !== null && !includes(position, sender.held.missing);
   setSender(turn, region, {
     position,
-    next: isAsked ? turn.rules.resumeAt(own, sender.next) : Math.max(own, sender.next),
+    next: wasProbe ? turn.rules.resumeAt(own, sender.next) : Math.max(own, sender.next),
     told: learned ? join(sender.told, sent.contains) : sender.told,
     failures: 0,
     held: isHeld ? sender.held : null,
@@ -231,7 +240,7 @@ function onTaken(
 }
 
 /** Rewinds to the receiver's position, so that all later changes are sent again. */
-function goBack(turn: Turn, region: RegionId, have: Vector): void {
+function rewind(turn: Turn, region: RegionId, have: Vector): void {
   const { next } = senderOf(turn, region);
   setSender(turn, region, {
     position: have,

@@ -78,7 +78,7 @@ export interface RegionState {
   readonly giveUpAt: number;
 }
 
-export const NOTHING: Vector = new Map();
+export const EMPTY_VECTOR: Vector = new Map();
 
 export const NEW_SENDER: Sender = {
   position: null,
@@ -89,20 +89,20 @@ export const NEW_SENDER: Sender = {
   failures: 0,
   waitingSince: null,
   held: null,
-  told: NOTHING,
+  told: EMPTY_VECTOR,
   toldAt: 0,
   needsCopy: false,
   refused: null,
 };
 
-export const NEW_RECEIVER: Receiver = { planned: NOTHING, proposals: [], learnedAt: 0 };
+export const NEW_RECEIVER: Receiver = { planned: EMPTY_VECTOR, proposals: [], learnedAt: 0 };
 
 export const INITIAL_REGION_STATE: RegionState = {
   now: 0,
   leading: false,
   leader: null,
   nextTicket: 1,
-  view: { have: NOTHING, floor: NOTHING, known: new Map(), lost: new Set() },
+  view: { have: EMPTY_VECTOR, floor: EMPTY_VECTOR, known: new Map(), lost: new Set() },
   senders: new Map(),
   receivers: new Map(),
   waits: [],

@@ -5,11 +5,11 @@ import { lagOf, type RegionLag } from "./lag.js";
 import { checkRegionOptions, type RegionCoreOptions } from "./options.js";
 import { endReceiving, onProposed, onRequest } from "./receiving.js";
 import { STREAM_RULES, type StreamRules } from "./rules.js";
-import { onLoaded, onNotKept, onReply, onUnreachable, tendSender } from "./sending.js";
+import { advanceSender, onLoaded, onNotKept, onReply, onUnreachable } from "./sending.js";
 import { INITIAL_REGION_STATE, type RegionState, type RegionView } from "./state.js";
 import { note, type Turn, takeTicket } from "./turn.js";
 import { seqOf } from "./vectors.js";
-import { endWaits, onForsake, onWait } from "./waits.js";
+import { endWaits, onCancelWait, onWait } from "./waits.js";
 
 /** The cross-region streaming protocol of one node, as a pure function of state and input. */
 export interface RegionCore {
@@ -33,8 +33,8 @@ export function createRegionCore(
       const turn: Turn = { options, rules, s: { ...state }, effects: [] };
       handle(turn, input);
       if (turn.s.leading) {
-        for (const region of turn.s.view.known.keys()) tendSender(turn, region);
-        tendKept(turn);
+        for (const region of turn.s.view.known.keys()) advanceSender(turn, region);
+        enforceRetentionLimit(turn);
       }
       return { state: turn.s, effects: turn.effects };
     },
@@ -76,7 +76,7 @@ function handle(turn: Turn, input: RegionInput): void {
       onWait(turn, input.request, input.seq);
       return;
     case "forsake":
-      onForsake(turn, input.request);
+      onCancelWait(turn, input.request);
       return;
     default:
       unreachable(input);
@@ -110,7 +110,7 @@ function onApplied(turn: Turn, view: RegionView): void {
 }
 
 /** MR-41: optionally gives up an unreachable region before its backlog fills the disk. */
-function tendKept(turn: Turn): void {
+function enforceRetentionLimit(turn: Turn): void {
   const { s, options } = turn;
   if (options.keptChangesMax === 0 || s.givingUp !== null || s.now < s.giveUpAt) return;
   const own = seqOf(s.view.have, options.self);

@@ -39,7 +39,7 @@ export function runOf(origin: RegionId, firstSeq: number, lastSeq: number): Chan
 }
 
 /** Drives a core step by step and records its effects. */
-export class Driven {
+export class CoreDriver {
   readonly #core;
   state: RegionState;
   effects: readonly RegionEffect[] = [];
@@ -58,8 +58,8 @@ export class Driven {
     have: Readonly<Record<string, number>> = {},
     options: Partial<RegionCoreOptions> = {},
     others?: readonly RegionId[],
-  ): Driven {
-    const driven = new Driven(options, others);
+  ): CoreDriver {
+    const driven = new CoreDriver(options, others);
     driven.see({ have: vector(have) });
     driven.lead();
     driven.taken(have);

@@ -4,14 +4,14 @@ import type { RegionCoreOptions } from "./options.js";
 import type { StreamRules } from "./rules.js";
 import { NEW_RECEIVER, NEW_SENDER, type Receiver, type RegionState, type Sender } from "./state.js";
 
-type Draft = { -readonly [Key in keyof RegionState]: RegionState[Key] };
+type MutableState = { -readonly [Key in keyof RegionState]: RegionState[Key] };
 
 /** One step in progress: a private copy of the state, and the effects so far. */
 export interface Turn {
   readonly options: RegionCoreOptions;
   readonly rules: StreamRules;
   /** Handlers replace fields and never mutate their values. */
-  readonly s: Draft;
+  readonly s: MutableState;
   readonly effects: RegionEffect[];
 }
 

@@ -5,18 +5,18 @@ import { seqOf } from "./vectors.js";
 /** MR-38: holds a client's response until another region has its write. */
 export function onWait(turn: Turn, request: RequestId, seq: number): void {
   const { s, options, rules } = turn;
-  const isThere = [...s.senders].some(([region, { position }]) => {
+  const isAcknowledged = [...s.senders].some(([region, { position }]) => {
     const acknowledged = position === null ? 0 : seqOf(position, options.self);
-    return !s.view.lost.has(region) && rules.isThere(seq, acknowledged);
+    return !s.view.lost.has(region) && rules.isAcknowledged(seq, acknowledged);
   });
-  if (isThere || !s.leading || s.waits.length >= options.waitsMax) {
-    turn.effects.push({ kind: "release", request, reached: isThere });
+  if (isAcknowledged || !s.leading || s.waits.length >= options.waitsMax) {
+    turn.effects.push({ kind: "release", request, reached: isAcknowledged });
     return;
   }
   s.waits = [...s.waits, { request, seq }];
 }
 
-export function onForsake(turn: Turn, request: RequestId): void {
+export function onCancelWait(turn: Turn, request: RequestId): void {
   turn.s.waits = turn.s.waits.filter((wait) => wait.request !== request);
 }
 
@@ -24,7 +24,7 @@ export function onForsake(turn: Turn, request: RequestId): void {
 export function releaseWaits(turn: Turn, acknowledged: number): void {
   const { s, rules } = turn;
   if (s.waits.length === 0) return;
-  const over = s.waits.filter(({ seq }) => rules.isThere(seq, acknowledged));
+  const over = s.waits.filter(({ seq }) => rules.isAcknowledged(seq, acknowledged));
   if (over.length === 0) return;
   s.waits = s.waits.filter((wait) => !over.includes(wait));
   for (const { request } of over) turn.effects.push({ kind: "release", request, reached: true });

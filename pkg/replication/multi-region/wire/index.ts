@@ -1,11 +1,11 @@
 export { REGION_WIRE_LIMITS } from "./limits.js";
 export {
+  type MessageMetadata,
   type RegionAgreement,
-  type RegionRemarks,
-  readAnswerFormat,
-  readAnswerFrame,
   readChangesFrame,
-  readRemarks,
-  toAnswerFrame,
+  readMetadata,
+  readResponseFormat,
+  readResponseFrame,
   toChangesFrame,
+  toResponseFrame,
 } from "./region-wire.js";

@@ -2,14 +2,14 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseRegionId, type RegionId } from "../../../base/index.js";
 import { MessageType, type PeerPayload } from "../../ports/index.js";
-import type { ChangesAnswer } from "../core/index.js";
+import type { ChangesResponse } from "../core/index.js";
 import {
   REGION_WIRE_LIMITS,
-  readAnswerFrame,
   readChangesFrame,
-  readRemarks,
-  toAnswerFrame,
+  readMetadata,
+  readResponseFrame,
   toChangesFrame,
+  toResponseFrame,
 } from "./index.js";
 
 const regions = fc.constantFrom("eu", "us", "ap-2").map((name) => parseRegionId(name) as RegionId);
@@ -29,7 +29,7 @@ const messages = fc.record({
   contains: vector,
   runs: fc.array(runs, { maxLength: 3 }),
 });
-const answers: fc.Arbitrary<ChangesAnswer> = fc.oneof(
+const answers: fc.Arbitrary<ChangesResponse> = fc.oneof(
   fc.record({ kind: fc.constant("accepted" as const), have: vector, learned: fc.boolean() }),
   fc.record({
     kind: fc.constantFrom("gap" as const, "missing_dependency" as const),
@@ -58,9 +58,9 @@ test("MR-42 requests and responses round-trip", () => {
       const frame = toChangesFrame(message);
       expect(frame.type).toBe(MessageType.regionChanges);
       expect(readChangesFrame(crossed(frame.payload))).toEqual(message);
-      const reply = toAnswerFrame(answer);
+      const reply = toResponseFrame(answer);
       expect(reply.type).toBe(MessageType.regionChangesResponse);
-      expect(readAnswerFrame(crossed(reply.payload))).toEqual(answer);
+      expect(readResponseFrame(crossed(reply.payload))).toEqual(answer);
     }),
   );
 });
@@ -72,10 +72,10 @@ test("MR-42 message metadata round-trips and is optional", () => {
     agreement: { strategy: "manual", regions: [eu] },
     promotion: { region: eu, epoch: 3 },
   };
-  expect(readRemarks(crossed(toChangesFrame(message, remarks).payload))).toEqual(remarks);
-  expect(readRemarks(crossed(toChangesFrame(message).payload))).toEqual({});
+  expect(readMetadata(crossed(toChangesFrame(message, remarks).payload))).toEqual(remarks);
+  expect(readMetadata(crossed(toChangesFrame(message).payload))).toEqual({});
   const wrong = { from: "eu", contains: [], runs: [], promotion: { region: "eu", epoch: 0 } };
-  expect(() => readRemarks(wrong)).toThrow(
+  expect(() => readMetadata(wrong)).toThrow(
     expect.objectContaining({ details: { field: "region_changes.promotion.epoch" } }),
   );
 });
@@ -123,7 +123,7 @@ test.each<[string, unknown]>([
   ["leader", { kind: "not_leader", leader: "x".repeat(301) }],
   ["reason", { kind: "refused", reason: "mood" }],
 ])("MR-42 a response with a bad %s is refused, naming the field: %j", (field, payload) => {
-  expect(() => readAnswerFrame(payload as PeerPayload)).toThrow(
+  expect(() => readResponseFrame(payload as PeerPayload)).toThrow(
     expect.objectContaining({ details: { field: `region_changes_response.${field}` } }),
   );
 });

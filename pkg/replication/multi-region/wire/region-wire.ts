@@ -8,7 +8,7 @@ import {
   toFormat,
 } from "../../ports/index.js";
 import { PayloadFields } from "../../wire/index.js";
-import type { ChangesAnswer, ChangesMessage, ChangesRun, Vector } from "../core/index.js";
+import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "../core/index.js";
 import { REGION_WIRE_LIMITS } from "./limits.js";
 
 const { regionsMax, changesMax, addressLengthMax } = REGION_WIRE_LIMITS;
@@ -21,7 +21,7 @@ export interface RegionAgreement {
 }
 
 /** The metadata sent with every message. */
-export interface RegionRemarks {
+export interface MessageMetadata {
   readonly agreement?: RegionAgreement | undefined;
   readonly promotion?: Promotion | undefined;
   readonly format?: FormatInfo | undefined;
@@ -32,7 +32,7 @@ export interface RegionRemarks {
 /** Encodes a request. Changes are sent verbatim, as their origin encoded them. */
 export function toChangesFrame(
   { from, contains, runs }: ChangesMessage,
-  { agreement, promotion, format, survey }: RegionRemarks = {},
+  { agreement, promotion, format, survey }: MessageMetadata = {},
 ): PeerMessage {
   const payload = {
     from,
@@ -50,7 +50,7 @@ export function toChangesFrame(
  * Decodes the metadata of a request. Older versions send none.
  * @throws ReplicationError `INVALID` naming the bad field
  */
-export function readRemarks(payload: PeerPayload): RegionRemarks {
+export function readMetadata(payload: PeerPayload): MessageMetadata {
   const fields = new PayloadFields(payload, "region_changes");
   return {
     agreement: readAgreement(fields),
@@ -61,7 +61,7 @@ export function readRemarks(payload: PeerPayload): RegionRemarks {
 }
 
 /** The format levels of the responding node, or of its whole region for a survey. */
-export function readAnswerFormat(payload: PeerPayload): FormatInfo {
+export function readResponseFormat(payload: PeerPayload): FormatInfo {
   return toFormat(new PayloadFields(payload, "region_changes_response").value("format"));
 }
 
@@ -93,13 +93,13 @@ export function readChangesFrame(payload: PeerPayload): ChangesMessage {
   return { from: readRegion(fields, "from"), contains: readVector(fields, "contains"), runs };
 }
 
-export function toAnswerFrame(answer: ChangesAnswer, format?: FormatInfo): PeerMessage {
-  const told = answerPayload(answer);
+export function toResponseFrame(answer: ChangesResponse, format?: FormatInfo): PeerMessage {
+  const told = responsePayload(answer);
   const payload = format === undefined ? told : { ...told, format: { ...format } };
   return { type: MessageType.regionChangesResponse, payload };
 }
 
-function answerPayload(answer: ChangesAnswer): { readonly [field: string]: PeerPayload } {
+function responsePayload(answer: ChangesResponse): { readonly [field: string]: PeerPayload } {
   switch (answer.kind) {
     case "accepted":
       return { kind: "taken", have: pairs(answer.have), learned: answer.learned };
@@ -123,7 +123,7 @@ function answerPayload(answer: ChangesAnswer): { readonly [field: string]: PeerP
 const KINDS = ["taken", "gap", "early", "busy", "failed", "not_leader", "refused"] as const;
 
 /** @throws ReplicationError `INVALID` naming the bad field */
-export function readAnswerFrame(payload: PeerPayload): ChangesAnswer {
+export function readResponseFrame(payload: PeerPayload): ChangesResponse {
   const fields = new PayloadFields(payload, "region_changes_response");
   const kind = fields.oneOf("kind", KINDS);
   switch (kind) {
