@@ -1,4 +1,4 @@
-# Three nodes on one machine, to try a cluster. They survive the loss of a node, not of the machine.
+# Three nodes on one machine, to try a cluster. The cluster tolerates the loss of a node, not of the machine.
 x-node: &node
   image: nornicdb
   build:
@@ -19,7 +19,7 @@ x-settings: &settings
   NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true"
   NORNICDB_CLUSTER_RAFT_PEERS: n1:n1:7688,n2:n2:7688,n3:n3:7688
 
-# Clients on this machine are told the addresses that Docker opens here.
+# Each node advertises its published host ports, so that clients on this machine can follow routing tables and redirects.
 services:
   n1:
     <<: *node

@@ -9,7 +9,7 @@ spec:
     - {name: http, port: 7474}
     - {name: bolt, port: 7687}
 ---
-# Gives each pod a name that stays when its address changes, also before it is ready.
+# Headless service: gives each pod a stable DNS name, also before it is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -23,7 +23,7 @@ spec:
     - {name: bolt, port: 7687}
     - {name: cluster, port: 7688}
 ---
-# Never takes two nodes away at once.
+# Evicts at most one node at a time, to keep a quorum.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -40,7 +40,7 @@ metadata:
 spec:
   replicas: 3
   serviceName: nornicdb-nodes
-  # A node is ready once there is a leader, which takes two of them.
+  # Readiness requires a leader, and an election needs two running pods.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: nornicdb}
@@ -92,7 +92,7 @@ spec:
             - name: NORNICDB_HTTP_ADVERTISE_ADDR
               value: $(POD_NAME).nornicdb-nodes.$(POD_NAMESPACE).svc:7474
             - {name: NORNICDB_CLUSTER_RAFT_BOOTSTRAP, value: "true"}
-            # The three that found the cluster; it may stay so when there are more.
+            # The initial members, used for bootstrap. Need not change when the cluster grows.
             - name: NORNICDB_CLUSTER_RAFT_PEERS
               value: nornicdb-0:nornicdb-0.nornicdb-nodes:7688,nornicdb-1:nornicdb-1.nornicdb-nodes:7688,nornicdb-2:nornicdb-2.nornicdb-nodes:7688
           startupProbe:
@@ -103,13 +103,13 @@ spec:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5
             failureThreshold: 6
-          # A node with a full disk still answers reads; one that is catching up gets no clients.
+          # A node with a full disk still serves reads; a node that is catching up gets no traffic.
           readinessProbe:
             httpGet: {path: "/readyz?exclude=disk", port: http}
             periodSeconds: 5
             timeoutSeconds: 3
           resources:
-            # Equal, so that the pod is not evicted when its machine runs short of memory.
+            # The memory request equals the limit, so that the pod is not evicted under memory pressure.
             requests: {cpu: "1", memory: 2Gi}
             limits: {memory: 2Gi}
           securityContext:

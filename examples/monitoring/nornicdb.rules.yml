@@ -1,4 +1,4 @@
-# Alerts for nornicd. Each names what is wrong and what to do next.
+# Alerts for nornicd. Each has a summary of the problem and the next action.
 # "Cluster" is the setting cluster.raft.cluster_id, which nornicdb_node_info shows for each node.
 groups:
   - name: nornicdb-writes
@@ -82,14 +82,14 @@ groups:
     rules:
       - alert: NornicDataDamaged
         expr: nornicdb_storage_damaged_things > 0
-        # By then a cluster has repaired a member.
+        # Long enough for a cluster to repair a member automatically.
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "Data on the disk of {{ $labels.instance }} is damaged"
           action: "In a cluster or pair run nornicctl reseed for that node. A node alone: stop it, then run nornicctl damage list there."
       - alert: NornicDataMended
-        # The first check ends before most first scrapes: after a restart the counter may not seem to grow.
+        # The startup check usually ends before the first scrape, so increase() can miss a repair after a restart.
         expr: |
           increase(nornicdb_storage_checks_total{result="mended"}[1h]) > 0
           or nornicdb_storage_checks_total{result="mended"} > 0
@@ -126,14 +126,14 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value }} entries to apply: its reads are old"
           action: "Send smaller batches, or give the node a faster disk."
       - alert: NornicLeaderChanges
-        # A rolling restart changes it up to once for each member.
+        # A rolling restart causes up to one leader change per member.
         expr: increase(nornicdb_cluster_leader_changes_total[15m]) >= 6
         labels: {severity: warning}
         annotations:
           summary: "The leader changes again and again, as {{ $labels.instance }} sees it"
           action: "Look for a slow disk or network; else set a longer election timeout."
       - alert: NornicFramesRefused
-        # The two reasons that are left out come from peers that are frozen or slow: other alerts name those.
+        # The two excluded reasons indicate frozen or slow peers, which other alerts cover.
         expr: increase(nornicdb_transport_frames_rejected_total{reason!~"handshake_timeout|send_queue_full"}[10m]) > 0
         labels: {severity: warning}
         annotations:

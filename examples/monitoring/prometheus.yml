@@ -1,5 +1,5 @@
 # Scrapes three nodes and loads the alerts.
-# The job's name is part of the alert NornicNodeDown.
+# The alert NornicNodeDown selects on the job name.
 global:
   scrape_interval: 15s
 rule_files:
