@@ -72,7 +72,7 @@ it.each([
   },
 );
 
-it(`${100 * ROUNDS} x a write through the leader is read at every follower that is given its bookmark`, async () => {
+it(`${100 * ROUNDS} x a read at a write's bookmark sees that write on every follower`, async () => {
   await using cluster = await openThree();
   const leader = await cluster.leader();
   const followers = cluster.followers(leader).map(driverAt);
