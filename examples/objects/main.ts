@@ -22,11 +22,11 @@ const MEGABYTE = 1024 * 1024;
  * system clock.
  */
 const clock = { nowMs: 0, monotonicMs: () => clock.nowMs, wallMs: () => Date.now() };
-const pass = (ms: number) => {
+const advanceClock = (ms: number) => {
   clock.nowMs += ms;
 };
 
-const say = (line: string) => process.stdout.write(`${line}\n`);
+const print = (line: string) => process.stdout.write(`${line}\n`);
 
 /** The application's object API on top of the replicator. */
 class Objects {
@@ -84,7 +84,7 @@ async function main(): Promise<void> {
     },
   });
   if (values.help) {
-    say(HELP);
+    print(HELP);
     return;
   }
   mkdirSync(values.folder, { recursive: true });
@@ -106,22 +106,22 @@ async function tour(objects: Objects): Promise<void> {
   }
   const replicas = [{ segment: "dram-1", offset: 0, bytes: MEGABYTE }];
   const started = await objects.write({ op: "put_start", key: "video", replicas });
-  say(`under way: ${await objects.list()}`);
+  print(`under way: ${await objects.list()}`);
   await objects.write({ op: "put_end", key: "video", put: started.index });
-  say(`put: ${await objects.list()}`);
+  print(`put: ${await objects.list()}`);
 
   for (let n = 1; n <= 3; n += 1) await objects.put(`page-${n}`, "dram-2", n * MEGABYTE);
   const found = await objects.get("page-1");
-  say(`page-1 lies at ${found?.replicas[0]?.segment}+${found?.replicas[0]?.offset}`);
-  say(`evicted while all may be leased: ${await objects.evict(MEGABYTE)}`);
-  pass(LEASE_MS_MAX);
+  print(`page-1 lies at ${found?.replicas[0]?.segment}+${found?.replicas[0]?.offset}`);
+  print(`evicted while all may be leased: ${await objects.evict(MEGABYTE)}`);
+  advanceClock(LEASE_MS_MAX);
   await objects.get("video");
-  say(`evicted: ${await objects.evict(MEGABYTE)}`);
+  print(`evicted: ${await objects.evict(MEGABYTE)}`);
 
   await objects.write({ op: "unmount_segment", segment: "dram-2" });
-  say(`without dram-2: ${await objects.list()}`);
+  print(`without dram-2: ${await objects.list()}`);
   const { shards } = await objects.catalogue.digest();
-  say(`shards with something in them: ${shards.filter((sum) => sum !== 0).length}`);
+  print(`shards with something in them: ${shards.filter((sum) => sum !== 0).length}`);
 }
 
 main().catch((error: unknown) => {

@@ -59,7 +59,7 @@ async function bodyOf(request: IncomingMessage): Promise<{ readonly name?: unkno
   }
 }
 
-async function answer(request: IncomingMessage): Promise<readonly [status: number, body: unknown]> {
+async function route(request: IncomingMessage): Promise<readonly [status: number, body: unknown]> {
   const path = request.url ?? "/";
   for (const [method, pattern, handle] of ROUTES) {
     const found = request.method === method ? pattern.exec(path) : null;
@@ -81,7 +81,7 @@ function failure(error: unknown): readonly [status: number, body: unknown] {
 }
 
 const server = createServer(async (request, response) => {
-  const [status, body] = await answer(request).catch(failure);
+  const [status, body] = await route(request).catch(failure);
   response.writeHead(status, { "content-type": "application/json" });
   response.end(`${JSON.stringify(body)}\n`);
 });

@@ -30,18 +30,18 @@ export class WorldClient {
   /** @returns the number of commands whose outcome is not `unchanged` */
   async write(commands: readonly Command[]): Promise<number> {
     const body = JSON.stringify({ commands });
-    const answer = (await this.#ask("POST", "/commands", body)) as {
+    const answer = (await this.#request("POST", "/commands", body)) as {
       readonly results: readonly { readonly outcome: string }[];
     };
     return answer.results.filter(({ outcome }) => outcome !== "unchanged").length;
   }
 
   async node(id: string): Promise<WorldNode> {
-    return (await this.#ask("GET", `/nodes/${encodeURIComponent(id)}`)) as WorldNode;
+    return (await this.#request("GET", `/nodes/${encodeURIComponent(id)}`)) as WorldNode;
   }
 
   async counts(): Promise<{ readonly nodes: number; readonly edges: number }> {
-    return (await this.#ask("GET", "/counts")) as { nodes: number; edges: number };
+    return (await this.#request("GET", "/counts")) as { nodes: number; edges: number };
   }
 
   /** Fetches every page of the nodes with the given label and properties. */
@@ -61,7 +61,7 @@ export class WorldClient {
   async #all<T>(path: string, query: URLSearchParams): Promise<T[]> {
     const found: T[] = [];
     for (;;) {
-      const page = (await this.#ask("GET", `${path}?${query}`)) as Page<T>;
+      const page = (await this.#request("GET", `${path}?${query}`)) as Page<T>;
       found.push(...page.items);
       if (page.cursor === undefined) return found;
       query.set("cursor", page.cursor);
@@ -72,7 +72,7 @@ export class WorldClient {
    * Retries when the response has `Retry-After`. This is safe because every write here is
    * idempotent.
    */
-  async #ask(method: string, path: string, body?: string): Promise<unknown> {
+  async #request(method: string, path: string, body?: string): Promise<unknown> {
     const url = new URL(this.#endpoint + path);
     if (method === "GET" && this.#bookmark !== null) url.searchParams.set("after", this.#bookmark);
     const headers = body === undefined ? {} : { "content-type": "application/json" };

@@ -10,25 +10,25 @@ export async function tour(client: WorldClient, withCities: boolean): Promise<vo
   const named = (ids: Iterable<string>) => [...ids].map((id) => name(countries.get(id)!));
 
   const swiss = await neighbours(client, countryId("CHE"));
-  tell("Neighbours of Switzerland", sorted(named(swiss)));
+  printResult("Neighbours of Switzerland", sorted(named(swiss)));
 
   const reached = await reachable(client, countryId("PRT"));
-  tell("Countries one can reach from Portugal by land", `${reached.size}`);
-  tell("  the farthest", sorted(named(farthest(reached))));
+  printResult("Countries one can reach from Portugal by land", `${reached.size}`);
+  printResult("  the farthest", sorted(named(farthest(reached))));
 
   const oceania = await client.nodes("Country", { region: "Oceania" });
-  tell("Countries of Oceania", `${oceania.length}`);
+  printResult("Countries of Oceania", `${oceania.length}`);
 
   const area = (node: WorldNode) => Number(node.properties.areaKm2);
   const largest = [...countries.values()].sort((a, b) => area(b) - area(a)).slice(0, 5);
-  tell("Largest by area", largest.map(name).join(", "));
+  printResult("Largest by area", largest.map(name).join(", "));
 
   if (!withCities) return;
   const springfields = await client.nodes("City", { name: "Springfield" });
   const where = new Set(springfields.map((city) => String(city.properties.country)));
-  tell("Cities named Springfield", `${springfields.length}, in ${sorted([...where])}`);
+  printResult("Cities named Springfield", `${springfields.length}, in ${sorted([...where])}`);
   const inLiechtenstein = await client.edges(countryId("LIE"), "IN", "in");
-  tell("Cities in Liechtenstein", `${inLiechtenstein.length}`);
+  printResult("Cities in Liechtenstein", `${inLiechtenstein.length}`);
 }
 
 async function neighbours(client: WorldClient, id: string): Promise<readonly string[]> {
@@ -56,6 +56,6 @@ function farthest(found: ReadonlyMap<string, number>): string[] {
   return [...found].filter(([, borders]) => borders === most).map(([id]) => id);
 }
 
-function tell(question: string, answer: string): void {
+function printResult(question: string, answer: string): void {
   process.stdout.write(`${question}: ${answer}\n`);
 }

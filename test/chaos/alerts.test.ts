@@ -63,7 +63,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     return { follower, stop: write(leader.url, 60) };
   };
   /** Starts a standalone node with the id `<name>-n1`. */
-  const alone = async (name: string, more: Partial<NornicdOptions> = {}) => {
+  const startStandalone = async (name: string, more: Partial<NornicdOptions> = {}) => {
     const node = await startNornicd({ dataDir: path.join(folder, name), ...more });
     // SIGTERM, because strace passes it on to the traced node. It has no effect on a node that its
     // test already stopped.
@@ -125,7 +125,9 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     });
 
     it("a disk takes 1.5 s for each sync", async () => {
-      const node = await alone("slow", { wrapper: slowDisk("fdatasync:delay_enter=1500000") });
+      const node = await startStandalone("slow", {
+        wrapper: slowDisk("fdatasync:delay_enter=1500000"),
+      });
       const stop = write(node.url, 20);
       await prometheus.waitForAlerts("slow", [
         "NornicSlowDisk: One disk sync in 100 takes * on slow-n1",
@@ -135,7 +137,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     });
 
     it("a node is starved of CPU", async () => {
-      const { process } = await alone("busy");
+      const { process } = await startStandalone("busy");
       let isBusy = true;
       const turns = (async () => {
         while (isBusy) {
@@ -155,7 +157,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     it("a disk has 9 % left", async () => {
       const volume = memoryVolume(1_024);
       ends.push(() => volume.destroy());
-      await alone("full", { dataDir: path.join(volume.directory, "data") });
+      await startStandalone("full", { dataDir: path.join(volume.directory, "data") });
       execFileSync("fallocate", ["-l", "930M", path.join(volume.directory, "ballast")]);
       await prometheus.waitForAlerts("full", [
         "NornicDiskFilling: 9.*% of the data disk of full-n1 is free",
@@ -253,7 +255,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     it("3,500 writes wait for a disk that hangs", async () => {
       const delay = "fdatasync:delay_enter=600000000";
       // Hangs from the 40th call on, because startup makes fewer calls than that.
-      const node = await alone("piled", { wrapper: slowDisk(`${delay}:when=40+`) });
+      const node = await startStandalone("piled", { wrapper: slowDisk(`${delay}:when=40+`) });
       const put = (id: string) =>
         httpRequest(`${node.url}/nodes/${id}?timeout=60s`, "PUT", { labels: ["W"] }).catch(
           () => {},
@@ -281,7 +283,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
         NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
         ...(await certificateFiles(folder, new Date(Date.now() + 7 * 24 * HOUR_MS))),
       };
-      await alone("certificate", { environment });
+      await startStandalone("certificate", { environment });
       await prometheus.waitForAlerts("certificate", [
         "NornicCertificateExpires: The certificate that certificate-n1 shows to peers expires in 6d *",
       ]);
@@ -290,17 +292,17 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
     it("a standalone node has corrupt data", async () => {
       const dataDir = path.join(folder, "rot");
       await makeStore(dataDir, true);
-      const sound = await alone("rot");
+      const sound = await startStandalone("rot");
       await prometheus.waitForScrape("rot-n1");
       await sound.kill("SIGTERM");
       change(dataDir, "INSERT INTO node_labels VALUES ('New', 'k1')");
-      const node = await alone("rot");
+      const node = await startStandalone("rot");
       await prometheus.waitForAlerts("rot", [
         "NornicDataMended: rot-n1 found damaged data and put it right",
       ]);
       await node.kill("SIGTERM");
       change(dataDir, "DELETE FROM nodes WHERE id = 'k1'");
-      await alone("rot");
+      await startStandalone("rot");
       await prometheus.waitForAlerts("rot", [
         "NornicDataDamaged: Data on the disk of rot-n1 is damaged",
       ]);

@@ -51,10 +51,10 @@ it(
  * scenario's procedures.
  */
 async function serveWith(procedures: readonly Procedure[]) {
-  const room = await openQueryFixture({ procedures });
+  const fixture = await openQueryFixture({ procedures });
   const routes = () => ({ writer: null, readers: [], ttlSeconds: 10 });
   const server = new BoltServer({
-    runner: new QuerySessions({ queries: room.queries, routes }),
+    runner: new QuerySessions({ queries: fixture.queries, routes }),
     authenticator: new Authenticator({ kind: "none" }, systemClock),
     address: { host: "127.0.0.1", port: 0 },
     clock: systemClock,
@@ -66,7 +66,7 @@ async function serveWith(procedures: readonly Procedure[]) {
   const close = async () => {
     await driver.close();
     await server.close();
-    await room.close();
+    await fixture.close();
   };
   return { driver, close };
 }

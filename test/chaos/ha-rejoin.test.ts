@@ -34,7 +34,7 @@ async function open(options: Partial<HaPairOptions> = {}): Promise<void> {
 }
 
 /** Resolves after `count` further writes are acknowledged. */
-async function writesGoOn(count = 50, timeoutMs = 30_000): Promise<void> {
+async function waitForWrites(count = 50, timeoutMs = 30_000): Promise<void> {
   const goal = clients.acks + count;
   const untilMs = performance.now() + timeoutMs;
   while (clients.acks < goal) {
@@ -125,10 +125,10 @@ describe("under writes, a standby", () => {
     const [primary, standby] = pair.nodes as [RaftNode, RaftNode];
     standby.pause();
     await sleep(AWAY_MS);
-    await writesGoOn();
+    await waitForWrites();
     standby.resume();
     console.log(`frozen for ${AWAY_MS} ms, in sync after ${await pair.streams(standby)} ms`);
-    await writesGoOn();
+    await waitForWrites();
     expect(await pair.leader()).toBe(primary);
     expect(primary.log()).toContain("standby_out_of_sync");
     await expectAllIsWell();
@@ -141,7 +141,7 @@ describe("under writes, a standby", () => {
       clients.start();
       const [primary, standby] = pair.nodes as [RaftNode, RaftNode];
       for (let round = 0; round < ROUNDS; round += 1) {
-        await writesGoOn(10);
+        await waitForWrites(10);
         await standby.kill(signal);
         await sleep(LOAD_MS / 4);
         await standby.start();
@@ -159,10 +159,10 @@ describe("under writes, a standby", () => {
     const [primary, standby] = pair.nodes as [RaftNode, RaftNode];
     await standby.kill();
     standby.wipe();
-    await writesGoOn();
+    await waitForWrites();
     await standby.start();
     console.log(`wiped, in sync after ${await pair.streams(standby)} ms`);
-    await writesGoOn();
+    await waitForWrites();
     expect(await pair.leader()).toBe(primary);
     await expectAllIsWell();
   });
@@ -189,7 +189,7 @@ describe("under writes, a standby", () => {
         rmSync(ballast);
         const tookMs = await pair.streams(standby);
         console.log(`disk full: ${meanwhile} writes meanwhile, in sync after ${tookMs} ms`);
-        await writesGoOn();
+        await waitForWrites();
         expect(standby.log()).toContain("wal_full");
         expect(await pair.leader()).toBe(primary);
         await expectAllIsWell();
@@ -220,7 +220,7 @@ describe("under writes, a standby", () => {
       if (performance.now() > untilMs) throw new Error("the row is not repaired");
       await sleep(100);
     }
-    await writesGoOn();
+    await waitForWrites();
     await expectAllIsWell();
   });
 });
@@ -233,7 +233,7 @@ describe("a primary that restarts", () => {
     for (let round = 0; round < ROUNDS; round += 1) {
       const primary = await pair.leader();
       const term = await pair.term();
-      await writesGoOn(10);
+      await waitForWrites(10);
       await killAtAck(clients, primary);
       const next = clients.ackAfterTerm(term);
       await primary.start();
@@ -288,15 +288,15 @@ describe("an arbiter outage", () => {
       await open({ arbiter });
       const term = await pair.term();
       clients.start();
-      await writesGoOn();
+      await waitForWrites();
       clients.longestGapMs = 0;
       await pair.arbiter?.kill();
       await sleep(AWAY_MS);
-      await writesGoOn();
+      await waitForWrites();
       expect(clients.longestGapMs).toBeLessThan(AWAY_MS);
       await pair.arbiter?.start();
       await sleep(LOAD_MS);
-      await writesGoOn();
+      await waitForWrites();
       expect(await pair.term()).toBe(term);
       console.log(`${arbiter} gone for ${AWAY_MS} ms: longest silence ${clients.longestGapMs} ms`);
       await expectAllIsWell();

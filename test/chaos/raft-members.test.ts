@@ -12,47 +12,47 @@ const VOTER_MS_MAX = 60_000;
 
 it("members are added, removed, killed and wiped under load, and no acknowledged write is lost", async () => {
   await using cluster = await RaftCluster.start({ nodes: 6, initialVoters: 3 });
-  const story = new Story(cluster);
-  const { clients } = story;
+  const membership = new MembershipDriver(cluster);
+  const { clients } = membership;
   clients.start();
   const [, , , n4, n5, n6] = cluster.nodes as readonly RaftNode[];
 
-  await story.add(n4 as RaftNode);
-  await story.add(n5 as RaftNode);
-  await story.checked("a fourth and a fifth node have come");
+  await membership.add(n4 as RaftNode);
+  await membership.add(n5 as RaftNode);
+  await membership.checked("a fourth and a fifth node have come");
 
   const follower = cluster.followers(await cluster.leader())[0] as RaftNode;
-  await story.remove(follower);
-  await story.restartsQuietly(follower);
-  await story.checked("a follower has gone, and its process came back with its old settings");
+  await membership.remove(follower);
+  await membership.restartsQuietly(follower);
+  await membership.checked("a follower has gone, and its process came back with its old settings");
 
   const leader = await cluster.leader();
   const term = await cluster.term();
   const next = clients.ackAfterTerm(term);
-  await story.remove(leader);
+  await membership.remove(leader);
   await next;
-  await story.restartsQuietly(leader);
-  await story.checked("the leader has gone");
+  await membership.restartsQuietly(leader);
+  await membership.checked("the leader has gone");
 
   const dead = cluster.followers(await cluster.leader())[0] as RaftNode;
   await dead.kill();
-  story.members.delete(dead);
-  await story.add(n6 as RaftNode);
-  await story.order("remove", { node_id: dead.id });
-  await story.checked("a dead node was replaced");
+  membership.members.delete(dead);
+  await membership.add(n6 as RaftNode);
+  await membership.order("remove", { node_id: dead.id });
+  await membership.checked("a dead node was replaced");
 
-  await story.wipedVoterDoesNotElect();
-  await story.checked("a wiped voter was removed and added again");
+  await membership.wipedVoterDoesNotElect();
+  await membership.checked("a wiped voter was removed and added again");
 
   const check = await finalCheck(cluster, clients);
   console.log(check.text);
   expect(check.problems).toEqual([]);
-  const members = await story.voters();
-  expect(members).toEqual([...story.members].map(({ id }) => id).sort());
+  const members = await membership.voters();
+  expect(members).toEqual([...membership.members].map(({ id }) => id).sort());
 });
 
 /** Tracks the expected membership, and sends the admin commands that change it. */
-class Story {
+class MembershipDriver {
   readonly cluster: RaftCluster;
   readonly clients: Clients;
   readonly members: Set<RaftNode>;
@@ -122,7 +122,7 @@ class Story {
     wiped.wipe();
     await leader.kill();
     const term = await cluster.term();
-    await wiped.start(founderAgain(cluster));
+    await wiped.start(bootstrapSettings(cluster));
     await sleep(NO_LEADER_MS);
     const healths = await Promise.all(cluster.running().map((node) => node.health()));
     expect(healths.filter((health) => health?.is_leader)).toEqual([]);
@@ -167,7 +167,7 @@ class Story {
 }
 
 /** The bootstrap settings of an initial member, also for a node that was added later. */
-function founderAgain(cluster: RaftCluster): Readonly<Record<string, string>> {
+function bootstrapSettings(cluster: RaftCluster): Readonly<Record<string, string>> {
   const peers = cluster.nodes.map(({ id, clusterAddress }) => `${id}:${clusterAddress}`);
   return {
     NORNICDB_CLUSTER_RAFT_PEERS: peers.join(","),

@@ -15,7 +15,7 @@ const PER_SECOND = 200;
 const LINK_MS = 2_500;
 const TICK_MS = 2;
 /** The maximum latency, as a ratio to that of a region without remote regions. */
-const SHARE_MAX = 1.1;
+const LATENCY_RATIO_MAX = 1.1;
 
 /**
  * Runs a steady load.
@@ -47,7 +47,7 @@ async function load(pool: Pool, prefix: string): Promise<number[]> {
 }
 
 /** Waits until the cross-region backlog is empty. */
-async function even(cluster: RegionsCluster): Promise<void> {
+async function waitForEmptyBacklog(cluster: RegionsCluster): Promise<void> {
   await until("all is told", async () => {
     const { lag_entries } = await cluster.regionOf(await cluster.leader("eu"), "us");
     return lag_entries === 0;
@@ -96,7 +96,7 @@ describe("a region with a degraded cross-region link", () => {
         // Drains the backlog now, so that it does not disturb the next measurement.
         linked.delay(0);
         linked.heal();
-        await even(linked);
+        await waitForEmptyBacklog(linked);
       }
       const text = cases.map(
         ({ name, p50, p99 }) =>
@@ -104,7 +104,7 @@ describe("a region with a degraded cross-region link", () => {
       );
       console.log(`${PER_SECOND} writes/s, the middle of ${ROUNDS} rounds. ${text.join("; ")}`);
       const [none, ...bad] = cases.map(({ p99 }) => median(p99));
-      for (const p99 of bad) expect(p99 / (none ?? 0)).toBeLessThanOrEqual(SHARE_MAX);
+      for (const p99 of bad) expect(p99 / (none ?? 0)).toBeLessThanOrEqual(LATENCY_RATIO_MAX);
       await linked.converged();
     } finally {
       await Promise.all(pools.map((pool) => pool.destroy()));

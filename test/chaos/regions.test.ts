@@ -14,14 +14,14 @@ import { RegionWriters } from "./support/region-writers.js";
 
 const CUT_MS = Number(process.env.CHAOS_CUT_MS ?? 60_000);
 /** Warm-up with a healthy link before the partition, because newly started processes are slower. */
-const WHOLE_MS = Number(process.env.CHAOS_WHOLE_MS ?? 30_000);
+const WARM_UP_MS = Number(process.env.CHAOS_WHOLE_MS ?? 30_000);
 const BACKLOG = Number(process.env.CHAOS_ENTRIES ?? 50_000);
 const WRITERS = Number(process.env.CHAOS_CLIENTS ?? 32);
 /**
  * Writes per second in each of the two regions, so that the backlog reaches `BACKLOG` when the
  * partition ends.
  */
-const PACE = BACKLOG / 2 / (CUT_MS / 1_000);
+const WRITES_PER_SECOND = BACKLOG / 2 / (CUT_MS / 1_000);
 const HEALED_MS_MAX = Number(process.env.CHAOS_HEALED_MS ?? 5_000);
 const DOWN_MS = 3_000;
 
@@ -31,7 +31,7 @@ describe("two regions under a network partition", requires("namespaces", "ip"), 
   it(`a ${CUT_MS / 1000} s partition with conflicting writes and leader kills on both sides: after a backlog of ${BACKLOG} entries the regions converge, and no acknowledged write is lost`, async () => {
     await using both = await LabRegions.open();
     const earlier = writersOf(both, false);
-    await sleep(WHOLE_MS);
+    await sleep(WARM_UP_MS);
     await Promise.all(earlier.map((one) => one.stop()));
     await both.even();
     both.cut();
@@ -61,7 +61,7 @@ describe("two regions under a network partition", requires("namespaces", "ip"), 
 });
 
 function writersOf({ regions }: LabRegions, shares: boolean): readonly RegionWriters[] {
-  const options = { writers: WRITERS, writesPerSecond: PACE, shares };
+  const options = { writers: WRITERS, writesPerSecond: WRITES_PER_SECOND, shares };
   return regions.map((region) => new RegionWriters(region, options));
 }
 

@@ -173,23 +173,31 @@ it("every route accepts its parameters", async () => {
 });
 
 it.each([
-  ["nornicctl", async (verb: readonly string[]) => (await run([...verb, "--help"])).out],
-  ["nornicd", async (verb: readonly string[]) => (await runNornicd([...verb, "--help"])).out],
+  [
+    "nornicctl",
+    async (subcommand: readonly string[]) => (await run([...subcommand, "--help"])).out,
+  ],
+  [
+    "nornicd",
+    async (subcommand: readonly string[]) => (await runNornicd([...subcommand, "--help"])).out,
+  ],
   [
     "nornic-replication",
     async () => (await runNode([path.join(ROOT, PACKAGE.bin["nornic-replication"]), "--help"])).out,
   ],
 ])("%s has every subcommand and option", async (program, help) => {
   const isOption = (word = "") => word.startsWith("-");
-  const verbs = linesOf(program).map((words) => words.filter((word) => !isOption(word)).join(" "));
+  const subcommands = linesOf(program).map((words) =>
+    words.filter((word) => !isOption(word)).join(" "),
+  );
   const helps = new Map<string, string>();
-  for (const verb of new Set(verbs)) {
-    helps.set(verb, await help(verb.split(" ").filter((word) => word !== "")));
+  for (const subcommand of new Set(subcommands)) {
+    helps.set(subcommand, await help(subcommand.split(" ").filter((word) => word !== "")));
   }
   const isThere = (...words: string[]) => {
     const last = words.at(-1) as string;
-    const verb = words.filter((word) => !isOption(word));
-    const text = helps.get((isOption(last) ? verb : verb.slice(0, -1)).join(" ")) ?? "";
+    const subcommand = words.filter((word) => !isOption(word));
+    const text = helps.get((isOption(last) ? subcommand : subcommand.slice(0, -1)).join(" ")) ?? "";
     return new RegExp(`(^|[ ,])${last}\\b`, "m").test(text);
   };
   expect(missing(program, isThere)).toEqual([]);

@@ -58,7 +58,7 @@ describe("arbiter contract: etcd", requires("etcd"), () => {
   afterAll(() => etcd?.close());
 
   /** All cases share one etcd; each uses its own cluster names. */
-  async function world(): Promise<ArbiterUnderTest> {
+  async function createFixture(): Promise<ArbiterUnderTest> {
     worlds += 1;
     const prefix = `w${worlds}`;
     const clients = new Map<string, Arbiter>();
@@ -80,8 +80,9 @@ describe("arbiter contract: etcd", requires("etcd"), () => {
     };
   }
 
-  it.each(arbiterContract(world).map((one) => [one.title, one] as const))("%s", (_title, one) =>
-    one.run(),
+  it.each(arbiterContract(createFixture).map((one) => [one.title, one] as const))(
+    "%s",
+    (_title, one) => one.run(),
   );
 });
 

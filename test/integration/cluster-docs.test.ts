@@ -66,7 +66,7 @@ async function handOver(): Promise<false> {
 }
 
 /** Waits until all given members are voters and have the graph node. */
-async function holds(ids: readonly string[], thing: string): Promise<void> {
+async function holds(ids: readonly string[], nodeId: string): Promise<void> {
   await until(`${ids} vote`, async () => {
     const { members } = (await httpRequest(`${(await leader()).url}/cluster/status`)).body;
     const voters = members.filter(({ role }: { role: string }) => role !== "learner");
@@ -74,19 +74,19 @@ async function holds(ids: readonly string[], thing: string): Promise<void> {
   });
   for (const id of ids) {
     const { url } = machines.node(id);
-    await until(`${id} has ${thing}`, async () => {
-      return (await httpRequest(`${url}/nodes/${thing}?consistency=ONE`)).status === 200;
+    await until(`${id} has ${nodeId}`, async () => {
+      return (await httpRequest(`${url}/nodes/${nodeId}?consistency=ONE`)).status === 200;
     });
   }
 }
 
-const write = async (thing: string) => {
-  const { status, text } = await httpRequest(`${(await leader()).url}/nodes/${thing}`, "PUT", {});
+const write = async (nodeId: string) => {
+  const { status, text } = await httpRequest(`${(await leader()).url}/nodes/${nodeId}`, "PUT", {});
   expect(status, text).toBe(201);
 };
 
 /** Restarts the nodes with their original addresses and settings. */
-async function putBack(ids: readonly string[]): Promise<void> {
+async function restartNodes(ids: readonly string[]): Promise<void> {
   for (const id of ids) {
     await machines.stop(id);
     configure(id, settings.text);
@@ -116,9 +116,9 @@ const BEFORE: Readonly<Record<string, () => Promise<void>>> = {
     await leader();
   },
   "Back up and restore": () => write("saved"),
-  "Change all addresses": () => putBack(["n2"]),
+  "Change all addresses": () => restartNodes(["n2"]),
   "Rename a node": async () => {
-    await putBack(FOUNDERS);
+    await restartNodes(FOUNDERS);
     expect((await httpRequest(`${machines.node("n5").url}/nodes/saved`)).status).toBe(200);
     await machines.stop("n5");
     await write("kept");
@@ -166,7 +166,7 @@ const AFTER: readonly (readonly [string, () => unknown])[] = [
 ];
 
 /** Sections that continue with this one, and the graph node that every member must then have. */
-const TAKE_IN = "Rejoin the other nodes";
+const REJOIN_SECTION = "Rejoin the other nodes";
 const THEN_ALL_HAVE: Readonly<Record<string, string>> = {
   "Back up and restore": "saved",
   "Rename a cluster": "kept",
@@ -184,11 +184,11 @@ it.each(page.steps())(
     const output = await page.follow(step);
     for (const [text, work] of AFTER) if (step.text.includes(text)) await work();
     if (title === "Diagnose an incident" && story === "") story = output;
-    const thing = THEN_ALL_HAVE[title];
-    if (thing === undefined || !page.isLastOfSection(step)) return;
-    for (const [, more] of page.steps((one) => page.titleOf(one) === TAKE_IN))
+    const nodeId = THEN_ALL_HAVE[title];
+    if (nodeId === undefined || !page.isLastOfSection(step)) return;
+    for (const [, more] of page.steps((one) => page.titleOf(one) === REJOIN_SECTION))
       await page.follow(more);
-    await holds(FOUNDERS, thing);
+    await holds(FOUNDERS, nodeId);
   },
 );
 

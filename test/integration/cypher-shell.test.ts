@@ -18,7 +18,7 @@ afterAll(async () => {
 });
 
 /** Drives the shell on a pseudo-terminal created by `script`. */
-class Typist {
+class ShellTerminal {
   readonly #child: ChildProcess;
   #screen = "";
   #seen = 0;
@@ -64,7 +64,7 @@ const CTRL_C = "\u0003";
 const CTRL_D = "\u0004";
 
 it("NC-44 runs an interactive session on a terminal", requires("script"), async () => {
-  const first = new Typist();
+  const first = new ShellTerminal();
   await first.sees("nornic> ");
   first.types("CREATE (:Person\r");
   await first.sees("      > ");
@@ -93,7 +93,7 @@ it("NC-44 runs an interactive session on a terminal", requires("script"), async 
   await first.sees("nornic> ");
   first.types(CTRL_D);
 
-  const second = new Typist();
+  const second = new ShellTerminal();
   await second.sees("nornic> ");
   second.types(UP + UP + UP);
   await second.sees("CREATE (:Person {name: 'Ada'});");

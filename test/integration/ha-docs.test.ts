@@ -79,13 +79,13 @@ const BEFORE: readonly (readonly [string, () => Promise<unknown>])[] = [
   [
     "--others-stopped",
     async () => {
-      await beginAnew(settings.text.replace(/^ *arbiter.*$/gm, ""));
+      await startNewPair(settings.text.replace(/^ *arbiter.*$/gm, ""));
       await machines.stop("a", "SIGKILL");
     },
   ],
   ["salvage list", loseWrites],
   ["snapshot save", () => write("b", "saved")],
-  ["# on a and b\nsystemctl restart", beginAlone],
+  ["# on a and b\nsystemctl restart", startStandalone],
 ];
 
 /** The graph node that both replicas must have at the end of a section. */
@@ -105,7 +105,7 @@ async function emptyAll(): Promise<void> {
 }
 
 /** Starts node a in standalone mode and writes to it, ready for conversion to a pair. */
-async function beginAlone(): Promise<void> {
+async function startStandalone(): Promise<void> {
   await emptyAll();
   machines.configure("a", "data_dir: /var/lib/nornic");
   await Promise.all(["w", "a"].map((id) => machines.start(id)));
@@ -115,7 +115,7 @@ async function beginAlone(): Promise<void> {
 }
 
 /** Replaces the pair with a new one, and waits until the standby is in sync. */
-async function beginAnew(yaml: string): Promise<void> {
+async function startNewPair(yaml: string): Promise<void> {
   await emptyAll();
   configure(yaml);
   await Promise.all(["w", "a", "b"].map((id) => machines.start(id)));
@@ -124,7 +124,7 @@ async function beginAnew(yaml: string): Promise<void> {
 
 /** Makes the former primary rejoin with an unreplicated write, which creates a salvage file. */
 async function loseWrites(): Promise<void> {
-  await beginAnew(settings.text);
+  await startNewPair(settings.text);
   await machines.stop("b", "SIGKILL");
   await until("a goes on alone", () => write("a", "lost").then(() => true));
   await machines.stop("a", "SIGKILL");

@@ -37,7 +37,7 @@ async function ok(at: string, route: string, method: string, body?: object): Pro
  * Writes the node in both regions during a partition, `us` last, and waits until both list the
  * conflict.
  */
-async function disagree(id: string): Promise<Json> {
+async function createConflict(id: string): Promise<Json> {
   await put("eu1", id, { v: 0 });
   await regions.waitForProperties("us1", id, { v: 0 });
   regions.cut();
@@ -60,7 +60,7 @@ async function caughtUp(at: string, other: string): Promise<void> {
 }
 
 /** Checks that no region commits further entries. */
-async function silence(): Promise<void> {
+async function expectIdle(): Promise<void> {
   let [seen, looks] = ["", 0];
   await until("there is silence", async () => {
     const all = await Promise.all(regions.running().map((id) => regions.health(id)));
@@ -92,11 +92,11 @@ describe("two regions of one node", () => {
     );
     await regions.converged();
     expect(await regions.conflicts("eu1")).toEqual([]);
-    await silence();
+    await expectIdle();
   });
 
   it("MR-5, MR-16, MR-21 last_write_wins: both list the loser, and either can resolve the conflict for both (FC-109, FC-119)", async () => {
-    const conflict = await disagree("c");
+    const conflict = await createConflict("c");
     expect(conflict).toMatchObject({ key: "n:c", field: "property:v", kind: "value" });
     expect(conflict.winner).toMatchObject({ origin: "us", value: 2 });
     expect(conflict.losers).toMatchObject([{ origin: "eu", value: 1 }]);
@@ -153,13 +153,13 @@ describe("two regions of one node, with other settings", () => {
 
   it("MR-5 first_write_wins: the earlier write wins", async () => {
     await running({ environment: { NORNICDB_CLUSTER_CONFLICT_STRATEGY: "first_write_wins" } });
-    expect((await disagree("x")).winner).toMatchObject({ origin: "eu", value: 1 });
+    expect((await createConflict("x")).winner).toMatchObject({ origin: "eu", value: 1 });
     for (const at of ["eu1", "us1"]) await regions.waitForProperties(at, "x", { v: 1 });
   });
 
   it("MR-5, MR-16 manual: both regions show the same value until an operator resolves the conflict", async () => {
     await running({ environment: { NORNICDB_CLUSTER_CONFLICT_STRATEGY: "manual" } });
-    const { id, winner } = await disagree("x");
+    const { id, winner } = await createConflict("x");
     for (const at of ["eu1", "us1"]) await regions.waitForProperties(at, "x", { v: winner.value });
     const decided = await regions.ctl("eu1", "conflicts", "resolve", id, "--value", "12");
     expect(decided).toMatchObject({ code: 0, err: "" });

@@ -23,7 +23,7 @@ test("DG-1 DR-10 a standalone node with bit rot returns correct data, reports th
 });
 
 /** Copies the store and corrupts the copy with the given SQL. */
-function damaged(sql: string): string {
+function corruptCopy(sql: string): string {
   const dataDir = `${folder}-${sql.length}`;
   cpSync(folder, dataDir, { recursive: true });
   const file = new Database(path.join(dataDir, "graph.db"));
@@ -33,7 +33,7 @@ function damaged(sql: string): string {
 }
 
 test("DR-10 metrics count a missing entity that no check can identify", async () => {
-  const dataDir = damaged("DELETE FROM nodes WHERE id = 'k1'");
+  const dataDir = corruptCopy("DELETE FROM nodes WHERE id = 'k1'");
   const node = await startNornicd({ dataDir });
   try {
     await until("the damage is counted", async () => {
@@ -47,7 +47,7 @@ test("DR-10 metrics count a missing entity that no check can identify", async ()
 });
 
 test("DG-6 a write succeeds despite corrupt secondary indexes, and the node keeps running", async () => {
-  const dataDir = damaged("INSERT INTO node_labels VALUES ('New', 'k1')");
+  const dataDir = corruptCopy("INSERT INTO node_labels VALUES ('New', 'k1')");
   const node = await startNornicd({ dataDir });
   try {
     const put = await httpRequest(`${node.url}/nodes/k1`, "PUT", {
@@ -64,7 +64,7 @@ test("DG-6 a write succeeds despite corrupt secondary indexes, and the node keep
 
 test("DG-1 NC-30 a standalone node that cannot apply a write reports the corruption and the repair command at each start", async () => {
   const wrong = `UPDATE nodes SET properties = '{"i":"wrong"}' WHERE id = 'k1'`;
-  const dataDir = damaged(`${wrong}; DELETE FROM applied`);
+  const dataDir = corruptCopy(`${wrong}; DELETE FROM applied`);
   try {
     const node = await startNornicd({ dataDir });
     const patch = await httpRequest(`${node.url}/nodes/k1`, "PATCH", { properties: { late: 1 } });

@@ -40,7 +40,7 @@ const one = async (client: pg.Client, text: string) =>
   Object.values((await client.query(text)).rows[0] as Record<string, unknown>)[0];
 
 /** A client that transfers money between accounts until stopped, across leader changes. */
-class Mover {
+class TransferClient {
   readonly #id: number;
   acknowledged = 0;
   unknown = 0;
@@ -84,13 +84,13 @@ it("SQ-12 SQ-14 SQ-15 transfers stay atomic while leaders are killed, and surviv
   await setup.query("CREATE TABLE accounts (id int PRIMARY KEY, balance int NOT NULL)");
   await setup.query("CREATE TABLE moves (mover int PRIMARY KEY, n int NOT NULL DEFAULT 0)");
   await setup.query(`INSERT INTO accounts SELECT n, 100 FROM generate_series(1, ${ACCOUNTS}) n`);
-  const movers = [1, 2, 3].map((id) => new Mover(id));
+  const transferClients = [1, 2, 3].map((id) => new TransferClient(id));
   for (const id of [1, 2, 3]) await setup.query("INSERT INTO moves (mover) VALUES ($1)", [id]);
   await setup.end();
 
   let isOver = false;
-  const moving = Promise.all(movers.map((mover) => mover.move(() => isOver)));
-  const moved = () => movers.reduce((sum, { acknowledged }) => sum + acknowledged, 0);
+  const moving = Promise.all(transferClients.map((mover) => mover.move(() => isOver)));
+  const moved = () => transferClients.reduce((sum, { acknowledged }) => sum + acknowledged, 0);
   for (let kill = 1; kill <= 2; kill += 1) {
     const before = moved();
     await until("money moves", async () => moved() >= before + 20);
@@ -105,7 +105,7 @@ it("SQ-12 SQ-14 SQ-15 transfers stay atomic while leaders are killed, and surviv
 
   const client = await leading();
   expect(await one(client, "SELECT sum(balance)::int FROM accounts")).toBe(ACCOUNTS * 100);
-  for (const [at, { acknowledged, unknown }] of movers.entries()) {
+  for (const [at, { acknowledged, unknown }] of transferClients.entries()) {
     const counted = await one(client, `SELECT n FROM moves WHERE mover = ${at + 1}`);
     expect(counted).toBeGreaterThanOrEqual(acknowledged);
     expect(counted).toBeLessThanOrEqual(acknowledged + unknown);

@@ -13,13 +13,13 @@ import { someOf } from "../support/lane-sampling.js";
 
 type StorageRoom = typeof import("../../pkg/api/storage.js");
 
-let room: StorageRoom;
+let storagePackage: StorageRoom;
 let folder: string;
 let made = 0;
 
 beforeAll(async () => {
   // Workers start from JavaScript files, so these tests need a build.
-  room = await import(new URL("../../dist/lib/storage.js", import.meta.url).href);
+  storagePackage = await import(new URL("../../dist/lib/storage.js", import.meta.url).href);
   folder = mkdtempSync(join(tmpdir(), "storage-worker-"));
 });
 
@@ -30,8 +30,8 @@ function newPath(): string {
   return join(folder, String(made), "graph.db");
 }
 
-const open = () => openWith(room.openSqliteStorage);
-const openRegion = () => openWith(room.openRegionStorage);
+const open = () => openWith(storagePackage.openSqliteStorage);
+const openRegion = () => openWith(storagePackage.openRegionStorage);
 
 interface Settings {
   readonly path: string;
@@ -70,7 +70,7 @@ test("MR-21 MR-25 a region store on worker threads exports changes, lists confli
     RegionId,
   ];
   const settings = { self: eu, others: [us], strategy: "manual", driftMsMax: 1_000 } as const;
-  const single = await room.openRegionStorage({ path: newPath(), timers: systemTimers });
+  const single = await storagePackage.openRegionStorage({ path: newPath(), timers: systemTimers });
   const threads = await openRegion();
   const copy = await openRegion();
   const log = new Entries();
@@ -85,9 +85,9 @@ test("MR-21 MR-25 a region store on worker threads exports changes, lists confli
   const contains = new Map([[us, 1]]);
   const receive = { op: "receive", from: us, upTo: 1, contains, texts: [theirs] } as const;
   const entries = [
-    log.plain(room.encodeRegionOperation({ op: "settle", settings })),
+    log.plain(storagePackage.encodeRegionOperation({ op: "settle", settings })),
     log.command([{ op: "put_node", id: "a", properties: { x: "eu" } }]),
-    log.plain(room.encodeRegionOperation(receive)),
+    log.plain(storagePackage.encodeRegionOperation(receive)),
     log.command([{ op: "put_node", id: "b" }]),
   ];
   const shown = async (storage: typeof single | typeof threads.machine) => {
@@ -123,7 +123,7 @@ test("MR-21 MR-25 a region store on worker threads exports changes, lists confli
 test("ST-30 a state machine client on another thread behaves like the storage itself", async () => {
   const { machine: storage, destroy } = await open();
   const source = storage as typeof storage & import("../../pkg/api/storage.js").WriterPortSource;
-  const remote = room.connectStateMachine(source.writerPort());
+  const remote = storagePackage.connectStateMachine(source.writerPort());
   const log = new Entries();
   await remote.applyBatch([log.command([{ op: "put_node", id: "a" }]), log.other("marker")]);
   const position = await remote.getWALPosition();
@@ -139,10 +139,14 @@ test("ST-30 a state machine client on another thread behaves like the storage it
 
 test("ST-31 an unusable file fails the start with the cause", async () => {
   const path = newPath();
-  const first = await room.openSqliteStorage({ path, threads: "worker", clusterId: "one" });
+  const first = await storagePackage.openSqliteStorage({
+    path,
+    threads: "worker",
+    clusterId: "one",
+  });
   await first.close();
   await expect(
-    room.openSqliteStorage({ path, threads: "worker", clusterId: "two" }),
+    storagePackage.openSqliteStorage({ path, threads: "worker", clusterId: "two" }),
   ).rejects.toMatchObject({ code: "STORAGE_FAILED", message: expect.stringContaining('"one"') });
 });
 
@@ -174,13 +178,13 @@ test("ST-32 a long scan blocks neither writes nor point reads", async () => {
 
 test("ST-33 when a thread dies, every call fails and the owner is notified (FC-191)", async () => {
   const failed = deferred<Error>();
-  const storage = await room.openSqliteStorage({
+  const storage = await storagePackage.openSqliteStorage({
     path: newPath(),
     threads: "worker",
     onFailure: failed.resolve,
   });
   const source = storage as typeof storage & import("../../pkg/api/storage.js").WriterPortSource;
-  const remote = room.connectStateMachine(source.writerPort());
+  const remote = storagePackage.connectStateMachine(source.writerPort());
   await remote.getWALPosition();
   // No real caller sends null; it simulates a bug that crashes the thread.
   source.writerPort().postMessage(null);
@@ -199,12 +203,12 @@ test("ST-33 when a thread dies, every call fails and the owner is notified (FC-1
   await storage.close();
 });
 
-const roomUrl = new URL("../../dist/lib/storage.js", import.meta.url).href;
+const packageUrl = new URL("../../dist/lib/storage.js", import.meta.url).href;
 
 /** Starts a process that keeps the file open until it is killed. */
 async function openElsewhere(path: string): Promise<ChildProcess> {
   const program = `
-    const { openSqliteStorage } = await import(${JSON.stringify(roomUrl)});
+    const { openSqliteStorage } = await import(${JSON.stringify(packageUrl)});
     await openSqliteStorage({ path: ${JSON.stringify(path)}, threads: "single" });
     process.stdout.write("open");
     setInterval(() => {}, 1_000);`;
@@ -228,7 +232,7 @@ describe("ST-34 the file lock is exclusive across processes", () => {
       const exited = once(child, "exit");
       try {
         const before = readdirSync(dirname(path));
-        await expect(room.openSqliteStorage({ path, threads })).rejects.toMatchObject({
+        await expect(storagePackage.openSqliteStorage({ path, threads })).rejects.toMatchObject({
           code: "STORAGE_FAILED",
           message: expect.stringContaining(`pid ${child.pid}`),
         });
@@ -237,7 +241,7 @@ describe("ST-34 the file lock is exclusive across processes", () => {
         child.kill("SIGKILL");
         await exited;
       }
-      await (await room.openSqliteStorage({ path, threads })).close();
+      await (await storagePackage.openSqliteStorage({ path, threads })).close();
       expect(readdirSync(dirname(path))).toEqual(["graph.db", "graph.db.lock.kernel"]);
     },
   );
@@ -245,7 +249,7 @@ describe("ST-34 the file lock is exclusive across processes", () => {
   test("ST-34 threads that fail to start release the file lock (FC-041)", async () => {
     const path = newPath();
     const openFor = (clusterId: string) =>
-      room.openSqliteStorage({ path, threads: "worker", clusterId });
+      storagePackage.openSqliteStorage({ path, threads: "worker", clusterId });
     await (await openFor("one")).close();
     await expect(openFor("two")).rejects.toMatchObject({ code: "STORAGE_FAILED" });
     const storage = await openFor("one");

@@ -24,7 +24,7 @@ describe("nornicd --witness", () => {
   afterAll(() => witness.close());
 
   /** All cases share one witness; each uses its own cluster names. */
-  async function world(): Promise<ArbiterUnderTest> {
+  async function createFixture(): Promise<ArbiterUnderTest> {
     worlds += 1;
     const prefix = `w${worlds}`;
     const clients = new Map<string, Arbiter>();
@@ -46,8 +46,9 @@ describe("nornicd --witness", () => {
     };
   }
 
-  it.each(arbiterContract(world).map((one) => [one.title, one] as const))("%s", (_title, one) =>
-    one.run(),
+  it.each(arbiterContract(createFixture).map((one) => [one.title, one] as const))(
+    "%s",
+    (_title, one) => one.run(),
   );
 
   it(`AR-10 keeps what it acknowledged when killed right after the acknowledgement, ${KILLS} times`, async () => {

@@ -31,9 +31,9 @@ export class Arguments {
     return this.#named.get(name);
   }
 
-  number(name: string, otherwise: number): number {
+  number(name: string, fallback: number): number {
     const text = this.text(name);
-    if (text === undefined) return otherwise;
+    if (text === undefined) return fallback;
     if (!/^\d+$/.test(text)) throw new Error(`${name} must be an integer`);
     return Number(text);
   }

@@ -1,8 +1,8 @@
 import type { Arguments } from "./arguments.js";
-import type { World } from "./world.js";
+import type { ScenarioContext } from "./world.js";
 
 /** A script command. Its output is one deterministic line. */
 export interface Command {
   readonly usage: string;
-  run(world: World, args: Arguments): Promise<string>;
+  run(context: ScenarioContext, args: Arguments): Promise<string>;
 }

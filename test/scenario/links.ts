@@ -20,7 +20,7 @@ const NO_DELAY: Delay = { latencyMs: 0, jitterPercent: 0 };
  * them later.
  */
 export class Links {
-  readonly #doors = new Map<string, Door>();
+  readonly #proxies = new Map<string, NodeProxy>();
   readonly #delays = new Map<string, Delay>();
   readonly #cuts = new Set<string>();
   readonly #pipes = new Set<Pipe>();
@@ -30,14 +30,14 @@ export class Links {
    * @returns the proxy port that peers dial
    */
   async open(node: string, listenPort: number): Promise<number> {
-    const door = new Door(node, listenPort, this);
-    this.#doors.set(node, door);
-    return door.listen();
+    const proxy = new NodeProxy(node, listenPort, this);
+    this.#proxies.set(node, proxy);
+    return proxy.listen();
   }
 
   setDelay(delay: Delay): void {
-    for (const from of this.#doors.keys()) {
-      for (const to of this.#doors.keys()) this.#delays.set(`${from} ${to}`, delay);
+    for (const from of this.#proxies.keys()) {
+      for (const to of this.#proxies.keys()) this.#delays.set(`${from} ${to}`, delay);
     }
   }
 
@@ -70,7 +70,7 @@ export class Links {
   }
 
   others(node: string): readonly string[] {
-    return [...this.#doors.keys()].filter((name) => name !== node);
+    return [...this.#proxies.keys()].filter((name) => name !== node);
   }
 
   join(pipe: Pipe, socket: Socket): void {
@@ -79,11 +79,11 @@ export class Links {
   }
 
   close(): void {
-    for (const door of this.#doors.values()) door.close();
+    for (const proxy of this.#proxies.values()) proxy.close();
   }
 }
 
-class Door {
+class NodeProxy {
   readonly #node: string;
   readonly #listenPort: number;
   readonly #links: Links;
@@ -94,7 +94,7 @@ class Door {
     this.#node = node;
     this.#listenPort = listenPort;
     this.#links = links;
-    this.#server = createServer({ noDelay: true }, (near) => this.#welcome(near));
+    this.#server = createServer({ noDelay: true }, (inbound) => this.#accept(inbound));
   }
 
   listen(): Promise<number> {
@@ -111,8 +111,8 @@ class Door {
   }
 
   /** Buffers a new connection until its first frame identifies the caller. */
-  #welcome(near: Socket): void {
-    this.#keep(near);
+  #accept(inbound: Socket): void {
+    this.#track(inbound);
     const held: Buffer[] = [];
     const parser = new FrameParser(HELLO_BYTES_MAX);
     const onData = (bytes: Buffer) => {
@@ -122,28 +122,28 @@ class Door {
         caller ??= /"node":"([^"]+)"/.exec(Buffer.from(body).toString("latin1"))?.[1] ?? "?";
       });
       if (caller === undefined) return;
-      near.off("data", onData);
+      inbound.off("data", onData);
       // Across regions, the node id is prefixed with the region id.
-      this.#join(near, caller.replace(/^.*\./, ""), held);
+      this.#join(inbound, caller.replace(/^.*\./, ""), held);
     };
-    near.on("data", onData);
+    inbound.on("data", onData);
   }
 
-  #join(near: Socket, caller: string, held: readonly Buffer[]): void {
-    const far = connect({ port: this.#listenPort, host: HOST, noDelay: true });
-    this.#keep(far);
-    near.on("close", () => far.destroy());
-    far.on("close", () => near.destroy());
-    const there = new Pipe(this.#links, caller, this.#node, far);
-    const back = new Pipe(this.#links, this.#node, caller, near);
-    this.#links.join(there, far);
-    this.#links.join(back, near);
-    for (const bytes of held) there.push(bytes);
-    near.on("data", (bytes) => there.push(bytes));
-    far.on("data", (bytes) => back.push(bytes));
+  #join(inbound: Socket, caller: string, held: readonly Buffer[]): void {
+    const outbound = connect({ port: this.#listenPort, host: HOST, noDelay: true });
+    this.#track(outbound);
+    inbound.on("close", () => outbound.destroy());
+    outbound.on("close", () => inbound.destroy());
+    const forward = new Pipe(this.#links, caller, this.#node, outbound);
+    const backward = new Pipe(this.#links, this.#node, caller, inbound);
+    this.#links.join(forward, outbound);
+    this.#links.join(backward, inbound);
+    for (const bytes of held) forward.push(bytes);
+    inbound.on("data", (bytes) => forward.push(bytes));
+    outbound.on("data", (bytes) => backward.push(bytes));
   }
 
-  #keep(socket: Socket): void {
+  #track(socket: Socket): void {
     this.#sockets.add(socket);
     socket.on("error", () => {});
     socket.on("close", () => this.#sockets.delete(socket));
@@ -177,15 +177,15 @@ class Pipe {
     const jitterMs = (latencyMs * jitterPercent * ((draw as number) - 128)) / (128 * 100);
     const nowMs = systemClock.monotonicMs();
     this.#lastDueMs = Math.max(this.#lastDueMs, nowMs + latencyMs + jitterMs);
-    systemTimers.after(this.#lastDueMs - nowMs, () => this.#letOne());
+    systemTimers.after(this.#lastDueMs - nowMs, () => this.#deliverNext());
   }
 
   /** Delivers all queued bytes, unless the link is partitioned. */
   flush(): void {
-    while (this.#letOne());
+    while (this.#deliverNext());
   }
 
-  #letOne(): boolean {
+  #deliverNext(): boolean {
     if (this.#links.isCut(this.#from, this.#to)) return false;
     const bytes = this.#waiting.shift();
     if (bytes !== undefined && !this.#target.destroyed) this.#target.write(bytes);

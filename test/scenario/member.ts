@@ -52,7 +52,7 @@ export class Member {
     return `127.0.0.1:${this.#dialPort}`;
   }
 
-  get runs(): boolean {
+  get isRunning(): boolean {
     return this.#server !== undefined;
   }
 

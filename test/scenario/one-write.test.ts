@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { modeEnvironment } from "../../cmd/testing/launcher/index.js";
 import { httpRequest } from "../harness/http-request.js";
 import { until } from "../harness/until.js";
-import { World } from "./world.js";
+import { ScenarioContext } from "./world.js";
 
 /** Sequential writes, so that no two share a batch. */
 const WRITES = 40;
@@ -13,19 +13,19 @@ const CALLS_MAX = 25;
 const MEMBERS = ["n1", "n2", "n3"];
 const overview = new URL("../../docs/architecture/overview.md", import.meta.url);
 
-const world = new World();
+const context = new ScenarioContext();
 beforeAll(async () => {
-  const members = await Promise.all(MEMBERS.map((id) => world.make(id)));
-  const address = (id: string) => world.member(id).address;
+  const members = await Promise.all(MEMBERS.map((id) => context.ensureMember(id)));
+  const address = (id: string) => context.member(id).address;
   for (const member of members) {
     member.configure(modeEnvironment({ mode: "raft", voters: MEMBERS }, member.id, address));
   }
   await Promise.all(members.map((member) => member.start()));
 });
-afterAll(() => world.close());
+afterAll(() => context.close());
 
 /** The write path in the overview's table, as `file function` strings. */
-function shownWay(): readonly string[] {
+function documentedPath(): readonly string[] {
   const page = readFileSync(overview, "utf8");
   const [, part = ""] = page.split("### In a cluster, by function\n");
   const [table = ""] = part.split("\n## ");
@@ -49,11 +49,11 @@ function countCalls(scripts: readonly Profiler.ScriptCoverage[]): ReadonlyMap<st
 }
 
 it("a write calls every function of the overview's write path, and that path is short", async () => {
-  const way = shownWay();
-  expect(way.length).toBeGreaterThan(0);
-  expect(way.length).toBeLessThanOrEqual(CALLS_MAX);
+  const writePath = documentedPath();
+  expect(writePath.length).toBeGreaterThan(0);
+  expect(writePath.length).toBeLessThanOrEqual(CALLS_MAX);
   const leader = await until("one leads", async () => {
-    for (const { url } of world.members()) {
+    for (const { url } of context.members()) {
       if ((await httpRequest(`${url}/health`)).body.replication.is_leader) return url;
     }
     return undefined;
@@ -64,12 +64,12 @@ it("a write calls every function of the overview's write path, and that path is 
     await session.post("Profiler.enable");
     await session.post("Profiler.startPreciseCoverage", { callCount: true, detailed: false });
     for (let n = 0; n < WRITES; n += 1) {
-      const answer = await httpRequest(`${leader}/nodes/n${n}`, "PUT", {});
-      expect(answer.body.receipt, answer.text).toMatchObject({ durability: "quorum" });
+      const response = await httpRequest(`${leader}/nodes/n${n}`, "PUT", {});
+      expect(response.body.receipt, response.text).toMatchObject({ durability: "quorum" });
     }
     const { result } = await session.post("Profiler.takePreciseCoverage");
     const calls = countCalls(result);
-    expect(way.filter((step) => (calls.get(step) ?? 0) < WRITES)).toEqual([]);
+    expect(writePath.filter((step) => (calls.get(step) ?? 0) < WRITES)).toEqual([]);
   } finally {
     session.disconnect();
   }

@@ -21,17 +21,17 @@ export function toBounds(args: Arguments): Bounds {
 }
 
 /** Reports only whether each bound holds, so that the output of a passing run is deterministic. */
-export function judge(
+export function checkBounds(
   { tookMs, count }: { readonly tookMs: number; readonly count: number },
   { minMs, maxMs, minRate }: Bounds,
 ): readonly string[] {
-  const said: string[] = [];
+  const verdicts: string[] = [];
   const took = `${Math.round(tookMs)} ms`;
   const rate = (count / tookMs) * 1_000;
-  if (minMs !== null) said.push(tookMs >= minMs ? "not too soon" : `too soon: ${took}`);
-  if (maxMs !== null) said.push(tookMs <= maxMs ? "in time" : `late: ${took}`);
+  if (minMs !== null) verdicts.push(tookMs >= minMs ? "not too soon" : `too soon: ${took}`);
+  if (maxMs !== null) verdicts.push(tookMs <= maxMs ? "in time" : `late: ${took}`);
   if (minRate !== null) {
-    said.push(rate >= minRate ? "fast enough" : `too slow: ${Math.round(rate)} per second`);
+    verdicts.push(rate >= minRate ? "fast enough" : `too slow: ${Math.round(rate)} per second`);
   }
-  return said;
+  return verdicts;
 }

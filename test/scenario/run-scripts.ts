@@ -12,7 +12,7 @@ import {
   scenariosOf,
   setUpOf,
 } from "./script.js";
-import { World } from "./world.js";
+import { ScenarioContext } from "./world.js";
 
 const SCRIPTS = path.join(path.dirname(fileURLToPath(import.meta.url)), "scripts");
 
@@ -23,9 +23,9 @@ const UPDATES = process.env.UPDATE === "1";
 /**
  * The filters given to `npm run scenario`: suite letters, folders, or substrings of suite names.
  */
-const WANTED = (process.env.SCENARIO ?? "").split(" ").filter((word) => word !== "");
+const FILTERS = (process.env.SCENARIO ?? "").split(" ").filter((word) => word !== "");
 
-interface Found {
+interface ScriptFile {
   readonly folder: string;
   readonly name: string;
   readonly script: Script;
@@ -33,25 +33,25 @@ interface Found {
 
 /** Registers a suite for each script in the folder that matches the filters. */
 export function runScripts(folder: string): void {
-  const wanted = findScripts().filter((one) => WANTED.every((word) => isMeant(word, one)));
-  if (wanted.length === 0) throw new Error(`no suite matches "${WANTED.join(" ")}"`);
-  for (const { name, script } of wanted.filter((one) => one.folder === folder)) {
+  const expected = findScripts().filter((one) => FILTERS.every((word) => matchesFilter(word, one)));
+  if (expected.length === 0) throw new Error(`no suite matches "${FILTERS.join(" ")}"`);
+  for (const { name, script } of expected.filter((one) => one.folder === folder)) {
     describe(script.suite, () => {
       const seen = new Map<Step, string>();
-      const world = new World();
-      beforeAll(() => play(world, setUpOf(script), seen), SCENARIO_MS_MAX);
+      const context = new ScenarioContext();
+      beforeAll(() => runSteps(context, setUpOf(script), seen), SCENARIO_MS_MAX);
       afterAll(async () => {
-        await world.close();
+        await context.close();
         if (UPDATES) writeFileSync(name, renderScript(script, seen));
       });
       for (const scenario of scenariosOf(script)) {
-        it(scenario.name, () => play(world, scenario.steps, seen), SCENARIO_MS_MAX);
+        it(scenario.name, () => runSteps(context, scenario.steps, seen), SCENARIO_MS_MAX);
       }
     });
   }
 }
 
-function findScripts(): readonly Found[] {
+function findScripts(): readonly ScriptFile[] {
   return readdirSync(SCRIPTS).flatMap((folder) =>
     readdirSync(path.join(SCRIPTS, folder))
       .sort()
@@ -63,13 +63,17 @@ function findScripts(): readonly Found[] {
 }
 
 /** A single letter selects that suite in every mode and role; a mode name selects its folder. */
-function isMeant(word: string, { folder, script: { suite } }: Found): boolean {
+function matchesFilter(word: string, { folder, script: { suite } }: ScriptFile): boolean {
   if (/^[A-Da-d]$/.test(word)) return suite.includes(`_${word.toUpperCase()}_`);
   const lower = word.toLowerCase();
   return folder === lower.replace("_", "-") || suite.toLowerCase().includes(lower);
 }
 
-async function play(world: World, steps: readonly Step[], seen: Map<Step, string>): Promise<void> {
+async function runSteps(
+  context: ScenarioContext,
+  steps: readonly Step[],
+  seen: Map<Step, string>,
+): Promise<void> {
   for (const step of steps) {
     const [name = ""] = step.command.split(/\s+/, 1);
     const command = COMMANDS.get(name);
@@ -77,7 +81,7 @@ async function play(world: World, steps: readonly Step[], seen: Map<Step, string
       throw new Error(`unknown command "${name}"; available: ${[...COMMANDS.keys()].join(", ")}`);
     }
     const args = new Arguments(step.command.slice(name.length));
-    const output = await command.run(world, args).catch((error: unknown) => {
+    const output = await command.run(context, args).catch((error: unknown) => {
       const reason = error instanceof Error ? error.message : String(error);
       throw new Error(`${step.command}: ${reason} (usage: ${command.usage})`, { cause: error });
     });

@@ -7,11 +7,11 @@ import { systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
 import { Links } from "./links.js";
 import { Member } from "./member.js";
 
-const PATIENCE_MS = 15_000;
-const LOOK_MS = 10;
+const WAIT_TIMEOUT_MS = 15_000;
+const POLL_INTERVAL_MS = 10;
 const CONNECTIONS_MAX = 128;
 
-export interface Answer {
+export interface NodeResponse {
   readonly status: number;
   readonly location: string | undefined;
   // biome-ignore lint/suspicious/noExplicitAny: tests inspect responses field by field
@@ -19,7 +19,7 @@ export interface Answer {
 }
 
 /** The state of one script: its nodes, the links between them, and its write counter. */
-export class World {
+export class ScenarioContext {
   readonly links = new Links();
   /** The embedded replicators created by the `open` command. */
   readonly libraries = new Map<string, ReplicatorClient>();
@@ -52,7 +52,7 @@ export class World {
     return library;
   }
 
-  async make(id: string): Promise<Member> {
+  async ensureMember(id: string): Promise<Member> {
     const known = this.#members.get(id);
     if (known !== undefined) return known;
     const made = await Member.make(id, this.home, this.links);
@@ -75,12 +75,12 @@ export class World {
     const text = await stream.text();
     const isJson = /[/+]json/.test(String(headers["content-type"] ?? "")) && text !== "";
     const { location } = headers;
-    const answer: Answer = {
+    const response: NodeResponse = {
       status: statusCode,
       location: typeof location === "string" ? location : undefined,
       body: isJson ? JSON.parse(text) : text,
     };
-    return answer;
+    return response;
   }
 
   /** The `replication` part of a node's health. */
@@ -92,19 +92,19 @@ export class World {
    * Polls until the callback returns a value other than `undefined` or `false`.
    * @throws Error on timeout, with the condition and the last error
    */
-  async until<T>(what: string, look: () => Promise<T | undefined | false>): Promise<T> {
-    const deadlineMs = systemClock.monotonicMs() + PATIENCE_MS;
+  async until<T>(condition: string, probe: () => Promise<T | undefined | false>): Promise<T> {
+    const deadlineMs = systemClock.monotonicMs() + WAIT_TIMEOUT_MS;
     let last = "";
     while (systemClock.monotonicMs() < deadlineMs) {
       try {
-        const found = await look();
+        const found = await probe();
         if (found !== undefined && found !== false) return found;
       } catch (error) {
         last = `; last error: ${error instanceof Error ? error.message : String(error)}`;
       }
-      await new Promise<void>((done) => void systemTimers.after(LOOK_MS, done));
+      await new Promise<void>((done) => void systemTimers.after(POLL_INTERVAL_MS, done));
     }
-    throw new Error(`not within ${PATIENCE_MS} ms: ${what}${last}`);
+    throw new Error(`not within ${WAIT_TIMEOUT_MS} ms: ${condition}${last}`);
   }
 
   async close(): Promise<void> {

@@ -6,13 +6,13 @@ import {
 import { systemClock } from "../../../pkg/runtime/node/index.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import type { Command } from "../command.js";
-import { judge, toBounds } from "../pace.js";
-import type { World } from "../world.js";
+import { checkBounds, toBounds } from "../pace.js";
+import type { ScenarioContext } from "../world.js";
 
 export const apply: Command = {
   usage:
     "apply NAME,… [count=N] [data=none] [id=ID] [bytes=N] [timeout_ms=N] [min_rate=N]: writes concurrently to each embedded replicator",
-  async run(world, args) {
+  async run(context, args) {
     const names = args.list(0, "the names");
     const count = args.number("count", 1);
     const isEmpty = args.text("data") === "none";
@@ -25,26 +25,31 @@ export const apply: Command = {
       isEmpty
         ? { type: CommandType.unknown, data: new Uint8Array() }
         : encodeOperations([
-            { op: "put_node", id: fixed ?? world.nextId(), properties: { value } },
+            { op: "put_node", id: fixed ?? context.nextId(), properties: { value } },
           ]);
     const sinceMs = systemClock.monotonicMs();
     const outcomes = await Promise.all(
       names.flatMap((name) =>
-        Array.from({ length: count }, () => applyOne(world, name, make, timeoutMs)),
+        Array.from({ length: count }, () => applyOne(context, name, make, timeoutMs)),
       ),
     );
     const tookMs = systemClock.monotonicMs() - sinceMs;
     const kinds = [...new Set(outcomes)].sort();
     return [
       ...kinds.map((kind) => `${outcomes.filter((outcome) => outcome === kind).length} ${kind}`),
-      ...judge({ tookMs, count: outcomes.length }, bounds),
+      ...checkBounds({ tookMs, count: outcomes.length }, bounds),
     ].join(", ");
   },
 };
 
-async function applyOne(world: World, name: string, make: () => Write, timeoutMs: number) {
+async function applyOne(
+  context: ScenarioContext,
+  name: string,
+  make: () => Write,
+  timeoutMs: number,
+) {
   try {
-    const { durability } = await world.library(name).apply(make(), { timeoutMs });
+    const { durability } = await context.library(name).apply(make(), { timeoutMs });
     return `acknowledged (${durability})`;
   } catch (error) {
     if (!(error instanceof ReplicationError)) throw error;

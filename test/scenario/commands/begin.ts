@@ -2,8 +2,8 @@ import type { Command } from "../command.js";
 
 export const begin: Command = {
   usage: "begin NAME,…",
-  async run(world, args) {
-    await Promise.all(args.list(0, "the names").map((name) => world.library(name).start()));
+  async run(context, args) {
+    await Promise.all(args.list(0, "the names").map((name) => context.library(name).start()));
     return "started";
   },
 };

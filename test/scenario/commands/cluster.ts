@@ -6,15 +6,15 @@ import { configure } from "./start.js";
 export const cluster: Command = {
   usage:
     "cluster NODE,… [election=D] …: bootstraps a Raft cluster and makes the first node its leader",
-  async run(world, args) {
+  async run(context, args) {
     const ids = args.list(0, "the nodes");
     const given = new Arguments(
       `${ids.join(",")} mode=raft founders=${ids.length === 1 ? "alone" : ids.join(",")}`,
     );
-    await configure(world, ids, given);
-    const members = await configure(world, ids, args);
+    await configure(context, ids, given);
+    const members = await configure(context, ids, args);
     args.finish();
     await Promise.all(members.map((member) => member.start()));
-    return lead.run(world, new Arguments(ids[0] as string));
+    return lead.run(context, new Arguments(ids[0] as string));
   },
 };

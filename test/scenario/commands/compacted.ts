@@ -2,10 +2,10 @@ import type { Command } from "../command.js";
 
 export const compacted: Command = {
   usage: "compacted NODE: waits until the start of the log is truncated",
-  async run(world, args) {
+  async run(context, args) {
     const id = args.word(0, "the node");
-    await world.until("the log is compacted", async () => {
-      const { body } = await world.ask(id, "GET", "/admin/wal/position");
+    await context.until("the log is compacted", async () => {
+      const { body } = await context.ask(id, "GET", "/admin/wal/position");
       return body.first_index > 1;
     });
     return "its beginning is gone";

@@ -11,8 +11,8 @@ export const config: Command = {
       return "accepted";
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
-      const said = error.problems.map(({ setting, sentence }) => `${setting} ${sentence}`);
-      return `refused: ${said.join(" / ")}`;
+      const problems = error.problems.map(({ setting, sentence }) => `${setting} ${sentence}`);
+      return `refused: ${problems.join(" / ")}`;
     }
   },
 };

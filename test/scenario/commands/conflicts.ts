@@ -1,5 +1,5 @@
 import type { Command } from "../command.js";
-import type { World } from "../world.js";
+import type { ScenarioContext } from "../world.js";
 
 interface Side {
   readonly origin: string;
@@ -15,8 +15,11 @@ export interface ListedConflict {
   readonly losers: readonly Side[];
 }
 
-export async function listConflicts(world: World, id: string): Promise<readonly ListedConflict[]> {
-  const { status, body } = await world.ask(id, "GET", "/admin/conflicts");
+export async function listConflicts(
+  context: ScenarioContext,
+  id: string,
+): Promise<readonly ListedConflict[]> {
+  const { status, body } = await context.ask(id, "GET", "/admin/conflicts");
   if (status !== 200) throw new Error(`${id}: ${status} ${JSON.stringify(body)}`);
   return body.conflicts;
 }
@@ -27,11 +30,11 @@ const shown = ({ origin, value }: Side) =>
 export const conflicts: Command = {
   usage:
     "conflicts NODE COUNT: waits until COUNT conflicts are listed, and prints their winners and losers",
-  async run(world, args) {
+  async run(context, args) {
     const id = args.word(0, "the node");
     const count = Number(args.word(1, "the count"));
-    const found = await world.until(`${id} lists ${count} conflicts`, async () => {
-      const listed = await listConflicts(world, id);
+    const found = await context.until(`${id} lists ${count} conflicts`, async () => {
+      const listed = await listConflicts(context, id);
       return listed.length === count && listed;
     });
     const lines = found.map(({ key, field, winner, losers }) =>

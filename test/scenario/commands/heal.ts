@@ -2,8 +2,8 @@ import type { Command } from "../command.js";
 
 export const heal: Command = {
   usage: "heal: ends all partitions",
-  async run(world) {
-    world.links.heal();
+  async run(context) {
+    context.links.heal();
     return "healed";
   },
 };

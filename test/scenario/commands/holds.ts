@@ -2,20 +2,20 @@ import type { Command } from "../command.js";
 
 export const holds: Command = {
   usage: "holds NODE,… COUNT: waits until each node has exactly COUNT graph nodes locally",
-  async run(world, args) {
+  async run(context, args) {
     const ids = args.list(0, "the nodes");
-    const wanted = Number(args.word(1, "the count"));
+    const expected = Number(args.word(1, "the count"));
     for (const id of ids) {
       let has: number | undefined;
-      await world
-        .until(`${id} has ${wanted}`, async () => {
-          has = (await world.ask(id, "GET", "/counts?consistency=ONE")).body.nodes;
-          return has === wanted;
+      await context
+        .until(`${id} has ${expected}`, async () => {
+          has = (await context.ask(id, "GET", "/counts?consistency=ONE")).body.nodes;
+          return has === expected;
         })
         .catch((cause: unknown) => {
-          throw new Error(`${id} has ${has}, not ${wanted}`, { cause });
+          throw new Error(`${id} has ${has}, not ${expected}`, { cause });
         });
     }
-    return `${wanted} each`;
+    return `${expected} each`;
   },
 };

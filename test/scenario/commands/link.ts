@@ -3,12 +3,12 @@ import type { Command } from "../command.js";
 export const link: Command = {
   usage:
     "link latency=MS [jitter=PERCENT] [from=NODE,… to=NODE,…]: sets the one-way latency between these nodes, or of every link",
-  async run(world, args) {
+  async run(context, args) {
     const latencyMs = args.number("latency", 0);
     const delay = { latencyMs, jitterPercent: args.number("jitter", 0) };
     const [from, to] = [args.text("from")?.split(","), args.text("to")?.split(",")];
-    if (from === undefined || to === undefined) world.links.setDelay(delay);
-    else world.links.setDelayBetween(from, to, delay);
+    if (from === undefined || to === undefined) context.links.setDelay(delay);
+    else context.links.setDelayBetween(from, to, delay);
     return "set";
   },
 };

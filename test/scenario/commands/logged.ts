@@ -2,11 +2,11 @@ import type { Command } from "../command.js";
 
 export const logged: Command = {
   usage: "logged NODE,… EVENT: waits until one of the nodes logs the event",
-  async run(world, args) {
+  async run(context, args) {
     const ids = args.list(0, "the nodes");
     const event = args.word(1, "the event");
-    await world.until(`${event} is logged`, async () =>
-      ids.some((id) => world.member(id).lines.some((line) => line.event === event)),
+    await context.until(`${event} is logged`, async () =>
+      ids.some((id) => context.member(id).lines.some((line) => line.event === event)),
     );
     return "it was";
   },

@@ -7,9 +7,9 @@ import type { Command } from "../command.js";
 
 export const open: Command = {
   usage: "open NAME: opens an embedded standalone replicator on the data directory of node NAME",
-  async run(world, args) {
+  async run(context, args) {
     const name = args.word(0, "the name");
-    const directory = path.join(world.home, name);
+    const directory = path.join(context.home, name);
     const { config } = loadConfig({
       env: {
         NORNICDB_CLUSTER_NODE_ID: name,
@@ -23,7 +23,7 @@ export const open: Command = {
       threads: "single",
       timers: systemTimers,
     });
-    world.libraries.set(name, createReplicator(config, storage));
+    context.libraries.set(name, createReplicator(config, storage));
     return "opened";
   },
 };

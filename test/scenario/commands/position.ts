@@ -2,8 +2,8 @@ import type { Command } from "../command.js";
 
 export const position: Command = {
   usage: "position NAME: prints the last and applied indexes of an embedded replicator",
-  async run(world, args) {
-    const { lastIndex, appliedIndex } = await world.library(args.word(0, "the name")).health();
+  async run(context, args) {
+    const { lastIndex, appliedIndex } = await context.library(args.word(0, "the name")).health();
     return `logged ${lastIndex}, applied ${appliedIndex}`;
   },
 };

@@ -7,15 +7,17 @@ import { environmentOf } from "./start.js";
 export const regions: Command = {
   usage:
     "regions REGION=NODE,… … [strategy=S] [cross=M] [election=D] …: starts a Raft cluster per region, led by its first node",
-  async run(world, args) {
+  async run(context, args) {
     const settings = environmentOf(args);
     const all = args.rest().map(([name, nodes]) => ({ name, nodes }));
     const byRegion = Object.fromEntries(all.map(({ name, nodes }) => [name, nodes.split(",")]));
-    await Promise.all(Object.values(byRegion).flatMap((ids) => ids.map((id) => world.make(id))));
+    await Promise.all(
+      Object.values(byRegion).flatMap((ids) => ids.map((id) => context.ensureMember(id))),
+    );
     const topology = { mode: "multi_region", regions: byRegion } as const;
-    const address = (id: string) => world.member(id).address;
+    const address = (id: string) => context.member(id).address;
     for (const ids of Object.values(byRegion)) {
-      const members = ids.map((id) => world.member(id));
+      const members = ids.map((id) => context.member(id));
       for (const member of members) {
         member.configure({
           // Clears the list that a restarted node may have from an earlier command.
@@ -27,10 +29,10 @@ export const regions: Command = {
       await Promise.all(members.map((member) => member.start()));
     }
     const leaders = all.map(({ nodes }) => nodes.split(",", 1)[0] as string);
-    for (const id of leaders) await lead.run(world, new Arguments(id));
+    for (const id of leaders) await lead.run(context, new Arguments(id));
     for (const id of leaders) {
-      await world.until(`${id} streams to every remote region`, async () => {
-        const { regions: seen } = await world.health(id);
+      await context.until(`${id} streams to every remote region`, async () => {
+        const { regions: seen } = await context.health(id);
         return seen.every(({ state }: { readonly state: string }) => state === "streaming");
       });
     }

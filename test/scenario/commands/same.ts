@@ -1,22 +1,22 @@
 import type { Command } from "../command.js";
-import type { World } from "../world.js";
+import type { ScenarioContext } from "../world.js";
 
 const PAGE = 1_000;
 
 export const same: Command = {
   usage:
     "same NODE,…: waits until the nodes have the same commit index, applied index, graph nodes and versions",
-  async run(world, args) {
+  async run(context, args) {
     const ids = args.list(0, "the nodes");
-    await world.until("the replicas converge", async () => {
-      const pictures = await Promise.all(ids.map((id) => picture(world, id)));
-      return new Set(pictures).size === 1;
+    await context.until("the replicas converge", async () => {
+      const fingerprints = await Promise.all(ids.map((id) => fingerprint(context, id)));
+      return new Set(fingerprints).size === 1;
     });
     for (const id of ids) {
       // Retry on `unknown`: a link may still be reconnecting.
-      const body = await world.until(`${id} verifies the replicas`, async () => {
-        const answer = await world.ask(id, "POST", "/admin/verify");
-        return answer.body.replicas?.result === "unknown" ? undefined : answer.body;
+      const body = await context.until(`${id} verifies the replicas`, async () => {
+        const response = await context.ask(id, "POST", "/admin/verify");
+        return response.body.replicas?.result === "unknown" ? undefined : response.body;
       });
       if (body.equal !== true) throw new Error(`${id}: ${JSON.stringify(body)}`);
     }
@@ -24,14 +24,14 @@ export const same: Command = {
   },
 };
 
-async function picture(world: World, id: string): Promise<string> {
-  const { term, commit_index, applied_index } = await world.health(id);
+async function fingerprint(context: ScenarioContext, id: string): Promise<string> {
+  const { term, commit_index, applied_index } = await context.health(id);
   const items: unknown[] = [];
   let cursor: string | undefined;
   do {
     const after = cursor === undefined ? "" : `&cursor=${encodeURIComponent(cursor)}`;
     const route = `/nodes?consistency=ONE&limit=${PAGE}${after}`;
-    const { body } = await world.ask(id, "GET", route);
+    const { body } = await context.ask(id, "GET", route);
     items.push(...body.items);
     cursor = body.cursor;
   } while (cursor !== undefined);

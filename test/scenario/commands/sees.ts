@@ -2,16 +2,16 @@ import type { Command } from "../command.js";
 
 export const sees: Command = {
   usage: "sees NODE PEER FIELD=VALUE…: waits until the node reports these values for the peer",
-  async run(world, args) {
+  async run(context, args) {
     const id = args.word(0, "the node");
     const peer = args.word(1, "the peer");
-    const wanted = args.rest();
+    const expected = args.rest();
     let seen: Readonly<Record<string, unknown>> | undefined;
-    await world
-      .until(`${id} sees ${peer} ${wanted.join(" ")}`, async () => {
-        const { peers } = await world.health(id);
+    await context
+      .until(`${id} sees ${peer} ${expected.join(" ")}`, async () => {
+        const { peers } = await context.health(id);
         seen = peers.find((one: { readonly id: string }) => one.id === peer);
-        return wanted.every(([field, value]) => String(seen?.[field]) === value);
+        return expected.every(([field, value]) => String(seen?.[field]) === value);
       })
       .catch((cause: unknown) => {
         throw new Error(`${id} sees ${JSON.stringify(seen)}`, { cause });

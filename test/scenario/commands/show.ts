@@ -3,13 +3,13 @@ import type { Command } from "../command.js";
 export const show: Command = {
   usage:
     "show NODE [/ROUTE] FIELD…: prints fields of the node's health, or of the route's response",
-  async run(world, args) {
+  async run(context, args) {
     const id = args.word(0, "the node");
     const route = args.words[1]?.startsWith("/") ? args.words[1] : undefined;
     const fields = args.words.slice(route === undefined ? 1 : 2);
     const body =
-      route === undefined ? await world.health(id) : (await world.ask(id, "GET", route)).body;
-    const addresses = new Map(world.members().map(({ id: of, address }) => [address, of]));
+      route === undefined ? await context.health(id) : (await context.ask(id, "GET", route)).body;
+    const addresses = new Map(context.members().map(({ id: of, address }) => [address, of]));
     return fields
       .map((field) => {
         const value: unknown = field

@@ -4,9 +4,9 @@ import { ReplicationError } from "../../../pkg/replication/index.js";
 import type { Arguments } from "../arguments.js";
 import type { Command } from "../command.js";
 import type { Member } from "../member.js";
-import type { World } from "../world.js";
+import type { ScenarioContext } from "../world.js";
 
-const SHORT: Readonly<Record<string, string>> = {
+const SETTING_ALIASES: Readonly<Record<string, string>> = {
   mode: "NORNICDB_CLUSTER_MODE",
   election: "NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT",
   heartbeat: "NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT",
@@ -29,7 +29,7 @@ const SHORT: Readonly<Record<string, string>> = {
 
 /** The environment variables for the options that map directly to one setting. */
 export function environmentOf(args: Arguments): Record<string, string> {
-  const settings = Object.entries(SHORT).flatMap(([short, name]) => {
+  const settings = Object.entries(SETTING_ALIASES).flatMap(([short, name]) => {
     const value = args.text(short);
     return value === undefined ? [] : [[name, value] as const];
   });
@@ -40,45 +40,45 @@ export function environmentOf(args: Arguments): Record<string, string> {
  * Applies settings given by their short names. A restart keeps the settings that are not given
  * again.
  */
-export async function configure(world: World, ids: readonly string[], args: Arguments) {
-  const members = await Promise.all(ids.map((id) => world.make(id)));
+export async function configure(context: ScenarioContext, ids: readonly string[], args: Arguments) {
+  const members = await Promise.all(ids.map((id) => context.ensureMember(id)));
   const founders = args.text("founders");
   const environment = environmentOf(args);
   if (founders !== undefined) {
     const named = founders === "none" || founders === "alone" ? "" : founders;
     environment.NORNICDB_CLUSTER_RAFT_BOOTSTRAP = String(founders !== "none");
-    environment.NORNICDB_CLUSTER_RAFT_PEERS = await listed(world, named);
+    environment.NORNICDB_CLUSTER_RAFT_PEERS = await resolvePeers(context, named);
   }
   const pair = args.text("pair");
-  if (pair !== undefined) environment.NORNICDB_CLUSTER_HA_PEERS = await listed(world, pair);
+  if (pair !== undefined) environment.NORNICDB_CLUSTER_HA_PEERS = await resolvePeers(context, pair);
   const witness = args.text("witness");
   if (witness !== undefined) {
     environment.NORNICDB_CLUSTER_HA_ARBITER = "witness";
-    environment.NORNICDB_CLUSTER_HA_ARBITER_ADDR = (await world.make(witness)).address;
+    environment.NORNICDB_CLUSTER_HA_ARBITER_ADDR = (await context.ensureMember(witness)).address;
   }
   for (const member of members) member.configure(environment);
   return members;
 }
 
 /** The peer list for the named nodes, with their advertised addresses. */
-async function listed(world: World, names: string): Promise<string> {
+async function resolvePeers(context: ScenarioContext, names: string): Promise<string> {
   const ids = names.split(",").filter((id) => id !== "");
-  await Promise.all(ids.map((id) => world.make(id)));
-  return peerList(ids, (id) => world.member(id).address);
+  await Promise.all(ids.map((id) => context.ensureMember(id)));
+  return peerList(ids, (id) => context.member(id).address);
 }
 
 export const start: Command = {
   usage:
     "start NODE,… [mode=M] [founders=NODE,…|alone|none] [pair=NODE,…] [role=R] [witness=NODE] [sync=M] [election=D] …",
-  async run(world, args) {
-    const members = await configure(world, args.list(0, "the nodes"), args);
+  async run(context, args) {
+    const members = await configure(context, args.list(0, "the nodes"), args);
     args.finish();
-    const outcomes = await Promise.all(members.map((member) => startOne(world, member)));
+    const outcomes = await Promise.all(members.map((member) => startOne(context, member)));
     return [...new Set(outcomes)].join("; ");
   },
 };
 
-async function startOne(world: World, member: Member): Promise<string> {
+async function startOne(context: ScenarioContext, member: Member): Promise<string> {
   try {
     await member.start();
     return "started";
@@ -86,7 +86,7 @@ async function startOne(world: World, member: Member): Promise<string> {
     if (error instanceof ConfigError) return `refused: ${error.message.split("\n")[1]}`;
     if (!(error instanceof ReplicationError)) throw error;
     const { field, hint } = error.details;
-    const said = [`refused: ${error.code} ${field ?? "-"}: ${error.message}`, hint].join("; ");
-    return said.replaceAll(world.home, "").replace(/epoch \d+/g, "epoch N");
+    const message = [`refused: ${error.code} ${field ?? "-"}: ${error.message}`, hint].join("; ");
+    return message.replaceAll(context.home, "").replace(/epoch \d+/g, "epoch N");
   }
 }

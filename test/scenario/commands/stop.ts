@@ -2,8 +2,8 @@ import type { Command } from "../command.js";
 
 export const stop: Command = {
   usage: "stop NODE,…",
-  async run(world, args) {
-    await Promise.all(args.list(0, "the nodes").map((id) => world.member(id).stop()));
+  async run(context, args) {
+    await Promise.all(args.list(0, "the nodes").map((id) => context.member(id).stop()));
     return "stopped";
   },
 };

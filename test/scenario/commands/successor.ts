@@ -3,14 +3,14 @@ import type { Command } from "../command.js";
 export const successor: Command = {
   usage:
     "successor NODE,…: waits until exactly one of the nodes leads, in a later term than `mark` recorded",
-  async run(world, args) {
+  async run(context, args) {
     const ids = args.list(0, "the nodes");
-    await world.until("a new leader is elected", async () => {
-      const all = await Promise.all(ids.map((id) => world.health(id)));
+    await context.until("a new leader is elected", async () => {
+      const all = await Promise.all(ids.map((id) => context.health(id)));
       const leaders = all.filter(({ is_leader }) => is_leader);
       const term = leaders[0]?.term;
       return (
-        leaders.length === 1 && term > world.mark.term && all.every((one) => one.term === term)
+        leaders.length === 1 && term > context.mark.term && all.every((one) => one.term === term)
       );
     });
     return "one leads, in a later term";

@@ -2,8 +2,8 @@ import type { Command } from "../command.js";
 
 export const witness: Command = {
   usage: "witness NODE: starts a witness",
-  async run(world, args) {
-    const member = await world.make(args.word(0, "the node"));
+  async run(context, args) {
+    const member = await context.ensureMember(args.word(0, "the node"));
     member.configure({ NORNICDB_WITNESS: "true" });
     await member.start();
     return "started";

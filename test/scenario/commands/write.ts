@@ -1,12 +1,12 @@
 import { systemClock } from "../../../pkg/runtime/node/index.js";
 import type { Command } from "../command.js";
-import { judge, toBounds } from "../pace.js";
-import type { World } from "../world.js";
+import { checkBounds, toBounds } from "../pace.js";
+import type { ScenarioContext } from "../world.js";
 
 export const write: Command = {
   usage:
     "write NODE [count=N] [parallel=N] [id=ID] [bytes=N] [value=TEXT] [timeout=D] [durability=D] [least=DURABILITY] [min_ms=N] [max_ms=N] [min_rate=N]",
-  async run(world, args) {
+  async run(context, args) {
     const id = args.word(0, "the node");
     const count = args.number("count", 1);
     const parallel = args.number("parallel", 1);
@@ -17,10 +17,10 @@ export const write: Command = {
     const least = args.text("least");
     const bounds = toBounds(args);
     args.finish();
-    const asked = Object.entries({ timeout, durability }).filter(
+    const options = Object.entries({ timeout, durability }).filter(
       ([, value]) => value !== undefined,
     );
-    const query = asked
+    const query = options
       .map(([name, value], at) => `${at === 0 ? "?" : "&"}${name}=${value}`)
       .join("");
     const outcomes = new Map<string, number>();
@@ -29,9 +29,9 @@ export const write: Command = {
       while (left > 0) {
         left -= 1;
         const outcome = await writeOne(
-          world,
+          context,
           id,
-          `/nodes/${fixed ?? world.nextId()}${query}`,
+          `/nodes/${fixed ?? context.nextId()}${query}`,
           value,
           least,
         );
@@ -44,7 +44,7 @@ export const write: Command = {
     const seen = [...outcomes].sort(([a], [b]) => (a < b ? -1 : 1));
     return [
       ...seen.map(([outcome, times]) => `${times} ${outcome}`),
-      ...judge({ tookMs, count }, bounds),
+      ...checkBounds({ tookMs, count }, bounds),
     ].join(", ");
   },
 };
@@ -56,13 +56,13 @@ const DURABILITIES = ["local", "received", "persisted", "quorum"];
  * prints as `least`, to keep the output deterministic.
  */
 async function writeOne(
-  world: World,
+  context: ScenarioContext,
   id: string,
   route: string,
   value: string,
   least: string | undefined,
 ): Promise<string> {
-  const { status, body } = await world.ask(id, "PUT", route, { properties: { value } });
+  const { status, body } = await context.ask(id, "PUT", route, { properties: { value } });
   if (status === 201 || status === 200) {
     const { durability } = body.receipt;
     const isMore =
