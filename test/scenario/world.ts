@@ -60,7 +60,7 @@ export class ScenarioContext {
     return made;
   }
 
-  async ask(id: string, method: "GET" | "PUT" | "POST", route: string, body?: unknown) {
+  async request(id: string, method: "GET" | "PUT" | "POST", route: string, body?: unknown) {
     const {
       statusCode,
       headers,
@@ -85,7 +85,7 @@ export class ScenarioContext {
 
   /** The `replication` part of a node's health. */
   async health(id: string) {
-    return (await this.ask(id, "GET", "/health")).body.replication;
+    return (await this.request(id, "GET", "/health")).body.replication;
   }
 
   /**

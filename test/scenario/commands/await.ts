@@ -9,7 +9,9 @@ export const awaits: Command = {
     const expected = args.rest();
     await context.until(expected.map((pair) => pair.join("=")).join(" "), async () => {
       const seen =
-        route === undefined ? await context.health(id) : (await context.ask(id, "GET", route)).body;
+        route === undefined
+          ? await context.health(id)
+          : (await context.request(id, "GET", route)).body;
       return expected.every(([field, value]) => String(seen[field]) === value);
     });
     return "so it is";

@@ -5,7 +5,7 @@ export const compacted: Command = {
   async run(context, args) {
     const id = args.word(0, "the node");
     await context.until("the log is compacted", async () => {
-      const { body } = await context.ask(id, "GET", "/admin/wal/position");
+      const { body } = await context.request(id, "GET", "/admin/wal/position");
       return body.first_index > 1;
     });
     return "its beginning is gone";

@@ -19,7 +19,7 @@ export async function listConflicts(
   context: ScenarioContext,
   id: string,
 ): Promise<readonly ListedConflict[]> {
-  const { status, body } = await context.ask(id, "GET", "/admin/conflicts");
+  const { status, body } = await context.request(id, "GET", "/admin/conflicts");
   if (status !== 200) throw new Error(`${id}: ${status} ${JSON.stringify(body)}`);
   return body.conflicts;
 }

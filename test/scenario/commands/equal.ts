@@ -24,7 +24,11 @@ async function fingerprint(context: ScenarioContext, id: string): Promise<string
   let cursor: string | undefined;
   do {
     const after = cursor === undefined ? "" : `&cursor=${encodeURIComponent(cursor)}`;
-    const { body } = await context.ask(id, "GET", `/nodes?consistency=ONE&limit=${PAGE}${after}`);
+    const { body } = await context.request(
+      id,
+      "GET",
+      `/nodes?consistency=ONE&limit=${PAGE}${after}`,
+    );
     for (const { version: _version, ...node } of body.items) nodes.push(node);
     cursor = body.cursor;
   } while (cursor !== undefined);

@@ -9,7 +9,7 @@ export const holds: Command = {
       let has: number | undefined;
       await context
         .until(`${id} has ${expected}`, async () => {
-          has = (await context.ask(id, "GET", "/counts?consistency=ONE")).body.nodes;
+          has = (await context.request(id, "GET", "/counts?consistency=ONE")).body.nodes;
           return has === expected;
         })
         .catch((cause: unknown) => {

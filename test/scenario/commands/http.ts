@@ -6,7 +6,7 @@ export const http: Command = {
     const id = args.word(0, "the node");
     const method = args.word(1, "the method") as "GET" | "PUT" | "POST";
     const route = args.word(2, "the route");
-    const { status, location, body } = await context.ask(
+    const { status, location, body } = await context.request(
       id,
       method,
       route,

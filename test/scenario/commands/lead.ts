@@ -6,9 +6,9 @@ export const lead: Command = {
     const id = args.word(0, "the node");
     await context.until(`${id} leads`, async () => {
       const { is_leader, leader_id } = await context.health(id);
-      if (is_leader) return (await context.ask(id, "GET", "/leader")).status === 200;
+      if (is_leader) return (await context.request(id, "GET", "/leader")).status === 200;
       if (leader_id === null) return false;
-      await context.ask(id, "POST", "/admin/cluster/transfer-leadership", { target: id });
+      await context.request(id, "POST", "/admin/cluster/transfer-leadership", { target: id });
       return false;
     });
     return `${id} leads`;

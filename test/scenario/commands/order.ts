@@ -23,20 +23,20 @@ async function send(
   switch (action) {
     case "add": {
       const { address } = context.member(member);
-      return context.ask(at, "POST", "/admin/cluster/add", { node_id: member, address });
+      return context.request(at, "POST", "/admin/cluster/add", { node_id: member, address });
     }
     case "remove":
-      return context.ask(at, "POST", "/admin/cluster/remove", { node_id: member });
+      return context.request(at, "POST", "/admin/cluster/remove", { node_id: member });
     case "transfer":
-      return context.ask(at, "POST", "/admin/cluster/transfer-leadership", { target: member });
+      return context.request(at, "POST", "/admin/cluster/transfer-leadership", { target: member });
     case "switch-over":
-      return context.ask(at, "POST", "/admin/switchover", { target: member });
+      return context.request(at, "POST", "/admin/switchover", { target: member });
     case "promote":
-      return context.ask(at, "POST", "/admin/promote", { force: member === "force" });
+      return context.request(at, "POST", "/admin/promote", { force: member === "force" });
     case "promote-region":
-      return context.ask(at, "POST", "/admin/region/promote", {});
+      return context.request(at, "POST", "/admin/region/promote", {});
     case "step-down":
-      return context.ask(at, "POST", "/admin/raft/step-down");
+      return context.request(at, "POST", "/admin/raft/step-down");
     default:
       throw new Error(`unknown admin command "${action}"`);
   }

@@ -18,7 +18,7 @@ export const resolve: Command = {
           ? { keep: "winner" }
           : { keep: "loser", origin: loser.origin, seq: loser.seq };
     const route = `/admin/conflicts/${encodeURIComponent(conflict.id)}/resolve`;
-    const { status, body } = await context.ask(id, "POST", route, choice);
+    const { status, body } = await context.request(id, "POST", route, choice);
     return status === 200 ? "done" : `refused ${status} ${body.code}`;
   },
 };

@@ -15,7 +15,7 @@ export const same: Command = {
     for (const id of ids) {
       // Retry on `unknown`: a link may still be reconnecting.
       const body = await context.until(`${id} verifies the replicas`, async () => {
-        const response = await context.ask(id, "POST", "/admin/verify");
+        const response = await context.request(id, "POST", "/admin/verify");
         return response.body.replicas?.result === "unknown" ? undefined : response.body;
       });
       if (body.equal !== true) throw new Error(`${id}: ${JSON.stringify(body)}`);
@@ -31,7 +31,7 @@ async function fingerprint(context: ScenarioContext, id: string): Promise<string
   do {
     const after = cursor === undefined ? "" : `&cursor=${encodeURIComponent(cursor)}`;
     const route = `/nodes?consistency=ONE&limit=${PAGE}${after}`;
-    const { body } = await context.ask(id, "GET", route);
+    const { body } = await context.request(id, "GET", route);
     items.push(...body.items);
     cursor = body.cursor;
   } while (cursor !== undefined);

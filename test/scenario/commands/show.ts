@@ -8,7 +8,9 @@ export const show: Command = {
     const route = args.words[1]?.startsWith("/") ? args.words[1] : undefined;
     const fields = args.words.slice(route === undefined ? 1 : 2);
     const body =
-      route === undefined ? await context.health(id) : (await context.ask(id, "GET", route)).body;
+      route === undefined
+        ? await context.health(id)
+        : (await context.request(id, "GET", route)).body;
     const addresses = new Map(context.members().map(({ id: of, address }) => [address, of]));
     return fields
       .map((field) => {

@@ -62,7 +62,7 @@ async function writeOne(
   value: string,
   least: string | undefined,
 ): Promise<string> {
-  const { status, body } = await context.ask(id, "PUT", route, { properties: { value } });
+  const { status, body } = await context.request(id, "PUT", route, { properties: { value } });
   if (status === 201 || status === 200) {
     const { durability } = body.receipt;
     const isMore =
