@@ -191,7 +191,7 @@ describe("two regions of one node, with other settings", () => {
     expect(await regions.properties("us1", "again")).toEqual({ v: 1 });
   });
 
-  it("MR-3, MR-46 a clock one hour ahead is reported, blocks no write, and loses no write once corrected (FC-110)", async () => {
+  it("MR-3, MR-46 a clock one hour ahead is reported, blocks no write, and conflicts are still listed once it is corrected (FC-110)", async () => {
     await running({ skewed: ["us1"] });
     regions.skew("us1", 3_600_000);
     let v = 0;

@@ -37,7 +37,7 @@ it("PW-24 reports to a listener that it has missed changes", async () => {
   expect(woken()).toBe(before + 1);
 });
 
-it("PW-24 reports the gap to a slow listener too, without blocking the others", async () => {
+it("PW-24 reports a queue overflow to a slow listener, without affecting the others", async () => {
   const { time, put, feed, listener } = await listening();
   const other = feed.listener(() => {});
   await other.listen(CHANNELS);
