@@ -1,5 +1,5 @@
 import type { Arguments } from "./arguments.js";
-import type { ScenarioContext } from "./world.js";
+import type { ScenarioContext } from "./context.js";
 
 /** A script command. Its output is one deterministic line. */
 export interface Command {

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { modeEnvironment } from "../../cmd/testing/launcher/index.js";
 import { httpRequest } from "../harness/http-request.js";
 import { until } from "../harness/until.js";
-import { ScenarioContext } from "./world.js";
+import { ScenarioContext } from "./context.js";
 
 /** Sequential writes, so that no two share a batch. */
 const WRITES = 40;

@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Arguments } from "./arguments.js";
 import { COMMANDS } from "./commands/index.js";
+import { ScenarioContext } from "./context.js";
 import {
   parseScript,
   renderScript,
@@ -12,7 +13,6 @@ import {
   scenariosOf,
   setUpOf,
 } from "./script.js";
-import { ScenarioContext } from "./world.js";
 
 const SCRIPTS = path.join(path.dirname(fileURLToPath(import.meta.url)), "scripts");
 

@@ -6,8 +6,8 @@ import {
 import { systemClock } from "../../../pkg/runtime/node/index.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import type { Command } from "../command.js";
-import { checkBounds, toBounds } from "../pace.js";
-import type { ScenarioContext } from "../world.js";
+import type { ScenarioContext } from "../context.js";
+import { checkBounds, toBounds } from "../duration-bounds.js";
 
 export const apply: Command = {
   usage:

@@ -1,5 +1,5 @@
 import type { Command } from "../command.js";
-import type { ScenarioContext } from "../world.js";
+import type { ScenarioContext } from "../context.js";
 
 interface Side {
   readonly origin: string;

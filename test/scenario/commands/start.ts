@@ -3,8 +3,8 @@ import { ConfigError } from "../../../pkg/config/index.js";
 import { ReplicationError } from "../../../pkg/replication/index.js";
 import type { Arguments } from "../arguments.js";
 import type { Command } from "../command.js";
+import type { ScenarioContext } from "../context.js";
 import type { Member } from "../member.js";
-import type { ScenarioContext } from "../world.js";
 
 const SETTING_ALIASES: Readonly<Record<string, string>> = {
   mode: "NORNICDB_CLUSTER_MODE",

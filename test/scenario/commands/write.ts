@@ -1,7 +1,7 @@
 import { systemClock } from "../../../pkg/runtime/node/index.js";
 import type { Command } from "../command.js";
-import { checkBounds, toBounds } from "../pace.js";
-import type { ScenarioContext } from "../world.js";
+import type { ScenarioContext } from "../context.js";
+import { checkBounds, toBounds } from "../duration-bounds.js";
 
 export const write: Command = {
   usage:

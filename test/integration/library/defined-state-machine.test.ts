@@ -1,0 +1,139 @@
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { createInterface } from "node:readline";
+import { promisify } from "node:util";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { keyValue } from "../../../examples/key-value/key-value.js";
+import {
+  clusterEnvironments,
+  type EmbeddedMode,
+  type Environment,
+  type LogLine,
+  recordingLogger,
+} from "../../harness/embedded-cluster.js";
+import { createReplicator, loadConfig, openStateMachine } from "../../harness/library.js";
+import { ROOT } from "../../harness/nornicd.js";
+import { codeBlocks } from "../../harness/runbooks/markdown.js";
+import { writeKillAndCount } from "../../harness/workloads/key-value-run.js";
+import { CounterMachine } from "../../support/counter-machine.js";
+
+const WAIT = { timeout: 30_000, interval: 50 };
+const PUT = { op: "put", key: "a", value: "1" } as const;
+
+async function start(mode: EmbeddedMode, definition: typeof keyValue) {
+  const lines: LogLine[] = [];
+  const logger = recordingLogger(lines);
+  const environments = await clusterEnvironments(mode, { NORNICDB_CLUSTER_VERIFY_INTERVAL: "1s" });
+  const nodes = await Promise.all(
+    environments.map((env) => openStateMachine(definition, loadConfig({ env }).config, { logger })),
+  );
+  onTestFinished(async () => void (await Promise.allSettled(nodes.map((node) => node.close()))));
+  return { nodes, node: nodes.at(-1) as (typeof nodes)[number], lines };
+}
+
+describe.each(["raft", "ha_standby"] as const)("a running %s cluster", (mode) => {
+  it("SM-6 reports an apply that reads the clock", async () => {
+    const { node, lines } = await start(mode, {
+      ...keyValue,
+      apply: (state, command, context) =>
+        keyValue.apply(state, { ...PUT, key: command.key, value: `${performance.now()}` }, context),
+    });
+    const writeAndLook = async () => {
+      await node.apply(PUT).catch(() => {});
+      return lines.map(({ event }) => event);
+    };
+    await expect.poll(writeAndLook, WAIT).toContain("apply_not_deterministic");
+  });
+
+  it("SM-3 reports a snapshot that omits a field", async () => {
+    const { node, lines } = await start(mode, {
+      ...keyValue,
+      snapshot: ({ items }) => ({ items: [...items], revision: 0 }),
+    });
+    await expect.poll(() => node.apply(PUT), WAIT).toBeDefined();
+    await expect
+      .poll(() => lines.find(({ event }) => event === "snapshot_incomplete")?.message, WAIT)
+      .toContain("state.revision differs");
+  });
+
+  it("finds nothing wrong with the example, and reseeds a replica that was changed directly", async () => {
+    const { nodes, node, lines } = await start(mode, keyValue);
+    await expect.poll(() => node.apply(PUT, { requestId: "first" }), WAIT).toBeDefined();
+    const verify = () => node.replicator.order("verify", {}, { timeoutMs: 30_000 });
+    expect(await verify()).toMatchObject({ rounds: [{ result: "equal" }] });
+    const follower = nodes.find(({ replicator }) => !replicator.isLeader()) as typeof node;
+    await follower.read(({ items }) => items.clear(), { level: "QUORUM" });
+    expect(await verify()).toMatchObject({ result: "equal" });
+    expect(await follower.read(({ items }) => items.get("a")?.value)).toBe("1");
+    expect(lines.filter(({ event }) => /deterministic|incomplete/.test(event))).toEqual([]);
+  });
+});
+
+it("the example keeps every write when all three nodes are killed after a compaction", async () => {
+  await writeKillAndCount(6_000, 6, {
+    NORNICDB_CLUSTER_RAFT_SNAPSHOT_THRESHOLD: "500",
+    NORNICDB_CLUSTER_RAFT_TRAILING_LOGS: "100",
+  });
+});
+
+it("warns that the snapshot settings have no effect on another state machine", async () => {
+  const lines: LogLine[] = [];
+  const { config } = loadConfig({ env: { NORNICDB_CLUSTER_RAFT_SNAPSHOT_RETAIN: "5" } });
+  await createReplicator(config, new CounterMachine(), {
+    logger: recordingLogger(lines),
+  }).shutdown();
+  expect(lines).toMatchObject([{ setting: "cluster.raft.snapshot_retain" }]);
+});
+
+it("refuses multi_region, and a directory that another node has open", async () => {
+  const [env] = await clusterEnvironments("standalone");
+  const { config } = loadConfig({ env: env as Environment });
+  await expect(
+    openStateMachine(keyValue, { ...config, mode: "multi_region" }),
+  ).rejects.toMatchObject({
+    code: "INVALID",
+    message: expect.stringContaining("conflict resolution"),
+  });
+  const first = await openStateMachine(keyValue, config);
+  await expect(openStateMachine(keyValue, config)).rejects.toThrow(/locked/);
+  await first.close();
+  await (await openStateMachine(keyValue, config)).close();
+});
+
+it("examples/key-value serves HTTP, also after a restart", async () => {
+  const [env] = await clusterEnvironments("standalone", { PORT: "0" });
+  const serve = async (use: (url: string) => Promise<void>) => {
+    const program = path.join(ROOT, "dist/examples/key-value/main.js");
+    const child = spawn(process.execPath, [program], { env, stdio: ["ignore", "pipe", "inherit"] });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    const [url] = await once(createInterface({ input: child.stdout }), "line");
+    await use(`${url}/colour`);
+    child.kill("SIGINT");
+    expect(await once(child, "exit")).toEqual([0, null]);
+  };
+  await serve(async (url) => {
+    const create = async () =>
+      (await fetch(`${url}?version=0`, { method: "PUT", body: "red" })).status;
+    expect([await create(), await create()]).toEqual([200, 412]);
+  });
+  await serve(async (url) => {
+    expect(await (await fetch(url)).json()).toEqual({ value: "red", version: 1 });
+    expect((await fetch(url, { method: "DELETE" })).status).toBe(200);
+    expect((await fetch(url)).status).toBe(404);
+  });
+});
+
+it("docs/guides/state-machines.md is one program, which prints what the page shows", async () => {
+  const [env] = await clusterEnvironments("standalone");
+  const blocks = codeBlocks(readFileSync(path.join(ROOT, "docs/guides/state-machines.md"), "utf8"));
+  const texts = (language: string) =>
+    blocks.filter((block) => block.language === language).map(({ text }) => `${text}\n`);
+  // Inside the package, so that the program can import it by name.
+  const program = path.join(ROOT, "dist", `state-machines-page-${process.pid}.mjs`);
+  writeFileSync(program, texts("js").join(""));
+  onTestFinished(() => rmSync(program));
+  const output = await promisify(execFile)(process.execPath, [program], { env });
+  expect(output).toEqual({ stdout: texts("text").join(""), stderr: "" });
+});

@@ -1,0 +1,111 @@
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { parse } from "yaml";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
+import { httpRequest } from "../../harness/http-request.js";
+import { type Nornicd, ROOT, startNornicd } from "../../harness/nornicd.js";
+import { requires } from "../../harness/prerequisites.js";
+
+const FILES = path.join(ROOT, "examples/monitoring");
+const read = (name: string) => readFileSync(path.join(FILES, name), "utf8");
+
+interface Rules {
+  readonly groups: readonly {
+    readonly rules: readonly { readonly alert: string; readonly expr: string }[];
+  }[];
+}
+interface Dashboard {
+  readonly panels: readonly { readonly targets: readonly { readonly expr: string }[] }[];
+}
+const alerts = (parse(read("nornicdb.rules.yml")) as Rules).groups.flatMap(({ rules }) => rules);
+const dashboard = JSON.parse(read("grafana-dashboard.json")) as Dashboard;
+const promtool = (...args: string[]) =>
+  spawnSync("promtool", args, { cwd: FILES, encoding: "utf8" });
+const shown = dashboard.panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
+
+describe("examples/monitoring", () => {
+  const folder = mkdtempSync(path.join(tmpdir(), "nornic-monitoring-"));
+  const nodes: Nornicd[] = [];
+  const silentPeer = createServer((socket) => socket.destroy());
+  let metrics = "";
+
+  /** Starts one node of each mode that has its own metrics. Their peers need not be running. */
+  beforeAll(async () => {
+    await once(silentPeer.listen(0, "127.0.0.1"), "listening");
+    const peer = `127.0.0.1:${(silentPeer.address() as AddressInfo).port}`;
+    const [primary, region] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+    const cluster = (mode: string, address = "", more = {}) => ({
+      NORNICDB_CLUSTER_MODE: mode,
+      NORNICDB_CLUSTER_BIND_ADDR: address,
+      NORNICDB_CLUSTER_NODE_ID: "n1",
+      ...more,
+    });
+    const modes = {
+      alone: {},
+      pair: cluster("ha_standby", primary, {
+        NORNICDB_CLUSTER_HA_ROLE: "primary",
+        NORNICDB_CLUSTER_HA_PEER_ADDR: peer,
+      }),
+      region: cluster("multi_region", region, {
+        NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
+        NORNICDB_CLUSTER_RAFT_PEERS: `n1:${region}`,
+        NORNICDB_CLUSTER_REGION_ID: "eu",
+        NORNICDB_CLUSTER_REMOTE_REGIONS: `us:${peer}`,
+      }),
+    };
+    const started = Object.entries(modes).map(async ([name, environment]) => {
+      const node = await startNornicd({ dataDir: path.join(folder, name), environment });
+      nodes.push(node);
+      return (await httpRequest(`${node.url}/metrics`)).text;
+    });
+    metrics = (await Promise.all(started)).join("\n");
+  });
+  afterAll(async () => {
+    await Promise.all(nodes.map((node) => node.kill("SIGKILL")));
+    silentPeer.close();
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  it("alerts and dashboard query only metrics and labels that a node exports", () => {
+    const names = new Set(
+      [...metrics.matchAll(/^(?:# TYPE )?(nornicdb_\w+)/gm)].map(([, name]) => name),
+    );
+    const labelled = new Set(
+      [...metrics.matchAll(/^(nornicdb_\w+)\{(.+)\} /gm)].flatMap(([, name, labels = ""]) =>
+        [...labels.matchAll(/\w+="[^"]*"/g)].map(([label]) => `${name} ${label}`),
+      ),
+    );
+    for (const expression of [...alerts.map(({ expr }) => expr), ...shown]) {
+      const used = [...expression.matchAll(/(nornicdb_\w+)(?:\{([^}]*)\})?/g)];
+      expect(used.length + Number(expression.startsWith("up{"))).toBeGreaterThan(0);
+      for (const [, name, matchers = ""] of used) {
+        expect([...names], expression).toContain(name);
+        for (const [matcher] of matchers.matchAll(/\b\w+="[^"]*"/g))
+          expect([...labelled], expression).toContain(`${name} ${matcher}`);
+      }
+    }
+  });
+
+  it("the monitoring page documents every alert", () => {
+    const page = readFileSync(path.join(ROOT, "docs/operations/monitoring.md"), "utf8");
+    const told = [...page.matchAll(/^\| `(Nornic\w+)` \|/gm)].map(([, name]) => name);
+    expect(told).toEqual(alerts.map(({ alert }) => alert));
+  });
+
+  it("promtool accepts the rules, and each alert fires in its test", requires("promtool"), () => {
+    const fired = read("nornicdb.rules.test.yml").matchAll(/alertname="(\w+)"/g);
+    expect([...fired].map(([, name]) => name)).toEqual(alerts.map(({ alert }) => alert));
+    for (const args of [
+      ["check", "config", "prometheus.yml"],
+      ["test", "rules", "nornicdb.rules.test.yml"],
+    ]) {
+      const { status, stdout, stderr } = promtool(...args);
+      expect(status, stdout + stderr).toBe(0);
+    }
+  });
+});
