@@ -39,11 +39,11 @@ const processes = (include: string[], exclude: string[] = []) =>
 const ONE_NODE = [
   "docs",
   "limits-page",
-  "monitoring",
-  "nornicctl",
-  "server",
-  "storage-worker",
-  "wiring",
+  "operations/monitoring",
+  "cli/nornicctl",
+  "frontend/server",
+  "storage/storage-worker",
+  "library/wiring",
 ].map((name) => `test/integration/${name}.test.ts`);
 /** The quick lane runs only a sample of the storage contract on worker threads. */
 const QUICK_ONLY = ONE_NODE.filter((file) => !file.includes("storage-worker"));
