@@ -79,6 +79,13 @@ export function addAdminRoutes(app: FastifyInstance, context: HttpContext): void
       ]),
     );
   });
+  addClusterHealthRoute(app, context);
+  addVerifyAndSnapshotRoutes(app, context);
+  addAdminCommandRoutes(app, context);
+  addMetricsRoute(app, context);
+}
+
+function addClusterHealthRoute(app: FastifyInstance, context: HttpContext): void {
   addRoute(app, context, {
     ...READ_ROUTE,
     role: "monitor",
@@ -87,15 +94,12 @@ export function addAdminRoutes(app: FastifyInstance, context: HttpContext): void
     summary: "Health of all members; 503 if one is unhealthy or there is no leader",
     responses: { 200: ANY, 503: ANY },
     handle: async ({ reply }) => {
-      const clusterHealth = await cluster();
+      const clusterHealth = await context.service.clusterHealth();
       const all = members(clusterHealth);
       const healthy = clusterHealth.leaderId !== null && all.every((member) => member.healthy);
       sendJson(reply, healthy ? 200 : 503, { healthy, members: all });
     },
   });
-  addVerifyAndSnapshotRoutes(app, context);
-  addAdminCommandRoutes(app, context);
-  addMetricsRoute(app, context);
 }
 
 function addVerifyAndSnapshotRoutes(app: FastifyInstance, context: HttpContext): void {
