@@ -38,6 +38,7 @@ it("an embedded cluster adds a member as the page says", async () => {
   const joiner = {
     ...first,
     NORNICDB_DATA_DIR: `${first.NORNICDB_DATA_DIR}-d`,
+    NORNICDB_CLUSTER_DATA_DIR: `${first.NORNICDB_CLUSTER_DATA_DIR}-d`,
     NORNICDB_CLUSTER_NODE_ID: "d",
     NORNICDB_CLUSTER_BIND_ADDR: address,
     NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false",
