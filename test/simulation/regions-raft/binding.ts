@@ -5,21 +5,24 @@ import {
 import { RULES, type Rules } from "../../../pkg/replication/raft/index.js";
 import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/rules.js";
 
-/** What lies between the region's core, its raft and its clients, as decisions that can be wrong. */
+/**
+ * The decisions in the glue between the region core, Raft and the clients, so that tests can mutate
+ * them.
+ */
 export interface BindingRules {
-  /** The core leads while the node's raft does. */
+  /** The region core leads only while the Raft node does. */
   leads(raftLeads: boolean, led: boolean): boolean;
-  /** Where the receiver is, by its own word, and not by what any leader of this region has sent. */
+  /** The receiver's position is the one it reports, not the one that was sent to it. */
   position(said: number, sent: number): number;
-  /** When a command that the core asked for is reported: when it is applied. */
+  /** A proposal's outcome is reported once it is applied. */
   reports: "applied" | "proposed";
-  /** What a client asks again has the id that it had. */
+  /** A retry keeps its request id. */
   retryId(id: string, attempt: number): string;
-  /** What is contained of others: what the state says, or what this leader has seen applied. */
+  /** The version vector comes from the replicated state, not from the leader's memory. */
   contains: "state" | "leader";
-  /** What another region sent is a write of this one, too. */
+  /** If true, a remote change wrongly causes a local write. */
   echoes: boolean;
-  /** A write that waits, and whose end is not known, is not acknowledged. */
+  /** A wait with an unknown outcome is not acknowledged. */
   isReached(reached: boolean): boolean;
 }
 

@@ -20,16 +20,19 @@ interface Asked {
   readonly cluster: RegionCluster;
   readonly command: Command;
   readonly id: string;
-  /** It is acknowledged once another region has it. */
+  /** Whether the write waits for a remote acknowledgement. */
   readonly waits: boolean;
   readonly attemptsMax: number;
-  /** null: the state machine refused it; undefined: nobody knows. */
+  /**
+   * Called with null if the state machine refused the command, and undefined if the outcome is
+   * unknown.
+   */
   readonly ended: (value: JsonValue | null | undefined) => void;
 }
 
-/** What clients and operators of all regions ask for, and what they were told. */
+/** The workload of clients and operators in all regions, and the responses that they received. */
 export class Clients {
-  /** Own changes of each region that were said to be in another one, the last of them. */
+  /** Per region, the highest sequence number acknowledged as replicated to another region. */
   readonly reached = new Map<RegionId, number>();
   readonly counted = { acknowledged: 0, asked: 0 };
   writes = 0;
@@ -46,7 +49,7 @@ export class Clients {
     this.#random = random;
   }
 
-  /** One client of the region does something. */
+  /** Issues one random client request. */
   act(cluster: RegionCluster): void {
     if (cluster.isGone) return;
     const kind = this.#random.below(20);
@@ -61,7 +64,7 @@ export class Clients {
     this.#ask({ cluster, command, ended: () => {}, waits: false, attemptsMax: 1_000 });
   }
 
-  /** An operator goes on asking until somebody answers. */
+  /** Sends an admin command, retrying until it gets a response. */
   order(
     cluster: RegionCluster,
     operation: Parameters<typeof encodeRegionOperation>[0],
@@ -121,7 +124,7 @@ export class Clients {
     this.#ask({ cluster, command, ended, waits: false, attemptsMax: ATTEMPTS_MAX });
   }
 
-  /** Values are told apart, so that it can be seen whose is there; some are not, on purpose. */
+  /** Most values are unique, to identify their writer. Some are equal on purpose. */
   #operation({ id: region }: RegionCluster): Operation {
     const random = this.#random;
     const id = random.pick(NODE_IDS);
@@ -144,7 +147,7 @@ export class Clients {
     this.#attempt({ ...asked, id: `client-${this.#lastId}` }, 1);
   }
 
-  /** A client that hears nothing asks somebody again, with the same id. */
+  /** After a timeout, the client retries on any node with the same request id. */
   #attempt(asked: Asked, attempt: number): void {
     const { time, random } = this.link;
     const { cluster, command, ended } = asked;
@@ -190,7 +193,9 @@ export class Clients {
       }
       const others = this.link.clusters.filter((other) => other !== cluster);
       if (!others.some(({ have }) => (have.get(cluster.id) ?? 0) >= seq)) {
-        throw new Violation(`change ${seq} of ${cluster.id} was said to be in another region`);
+        throw new Violation(
+          `change ${seq} of ${cluster.id} was acknowledged before another region had it`,
+        );
       }
       this.reached.set(cluster.id, Math.max(seq, this.reached.get(cluster.id) ?? 0));
       reached();

@@ -17,7 +17,7 @@ interface Told {
   readonly thing: EntityChange;
 }
 
-/** What is wrong once everybody that is left has heard everything; empty: nothing. */
+/** Checks the surviving regions after all changes are delivered. Returns the violations. */
 export function findProblems(
   swarm: RegionSwarm,
   clusters: readonly RegionCluster[],
@@ -58,7 +58,7 @@ function outcomeOf({ machine }: RegionNode): unknown {
   };
 }
 
-/** A region's clock never goes back, whoever leads and whatever the wall clocks do. */
+/** A region's HLC never goes back, despite leader changes and wall clock jumps. */
 function clockProblems(changes: readonly Change[]): string[] {
   const last = new Map<RegionId, Change>();
   const found: string[] = [];
@@ -72,7 +72,7 @@ function clockProblems(changes: readonly Change[]): string[] {
   return found;
 }
 
-/** Writes that nobody knew who wrote there later, and that can neither be seen nor are listed. */
+/** Finds lost writes: not superseded by a later write, not visible and not listed as a conflict. */
 function missing(changes: readonly Change[], node: RegionNode): string[] {
   const byKey = new Map<string, Told[]>();
   for (const change of changes) {
@@ -81,7 +81,7 @@ function missing(changes: readonly Change[], node: RegionNode): string[] {
     }
   }
   const open = node.machine.conflicts();
-  // A value that several wrote is listed once.
+  // A value that several regions wrote is listed once.
   const isListed = (field: string, value: JsonValue | undefined, { change, thing }: Told) =>
     open.some((conflict) => {
       if (conflict.key !== thing.key || conflict.field !== field) return false;
@@ -103,7 +103,7 @@ function missing(changes: readonly Change[], node: RegionNode): string[] {
         found.push(`${nameOf(one)} made ${key} ${one.thing.existence ? "" : "un"}seen in vain`);
       }
       if (image === undefined || !one.thing.existence) continue;
-      for (const { field } of lost) found.push(`${nameOf(one)}: ${key}/${field} is nowhere`);
+      for (const { field } of lost) found.push(`${nameOf(one)}: ${key}/${field} is lost`);
     }
   }
   return found;
@@ -112,11 +112,11 @@ function missing(changes: readonly Change[], node: RegionNode): string[] {
 interface Field {
   readonly field: string;
   readonly value?: JsonValue | undefined;
-  /** What was written later takes its place. */
+  /** Whether a later write supersedes the field. */
   readonly isOver: (later: Told) => boolean;
 }
 
-/** Places of a write that do not show what it put there. */
+/** The fields of a write whose visible value differs from the written one. */
 function fieldsOf({ thing }: Told, image: Image | undefined): readonly Field[] {
   const gone = (later: Told) => !later.thing.existence || later.thing.fresh === true;
   const fields: Field[] = [];

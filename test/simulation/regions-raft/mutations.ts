@@ -1,10 +1,10 @@
 import { join } from "../../../pkg/replication/multi-region/core/vectors.js";
 import { type BindingRules, SIM_RULES, type SimRules } from "./binding.js";
 
-/** One planted bug: the true rules with one decision, or two that belong together, taken wrongly. */
+/** An injected bug: the production rules with one decision, or two related ones, changed. */
 export interface Mutation {
   readonly name: string;
-  /** A seed that shows it, and soon. */
+  /** A seed that detects it quickly. */
   readonly seed: number;
   readonly machine?: Partial<SimRules["machine"]>;
   readonly stream?: Partial<SimRules["stream"]>;
@@ -13,52 +13,52 @@ export interface Mutation {
 
 const always = () => true;
 
-/** Each is a mistake of systems that replicate over regions; the checkers must find every one. */
+/** Typical bugs of multi-region replication. The checkers must detect every one. */
 export const MUTATIONS: readonly Mutation[] = [
   {
-    name: "MR-31 a batch that is dropped when the leader changes: the new one goes on from where the old one had sent",
+    name: "MR-31 a new leader resumes from its predecessor's send position and drops a batch",
     seed: 9,
     machine: { order: (have, seq) => (seq <= have ? "known" : "next") },
     binding: { position: Math.max },
   },
   {
-    name: "MR-10 a gap is accepted, and the sender goes on from where it was",
+    name: "MR-10 a gap is accepted, and the sender resumes from its send position",
     seed: 9,
     machine: { order: (have, seq) => (seq <= have ? "known" : "next") },
     stream: { resumeAt: Math.max },
   },
   {
-    name: "MR-31 the position is not committed with the entry: the leader keeps it, and it is gone with him",
+    name: "MR-31 the position is kept in the leader's memory and lost with it",
     seed: 42,
     binding: { contains: "leader" },
   },
   {
-    name: "MR-34 the position is told before the entry is applied",
+    name: "MR-34 the position is reported before the entry is applied",
     seed: 18,
     stream: { contained: join },
   },
   {
-    name: "MR-34 changes are answered when they are proposed",
+    name: "MR-34 changes are acknowledged when they are proposed",
     seed: 9,
     binding: { reports: "proposed" },
   },
   {
-    name: "MR-30 a leader that is one no more goes on",
+    name: "MR-30 a deposed leader keeps streaming",
     seed: 23,
     binding: { leads: (raftLeads, led) => raftLeads || led },
   },
   {
-    name: "MR-9 an echo: what came from another region is told as a write of one's own (FC-113)",
+    name: "MR-9 a remote change is echoed as a local write (FC-113)",
     seed: 54,
     binding: { echoes: true },
   },
   {
-    name: "MR-36 what is contained is told for ever (FC-113)",
+    name: "MR-36 the version vector is reported endlessly (FC-113)",
     seed: 9,
     stream: { hasAdvanced: always },
   },
   {
-    name: "MR-36 what is contained is never told",
+    name: "MR-36 the version vector is never reported",
     seed: 9,
     stream: { hasAdvanced: () => false },
   },
@@ -68,12 +68,12 @@ export const MUTATIONS: readonly Mutation[] = [
     stream: { isAcknowledged: (seq, acknowledged) => seq <= acknowledged + 1 },
   },
   {
-    name: "MR-38 a wait that nobody knows the end of counts as reached",
+    name: "MR-38 a wait with an unknown outcome counts as acknowledged",
     seed: 23,
     binding: { isReached: always },
   },
   {
-    name: "MR-6 a client that asks again is another client: increments count twice",
+    name: "MR-6 a retry gets a new request id, so increments count twice",
     seed: 23,
     binding: { retryId: (id, attempt) => `${id}-${attempt}` },
   },
@@ -83,27 +83,27 @@ export const MUTATIONS: readonly Mutation[] = [
     machine: { nextReading: (_, ms) => ({ ms, counter: 0 }) },
   },
   {
-    name: "MR-2 a tie that the region does not break (FC-109)",
+    name: "MR-2 timestamp ties are not broken by region (FC-109)",
     seed: 18,
     machine: { compare: (a, b) => a.ms - b.ms },
   },
   {
-    name: "MR-4 a conflict is not listed: a write takes the place of what it did not know",
+    name: "MR-4 a write replaces concurrent versions, hiding the conflict",
     seed: 9,
     machine: { knew: always },
   },
   {
-    name: "MR-4 a write does not take the place of what it knew",
+    name: "MR-4 a write does not replace the versions that it observed",
     seed: 9,
     machine: { knew: () => false },
   },
   {
-    name: "MR-11 a change is taken before what its writer knew",
+    name: "MR-11 a change is applied before its causal dependencies",
     seed: 9,
     machine: { isReady: always },
   },
   {
-    name: "MR-14 a tombstone goes by age alone",
+    name: "MR-14 a tombstone is collected by age alone",
     seed: 9,
     machine: { mayForget: always },
   },

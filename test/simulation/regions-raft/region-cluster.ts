@@ -17,7 +17,7 @@ import type { RegionLink } from "./region-link.js";
 import { RegionNode } from "./region-node.js";
 
 export const START_MS = 1_700_000_000_000;
-/** States are compared, and kept for nodes that start again, every so many entries. */
+/** Interval, in entries, at which states are compared and checkpointed for restarts. */
 const MARK_EVERY = 32;
 
 export type Done = (result: ApplyResult | undefined) => void;
@@ -35,12 +35,12 @@ export class RegionCluster implements Application {
   readonly world: World;
   readonly nodes: readonly RegionNode[];
   readonly random: SeededRandom;
-  /** Every change it made, as it was first told, and what its state contained last. */
+  /** Every change that the region made, in encoded form. */
   readonly told: string[] = [];
   have: VersionVector = new Map();
-  /** Of the wall clock of each of its nodes. */
+  /** The wall clock offset of each node. */
   readonly skewMs = new Map<NodeId, number>();
-  /** Nobody will hear of it again. */
+  /** The region is permanently lost. */
   isGone = false;
   readonly #rules: SimRules;
   readonly #byId = new Map<NodeId, RegionNode>();
@@ -73,7 +73,7 @@ export class RegionCluster implements Application {
     return this.#byId.get(node.id) as RegionNode;
   }
 
-  /** A node to talk to: mostly the leader. */
+  /** Picks a running node, usually the leader. */
   someone(): RegionNode | undefined {
     const up = this.nodes.filter(({ node }) => node.up && node.state.phase !== "starting");
     const leaders = up.filter(({ node }) => node.state.role === "leader");
@@ -86,7 +86,7 @@ export class RegionCluster implements Application {
     return leader?.core.view(leader.state).isLeader === true ? this.#of(leader) : undefined;
   }
 
-  /** A command as the node's process would write it; `done` hears nothing if the process dies. */
+  /** Proposes a command on the node. `done` is never called if the process crashes. */
   propose({ node }: RegionNode, command: Command, id: string, done: Done): void {
     this.#ticket += 1;
     const ticket = this.#ticket;
@@ -103,7 +103,7 @@ export class RegionCluster implements Application {
     this.world.external(node, { kind: "propose", proposals: [{ ticket, payload }] });
   }
 
-  /** The leader hands over to one of the others. */
+  /** Transfers leadership to another node. */
   handOver({ node }: RegionNode): void {
     this.#ticket += 1;
     const ticket = this.#ticket;
@@ -111,7 +111,7 @@ export class RegionCluster implements Application {
     this.world.external(node, { kind: "transfer", ticket, target: null });
   }
 
-  /** On the node's event loop, unless the process dies before. */
+  /** Schedules `run` on the node's event loop. A crash cancels it. */
   soon(one: RegionNode, run: () => void): void {
     this.world.later(one.node, this.random.between(1, 15), run);
   }
@@ -142,7 +142,7 @@ export class RegionCluster implements Application {
   installed(node: SimNode): void {
     const one = this.#of(node);
     const copy = this.#copies.get(node.applied);
-    if (copy === undefined) throw new Violation("a copy of nothing was installed");
+    if (copy === undefined) throw new Violation("a snapshot was installed that was never taken");
     one.machine = copy.copy();
     one.look();
   }
@@ -166,7 +166,7 @@ export class RegionCluster implements Application {
     one.look();
   }
 
-  /** What no node has applied before. */
+  /** Records the result of an entry the first time that any node applies it. */
   #onFirst(machine: MemoryRegion, result: ApplyResult | undefined): void {
     this.#first = machine.applied;
     if (result !== undefined) this.#results.set(this.#first, result);
@@ -208,7 +208,7 @@ export class RegionCluster implements Application {
     done?.(result);
   }
 
-  /** Every node that is up has applied everything, and the leader knows of nothing else. */
+  /** Whether all nodes are up and have applied the leader's whole log. */
   isEven(): boolean {
     const leader = this.leader();
     if (leader === undefined) return false;

@@ -19,14 +19,14 @@ import type { RegionSwarm } from "./swarm.js";
 
 const CALL_MS = 2_500;
 
-/** Everything between regions: calls that are late, lost, doubled or cut off for minutes. */
+/** The network between regions. Calls are delayed, lost, duplicated or partitioned for minutes. */
 export class RegionLink {
   readonly counts = new Map<string, number>();
   readonly clusters: RegionCluster[] = [];
-  /** `from>to` and until when. */
+  /** The end time of each partition, by `from>to`. */
   readonly cuts = new Map<string, number>();
   calm = false;
-  /** Own changes that any leader of a region has sent to another region, the last of them. */
+  /** The last local sequence number that any leader sent, by `from>to`. */
   readonly #sent = new Map<string, number>();
 
   constructor(
@@ -40,7 +40,7 @@ export class RegionLink {
     this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
   }
 
-  /** Frames and commands that other regions are the reason for. */
+  /** The number of cross-region messages and the proposals that they caused. */
   get traffic(): number {
     return (this.counts.get("sent") ?? 0) + (this.counts.get("proposed") ?? 0);
   }
@@ -90,7 +90,7 @@ export class RegionLink {
     }
   }
 
-  /** What was answered, as the sender's region takes it. */
+  /** Applies the `position` rule to a response. */
   #heard(answer: ChangesResponse, from: RegionId, to: RegionId): ChangesResponse {
     if (!("have" in answer)) return answer;
     const sent = this.#sent.get(`${from}>${to}`) ?? 0;

@@ -28,7 +28,7 @@ const SETTLE_TICKS = 10;
 export class RegionNode {
   machine: MemoryRegion;
   state: RegionState;
-  /** To which node of each other region it sends. */
+  /** The index of the target node in each other region. */
   readonly targets = new Map<RegionId, number>();
   readonly #core: RegionCore;
   readonly #inbox: RegionInput[] = [];
@@ -37,10 +37,10 @@ export class RegionNode {
   #busy = false;
   #asking = false;
   #seenAt = -1;
-  /** Applied when raft made it leader; null: it does not lead. */
+  /** The applied index when the node became Raft leader; null on a follower. */
   #leadsFrom: number | null = null;
   #leader: string | null = null;
-  /** What was contained after the last command of another region, by this leader's own count. */
+  /** The version vector in the leader's memory, used only by the `contains` mutation. */
   #remembered: VersionVector = new Map();
   #settleAt = 0;
   #last = 0;
@@ -64,7 +64,7 @@ export class RegionNode {
     return this.region === undefined ? [] : this.machine.conflicts();
   }
 
-  /** The process starts: what is applied is there, what the core had in mind is gone. */
+  /** Starts the process: the applied state survives, the core's state does not. */
   boot(machine: MemoryRegion): void {
     this.machine = machine;
     this.state = this.#core.initial;
@@ -88,7 +88,7 @@ export class RegionNode {
     this.cluster.propose(this, encodeRegionOperation({ op: "settle", settings }), "", () => {});
   }
 
-  /** Raft took a step. */
+  /** Called after every Raft step. */
   watch(): void {
     const { node, rules } = this;
     const leads = node.state.role === "leader" && node.core.view(node.state).isLeader;
@@ -105,7 +105,7 @@ export class RegionNode {
     this.input({ kind: "role", leading: false, leader });
   }
 
-  /** Asks the state machine for its facts, once at a time; they come a little later. */
+  /** Polls the state machine, one poll at a time. The result arrives after a delay. */
   look(): void {
     if (this.#asking || this.machine.applied === this.#seenAt) return;
     this.#asking = true;
@@ -144,7 +144,7 @@ export class RegionNode {
     }
   }
 
-  /** Another region's message; `answer` is called once, or never. */
+  /** Handles another region's request. `answer` is called at most once. */
   request(
     message: Extract<RegionInput, { kind: "request" }>["message"],
     answer: (answer: ChangesResponse) => void,
@@ -154,7 +154,7 @@ export class RegionNode {
     this.input({ kind: "request", call: this.#last, message });
   }
 
-  /** A write of a client is applied here: `done` says whether another region has it. */
+  /** Waits for a remote acknowledgement of a locally applied write. */
   wait(done: (reached: boolean) => void): RequestId {
     this.#last += 1;
     const request = `wait-${this.#last}` as RequestId;

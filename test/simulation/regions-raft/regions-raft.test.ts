@@ -4,16 +4,16 @@ import { findMutation } from "./find-mutations.js";
 import { MUTATIONS } from "./mutations.js";
 import { runSeed } from "./run.js";
 
-/** `SIM_SEED` and `SIM_COUNT` run other seeds, and more of them; 2000 is the full size. */
+/** `SIM_SEED` sets the first seed and `SIM_COUNT` the number of seeds. The full run uses 2000. */
 const first = Number(process.env.SIM_SEED ?? 1);
 const count = runsOf(16);
-/** With `SIM_MUTATIONS=all` every planted bug is searched from seed 1 on, not only where it was seen. */
+/** `SIM_MUTATIONS=all` searches for every injected bug from seed 1, not from its recorded seed. */
 const searchAll = process.env.SIM_MUTATIONS === "all";
 const BATCHES = 4;
 
 describe("regions of simulated raft clusters", () => {
   it.each(partsOf(first, count, BATCHES))(
-    "MR-8 MR-20 MR-31 MR-38 end in the same state, with every write seen or listed: seeds from $from (FC-110, FC-114, FC-115)",
+    "MR-8 MR-20 MR-31 MR-38 converge, with every write visible or listed: seeds from $from (FC-110, FC-114, FC-115)",
     ({ seeds }) => {
       let acknowledged = 0;
       for (const seed of seeds) {
@@ -24,7 +24,7 @@ describe("regions of simulated raft clusters", () => {
     36_000_000,
   );
 
-  it("MR-35 MR-15 the runs contain what they are for", () => {
+  it("MR-35 MR-15 the runs cover every scenario", () => {
     const seen = new Map<string, number>();
     for (const seed of KINDS) {
       for (const [what, times] of runSeed(seed).counts) {
@@ -62,7 +62,7 @@ const WANTED = [
   "region_needs_copy",
 ];
 
-describe("the checkers find planted bugs", () => {
+describe("the checkers detect injected bugs", () => {
   it.each(someOf(MUTATIONS))(
     "$name",
     (mutation) => {

@@ -25,7 +25,7 @@ const HOUR_MS = 3_600_000;
 const SETTLE_MS = 60_000;
 const QUIET_MS = 6_000;
 
-/** First safe, then live and the same everywhere: faults for a while, then none until all is well. */
+/** Checks safety while injecting faults, then liveness and convergence after the faults end. */
 export function runSeed(seed: number, rules: SimRules = SIM_RULES): Report {
   const run = new Run(swarmOf(seed), rules);
   run.chaos();
@@ -94,7 +94,7 @@ class Run {
     while (this.#time.now < end) this.#time.turn();
   }
 
-  /** For seconds or minutes, one way or both. */
+  /** Partitions two regions for seconds or minutes, in one direction or both. */
   #cutRegions(): void {
     const random = this.#random;
     const [from, to] = [random.pick(this.#clusters), random.pick(this.#clusters)];
@@ -151,7 +151,7 @@ class Run {
     cluster.handOver(leader);
   }
 
-  /** The last region is out of reach of the others, for good or until they have given it up. */
+  /** Isolates the last region, permanently or temporarily, and has the others give it up. */
   #doom(): void {
     const doomed = this.#clusters.at(-1) as RegionCluster;
     const others = this.#clusters.filter((other) => other !== doomed);
@@ -176,7 +176,7 @@ class Run {
     }
   }
 
-  /** What was given up comes back if it lacks nothing that is not kept; otherwise it is lost. */
+  /** Readmits the given-up region if it needs no dropped change. Otherwise it is lost. */
   #readmit(): void {
     const doomed = this.#clusters.at(-1) as RegionCluster;
     const others = this.#left.filter((other) => other !== doomed);
@@ -188,7 +188,7 @@ class Run {
         this.#link.count(value === null ? "not readmitted" : "readmitted");
         open -= 1;
         isRefused ||= value === null;
-        // Not before all have answered: a readmission that is applied after it would undo it.
+        // Wait for all responses, since a later readmission would undo the `give_up`.
         if (open > 0 || !isRefused) return;
         doomed.isGone = true;
         for (const { node } of doomed.nodes) doomed.world.crash(node);
@@ -214,7 +214,7 @@ class Run {
         world.boot(node);
       }
     }
-    // What clients and operators asked for before may still be under way.
+    // Earlier client and operator requests may still be in flight.
     this.#until(20_000);
     if (this.swarm.fate === "given_up") {
       this.#readmit();
@@ -225,7 +225,7 @@ class Run {
     this.#until(QUIET_MS);
     const before = this.#link.traffic;
     this.#until(QUIET_MS);
-    if (this.#link.traffic !== before) throw new Violation("it is never quiet between regions");
+    if (this.#link.traffic !== before) throw new Violation("traffic between regions never stops");
     this.#untilSettled();
   }
 
@@ -237,7 +237,7 @@ class Run {
     }
   }
 
-  /** Everybody has everything, everybody knows that, and nothing is kept any more. */
+  /** Whether all changes have been delivered, acknowledged and dropped. */
   #isSettled(): boolean {
     const left = this.#left;
     const known = (id: RegionId) => Math.max(...left.map(({ have }) => have.get(id) ?? 0));
@@ -270,7 +270,9 @@ class Run {
     for (const [region, seq] of this.#clients.reached) {
       const there = Math.min(...left.map(({ have }) => have.get(region) ?? 0));
       if (there < seq) {
-        throw new Violation(`change ${seq} of ${region} was acknowledged as being elsewhere`);
+        throw new Violation(
+          `change ${seq} of ${region} was acknowledged as replicated, but is missing`,
+        );
       }
     }
     this.#judgeCounter();
@@ -278,7 +280,7 @@ class Run {
     if (found.length > 0) throw new Violation(found.join("\n"));
   }
 
-  /** Every increment counts once; of those that nobody answered for, some. */
+  /** Each acknowledged increment counts once, and each with an unknown outcome at most once. */
   #judgeCounter(): void {
     const hits = this.#left[0]?.nodes[0]?.machine.image(`n:${COUNTER}`)?.properties.hits ?? 0;
     const { acknowledged, asked } = this.#clients.counted;
@@ -286,7 +288,7 @@ class Run {
     const isEnough = !isWhole || Number(hits) >= acknowledged;
     if (typeof hits === "number" && hits <= asked && isEnough) return;
     throw new Violation(
-      `the counter is ${canonicalText(hits)}, of ${asked} asked and ${acknowledged} acknowledged`,
+      `the counter is ${canonicalText(hits)}, with ${asked} requested and ${acknowledged} acknowledged`,
     );
   }
 

@@ -18,18 +18,18 @@ const WEIGHT = {
 } as const;
 export type Trouble = keyof typeof WEIGHT;
 
-/** How one region ends in a run: as the others, or the operators gave it up. */
+/** The last region's fate: it survives, is given up temporarily, or is lost. */
 export type Fate = "lives" | "given_up" | "lost";
 
-/** Everything about one run that is not code; derived from its seed. Times in milliseconds. */
+/** The parameters of one run, derived from its seed. Times are in milliseconds. */
 export interface RegionSwarm {
   readonly seed: number;
   readonly regions: number;
   readonly strategy: StrategyName;
-  /** How long everything may fail. */
+  /** Duration of the fault phase. */
   readonly spanMs: number;
   readonly clientGapMsMax: number;
-  /** Of the writes, this many wait for another region. */
+  /** The share of writes that wait for another region. */
   readonly waits: Ratio;
   readonly troubleGapMsMax: number;
   readonly linkGapMsMax: number;
@@ -37,7 +37,6 @@ export interface RegionSwarm {
   readonly linkDelayMsMax: number;
   readonly linkSpike: Ratio;
   readonly troubles: Readonly<Record<Trouble, number>>;
-  /** Of the last region. */
   readonly fate: Fate;
   readonly core: Omit<RegionCoreOptions, "self">;
 }
@@ -102,7 +101,7 @@ function pickTroubles(random: SeededRandom): Record<Trouble, number> {
   return chosen;
 }
 
-/** One region's raft cluster: three voters that stay. */
+/** One region's Raft cluster: three voters and no membership changes. */
 export function raftSwarmOf({ seed }: RegionSwarm, region: number): Swarm {
   const random = seededRandom(`raft-${seed}-${region}`);
   return {

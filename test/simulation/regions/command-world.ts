@@ -34,14 +34,14 @@ export interface CommandOptions {
 
 type Sent = Parameters<typeof encodeRegionOperation>[0];
 
-/** A region as one node, with every change it made. */
+/** A single-node region, with every change that it made. */
 interface Place {
   readonly id: RegionId;
   readonly machine: MemoryRegion;
   readonly entries: Entries;
   readonly told: string[];
   skewMs: number;
-  /** It lacks what is not kept any more, and is not waited for. */
+  /** It needs changes that were dropped, so it is excluded from convergence. */
   isGone: boolean;
 }
 
@@ -54,8 +54,9 @@ const [EU, US, AP, NEW] = ["eu", "us", "ap", "new"].map((name) => parseRegionId(
 ];
 
 /**
- * Regions that do everything by commands, as their leaders would: they write, send in any order,
- * pass on, forget, resolve, give each other up and come back, and a new one begins from a copy.
+ * Simulates regions at the command level. They write, deliver changes in any order, relay, collect
+ * tombstones, resolve conflicts, give up and readmit each other, and seed a new region from a
+ * snapshot.
  */
 export class CommandWorld {
   readonly counts = new Map<string, number>();
@@ -64,7 +65,7 @@ export class CommandWorld {
   readonly #rules: RegionRules;
   readonly #places: Place[] = [];
   readonly #found: string[] = [];
-  /** Steps until the new region is named everywhere, and copied. */
+  /** The configured regions, including a new one once it is announced. */
   #names: readonly RegionId[];
   #nowMs = START_MS;
 
@@ -85,7 +86,7 @@ export class CommandWorld {
     }
   }
 
-  /** @returns what is wrong; empty: nothing */
+  /** @returns the violations found */
   run(): readonly string[] {
     const { steps } = this.#options;
     const admitsAt = this.#random.chance(1, 3) ? this.#random.below(steps) : -1;
@@ -166,13 +167,13 @@ export class CommandWorld {
     return { self, others, strategy: this.#options.strategy, driftMsMax: 10_000 };
   }
 
-  /** Every region names the new one before a copy for it is made. */
+  /** Adds the new region to every region's settings, which must precede its snapshot. */
   #name(): void {
     this.#names = [...this.#names, NEW];
     for (const place of this.#random.shuffle(this.#places)) this.#settle(place);
   }
 
-  /** Of a region that lacks nothing which others do not keep any more. */
+  /** Seeds the new region from one that has every change that the others have dropped. */
   #copy(): void {
     const whole = this.#places.filter((place) =>
       this.#places.every((other) =>
@@ -186,7 +187,7 @@ export class CommandWorld {
     const place = { id: NEW, machine, entries, told: [], skewMs: 0, isGone: false };
     machine.takeAppended(NEW);
     const result = this.#run(place, { op: "adopt", settings: this.#settingsOf(NEW) });
-    if (!result.ok) this.#found.push(`a copy of ${from.id} is no region: ${result.message}`);
+    if (!result.ok) this.#found.push(`adopting a snapshot of ${from.id} failed: ${result.message}`);
     this.#places.push(place);
     this.#count("adopted");
   }
@@ -255,7 +256,7 @@ export class CommandWorld {
     return ok;
   }
 
-  /** As many as there are, from where the receiver is, or a few of them again, or behind a gap. */
+  /** Sends a batch from the receiver's position, or with duplicates, or after a gap. */
   #send(from: Place, to: Place): void {
     if (from === to || this.#isShut(from, to)) return;
     const have = this.#have(to, from.id);
@@ -264,7 +265,7 @@ export class CommandWorld {
     this.#receive(from, to, kept.slice(0, 1 + this.#random.below(12)));
   }
 
-  /** What it has of a third one, which may have been given up by any of them. */
+  /** Relays a third region's changes, even if that region was given up. */
   #passOn(from: Place, to: Place): void {
     const third = this.#random.pick(this.#names);
     if (from === to || third === to.id || third === from.id || this.#isShut(from, to)) return;
@@ -280,12 +281,13 @@ export class CommandWorld {
       return from.machine.changesOf(origin, after, 1_000);
     } catch (error) {
       if (!(error instanceof ReplicationError)) throw error;
-      if (after >= this.#have(to, origin)) this.#found.push(`${origin} keeps too little`);
+      if (after >= this.#have(to, origin))
+        this.#found.push(`${origin} dropped changes that are still needed`);
       return [];
     }
   }
 
-  /** The sender does not tell those that it gave up; the receiver does not listen to them. */
+  /** No messages flow between two regions if either has given up the other. */
   #isShut(from: Place, to: Place): boolean {
     return this.#isLost(from, to) || this.#isLost(to, from) || from.isGone || to.isGone;
   }
@@ -304,7 +306,7 @@ export class CommandWorld {
     this.#count(value.stopped?.outcome ?? "taken");
   }
 
-  /** Who was given up comes back or is gone; then everybody hears everything. */
+  /** Readmits or excludes the given-up regions, then delivers all changes. */
   #end(): void {
     for (const place of this.#options.hasSchema ? this.#places : []) {
       this.#raise(place, 3);
@@ -357,7 +359,8 @@ export class CommandWorld {
       found.push(`regions list different violations:\n${[...listed].join("\n")}`);
     found.push(...violationProblems(outcomeOf(first), first.machine.conflicts()));
     for (const { id, told: texts, isGone } of this.#places) {
-      if (!isGone && (have.get(id) ?? 0) !== texts.length) found.push(`changes of ${id} are away`);
+      if (!isGone && (have.get(id) ?? 0) !== texts.length)
+        found.push(`changes of ${id} are missing`);
     }
     return found;
   }
@@ -376,7 +379,7 @@ function outcomeOf({ machine }: Place): RegionOutcome {
   };
 }
 
-/** Makes the same of the same versions, whatever order they are given in. */
+/** A resolver whose result is independent of the order of versions. */
 export const LARGEST: Resolver = ({ versions }) => {
   const texts = versions.map(({ value }) => JSON.stringify(value)).sort();
   return JSON.parse(texts.at(-1) as string) as JsonValue;

@@ -3,7 +3,7 @@ import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
 import { runsOf, someOf } from "../../support/lane-sampling.js";
 import { type CommandOptions, CommandWorld, LARGEST } from "./command-world.js";
 
-/** Histories of each strategy; 10000 is the full size. */
+/** Histories per strategy. The full run uses 10000. */
 const RUNS = runsOf(60);
 const FROM = Number(process.env.SIM_SEED ?? 0);
 const STEPS = 90;
@@ -16,7 +16,7 @@ function optionsOf(seed: string, more: Partial<CommandOptions>): CommandOptions 
 }
 
 describe.each(STRATEGIES)("%s", (strategy) => {
-  it("MR-8 MR-15 MR-22 regions end alike whatever the order, while some are given up, come back or begin from a copy (FC-115, FC-120)", () => {
+  it("MR-8 MR-15 MR-22 regions converge in any delivery order, across give-up, readmission and adoption (FC-115, FC-120)", () => {
     for (let run = FROM; run < FROM + RUNS; run += 1) {
       const options = optionsOf(`${strategy}/${run}`, { strategy });
       expect(new CommandWorld(options).run(), options.seed).toEqual([]);
@@ -42,7 +42,7 @@ it("MR-26 MR-27 the histories with a schema contain every kind of schema conflic
   expect([...seen]).toEqual(expect.arrayContaining(kinds));
 }, 120_000);
 
-it("MR-15 the histories contain what they are for", () => {
+it("MR-15 the histories cover every scenario", () => {
   const seen = new Map<string, number>();
   for (let run = 0; run < 80; run += 1) {
     const world = new CommandWorld(optionsOf(`kinds/${run}`, {}));
@@ -62,7 +62,7 @@ const PLANTED: readonly (readonly [string, Partial<RegionRules>])[] = [
 ];
 
 it.each(someOf(PLANTED))(
-  "%s is found",
+  "detects: %s",
   (name, rules) => {
     for (let run = 0; run < 500; run += 1) {
       if (new CommandWorld(optionsOf(`${name}/${run}`, { rules })).run().length > 0) return;

@@ -6,7 +6,7 @@ import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
 import { findProblems, unlisted } from "./judge.js";
 import { RegionsWorld, type WorldOptions } from "./regions-world.js";
 
-/** Histories of each strategy, half over two regions, half over three; 10000 is the full size. */
+/** Histories per strategy, half with two regions and half with three. The full run uses 10000. */
 const RUNS = Number(process.env.SIM_COUNT ?? 80);
 const FROM = Number(process.env.SIM_SEED ?? 0);
 const STEPS = 80;
@@ -32,7 +32,7 @@ function ended(options: WorldOptions): RegionsWorld {
 
 describe.each(STRATEGIES)("%s", (name, strategy) => {
   it.each([2, 3])(
-    "MR-8 %i regions end in the same state with the same conflicts, whatever the order (FC-115)",
+    "MR-8 %i regions converge on state and conflicts in any delivery order (FC-115)",
     (regions) => {
       for (let run = FROM; run < FROM + RUNS / 2; run += 1) {
         const seed = `${name}/${regions}/${run}`;
@@ -45,7 +45,7 @@ describe.each(STRATEGIES)("%s", (name, strategy) => {
   );
 });
 
-it("MR-7 whoever writes over a conflict that he knows lists every side of it (FC-119)", () => {
+it("MR-7 a write that closes a conflict lists all its versions (FC-119)", () => {
   for (let run = 0; run < RUNS; run += 1) {
     const seed = `unlisted/${run}`;
     const world = ended({ seed, regions: 3, strategy: "last_write_wins", steps: STEPS });
@@ -80,7 +80,7 @@ function plant(rules: Partial<RegionRules>): Partial<WorldOptions> {
   return { rules };
 }
 
-it.each(PLANTED)("%s is found", (name, planted) => {
+it.each(PLANTED)("detects: %s", (name, planted) => {
   for (let run = 0; run < 500; run += 1) {
     const options = { seed: `${name}/${run}`, regions: 3, strategy: "last_write_wins" } as const;
     if (findProblems(ended({ ...options, steps: STEPS, ...planted })).length > 0) return;
@@ -88,7 +88,7 @@ it.each(PLANTED)("%s is found", (name, planted) => {
   expect.fail("nobody noticed");
 });
 
-it("MR-8 the histories contain what they are for", () => {
+it("MR-8 the histories cover every scenario", () => {
   const seen = new Map<string, number>();
   const count = (what: string, by = 1) => seen.set(what, (seen.get(what) ?? 0) + by);
   for (let run = 0; run < 150; run += 1) {

@@ -8,8 +8,9 @@ import type { Entry } from "../../../pkg/replication/ports/index.js";
 import { openRegionStorage } from "../../../pkg/storage/open-region-storage.js";
 
 /**
- * Logs of regions with indexes, constraints and violations, and what applying them gave. Levels 1
- * and 2 were recorded with commit 12f5ee3. A level never changes, so these files are never rewritten.
+ * Recorded region logs with indexes, constraints and violations, and the results of applying them.
+ * Levels 1 and 2 were recorded with commit 12f5ee3. A level never changes, so these files are never
+ * rewritten.
  */
 interface RecordedLog {
   readonly entries: readonly (Omit<Entry, "payload"> & { readonly payload: string })[];

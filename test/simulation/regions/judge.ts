@@ -5,7 +5,7 @@ import { compareHlc } from "../../../pkg/storage/crdt/stamp.js";
 import { type Expected, Oracle } from "./oracle.js";
 import { DRIFT_MS_MAX, KEYS, outcomeOf, type RegionsWorld } from "./regions-world.js";
 
-/** What is wrong after everybody heard everything; empty: nothing. */
+/** Checks convergence and correctness after all changes are delivered. Returns the violations. */
 export function findProblems(world: RegionsWorld): readonly string[] {
   const observers = [1, 2].map((n) => world.observer(world.random.fork(`order ${n}`)));
   const states = [...world.regions.map(({ state }) => state), ...observers];
@@ -20,7 +20,10 @@ export function findProblems(world: RegionsWorld): readonly string[] {
   return [...found, ...contentProblems(first, world, strategy === "first_write_wins")];
 }
 
-/** A write has a later stamp than all its writer knew, but for stamps of clocks that are far off. */
+/**
+ * A write's timestamp must exceed those of its causal predecessors, unless a clock exceeded the
+ * drift bound.
+ */
 function clockProblems(world: RegionsWorld): string[] {
   const found: string[] = [];
   for (const { change: later } of world.events) {
@@ -29,7 +32,9 @@ function clockProblems(world: RegionsWorld): string[] {
       if (!(isSame ? earlier.seq < later.seq : knows(later, earlier))) continue;
       const isFar = !isSame && earlier.ms > later.ms + DRIFT_MS_MAX;
       if (compareHlc(later, earlier) <= 0 && !(isFar || world.alarms > 0)) {
-        found.push(`${later.origin}:${later.seq} has an earlier stamp than what it knew`);
+        found.push(
+          `${later.origin}:${later.seq} has an earlier timestamp than a causal predecessor`,
+        );
       } else if (isSame && compareHlc(later, earlier) <= 0) {
         found.push(`the clock of ${later.origin} went back at ${later.seq}`);
       }
@@ -59,7 +64,8 @@ function contentProblems(state: RegionState, world: RegionsWorld, firstWins: boo
     const life = oracle.life(key);
     check(`conflict over ${key}`, isListed(key, "life", life.versions), life.disagrees);
     const image = state.image(key);
-    if (key.startsWith("n:")) check(`life of ${key}`, image !== undefined, life.winner === true);
+    if (key.startsWith("n:"))
+      check(`existence of ${key}`, image !== undefined, life.winner === true);
     if (image === undefined) continue;
     for (const label of ["A", "B"]) {
       check(`${label} of ${key}`, image.labels.includes(label), oracle.hasLabel(key, label));
@@ -79,7 +85,7 @@ function contentProblems(state: RegionState, world: RegionsWorld, firstWins: boo
   return found;
 }
 
-/** Conflicts that a command's writer knew and wrote over, and that the command does not list. */
+/** Finds conflicts that a write superseded without listing them as closed. */
 export function unlisted(world: RegionsWorld): readonly string[] {
   const found: string[] = [];
   for (const [at, { change, writes }] of world.events.entries()) {

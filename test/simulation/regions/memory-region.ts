@@ -20,7 +20,7 @@ import { definitionOf, isDefinition } from "../../../pkg/storage/index/definitio
 import { MemoryStore } from "../../../pkg/storage/memory/memory-store.js";
 import { definitionLine } from "./schema-model.js";
 
-/** Everything that a region keeps, in maps. */
+/** An in-memory `RegionStore`. */
 class MemoryRegionStore extends MemoryStore implements RegionStore {
   readonly things = new Map<string, { readonly record: TextRecord; marks: number }>();
   readonly #edgeKeys = new Map<string, Set<string>>();
@@ -87,7 +87,7 @@ class MemoryRegionStore extends MemoryStore implements RegionStore {
     else if (before !== undefined) this.#notes.delete(before.id);
   }
 
-  /** Changes since they were taken last, also of those that are not kept any more. */
+  /** Changes appended since the last `takeAppended`, including those dropped since. */
   appended: ChangeRun[] = [];
 
   appendChanges(run: ChangeRun): void {
@@ -107,7 +107,7 @@ class MemoryRegionStore extends MemoryStore implements RegionStore {
   }
 }
 
-/** One node's state machine, without a disk, for simulations of many runs. */
+/** One node's state machine without a disk, fast enough for many runs. */
 export class MemoryRegion {
   readonly #store = new MemoryRegionStore();
   readonly #options: RegionalOptions;
@@ -120,7 +120,7 @@ export class MemoryRegion {
     this.#engine = new StateEngine(this.#rules, this.#store, 5_000);
   }
 
-  /** Another one that is as this one is now, and goes on by itself. */
+  /** An independent deep copy. */
   copy(): MemoryRegion {
     const { rules, resolver } = this.#options;
     const twin = new MemoryRegion(rules, resolver);
@@ -160,7 +160,7 @@ export class MemoryRegion {
   /** @throws ReplicationError `COMPACTED` */
   changesOf(origin: RegionId, after: number, countMax: number): readonly string[] {
     if (after < (this.region?.floor.get(origin) ?? 0)) {
-      throw new ReplicationError("COMPACTED", `change ${after + 1} is not kept`);
+      throw new ReplicationError("COMPACTED", `change ${after + 1} is no longer retained`);
     }
     const kept = this.#store.changes.get(origin) ?? [];
     return kept
@@ -169,7 +169,7 @@ export class MemoryRegion {
       .map(({ text }) => text);
   }
 
-  /** What was written down of the region's changes since it was asked last. */
+  /** The region's changes appended since the last call. */
   takeAppended(origin: RegionId): readonly string[] {
     const runs = this.#store.appended.filter((run) => run.origin === origin);
     this.#store.appended = [];
@@ -182,19 +182,18 @@ export class MemoryRegion {
     return keys.flatMap((key) => openConflictsOf(key, session));
   }
 
-  /** Indexes and constraints in force. */
+  /** The current indexes and constraints. */
   schema(): readonly string[] {
     return [...this.#store.allIndexes()]
       .map((index) => definitionLine(isDefinition(index) ? definitionOf(index) : index))
       .sort();
   }
 
-  /** What readers see of one thing. */
   image(key: string): Image | undefined {
     return openSession(this.#store, this.region as Region, this.#options).state.image(key);
   }
 
-  /** Key, labels, properties and shape of everything that readers see. */
+  /** The key, labels, properties and shape of every visible entity. */
   graph(): readonly string[] {
     const nodes = [...this.#store.nodes.values()].map(({ id, labels, properties }) =>
       JSON.stringify([`n:${id}`, JSON.parse(labels), JSON.parse(properties), null]),

@@ -2,21 +2,21 @@ import type { JsonValue } from "../../../pkg/base/index.js";
 import { canonicalText } from "../../../pkg/storage/canonical.js";
 import type { Event } from "./regions-world.js";
 
-/** One write to one place, with the command it belongs to. */
+/** One write to one field, with its command. */
 interface Placed {
   readonly event: Event;
-  /** undefined: taken away. */
+  /** undefined for a removal. */
   readonly value: JsonValue | undefined;
 }
 
-/** What must come out for one place, from all commands at once and what their writers knew. */
+/** The expected state of one field, derived from the whole causal history. */
 export interface Expected {
   readonly versions: readonly string[];
   readonly winner: JsonValue | undefined;
   readonly disagrees: boolean;
 }
 
-/** Somebody who wrote `later` knew `earlier`. */
+/** Whether `earlier` happened before `later`. */
 function knew(later: Event, earlier: Event): boolean {
   const [a, b] = [later.change, earlier.change];
   if (a.origin === b.origin) return b.seq < a.seq;
@@ -33,8 +33,8 @@ function isLater(a: Event, b: Event): boolean {
 }
 
 /**
- * The merge said a second time, with nothing in common with the first: for each place it looks at
- * all commands there ever were, and takes those that no later one knew.
+ * An independent reference model of the merge. For each field it scans the whole history and
+ * selects the writes that no other write causally follows.
  */
 export class Oracle {
   readonly #events: readonly Event[];
@@ -69,7 +69,7 @@ export class Oracle {
     return this.#front(writes, this.#begins(key)).some(({ value }) => value === true);
   }
 
-  /** Commands that added to a number there. */
+  /** The commands that incremented the property. */
   increments(key: string, name: string): readonly (readonly [event: Event, by: number])[] {
     return this.#events.flatMap((event) => {
       const write = event.writes.find((candidate) => candidate.key === key);
@@ -78,7 +78,7 @@ export class Oracle {
     });
   }
 
-  /** What the number is: the value that counts, and all that its writer did not know. */
+  /** The winning value plus the increments that its writer had not observed. */
   sum(key: string, name: string): JsonValue | undefined {
     const { winner, versions } = this.property(key, name);
     if (winner !== undefined && typeof winner !== "number") return winner;
@@ -90,7 +90,7 @@ export class Oracle {
     return missing.reduce((sum, [, by]) => sum + by, (winner as number | undefined) ?? 0);
   }
 
-  /** Commands that made the thing anew. */
+  /** The commands that started a new incarnation of the entity. */
   #begins(key: string): readonly Event[] {
     return this.#events.filter(({ change }) =>
       change.entities.some((thing) => thing.key === key && thing.fresh === true),

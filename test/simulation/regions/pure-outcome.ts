@@ -9,7 +9,7 @@ import type { SeededRandom } from "../../support/index.js";
 import { EDGE_IDS, NODE_IDS } from "./random-operations.js";
 import { type Definition, definitionLine, SCHEMA_KEYS } from "./schema-model.js";
 
-/** What readers see, what is in conflict, and which conflicts are over. */
+/** The visible state, with the open and closed conflicts. */
 export interface RegionOutcome {
   readonly graph: readonly string[];
   readonly schema: readonly string[];
@@ -19,9 +19,9 @@ export interface RegionOutcome {
 }
 
 /**
- * By the pure merge of the changes that were told, up to what `upTo` contains: without a store, a
- * log or a graph.
- * @param random - says in which order the regions' changes come; each region's come one by one
+ * Computes the expected outcome with the CRDT alone, from the changes up to the version vector
+ * `upTo`.
+ * @param random - interleaves the regions; each region's changes stay in sequence
  */
 export function pureOutcome(
   told: ReadonlyMap<RegionId, readonly string[]>,

@@ -2,11 +2,11 @@ import type { JsonValue } from "../../../pkg/base/index.js";
 import type { Operation } from "../../../pkg/storage/index.js";
 import type { SeededRandom } from "../../support/index.js";
 
-/** Few things, so that regions write to the same ones. */
+/** A small key space, so that regions write to the same entities. */
 export const NODE_IDS: readonly string[] = ["a", "b"];
 export const EDGE_IDS: readonly string[] = ["e", "f"];
 
-/** What one client asks for. */
+/** The operations of one client command. */
 export function randomOperations(random: SeededRandom): Operation[] {
   return Array.from({ length: random.pick([1, 1, 1, 2, 3]) }, () => randomOperation(random));
 }

@@ -16,14 +16,14 @@ export interface WorldOptions {
   readonly regions: number;
   readonly strategy: Strategy;
   readonly steps: number;
-  /** Conflicts that are over and still listed. */
+  /** Closed conflicts that stay listed. */
   readonly closedMax?: number | undefined;
   readonly rules?: Partial<RegionRules> | undefined;
-  /** Plants a fault of a link: the receiver is told to be further than it is. */
+  /** Injects a link fault that skips a change. */
   readonly dropsBatches?: boolean | undefined;
 }
 
-/** One acknowledged command: what was meant, and what was sent. */
+/** One acknowledged command: its writes and the resulting change. */
 export interface Event {
   readonly change: Change;
   readonly text: string;
@@ -34,7 +34,7 @@ interface Region {
   readonly id: RegionId;
   readonly state: RegionState;
   readonly things: MemoryEntityStore;
-  /** Off the true time; the leader may change to one with another clock. */
+  /** Wall clock offset. It can jump, as it does when the leader changes. */
   skewMs: number;
 }
 
@@ -45,7 +45,7 @@ const PROPERTIES = ["x", "y"];
 const NAMES = ["eu", "us", "ap", "sa"];
 export const DRIFT_MS_MAX = 10_000;
 
-/** Keeps what somebody may see, and nothing of where it is kept or what is waited for. */
+/** The observable state as a canonical string, without replication metadata. */
 export function outcomeOf(state: RegionState): string {
   const images = KEYS.map((key) => [key, state.image(key) ?? null] as const);
   const conflicts = [...state.conflicts()].sort((a, b) => (a.id < b.id ? -1 : 1));
@@ -58,16 +58,19 @@ export const KEYS: readonly string[] = [
   ...EDGES.map((id) => `e:${id}`),
 ];
 
-/** Regions that write, send, forget and have wrong clocks, all by one seed. */
+/**
+ * Seeded simulation of regions that write, exchange changes and collect tombstones under clock
+ * skew.
+ */
 export class RegionsWorld {
   readonly random: SeededRandom;
   readonly regions: readonly Region[];
   readonly events: Event[] = [];
-  /** Things that became smaller because everybody knew what had been taken away. */
+  /** Entities changed by tombstone GC. */
   forgotten = 0;
-  /** Changes that were refused at first, by why. */
+  /** Refused deliveries, by outcome. */
   readonly refused = new Map<string, number>();
-  /** Stamps that were further ahead than is allowed for. */
+  /** Timestamps that exceeded the drift bound. */
   alarms = 0;
   readonly rules: RegionRules;
   readonly options: WorldOptions;
@@ -86,7 +89,7 @@ export class RegionsWorld {
     this.settle();
   }
 
-  /** Everything that was written reaches everybody. */
+  /** Delivers all changes to all regions. */
   settle(): void {
     for (let round = 0; round < 2 * this.events.length + 2; round += 1) {
       let moved = false;
@@ -97,7 +100,7 @@ export class RegionsWorld {
     }
   }
 
-  /** A region that wrote nothing and is given all changes in an order of its own. */
+  /** A read-only region that receives all changes in its own random order. */
   observer(random: SeededRandom): RegionState {
     const self = parseRegionId("zz") as RegionId;
     const names = [...this.regions.map(({ id }) => id), self];
@@ -151,7 +154,7 @@ export class RegionsWorld {
     else region.skewMs = random.pick([0, 0, -700, 900, -3_600_000, 3_600_000]);
   }
 
-  /** Everybody hears everything, and some forget. */
+  /** Delivers all changes and version vectors, then runs tombstone GC in some regions. */
   #calm(): void {
     this.settle();
     for (const to of this.regions) for (const from of this.regions) this.#hear(from, to);
@@ -215,7 +218,7 @@ export class RegionsWorld {
     return [diffImages(key, before, { labels: [], properties: this.#properties(), shape })];
   }
 
-  /** A node goes with the edges that can be seen. */
+  /** Deletes a node and its visible edges. */
   #detach(state: RegionState, id: string): readonly EntityWrite[] {
     const edges = EDGES.map((edge) => `e:${edge}`).filter((key) => {
       const shape = state.image(key)?.shape as { from: string; to: string } | undefined;
@@ -254,7 +257,7 @@ export class RegionsWorld {
     return this.events.filter(({ change }) => change.origin === id);
   }
 
-  /** The sender goes on from where the receiver says it is, or sends something once more. */
+  /** Delivers the receiver's next change, or sometimes a duplicate. */
   #deliver(from: Region, to: Region): boolean {
     const events = this.#eventsOf(from.id);
     const have = to.state.meta.have.get(from.id) ?? 0;

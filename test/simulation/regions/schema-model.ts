@@ -4,7 +4,7 @@ import type { Operation, SchemaDefinition } from "../../../pkg/storage/index.js"
 import type { SeededRandom } from "../../support/index.js";
 import { NODE_IDS } from "./random-operations.js";
 
-/** Beside `NODE_IDS`, so that more than two nodes can share a value. */
+/** Extends `NODE_IDS`, so that more than two nodes can share a value. */
 export const MORE_NODE_IDS: readonly string[] = ["c", "d"];
 const NAMES = ["a", "c2"];
 const INDEX = { label: "A", property: "p" };
@@ -72,7 +72,7 @@ export function expectedViolations(graph: readonly string[], schema: readonly st
 
 export const isViolation = ({ field }: Conflict): boolean => field.startsWith("constraint:");
 
-/** @returns what is wrong with the violations that a region lists */
+/** @returns the mismatch between the listed and the expected violations, if any */
 export function violationProblems(
   { graph, schema }: { readonly graph: readonly string[]; readonly schema: readonly string[] },
   conflicts: readonly Conflict[],

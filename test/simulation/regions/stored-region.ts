@@ -17,14 +17,14 @@ import { definitionLine } from "./schema-model.js";
 
 type Sent = Parameters<typeof encodeRegionOperation>[0];
 
-/** One region as two nodes over one log, which apply it each in their own way. */
+/** One region as two SQLite nodes that apply the same log in different ways. */
 export class StoredRegion {
   readonly #random: SeededRandom;
   readonly #folder = mkdtempSync(join(tmpdir(), "regions-"));
   readonly #entries = new Entries();
   readonly #waiting: Entry[] = [];
   first: SingleThreadRegion;
-  /** Applies several entries at once, starts again, and is made anew from copies of the first. */
+  /** Applies entries in batches, restarts, and is restored from snapshots of the first node. */
   second: SingleThreadRegion;
   skewMs = 0;
   restarts = 0;
@@ -101,7 +101,7 @@ export class StoredRegion {
     if (batch.length > 0) await this.second.applyBatch(batch);
   }
 
-  /** What is wrong with either node by itself, or between them. */
+  /** Checks each node's integrity and compares the two nodes. */
   async problems(): Promise<readonly string[]> {
     await this.catchUp();
     const found: string[] = [];
@@ -111,7 +111,7 @@ export class StoredRegion {
       const counted = await storage.recomputeDigest();
       const kept = await storage.digest();
       if (JSON.stringify(counted.shards) !== JSON.stringify(kept.shards)) {
-        found.push(`the digest of ${this.self} is not that of what is stored`);
+        found.push(`the digest of ${this.self} does not match its stored records`);
       }
     }
     const [here, there] = [this.first, this.second].map((node) => node.conflicts("", 1_000));
@@ -121,12 +121,12 @@ export class StoredRegion {
     const told = await this.#replayed();
     const shown = await this.#shown();
     if (JSON.stringify(told) !== JSON.stringify(shown)) {
-      found.push(`the change stream of ${this.self} tells something else`);
+      found.push(`the change stream of ${this.self} does not match its graph`);
     }
     return found;
   }
 
-  /** What readers see, by key and without versions. */
+  /** The visible records by key, with versions zeroed. */
   async graph(): Promise<ReadonlyMap<string, JsonValue>> {
     return new Map(
       [...(await this.#shown())].map(([key, thing]) => {

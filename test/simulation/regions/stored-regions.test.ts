@@ -25,7 +25,7 @@ class StoredWorld {
   readonly #strategy: StrategyName;
   readonly #hasSchema: boolean;
   readonly regions: StoredRegion[] = [];
-  /** Every change there was, as it was first told. */
+  /** Every change, as its origin encoded it. */
   readonly #told = new Map<RegionId, string[]>();
   relayed = 0;
   conflicts = 0;
@@ -78,7 +78,7 @@ class StoredWorld {
     return region;
   }
 
-  /** Before others have it and it is dropped. */
+  /** Records the region's new changes before they can be dropped. */
   #note(region: StoredRegion): void {
     const told = this.#told.get(region.self) as string[];
     const page = region.first.regions.changes(region.self, told.length, ALL);
@@ -97,7 +97,7 @@ class StoredWorld {
     await to.run({ op: "receive", from: self, upTo, contains, texts }, this.#nowMs);
   }
 
-  /** Passes on what it heard from a third. */
+  /** Relays a third region's changes. */
   async #relay(to: StoredRegion): Promise<void> {
     const others = this.regions.filter((other) => other !== to);
     const [from, third] = this.#random.chance(1, 2) ? others : others.reverse();
@@ -163,7 +163,7 @@ async function outcomeOf(region: StoredRegion): Promise<RegionOutcome> {
 
 const ALL = { countMax: 10_000, charsMax: 10_000_000 };
 
-it("MR-19 MR-20 MR-26 MR-27 stored regions end as the pure merge says, and all their nodes alike", async () => {
+it("MR-19 MR-20 MR-26 MR-27 stored regions match the pure merge, and their nodes are identical", async () => {
   const seen = { relayed: 0, conflicts: 0, violations: 0, restarts: 0 };
   for (let run = FROM; run < FROM + 1.5 * RUNS; run += 1) {
     const strategy = STRATEGIES[run % STRATEGIES.length] as StrategyName;

@@ -4,7 +4,7 @@ import type { Region } from "../../../pkg/storage/crdt/region-record.js";
 import { Entries } from "../../contract/index.js";
 import type { StreamNode } from "./stream-node.js";
 
-/** A command on its way into the log. */
+/** A proposed command that is not committed yet. */
 export interface Pending {
   readonly command: { readonly type: number; readonly data: Uint8Array };
   readonly at: number;
@@ -12,12 +12,12 @@ export interface Pending {
   readonly done: (result: ApplyResult | undefined) => void;
 }
 
-/** One region: one log, two nodes, one of which leads, and what is on its way into the log. */
+/** One region: a log, its pending proposals and two nodes, one of which leads. */
 export class Cluster {
   readonly entries = new Entries();
   readonly log: Entry[] = [];
   readonly pending: Pending[] = [];
-  /** Every change it made, as it was first told. */
+  /** Every change that the region made, in encoded form. */
   readonly told: string[] = [];
   readonly nodes: StreamNode[] = [];
   leader = 0;

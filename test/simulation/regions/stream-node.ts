@@ -22,7 +22,7 @@ export class StreamNode {
   readonly region: RegionId;
   readonly machine: MemoryRegion;
   readonly notes = new Map<string, number>();
-  /** To which node of each other region it sends. */
+  /** The index of the target node in each other region. */
   readonly targets = new Map<RegionId, number>();
   readonly #core: RegionCore;
   readonly #out: (effect: Carried) => void;
@@ -44,7 +44,7 @@ export class StreamNode {
     this.#out = out;
   }
 
-  /** The process starts again: what is applied is there, what the core had in mind is gone. */
+  /** Restarts the process: the applied state survives, the core's state does not. */
   restart(): void {
     this.state = this.#core.initial;
     this.#inbox.length = 0;

@@ -51,7 +51,7 @@ const OPTIONS = {
   keptChangesMax: 0,
 };
 
-/** Regions that stream to each other over bad links, while their leaders change. */
+/** Regions that stream over faulty links while their leaders change. */
 export class StreamWorld {
   readonly #options: StreamOptions;
   readonly #random: SeededRandom;
@@ -95,7 +95,7 @@ export class StreamWorld {
     }
   }
 
-  /** @returns what is wrong; empty: nothing */
+  /** @returns the violations found */
   run(): readonly string[] {
     for (let tick = 0; tick < CHAOS_TICKS && this.found.length === 0; tick += 1) {
       this.#disturb();
@@ -113,7 +113,7 @@ export class StreamWorld {
     for (let last = 0; last < QUIET_TICKS; last += 1) this.#tick();
     const before = this.#traffic();
     for (let quiet = 0; quiet < QUIET_TICKS; quiet += 1) this.#tick();
-    if (this.#traffic() !== before) this.found.push("it is never quiet");
+    if (this.#traffic() !== before) this.found.push("traffic never stops");
     return [...this.found, ...this.#differences()];
   }
 
@@ -176,7 +176,10 @@ export class StreamWorld {
     this.#cuts.set(`${from.id}>${to.id}`, this.#now + this.#random.pick([5, 30, 120]));
   }
 
-  /** What was under way commits or does not; the old leader hears of neither, and of its fall late. */
+  /**
+   * A random prefix of the pending proposals commits. The old leader learns no outcomes, and learns
+   * late that it was deposed.
+   */
   #changeLeader(cluster: Cluster): void {
     const old = cluster.first;
     const keep = this.#random.below(cluster.pending.length + 1);
@@ -310,14 +313,15 @@ export class StreamWorld {
     const isThere = others.some(
       ({ region }) => (region.meta.have.get(wait.cluster.id) ?? 0) >= wait.seq,
     );
-    if (reached && !isThere) this.found.push(`${request} was said to be in another region`);
+    if (reached && !isThere)
+      this.found.push(`${request} was acknowledged before another region had it`);
   }
 
   #traffic(): number {
     return (this.counts.get("sent") ?? 0) + (this.counts.get("proposed") ?? 0);
   }
 
-  /** Everybody has everything, and everybody knows that; nothing is kept any more. */
+  /** Whether all changes have been delivered, acknowledged and dropped. */
   #isSettled(): boolean {
     return this.clusters.every(({ region, nodes, pending, log }) => {
       const isEven = nodes.every(({ machine }) => machine.applied === log.length);
@@ -339,7 +343,7 @@ export class StreamWorld {
         const vectors = [region.meta.have, region.floor].map((vector) =>
           JSON.stringify([...vector]),
         );
-        return `${id} told ${told.length}, has ${vectors.join(", dropped ")}`;
+        return `${id} wrote ${told.length}, has ${vectors.join(", dropped ")}`;
       })
       .join("; ");
   }

@@ -3,14 +3,14 @@ import { join } from "../../../pkg/replication/multi-region/core/vectors.js";
 import { runsOf, someOf } from "../../support/lane-sampling.js";
 import { type StreamOptions, StreamWorld } from "./stream-world.js";
 
-/** Seeds of each strategy and number of regions; 350 is the full size. */
+/** Seeds per strategy and region count. The full run uses 350. */
 const RUNS = runsOf(8);
 const FROM = Number(process.env.SIM_SEED ?? 0);
 const STRATEGIES = ["last_write_wins", "first_write_wins", "manual"] as const;
 
 describe.each(STRATEGIES)("%s", (strategy) => {
   it.each([2, 3])(
-    "MR-31 %i regions have everything, once, through cuts, changes of leaders and clocks that jump (FC-114)",
+    "MR-31 %i regions apply every change once, despite partitions, leader changes and clock jumps (FC-114)",
     (regions) => {
       for (let run = FROM; run < FROM + RUNS; run += 1) {
         const seed = `${strategy}/${regions}/${run}`;
@@ -55,7 +55,7 @@ const PLANTED: readonly (readonly [string, Partial<StreamOptions>])[] = [
 ];
 
 it.each(someOf(PLANTED))(
-  "%s is found",
+  "detects: %s",
   (name, planted) => {
     for (let run = 0; run < 500; run += 1) {
       const options = { seed: `${name}/${run}`, regions: 3, strategy: "last_write_wins" } as const;
@@ -75,7 +75,7 @@ function isFound(options: StreamOptions): boolean {
   }
 }
 
-it("MR-35 the runs contain what they are for", () => {
+it("MR-35 the runs cover every scenario", () => {
   const seen = new Map<string, number>();
   const add = (what: string, by: number) => seen.set(what, (seen.get(what) ?? 0) + by);
   for (let run = 0; run < 20; run += 1) {
