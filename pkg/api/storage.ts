@@ -14,7 +14,10 @@ export {
 export { KEY_REUSED } from "../storage/apply/idempotency-cache.js";
 export { VERSION_GUARDS } from "../storage/apply/version-guards.js";
 export type { ClosedConflict, Conflict, ConflictVersion } from "../storage/crdt/conflict.js";
-export type { ConflictNews, ConflictNotice } from "../storage/crdt/conflict-news.js";
+export type {
+  ConflictNotice,
+  ConflictNotifications as ConflictNews,
+} from "../storage/crdt/conflict-news.js";
 export type { Image, Resolver } from "../storage/crdt/conflict-resolver.js";
 export { REGION_LIMITS } from "../storage/crdt/limits.js";
 export {

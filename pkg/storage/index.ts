@@ -23,7 +23,7 @@ export {
 export { KEY_REUSED } from "./apply/idempotency-cache.js";
 export { VERSION_GUARDS } from "./apply/version-guards.js";
 export type { ClosedConflict, Conflict, ConflictVersion } from "./crdt/conflict.js";
-export type { ConflictNews, ConflictNotice } from "./crdt/conflict-news.js";
+export type { ConflictNotice, ConflictNotifications } from "./crdt/conflict-news.js";
 export type { Image, Resolver } from "./crdt/conflict-resolver.js";
 export { REGION_LIMITS } from "./crdt/limits.js";
 export {

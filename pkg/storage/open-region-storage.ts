@@ -3,7 +3,7 @@ import { ReplicationError } from "../replication/errors.js";
 import type { RegionLog } from "../replication/ports/index.js";
 import { type FileLock, silentLogger } from "../runtime/index.js";
 import type { Conflict } from "./crdt/conflict.js";
-import type { ConflictNews } from "./crdt/conflict-news.js";
+import type { ConflictNotifications } from "./crdt/conflict-news.js";
 import type { Resolver } from "./crdt/conflict-resolver.js";
 import type { RegionalOptions } from "./crdt/open-session.js";
 import type { WriterRegionLog } from "./crdt/region-log.js";
@@ -29,7 +29,7 @@ export interface ConflictReads {
   /** Closed conflicts that are still retained, newest first. */
   endedConflicts(after: string, limit: number): Awaitable<ConflictPage<EndedConflict>>;
   /** Conflict notifications on this node since the file was opened, after a sequence number. */
-  conflictNews(after: number): Awaitable<ConflictNews>;
+  conflictNews(after: number): Awaitable<ConflictNotifications>;
 }
 
 /** The graph of a region in one SQLite file. */
@@ -142,7 +142,7 @@ export class SingleThreadRegion
     return this.latest().endedConflicts(after, limit);
   }
 
-  conflictNews(after: number): ConflictNews {
+  conflictNews(after: number): ConflictNotifications {
     return this.rules.conflictNews(after);
   }
 }
@@ -166,7 +166,7 @@ class WorkerRegion extends WorkerStorage implements RegionStorage {
     return this.scan("endedConflicts", after, limit);
   }
 
-  conflictNews(after: number): Promise<ConflictNews> {
+  conflictNews(after: number): Promise<ConflictNotifications> {
     return this.callWriter("conflictNews", after);
   }
 }

@@ -10,7 +10,7 @@ import type { Dot } from "./version-vector.js";
 export type ConflictNotice = Pick<Conflict, "id" | "key" | "field" | "kind">;
 
 /** Conflicts detected on this node since the file was opened, numbered from 1. */
-export interface ConflictNews {
+export interface ConflictNotifications {
   readonly total: number;
   /** The region's conflict strategy; undefined before bootstrap. */
   readonly strategy: StrategyName | undefined;
@@ -42,7 +42,7 @@ export class ConflictNotificationBuffer {
     }
   }
 
-  since(after: number): Omit<ConflictNews, "strategy"> {
+  since(after: number): Omit<ConflictNotifications, "strategy"> {
     const unreadCount = Math.max(0, this.#total - after);
     return {
       total: this.#total,

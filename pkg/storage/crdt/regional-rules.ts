@@ -17,7 +17,7 @@ import { type IndexRecord, indexId } from "../graph/records.js";
 import { WriteSet } from "../graph/write-set.js";
 import type { DigestSums } from "../integrity/digest-sums.js";
 import { type ClosedEntry, closedName, diffClosed } from "./closed-conflicts.js";
-import { type ConflictNews, ConflictNotificationBuffer } from "./conflict-news.js";
+import { ConflictNotificationBuffer, type ConflictNotifications } from "./conflict-news.js";
 import { REGION_LIMITS } from "./limits.js";
 import { materialize, type Session } from "./materialize.js";
 import { openSession, type RegionalOptions, regionOfNotes } from "./open-session.js";
@@ -94,7 +94,7 @@ export class RegionalRules implements StateRules {
     return this.#unpublishedSchema().length > 0;
   }
 
-  conflictNews(after: number): ConflictNews {
+  conflictNews(after: number): ConflictNotifications {
     return { ...this.#notifications.since(after), strategy: this.#region?.settings.strategy };
   }
 

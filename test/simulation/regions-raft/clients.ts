@@ -12,11 +12,11 @@ import type { RegionSwarm } from "./swarm.js";
 export const COUNTER = "counter";
 const NODE_IDS = ["a", "b"];
 const EDGE_IDS = ["e", "f"];
-const PATIENCE_MS = 3_000;
+const TIMEOUT_MS = 3_000;
 const WAIT_MS = 4_000;
 const ATTEMPTS_MAX = 8;
 
-interface Asked {
+interface ClientRequest {
   readonly cluster: RegionCluster;
   readonly command: Command;
   readonly id: string;
@@ -59,19 +59,19 @@ export class Clients {
     else this.forget(cluster);
   }
 
-  found(cluster: RegionCluster): void {
+  createCounter(cluster: RegionCluster): void {
     const command = encodeOperations([{ op: "put_node", id: COUNTER, labels: [], properties: {} }]);
-    this.#ask({ cluster, command, ended: () => {}, waits: false, attemptsMax: 1_000 });
+    this.#send({ cluster, command, ended: () => {}, waits: false, attemptsMax: 1_000 });
   }
 
   /** Sends an admin command, retrying until it gets a response. */
-  order(
+  admin(
     cluster: RegionCluster,
     operation: Parameters<typeof encodeRegionOperation>[0],
-    ended: Asked["ended"],
+    ended: ClientRequest["ended"],
   ): void {
     const command = encodeRegionOperation(operation);
-    this.#ask({ cluster, command, ended, waits: false, attemptsMax: 1_000 });
+    this.#send({ cluster, command, ended, waits: false, attemptsMax: 1_000 });
   }
 
   forget(cluster: RegionCluster): void {
@@ -81,7 +81,7 @@ export class Clients {
       const forgotten = (value as { readonly forgotten?: number } | null | undefined)?.forgotten;
       if (forgotten !== undefined && forgotten > 0) this.link.count("forgotten");
     };
-    this.#ask({ cluster, command, ended, waits: false, attemptsMax: 1 });
+    this.#send({ cluster, command, ended, waits: false, attemptsMax: 1 });
   }
 
   #write(cluster: RegionCluster): void {
@@ -92,7 +92,7 @@ export class Clients {
     const ended = (value: JsonValue | null | undefined) => {
       if (value !== null && value !== undefined) this.acknowledged += 1;
     };
-    this.#ask({ cluster, command, ended, waits, attemptsMax: ATTEMPTS_MAX });
+    this.#send({ cluster, command, ended, waits, attemptsMax: ATTEMPTS_MAX });
   }
 
   #increment(cluster: RegionCluster): void {
@@ -104,11 +104,11 @@ export class Clients {
       if (value === null) this.counted.asked -= by;
       else if (value !== undefined) this.counted.acknowledged += by;
     };
-    this.#ask({ cluster, command, ended, waits, attemptsMax: ATTEMPTS_MAX });
+    this.#send({ cluster, command, ended, waits, attemptsMax: ATTEMPTS_MAX });
   }
 
   #resolve(cluster: RegionCluster): void {
-    const open = cluster.someone()?.conflicts() ?? [];
+    const open = cluster.pickNode()?.conflicts() ?? [];
     if (open.length === 0) return;
     const { id, losers } = this.#random.pick(open);
     const { origin, seq } = this.#random.pick(losers);
@@ -121,7 +121,7 @@ export class Clients {
     const ended = (value: JsonValue | null | undefined) => {
       if (value !== null && value !== undefined) this.link.count("resolved");
     };
-    this.#ask({ cluster, command, ended, waits: false, attemptsMax: ATTEMPTS_MAX });
+    this.#send({ cluster, command, ended, waits: false, attemptsMax: ATTEMPTS_MAX });
   }
 
   /** Most values are unique, to identify their writer. Some are equal on purpose. */
@@ -142,20 +142,20 @@ export class Clients {
     return { op: "put_edge", id: edge, from, to, type: random.pick(["T", "U"]), properties };
   }
 
-  #ask(asked: Omit<Asked, "id">): void {
+  #send(request: Omit<ClientRequest, "id">): void {
     this.#lastId += 1;
-    this.#attempt({ ...asked, id: `client-${this.#lastId}` }, 1);
+    this.#attempt({ ...request, id: `client-${this.#lastId}` }, 1);
   }
 
   /** After a timeout, the client retries on any node with the same request id. */
-  #attempt(asked: Asked, attempt: number): void {
+  #attempt(request: ClientRequest, attempt: number): void {
     const { time, random } = this.link;
-    const { cluster, command, ended } = asked;
+    const { cluster, command, ended } = request;
     const again = () => {
-      if (cluster.isGone || attempt >= asked.attemptsMax) ended(undefined);
-      else time.after(random.between(100, 1_500), () => this.#attempt(asked, attempt + 1));
+      if (cluster.isGone || attempt >= request.attemptsMax) ended(undefined);
+      else time.after(random.between(100, 1_500), () => this.#attempt(request, attempt + 1));
     };
-    const node = cluster.someone();
+    const node = cluster.pickNode();
     if (node?.region === undefined || cluster.isGone) {
       again();
       return;
@@ -165,30 +165,30 @@ export class Clients {
       if (!isOver) run();
       isOver = true;
     };
-    const unheard = once(again);
-    time.after(PATIENCE_MS + (asked.waits ? WAIT_MS : 0), unheard);
-    const id = this.binding.retryId(asked.id, attempt);
+    const onTimeout = once(again);
+    time.after(TIMEOUT_MS + (request.waits ? WAIT_MS : 0), onTimeout);
+    const id = this.binding.retryId(request.id, attempt);
     cluster.propose(node, command, id, (result) => {
-      if (result === undefined) unheard();
+      if (result === undefined) onTimeout();
       else if (!result.ok) once(() => ended(null))();
-      else if (!asked.waits) once(() => ended(result.value))();
+      else if (!request.waits) once(() => ended(result.value))();
       else
         this.#wait(
           node,
           once(() => ended(result.value)),
-          unheard,
+          onTimeout,
         );
     });
   }
 
-  #wait(node: RegionNode, reached: () => void, unheard: () => void): void {
+  #wait(node: RegionNode, reached: () => void, onTimeout: () => void): void {
     const { cluster } = node;
     const seq = node.region?.meta.have.get(cluster.id) ?? 0;
-    const { incarnation: life } = node.node;
+    const { incarnation } = node.node;
     const request = node.wait((isReached) => {
       this.link.count(isReached ? "reached" : "not reached");
       if (!isReached) {
-        unheard();
+        onTimeout();
         return;
       }
       const others = this.link.clusters.filter((other) => other !== cluster);
@@ -201,7 +201,7 @@ export class Clients {
       reached();
     });
     this.link.time.after(WAIT_MS, () => {
-      if (node.node.incarnation === life && node.node.up) node.forsake(request);
+      if (node.node.incarnation === incarnation && node.node.up) node.cancelWait(request);
     });
   }
 }

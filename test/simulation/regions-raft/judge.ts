@@ -12,9 +12,9 @@ import type { RegionCluster } from "./region-cluster.js";
 import type { RegionNode } from "./region-node.js";
 import type { RegionSwarm } from "./swarm.js";
 
-interface Told {
+interface EntityEvent {
   readonly change: Change;
-  readonly thing: EntityChange;
+  readonly entity: EntityChange;
 }
 
 /** Checks the surviving regions after all changes are delivered. Returns the violations. */
@@ -23,7 +23,7 @@ export function findProblems(
   clusters: readonly RegionCluster[],
 ): readonly string[] {
   const left = clusters.filter(({ isGone }) => !isGone);
-  const told = new Map(clusters.map(({ id, told: texts }) => [id, texts] as const));
+  const told = new Map(clusters.map(({ id, changes: texts }) => [id, texts] as const));
   const [first] = left;
   if (first === undefined) return [];
   const strategy = swarm.strategy === "resolver" ? { resolve: LARGEST } : swarm.strategy;
@@ -39,7 +39,7 @@ export function findProblems(
       break;
     }
   }
-  const changes = clusters.flatMap(({ id, told: texts }) =>
+  const changes = clusters.flatMap(({ id, changes: texts }) =>
     texts.slice(0, first.have.get(id) ?? 0).map((text) => parseChange(JSON.parse(text))),
   );
   found.push(...clockProblems(changes), ...missing(changes, first.nodes[0] as RegionNode));
@@ -74,17 +74,17 @@ function clockProblems(changes: readonly Change[]): string[] {
 
 /** Finds lost writes: not superseded by a later write, not visible and not listed as a conflict. */
 function missing(changes: readonly Change[], node: RegionNode): string[] {
-  const byKey = new Map<string, Told[]>();
+  const byKey = new Map<string, EntityEvent[]>();
   for (const change of changes) {
-    for (const thing of change.entities) {
-      byKey.set(thing.key, [...(byKey.get(thing.key) ?? []), { change, thing }]);
+    for (const entity of change.entities) {
+      byKey.set(entity.key, [...(byKey.get(entity.key) ?? []), { change, entity }]);
     }
   }
   const open = node.machine.conflicts();
   // A value that several regions wrote is listed once.
-  const isListed = (field: string, value: JsonValue | undefined, { change, thing }: Told) =>
+  const isListed = (field: string, value: JsonValue | undefined, { change, entity }: EntityEvent) =>
     open.some((conflict) => {
-      if (conflict.key !== thing.key || conflict.field !== field) return false;
+      if (conflict.key !== entity.key || conflict.field !== field) return false;
       return [conflict.winner, ...conflict.losers].some(({ origin, seq, value: side }) => {
         return (origin === change.origin && seq === change.seq) || isSame(side, value);
       });
@@ -99,10 +99,10 @@ function missing(changes: readonly Change[], node: RegionNode): string[] {
         return !(later.some(isOver) || isListed(field, value, one));
       });
       const isSeen = image !== undefined || hidden.has(key);
-      if (later.length === 0 && one.thing.existence !== isSeen && !isLifeListed(node, key)) {
-        found.push(`${nameOf(one)} made ${key} ${one.thing.existence ? "" : "un"}seen in vain`);
+      if (later.length === 0 && one.entity.existence !== isSeen && !isLifeListed(node, key)) {
+        found.push(`${nameOf(one)} made ${key} ${one.entity.existence ? "" : "un"}seen in vain`);
       }
-      if (image === undefined || !one.thing.existence) continue;
+      if (image === undefined || !one.entity.existence) continue;
       for (const { field } of lost) found.push(`${nameOf(one)}: ${key}/${field} is lost`);
     }
   }
@@ -113,32 +113,33 @@ interface Field {
   readonly field: string;
   readonly value?: JsonValue | undefined;
   /** Whether a later write supersedes the field. */
-  readonly isOver: (later: Told) => boolean;
+  readonly isOver: (later: EntityEvent) => boolean;
 }
 
 /** The fields of a write whose visible value differs from the written one. */
-function fieldsOf({ thing }: Told, image: Image | undefined): readonly Field[] {
-  const gone = (later: Told) => !later.thing.existence || later.thing.fresh === true;
+function fieldsOf({ entity }: EntityEvent, image: Image | undefined): readonly Field[] {
+  const gone = (later: EntityEvent) => !later.entity.existence || later.entity.fresh === true;
   const fields: Field[] = [];
-  for (const { name, value } of thing.properties) {
+  for (const { name, value } of entity.properties) {
     if (isSame(value, image?.properties[name])) continue;
-    const writes = ({ thing: { properties } }: Told) => properties.some((it) => it.name === name);
+    const writes = ({ entity: { properties } }: EntityEvent) =>
+      properties.some((it) => it.name === name);
     fields.push({
       field: `property:${name}`,
       value,
       isOver: (later) => gone(later) || writes(later),
     });
   }
-  if (thing.shape !== undefined && !isSame(thing.shape, image?.shape)) {
+  if (entity.shape !== undefined && !isSame(entity.shape, image?.shape)) {
     fields.push({
       field: "shape",
-      value: thing.shape,
-      isOver: (later) => gone(later) || later.thing.shape !== undefined,
+      value: entity.shape,
+      isOver: (later) => gone(later) || later.entity.shape !== undefined,
     });
   }
-  for (const [label, present] of thing.labels) {
+  for (const [label, present] of entity.labels) {
     if (!present || image?.labels.includes(label) === true) continue;
-    const writes = ({ thing: { labels } }: Told) => labels.some(([name]) => name === label);
+    const writes = ({ entity: { labels } }: EntityEvent) => labels.some(([name]) => name === label);
     fields.push({ field: `label:${label}`, isOver: (later) => gone(later) || writes(later) });
   }
   return fields;
@@ -159,4 +160,4 @@ function knows(later: Change, earlier: Change): boolean {
   return (later.seen.get(earlier.origin) ?? 0) >= earlier.seq;
 }
 
-const nameOf = ({ change }: Told): string => `${change.origin}:${change.seq}`;
+const nameOf = ({ change }: EntityEvent): string => `${change.origin}:${change.seq}`;

@@ -36,7 +36,7 @@ export class RegionCluster implements Application {
   readonly nodes: readonly RegionNode[];
   readonly random: SeededRandom;
   /** Every change that the region made, in encoded form. */
-  readonly told: string[] = [];
+  readonly changes: string[] = [];
   have: VersionVector = new Map();
   /** The wall clock offset of each node. */
   readonly skewMs = new Map<NodeId, number>();
@@ -46,7 +46,7 @@ export class RegionCluster implements Application {
   readonly #byId = new Map<NodeId, RegionNode>();
   readonly #results = new Map<number, ApplyResult>();
   readonly #marks = new Map<number, MemoryRegion>();
-  readonly #copies = new Map<number, MemoryRegion>();
+  readonly #snapshots = new Map<number, MemoryRegion>();
   readonly #open = new Map<number, Done>();
   #first = 0;
   #ticket = 0;
@@ -74,7 +74,7 @@ export class RegionCluster implements Application {
   }
 
   /** Picks a running node, usually the leader. */
-  someone(): RegionNode | undefined {
+  pickNode(): RegionNode | undefined {
     const up = this.nodes.filter(({ node }) => node.up && node.state.phase !== "starting");
     const leaders = up.filter(({ node }) => node.state.role === "leader");
     if (leaders.length > 0 && this.random.chance(4, 5)) return this.random.pick(leaders);
@@ -136,15 +136,15 @@ export class RegionCluster implements Application {
   }
 
   copied(node: SimNode): void {
-    this.#copies.set(node.applied, this.#of(node).machine.copy());
+    this.#snapshots.set(node.applied, this.#of(node).machine.copy());
   }
 
   installed(node: SimNode): void {
     const one = this.#of(node);
-    const copy = this.#copies.get(node.applied);
+    const copy = this.#snapshots.get(node.applied);
     if (copy === undefined) throw new Violation("a snapshot was installed that was never taken");
     one.machine = copy.copy();
-    one.look();
+    one.poll();
   }
 
   applied(node: SimNode): void {
@@ -163,7 +163,7 @@ export class RegionCluster implements Application {
       if (isFirst) this.#onFirst(one.machine, results[0]);
       if (upTo === mark) this.#compare(one.machine);
     }
-    one.look();
+    one.poll();
   }
 
   /** Records the result of an entry the first time that any node applies it. */
@@ -173,7 +173,7 @@ export class RegionCluster implements Application {
     const { region } = machine;
     if (region === undefined) return;
     this.have = region.meta.have;
-    this.told.push(...machine.takeAppended(this.id));
+    this.changes.push(...machine.takeAppended(this.id));
   }
 
   #compare(machine: MemoryRegion): void {
@@ -209,7 +209,7 @@ export class RegionCluster implements Application {
   }
 
   /** Whether all nodes are up and have applied the leader's whole log. */
-  isEven(): boolean {
+  isCaughtUp(): boolean {
     const leader = this.leader();
     if (leader === undefined) return false;
     const { commitIndex, lastIndex } = leader.node.core.view(leader.node.state);

@@ -54,11 +54,11 @@ export class RegionLink {
     },
   ): void {
     const { region, ticket } = effect;
-    const { incarnation: life } = from.node;
+    const { incarnation } = from.node;
     const self = from.cluster.id;
     let isOver = false;
     const end = (input: RegionInput) => {
-      if (isOver || from.node.incarnation !== life) return;
+      if (isOver || from.node.incarnation !== incarnation) return;
       isOver = true;
       from.cluster.world.later(from.node, 0, () => from.input(input));
     };
@@ -81,8 +81,12 @@ export class RegionLink {
             if (this.#isLost(region, self)) return;
             const reply = JSON.stringify(toResponseFrame(answer).payload);
             this.time.after(this.#delay(), () => {
-              const heard = this.#heard(readResponseFrame(JSON.parse(reply)), self, region);
-              end({ kind: "reply", region, ticket, answer: heard });
+              const response = this.#rewriteResponse(
+                readResponseFrame(JSON.parse(reply)),
+                self,
+                region,
+              );
+              end({ kind: "reply", region, ticket, answer: response });
             });
           }),
         );
@@ -91,7 +95,7 @@ export class RegionLink {
   }
 
   /** Applies the `position` rule to a response. */
-  #heard(answer: ChangesResponse, from: RegionId, to: RegionId): ChangesResponse {
+  #rewriteResponse(answer: ChangesResponse, from: RegionId, to: RegionId): ChangesResponse {
     if (!("have" in answer)) return answer;
     const sent = this.#sent.get(`${from}>${to}`) ?? 0;
     const have = new Map(answer.have);

@@ -35,7 +35,7 @@ export class RegionNode {
   readonly #calls = new Map<number, (answer: ChangesResponse) => void>();
   readonly #waits = new Map<RequestId, (reached: boolean) => void>();
   #busy = false;
-  #asking = false;
+  #polling = false;
   #seenAt = -1;
   /** The applied index when the node became Raft leader; null on a follower. */
   #leadsFrom: number | null = null;
@@ -71,18 +71,18 @@ export class RegionNode {
     this.#inbox.length = 0;
     this.#calls.clear();
     this.#waits.clear();
-    this.#asking = false;
+    this.#polling = false;
     this.#seenAt = -1;
     this.#leadsFrom = null;
     this.#leader = null;
-    this.look();
+    this.poll();
   }
 
   tick(): void {
     this.input({ kind: "tick" });
     this.#settleAt -= 1;
-    const isFounder = this.#leadsFrom !== null && this.machine.applied > 0;
-    if (!isFounder || this.region !== undefined || this.#settleAt > 0) return;
+    const canBootstrap = this.#leadsFrom !== null && this.machine.applied > 0;
+    if (!canBootstrap || this.region !== undefined || this.#settleAt > 0) return;
     this.#settleAt = SETTLE_TICKS;
     const { settings } = this.cluster;
     this.cluster.propose(this, encodeRegionOperation({ op: "settle", settings }), "", () => {});
@@ -97,7 +97,7 @@ export class RegionNode {
       this.#leadsFrom = this.machine.applied;
       this.#remembered = new Map();
       this.#seenAt = -1;
-      this.look();
+      this.poll();
     } else if (!now) this.#leadsFrom = null;
     const leader = node.state.leader;
     if (this.#leadsFrom !== null || (!this.state.leading && leader === this.#leader)) return;
@@ -106,13 +106,13 @@ export class RegionNode {
   }
 
   /** Polls the state machine, one poll at a time. The result arrives after a delay. */
-  look(): void {
-    if (this.#asking || this.machine.applied === this.#seenAt) return;
-    this.#asking = true;
+  poll(): void {
+    if (this.#polling || this.machine.applied === this.#seenAt) return;
+    this.#polling = true;
     const at = this.machine.applied;
     const { region } = this;
     this.cluster.soon(this, () => {
-      this.#asking = false;
+      this.#polling = false;
       this.#seenAt = at;
       if (region !== undefined) {
         const { known, lost } = region.meta;
@@ -124,7 +124,7 @@ export class RegionNode {
           this.input({ kind: "role", leading: true, leader: this.node.id });
         }
       }
-      this.look();
+      this.poll();
     });
   }
 
@@ -164,7 +164,7 @@ export class RegionNode {
     return request;
   }
 
-  forsake(request: RequestId): void {
+  cancelWait(request: RequestId): void {
     this.#waits.delete(request);
     this.input({ kind: "forsake", request });
   }

@@ -10,7 +10,7 @@ import { Clients, COUNTER } from "./clients.js";
 import { findProblems } from "./judge.js";
 import { RegionCluster } from "./region-cluster.js";
 import { RegionLink } from "./region-link.js";
-import { type RegionSwarm, raftSwarmOf, swarmOf, type Trouble } from "./swarm.js";
+import { type Fault, type RegionSwarm, raftSwarmOf, swarmOf } from "./swarm.js";
 
 export interface Report {
   readonly seed: number;
@@ -30,7 +30,7 @@ export function runSeed(seed: number, rules: SimRules = SIM_RULES): Report {
   const run = new Run(swarmOf(seed), rules);
   run.chaos();
   run.calm();
-  run.judge();
+  run.check();
   return run.report();
 }
 
@@ -40,7 +40,7 @@ class Run {
   readonly #link: RegionLink;
   readonly #clusters: readonly RegionCluster[];
   readonly #clients: Clients;
-  readonly #weights: readonly Trouble[];
+  readonly #weights: readonly Fault[];
   #isCalm = false;
 
   constructor(
@@ -59,7 +59,7 @@ class Run {
     this.#link.clusters.push(...this.#clusters);
     const random = this.#random.fork("clients");
     this.#clients = new Clients(swarm, this.#link, random, rules.binding);
-    this.#weights = expandByWeight(swarm.troubles);
+    this.#weights = expandByWeight(swarm.faults);
   }
 
   get #left(): readonly RegionCluster[] {
@@ -67,16 +67,16 @@ class Run {
   }
 
   chaos(): void {
-    const { clientGapMsMax, spanMs, troubleGapMsMax, linkGapMsMax } = this.swarm;
+    const { clientGapMsMax, spanMs, faultGapMsMax: troubleGapMsMax, linkGapMsMax } = this.swarm;
     const [first] = this.#clusters;
-    if (first !== undefined) this.#clients.found(first);
+    if (first !== undefined) this.#clients.createCounter(first);
     for (const cluster of this.#clusters) {
       this.#every(20, clientGapMsMax, () => this.#clients.act(cluster));
-      this.#every(troubleGapMsMax / 10, troubleGapMsMax, () => this.#trouble(cluster));
+      this.#every(troubleGapMsMax / 10, troubleGapMsMax, () => this.#injectFault(cluster));
     }
     this.#every(linkGapMsMax / 10, linkGapMsMax, () => this.#cutRegions());
     if (this.swarm.fate !== "lives") {
-      this.#time.after(this.#random.between(spanMs / 4, spanMs), () => this.#doom());
+      this.#time.after(this.#random.between(spanMs / 4, spanMs), () => this.#isolateLastRegion());
     }
     this.#until(spanMs);
   }
@@ -104,25 +104,25 @@ class Run {
     this.#link.count("cut");
   }
 
-  #trouble(cluster: RegionCluster): void {
+  #injectFault(cluster: RegionCluster): void {
     if (this.#weights.length === 0 || cluster.isGone) return;
     const random = this.#random;
     const { world } = cluster;
     const { node } = random.chance(1, 2)
       ? (cluster.leader() ?? random.pick(cluster.nodes))
       : random.pick(cluster.nodes);
-    const trouble = random.pick(this.#weights);
-    this.#link.count(trouble);
+    const fault = random.pick(this.#weights);
+    this.#link.count(fault);
     const end = world.now + random.between(100, 4_000);
-    if (trouble === "crash") world.crash(node);
-    else if (trouble === "restart") for (const one of cluster.nodes) world.boot(one.node);
-    else if (trouble === "cut") this.#isolate(cluster);
-    else if (trouble === "heal") world.cuts.clear();
-    else if (trouble === "pause") node.pausedUntil = end;
-    else if (trouble === "slow_disk") node.slowUntil = end;
-    else if (trouble === "compact") world.compact(node);
-    else if (trouble === "clock") cluster.skewMs.set(node.id, this.#skewMs());
-    else if (trouble === "transfer") this.#transfer(cluster);
+    if (fault === "crash") world.crash(node);
+    else if (fault === "restart") for (const one of cluster.nodes) world.boot(one.node);
+    else if (fault === "cut") this.#isolate(cluster);
+    else if (fault === "heal") world.cuts.clear();
+    else if (fault === "pause") node.pausedUntil = end;
+    else if (fault === "slow_disk") node.slowUntil = end;
+    else if (fault === "compact") world.compact(node);
+    else if (fault === "clock") cluster.skewMs.set(node.id, this.#skewMs());
+    else if (fault === "transfer") this.#transfer(cluster);
     else {
       for (const one of cluster.nodes) {
         one.node.appliedDurable = random.between(one.node.appliedDurable, one.node.applied);
@@ -152,18 +152,18 @@ class Run {
   }
 
   /** Isolates the last region, permanently or temporarily, and has the others give it up. */
-  #doom(): void {
-    const doomed = this.#clusters.at(-1) as RegionCluster;
-    const others = this.#clusters.filter((other) => other !== doomed);
+  #isolateLastRegion(): void {
+    const victim = this.#clusters.at(-1) as RegionCluster;
+    const others = this.#clusters.filter((other) => other !== victim);
     this.#link.count(this.swarm.fate);
     if (this.swarm.fate === "lost") {
-      doomed.isGone = true;
-      for (const { node } of doomed.nodes) doomed.world.crash(node);
+      victim.isGone = true;
+      for (const { node } of victim.nodes) victim.world.crash(node);
     }
     for (const other of others) {
       for (const [from, to] of [
-        [doomed.id, other.id],
-        [other.id, doomed.id],
+        [victim.id, other.id],
+        [other.id, victim.id],
       ] as const) {
         this.#link.cuts.set(
           `${from}>${to}`,
@@ -171,29 +171,29 @@ class Run {
         );
       }
       this.#time.after(this.#random.below(10_000), () => {
-        this.#clients.order(other, { op: "give_up", region: doomed.id }, () => {});
+        this.#clients.admin(other, { op: "give_up", region: victim.id }, () => {});
       });
     }
   }
 
   /** Readmits the given-up region if it needs no dropped change. Otherwise it is lost. */
   #readmit(): void {
-    const doomed = this.#clusters.at(-1) as RegionCluster;
-    const others = this.#left.filter((other) => other !== doomed);
-    const operation = { op: "readmit", region: doomed.id, contains: doomed.have } as const;
+    const victim = this.#clusters.at(-1) as RegionCluster;
+    const others = this.#left.filter((other) => other !== victim);
+    const operation = { op: "readmit", region: victim.id, contains: victim.have } as const;
     let open = others.length;
     let isRefused = false;
     for (const other of others) {
-      this.#clients.order(other, operation, (value) => {
+      this.#clients.admin(other, operation, (value) => {
         this.#link.count(value === null ? "not readmitted" : "readmitted");
         open -= 1;
         isRefused ||= value === null;
         // Wait for all responses, since a later readmission would undo the `give_up`.
         if (open > 0 || !isRefused) return;
-        doomed.isGone = true;
-        for (const { node } of doomed.nodes) doomed.world.crash(node);
+        victim.isGone = true;
+        for (const { node } of victim.nodes) victim.world.crash(node);
         for (const one of this.#left) {
-          this.#clients.order(one, { op: "give_up", region: doomed.id }, () => {});
+          this.#clients.admin(one, { op: "give_up", region: victim.id }, () => {});
         }
       });
     }
@@ -243,9 +243,9 @@ class Run {
     const known = (id: RegionId) => Math.max(...left.map(({ have }) => have.get(id) ?? 0));
     return left.every(
       (cluster) =>
-        cluster.isEven() &&
-        this.#clusters.every(({ id, told, isGone }) => {
-          const last = isGone ? known(id) : told.length;
+        cluster.isCaughtUp() &&
+        this.#clusters.every(({ id, changes, isGone }) => {
+          const last = isGone ? known(id) : changes.length;
           const region = cluster.nodes[0]?.region;
           const isThere = (cluster.have.get(id) ?? 0) === last;
           return isThere && (region?.floor.get(id) ?? 0) === last;
@@ -258,14 +258,14 @@ class Run {
       .map((cluster) => {
         const region = cluster.nodes[0]?.region;
         const vectors = [cluster.have, region?.floor ?? []].map((it) => JSON.stringify([...it]));
-        return `${cluster.id} told ${cluster.told.length}, has ${vectors.join(", dropped ")}, ${
-          cluster.isEven() ? "even" : "uneven"
+        return `${cluster.id} told ${cluster.changes.length}, has ${vectors.join(", dropped ")}, ${
+          cluster.isCaughtUp() ? "even" : "uneven"
         }`;
       })
       .join("; ");
   }
 
-  judge(): void {
+  check(): void {
     const left = this.#left;
     for (const [region, seq] of this.#clients.reached) {
       const there = Math.min(...left.map(({ have }) => have.get(region) ?? 0));
@@ -275,20 +275,20 @@ class Run {
         );
       }
     }
-    this.#judgeCounter();
+    this.#checkCounter();
     const found = findProblems(this.swarm, this.#clusters);
     if (found.length > 0) throw new Violation(found.join("\n"));
   }
 
   /** Each acknowledged increment counts once, and each with an unknown outcome at most once. */
-  #judgeCounter(): void {
+  #checkCounter(): void {
     const hits = this.#left[0]?.nodes[0]?.machine.image(`n:${COUNTER}`)?.properties.hits ?? 0;
-    const { acknowledged, asked } = this.#clients.counted;
+    const { acknowledged, asked: request } = this.#clients.counted;
     const isWhole = this.#left.length === this.#clusters.length;
     const isEnough = !isWhole || Number(hits) >= acknowledged;
-    if (typeof hits === "number" && hits <= asked && isEnough) return;
+    if (typeof hits === "number" && hits <= request && isEnough) return;
     throw new Violation(
-      `the counter is ${canonicalText(hits)}, with ${asked} requested and ${acknowledged} acknowledged`,
+      `the counter is ${canonicalText(hits)}, with ${request} requested and ${acknowledged} acknowledged`,
     );
   }
 

@@ -16,7 +16,7 @@ const WEIGHT = {
   transfer: 8,
   clock: 5,
 } as const;
-export type Trouble = keyof typeof WEIGHT;
+export type Fault = keyof typeof WEIGHT;
 
 /** The last region's fate: it survives, is given up temporarily, or is lost. */
 export type Fate = "lives" | "given_up" | "lost";
@@ -31,12 +31,12 @@ export interface RegionSwarm {
   readonly clientGapMsMax: number;
   /** The share of writes that wait for another region. */
   readonly waits: Ratio;
-  readonly troubleGapMsMax: number;
+  readonly faultGapMsMax: number;
   readonly linkGapMsMax: number;
   readonly linkLoss: Ratio;
   readonly linkDelayMsMax: number;
   readonly linkSpike: Ratio;
-  readonly troubles: Readonly<Record<Trouble, number>>;
+  readonly faults: Readonly<Record<Fault, number>>;
   readonly fate: Fate;
   readonly core: Omit<RegionCoreOptions, "self">;
 }
@@ -57,7 +57,7 @@ export function swarmOf(seed: number): RegionSwarm {
       [1, 3],
       [1, 1],
     ]),
-    troubleGapMsMax: random.pick([1_000, 3_000, 10_000]),
+    faultGapMsMax: random.pick([1_000, 3_000, 10_000]),
     linkGapMsMax: random.pick([2_000, 10_000, 30_000]),
     linkLoss: random.pick<Ratio>([
       [0, 1],
@@ -69,7 +69,7 @@ export function swarmOf(seed: number): RegionSwarm {
       [0, 1],
       [1, 30],
     ]),
-    troubles: pickTroubles(random),
+    faults: pickFaults(random),
     fate: random.pick(["lives", "lives", "lives", "given_up", "lost"] as const),
     core: coreOptionsOf(random),
   };
@@ -93,8 +93,8 @@ function coreOptionsOf(random: SeededRandom): RegionSwarm["core"] {
   };
 }
 
-function pickTroubles(random: SeededRandom): Record<Trouble, number> {
-  const chosen = mixFaults<Trouble>(random, WEIGHT);
+function pickFaults(random: SeededRandom): Record<Fault, number> {
+  const chosen = mixFaults<Fault>(random, WEIGHT);
   if (chosen.crash > 0) chosen.restart ||= 5;
   if (chosen.cut > 0) chosen.heal ||= 5;
   if (chosen.compact > 0) chosen.flush ||= 5;

@@ -35,11 +35,11 @@ export interface CommandOptions {
 type Sent = Parameters<typeof encodeRegionOperation>[0];
 
 /** A single-node region, with every change that it made. */
-interface Place {
+interface SimRegion {
   readonly id: RegionId;
   readonly machine: MemoryRegion;
   readonly entries: Entries;
-  readonly told: string[];
+  readonly changes: string[];
   skewMs: number;
   /** It needs changes that were dropped, so it is excluded from convergence. */
   isGone: boolean;
@@ -58,12 +58,12 @@ const [EU, US, AP, NEW] = ["eu", "us", "ap", "new"].map((name) => parseRegionId(
  * tombstones, resolve conflicts, give up and readmit each other, and seed a new region from a
  * snapshot.
  */
-export class CommandWorld {
+export class CommandSimulation {
   readonly counts = new Map<string, number>();
   readonly #options: CommandOptions;
   readonly #random: SeededRandom;
   readonly #rules: RegionRules;
-  readonly #places: Place[] = [];
+  readonly #regions: SimRegion[] = [];
   readonly #found: string[] = [];
   /** The configured regions, including a new one once it is announced. */
   #names: readonly RegionId[];
@@ -79,10 +79,10 @@ export class CommandWorld {
     ]);
     for (const id of this.#names) {
       const machine = new MemoryRegion(this.#rules, options.resolver);
-      const place = { id, machine, entries: new Entries(), told: [], skewMs: 0, isGone: false };
-      this.#places.push(place);
-      this.#settle(place);
-      if (options.hasSchema) this.#raise(place, 2);
+      const region = { id, machine, entries: new Entries(), told: [], skewMs: 0, isGone: false };
+      this.#regions.push(region);
+      this.#configure(region);
+      if (options.hasSchema) this.#raise(region, 2);
     }
   }
 
@@ -91,8 +91,8 @@ export class CommandWorld {
     const { steps } = this.#options;
     const admitsAt = this.#random.chance(1, 3) ? this.#random.below(steps) : -1;
     for (let step = 0; step < steps; step += 1) {
-      if (step === admitsAt) this.#name();
-      if (step === admitsAt + 5 && admitsAt >= 0) this.#copy();
+      if (step === admitsAt) this.#announceRegion();
+      if (step === admitsAt + 5 && admitsAt >= 0) this.#seedRegion();
       this.#step();
       if (this.#options.hasSchema) this.#schemaStep();
     }
@@ -107,27 +107,27 @@ export class CommandWorld {
   #step(): void {
     const random = this.#random;
     this.#nowMs += random.pick([0, 1, 500]);
-    const place = random.pick(this.#places);
+    const region = random.pick(this.#regions);
     const kind = random.below(40);
-    if (kind < 15) this.#write(place, randomOperations(random));
-    else if (kind < 27) this.#send(random.pick(this.#places), place);
-    else if (kind < 29) this.#passOn(random.pick(this.#places), place);
-    else if (kind < 32) this.#increment(place);
-    else if (kind < 34) this.#resolve(place);
-    else if (kind < 37) this.#forget(place);
-    else if (kind < 38) this.#giveUp(place);
-    else if (kind < 39) this.#readmit(place, random.pick(this.#places));
-    else place.skewMs = random.pick([0, 700, -3_600_000, 3_600_000]);
+    if (kind < 15) this.#write(region, randomOperations(random));
+    else if (kind < 27) this.#send(random.pick(this.#regions), region);
+    else if (kind < 29) this.#relay(random.pick(this.#regions), region);
+    else if (kind < 32) this.#increment(region);
+    else if (kind < 34) this.#resolve(region);
+    else if (kind < 37) this.#collectTombstones(region);
+    else if (kind < 38) this.#giveUp(region);
+    else if (kind < 39) this.#readmit(region, random.pick(this.#regions));
+    else region.skewMs = random.pick([0, 700, -3_600_000, 3_600_000]);
   }
 
   #schemaStep(): void {
-    const place = this.#random.pick(this.#places);
+    const region = this.#random.pick(this.#regions);
     const kind = this.#random.below(12);
-    if (kind < 2) this.#raise(place, 3);
-    else if (kind < 3) this.#run(place, { op: "publish_schema" });
-    else if (kind < 5) this.#writeUnconstrained(place);
-    else this.#writeUnderSchema(place);
-    for (const { id, machine } of this.#places) {
+    if (kind < 2) this.#raise(region, 3);
+    else if (kind < 3) this.#run(region, { op: "publish_schema" });
+    else if (kind < 5) this.#writeUnconstrained(region);
+    else this.#writeUnderSchema(region);
+    for (const { id, machine } of this.#regions) {
       if (machine.level < 3 || machine.hasUnpublishedSchema) continue;
       const conflicts = machine.conflicts();
       for (const { key, kind } of conflicts) this.#count(`${key[0]} ${kind}`);
@@ -137,29 +137,29 @@ export class CommandWorld {
     }
   }
 
-  #raise(place: Place, level: number): void {
-    place.machine.apply([place.entries.level(level)]);
+  #raise(region: SimRegion, level: number): void {
+    region.machine.apply([region.entries.level(level)]);
   }
 
-  #writeUnderSchema(place: Place): void {
-    const { machine } = place;
+  #writeUnderSchema(region: SimRegion): void {
+    const { machine } = region;
     const count = () => expectedViolations(machine.graph(), machine.schema()).length;
     const before = count();
-    this.#write(place, randomSchemaOperations(this.#random));
-    if (count() > before) this.#found.push(`a client of ${place.id} added a violation`);
+    this.#write(region, randomSchemaOperations(this.#random));
+    if (count() > before) this.#found.push(`a client of ${region.id} added a violation`);
   }
 
   /** No constraint names the property, so none may reject the write. */
-  #writeUnconstrained(place: Place): void {
+  #writeUnconstrained(region: SimRegion): void {
     const id = this.#random.pick([...NODE_IDS, ...MORE_NODE_IDS]);
     const properties = { free: this.#random.below(100) };
-    const result = this.#log(place, encodeOperations([{ op: "patch_node", id, properties }]));
-    if (result.ok || result.code === "NOT_FOUND" || place.machine.level < 3) return;
-    this.#found.push(`${place.id} rejects a harmless write: ${result.message}`);
+    const result = this.#log(region, encodeOperations([{ op: "patch_node", id, properties }]));
+    if (result.ok || result.code === "NOT_FOUND" || region.machine.level < 3) return;
+    this.#found.push(`${region.id} rejects a harmless write: ${result.message}`);
   }
 
-  #settle(place: Place): void {
-    this.#run(place, { op: "settle", settings: this.#settingsOf(place.id) });
+  #configure(region: SimRegion): void {
+    this.#run(region, { op: "settle", settings: this.#settingsOf(region.id) });
   }
 
   #settingsOf(self: RegionId) {
@@ -168,62 +168,65 @@ export class CommandWorld {
   }
 
   /** Adds the new region to every region's settings, which must precede its snapshot. */
-  #name(): void {
+  #announceRegion(): void {
     this.#names = [...this.#names, NEW];
-    for (const place of this.#random.shuffle(this.#places)) this.#settle(place);
+    for (const region of this.#random.shuffle(this.#regions)) this.#configure(region);
   }
 
   /** Seeds the new region from one that has every change that the others have dropped. */
-  #copy(): void {
-    const whole = this.#places.filter((place) =>
-      this.#places.every((other) =>
-        includes(this.#regionOf(place).meta.have, this.#regionOf(other).floor),
+  #seedRegion(): void {
+    const whole = this.#regions.filter((region) =>
+      this.#regions.every((other) =>
+        includes(this.#regionOf(region).meta.have, this.#regionOf(other).floor),
       ),
     );
     if (whole.length === 0) return;
     const from = this.#random.pick(whole);
     const machine = from.machine.copy();
     const entries = new Entries(machine.applied);
-    const place = { id: NEW, machine, entries, told: [], skewMs: 0, isGone: false };
+    const region = { id: NEW, machine, entries, told: [], skewMs: 0, isGone: false };
     machine.takeAppended(NEW);
-    const result = this.#run(place, { op: "adopt", settings: this.#settingsOf(NEW) });
+    const result = this.#run(region, { op: "adopt", settings: this.#settingsOf(NEW) });
     if (!result.ok) this.#found.push(`adopting a snapshot of ${from.id} failed: ${result.message}`);
-    this.#places.push(place);
+    this.#regions.push(region);
     this.#count("adopted");
   }
 
-  #regionOf(place: Place): Region {
-    return place.machine.region as Region;
+  #regionOf(region: SimRegion): Region {
+    return region.machine.region as Region;
   }
 
-  #have(place: Place, origin: RegionId): number {
-    return this.#regionOf(place).meta.have.get(origin) ?? 0;
+  #have(region: SimRegion, origin: RegionId): number {
+    return this.#regionOf(region).meta.have.get(origin) ?? 0;
   }
 
-  #log(place: Place, command: { readonly type: number; readonly data: Uint8Array }): ApplyResult {
-    const Timestamp = new Date(this.#nowMs + place.skewMs).toISOString();
-    const [result] = place.machine.apply([place.entries.plain(command, { Timestamp })]);
-    place.told.push(...place.machine.takeAppended(place.id));
+  #log(
+    region: SimRegion,
+    command: { readonly type: number; readonly data: Uint8Array },
+  ): ApplyResult {
+    const Timestamp = new Date(this.#nowMs + region.skewMs).toISOString();
+    const [result] = region.machine.apply([region.entries.plain(command, { Timestamp })]);
+    region.changes.push(...region.machine.takeAppended(region.id));
     return result as ApplyResult;
   }
 
-  #run(place: Place, operation: Sent): ApplyResult {
-    return this.#log(place, encodeRegionOperation(operation));
+  #run(region: SimRegion, operation: Sent): ApplyResult {
+    return this.#log(region, encodeRegionOperation(operation));
   }
 
-  #write(place: Place, operations: readonly Operation[]): void {
-    this.#log(place, encodeOperations(operations));
+  #write(region: SimRegion, operations: readonly Operation[]): void {
+    this.#log(region, encodeOperations(operations));
   }
 
-  #increment(place: Place): void {
+  #increment(region: SimRegion): void {
     const id = this.#random.pick(NODE_IDS);
     const property = this.#random.pick(["n", "n", "p"]);
     const by = this.#random.between(-3, 9);
-    this.#write(place, [{ op: "increment_node", id, property, by }]);
+    this.#write(region, [{ op: "increment_node", id, property, by }]);
   }
 
-  #resolve(place: Place): void {
-    const open = place.machine.conflicts();
+  #resolve(region: SimRegion): void {
+    const open = region.machine.conflicts();
     if (open.length === 0) return;
     const { id, losers } = this.#random.pick(open);
     const { origin, seq } = this.#random.pick(losers);
@@ -232,33 +235,33 @@ export class CommandWorld {
       { keep: "loser", origin, seq } as const,
       { value: 7 },
     ]);
-    if (this.#run(place, { op: "resolve", id, choice }).ok) this.#count("resolved");
+    if (this.#run(region, { op: "resolve", id, choice }).ok) this.#count("resolved");
   }
 
-  #forget(place: Place): void {
-    const result = this.#run(place, { op: "forget", beforeMs: this.#nowMs + 1e9, after: "" });
+  #collectTombstones(region: SimRegion): void {
+    const result = this.#run(region, { op: "forget", beforeMs: this.#nowMs + 1e9, after: "" });
     const value = (result.ok ? result.value : {}) as { readonly forgotten?: number };
     if ((value.forgotten ?? 0) > 0) this.#count("forgotten");
   }
 
-  #giveUp(place: Place): void {
-    const others = this.#places.filter((other) => other !== place);
+  #giveUp(region: SimRegion): void {
+    const others = this.#regions.filter((other) => other !== region);
     if (others.length === 0) return;
-    this.#run(place, { op: "give_up", region: this.#random.pick(others).id });
+    this.#run(region, { op: "give_up", region: this.#random.pick(others).id });
     this.#count("given up");
   }
 
-  #readmit(place: Place, other: Place): boolean {
-    if (!this.#regionOf(place).meta.lost.has(other.id)) return true;
+  #readmit(region: SimRegion, other: SimRegion): boolean {
+    if (!this.#regionOf(region).meta.lost.has(other.id)) return true;
     const contains = this.#regionOf(other).meta.have;
-    const { ok } = this.#run(place, { op: "readmit", region: other.id, contains });
+    const { ok } = this.#run(region, { op: "readmit", region: other.id, contains });
     this.#count(ok ? "readmitted" : "not readmitted");
     return ok;
   }
 
   /** Sends a batch from the receiver's position, or with duplicates, or after a gap. */
-  #send(from: Place, to: Place): void {
-    if (from === to || this.#isShut(from, to)) return;
+  #send(from: SimRegion, to: SimRegion): void {
+    if (from === to || this.#isBlocked(from, to)) return;
     const have = this.#have(to, from.id);
     const shift = this.#random.pick([0, 0, 0, -1, -2, 1]);
     const kept = this.#kept(from, from.id, Math.max(0, have + shift), to);
@@ -266,9 +269,9 @@ export class CommandWorld {
   }
 
   /** Relays a third region's changes, even if that region was given up. */
-  #passOn(from: Place, to: Place): void {
+  #relay(from: SimRegion, to: SimRegion): void {
     const third = this.#random.pick(this.#names);
-    if (from === to || third === to.id || third === from.id || this.#isShut(from, to)) return;
+    if (from === to || third === to.id || third === from.id || this.#isBlocked(from, to)) return;
     const { floor } = this.#regionOf(from);
     const have = this.#have(to, third);
     if (have < (floor.get(third) ?? 0)) return;
@@ -276,7 +279,7 @@ export class CommandWorld {
     this.#count("passed on");
   }
 
-  #kept(from: Place, origin: RegionId, after: number, to: Place): readonly string[] {
+  #kept(from: SimRegion, origin: RegionId, after: number, to: SimRegion): readonly string[] {
     try {
       return from.machine.changesOf(origin, after, 1_000);
     } catch (error) {
@@ -288,15 +291,15 @@ export class CommandWorld {
   }
 
   /** No messages flow between two regions if either has given up the other. */
-  #isShut(from: Place, to: Place): boolean {
+  #isBlocked(from: SimRegion, to: SimRegion): boolean {
     return this.#isLost(from, to) || this.#isLost(to, from) || from.isGone || to.isGone;
   }
 
-  #isLost(by: Place, { id }: Place): boolean {
+  #isLost(by: SimRegion, { id }: SimRegion): boolean {
     return this.#regionOf(by).meta.lost.has(id);
   }
 
-  #receive(from: Place, to: Place, texts: readonly string[]): void {
+  #receive(from: SimRegion, to: SimRegion, texts: readonly string[]): void {
     const contains = this.#regionOf(from).meta.have;
     const upTo = contains.get(from.id) ?? 0;
     const result = this.#run(to, { op: "receive", from: from.id, upTo, contains, texts });
@@ -308,48 +311,48 @@ export class CommandWorld {
 
   /** Readmits or excludes the given-up regions, then delivers all changes. */
   #end(): void {
-    for (const place of this.#options.hasSchema ? this.#places : []) {
-      this.#raise(place, 3);
-      this.#run(place, { op: "publish_schema" });
+    for (const region of this.#options.hasSchema ? this.#regions : []) {
+      this.#raise(region, 3);
+      this.#run(region, { op: "publish_schema" });
     }
-    for (const place of this.#places) {
-      const others = this.#places.filter((other) => other !== place && !other.isGone);
-      if (others.every((other) => this.#readmit(other, place))) continue;
-      place.isGone = true;
+    for (const region of this.#regions) {
+      const others = this.#regions.filter((other) => other !== region && !other.isGone);
+      if (others.every((other) => this.#readmit(other, region))) continue;
+      region.isGone = true;
       this.#count("gone");
     }
-    for (let round = 0; round < 2 * this.#places.length; round += 1) {
-      for (const from of this.#places) for (const to of this.#places) this.#tellAll(from, to);
+    for (let round = 0; round < 2 * this.#regions.length; round += 1) {
+      for (const from of this.#regions) for (const to of this.#regions) this.#sendAll(from, to);
     }
   }
 
-  #tellAll(from: Place, to: Place): void {
+  #sendAll(from: SimRegion, to: SimRegion): void {
     if (from === to || from.isGone || to.isGone) return;
     const own = this.#kept(from, from.id, this.#have(to, from.id), to);
     this.#receive(from, to, own);
-    for (const { id, isGone } of this.#places) {
+    for (const { id, isGone } of this.#regions) {
       if (!isGone || id === to.id || this.#have(from, id) <= this.#have(to, id)) continue;
       this.#receive(from, to, this.#kept(from, id, this.#have(to, id), to));
     }
   }
 
   #differences(): readonly string[] {
-    const left = this.#places.filter(({ isGone }) => !isGone);
+    const left = this.#regions.filter(({ isGone }) => !isGone);
     const [first] = left;
     if (first === undefined) return [];
     const { have } = this.#regionOf(first).meta;
-    const told = new Map(this.#places.map((place) => [place.id, place.told] as const));
+    const changes = new Map(this.#regions.map((region) => [region.id, region.changes] as const));
     const { strategy, resolver } = this.#options;
     const decides = resolver === undefined ? strategy : { resolve: resolver };
     const found: string[] = [];
     for (const order of [1, 2]) {
       const random = this.#random.fork(`order ${order}`);
       const expected = JSON.stringify(
-        pureOutcome(told, have, decides as never, MORE_NODE_IDS, random),
+        pureOutcome(changes, have, decides as never, MORE_NODE_IDS, random),
       );
-      for (const place of left) {
-        const is = JSON.stringify(outcomeOf(place));
-        if (is !== expected) found.push(`${place.id} is\n${is}\nand should be\n${expected}`);
+      for (const region of left) {
+        const is = JSON.stringify(outcomeOf(region));
+        if (is !== expected) found.push(`${region.id} is\n${is}\nand should be\n${expected}`);
       }
     }
     const listed = new Set(
@@ -358,7 +361,7 @@ export class CommandWorld {
     if (listed.size > 1)
       found.push(`regions list different violations:\n${[...listed].join("\n")}`);
     found.push(...violationProblems(outcomeOf(first), first.machine.conflicts()));
-    for (const { id, told: texts, isGone } of this.#places) {
+    for (const { id, changes: texts, isGone } of this.#regions) {
       if (!isGone && (have.get(id) ?? 0) !== texts.length)
         found.push(`changes of ${id} are missing`);
     }
@@ -366,7 +369,7 @@ export class CommandWorld {
   }
 }
 
-function outcomeOf({ machine }: Place): RegionOutcome {
+function outcomeOf({ machine }: SimRegion): RegionOutcome {
   return {
     graph: machine.graph(),
     schema: machine.schema(),

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
 import { runsOf, someOf } from "../../support/lane-sampling.js";
-import { type CommandOptions, CommandWorld, LARGEST } from "./command-world.js";
+import { type CommandOptions, CommandSimulation, LARGEST } from "./command-world.js";
 
 /** Histories per strategy. The full run uses 10000. */
 const RUNS = runsOf(60);
@@ -19,14 +19,14 @@ describe.each(STRATEGIES)("%s", (strategy) => {
   it("MR-8 MR-15 MR-22 regions converge in any delivery order, across give-up, readmission and adoption (FC-115, FC-120)", () => {
     for (let run = FROM; run < FROM + RUNS; run += 1) {
       const options = optionsOf(`${strategy}/${run}`, { strategy });
-      expect(new CommandWorld(options).run(), options.seed).toEqual([]);
+      expect(new CommandSimulation(options).run(), options.seed).toEqual([]);
     }
   }, 36_000_000);
 
   it("MR-26 MR-27 MR-28 MR-29 indexes, constraints and their violations converge, across an upgrade", () => {
     for (let run = FROM; run < FROM + RUNS / 4; run += 1) {
       const options = optionsOf(`schema/${strategy}/${run}`, { strategy, hasSchema: true });
-      expect(new CommandWorld(options).run(), options.seed).toEqual([]);
+      expect(new CommandSimulation(options).run(), options.seed).toEqual([]);
     }
   }, 36_000_000);
 });
@@ -34,9 +34,9 @@ describe.each(STRATEGIES)("%s", (strategy) => {
 it("MR-26 MR-27 the histories with a schema contain every kind of schema conflict", () => {
   const seen = new Set<string>();
   for (let run = 0; run < 20; run += 1) {
-    const world = new CommandWorld(optionsOf(`schema kinds/${run}`, { hasSchema: true }));
-    world.run();
-    for (const what of world.counts.keys()) seen.add(what);
+    const simulation = new CommandSimulation(optionsOf(`schema kinds/${run}`, { hasSchema: true }));
+    simulation.run();
+    for (const what of simulation.counts.keys()) seen.add(what);
   }
   const kinds = ["n unique_violation", "n not_null_violation", "d value", "d update_delete"];
   expect([...seen]).toEqual(expect.arrayContaining(kinds));
@@ -45,27 +45,27 @@ it("MR-26 MR-27 the histories with a schema contain every kind of schema conflic
 it("MR-15 the histories cover every scenario", () => {
   const seen = new Map<string, number>();
   for (let run = 0; run < 80; run += 1) {
-    const world = new CommandWorld(optionsOf(`kinds/${run}`, {}));
-    world.run();
-    for (const [what, times] of world.counts) seen.set(what, (seen.get(what) ?? 0) + times);
+    const simulation = new CommandSimulation(optionsOf(`kinds/${run}`, {}));
+    simulation.run();
+    for (const [what, times] of simulation.counts) seen.set(what, (seen.get(what) ?? 0) + times);
   }
   const kinds = ["adopted", "resolved", "forgotten", "passed on", "gap", "early"];
   const lost = ["given up", "readmitted", "not readmitted", "gone"];
   for (const what of [...kinds, ...lost]) expect(seen.get(what) ?? 0, what).toBeGreaterThan(0);
 }, 120_000);
 
-const PLANTED: readonly (readonly [string, Partial<RegionRules>])[] = [
+const INJECTED_BUGS: readonly (readonly [string, Partial<RegionRules>])[] = [
   ["MR-4 a write that takes the place of what it did not know", { knew: () => true }],
   ["MR-10 a change that is taken twice", { order: () => "next" }],
   ["MR-11 a change that is taken before what its writer knew", { isReady: () => true }],
   ["MR-14 a tombstone that goes while a region has not seen it", { mayForget: () => true }],
 ];
 
-it.each(someOf(PLANTED))(
+it.each(someOf(INJECTED_BUGS))(
   "detects: %s",
   (name, rules) => {
     for (let run = 0; run < 500; run += 1) {
-      if (new CommandWorld(optionsOf(`${name}/${run}`, { rules })).run().length > 0) return;
+      if (new CommandSimulation(optionsOf(`${name}/${run}`, { rules })).run().length > 0) return;
     }
     expect.fail("nobody noticed");
   },

@@ -4,7 +4,7 @@ import { canonicalText } from "../../../pkg/storage/canonical.js";
 import type { Strategy } from "../../../pkg/storage/crdt/conflict-resolver.js";
 import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
 import { findProblems, unlisted } from "./judge.js";
-import { RegionsWorld, type WorldOptions } from "./regions-world.js";
+import { CrdtSimulation, type CrdtSimulationOptions } from "./regions-world.js";
 
 /** Histories per strategy, half with two regions and half with three. The full run uses 10000. */
 const RUNS = Number(process.env.SIM_COUNT ?? 80);
@@ -24,10 +24,10 @@ const STRATEGIES: readonly (readonly [string, Strategy])[] = [
   ["a resolver of the user's", largest],
 ];
 
-function ended(options: WorldOptions): RegionsWorld {
-  const world = new RegionsWorld(options);
-  world.run();
-  return world;
+function ended(options: CrdtSimulationOptions): CrdtSimulation {
+  const simulation = new CrdtSimulation(options);
+  simulation.run();
+  return simulation;
 }
 
 describe.each(STRATEGIES)("%s", (name, strategy) => {
@@ -37,8 +37,8 @@ describe.each(STRATEGIES)("%s", (name, strategy) => {
       for (let run = FROM; run < FROM + RUNS / 2; run += 1) {
         const seed = `${name}/${regions}/${run}`;
         const closedMax = run % 2 === 0 ? 4 : 1_000;
-        const world = ended({ seed, regions, strategy, steps: STEPS, closedMax });
-        expect(findProblems(world), seed).toEqual([]);
+        const simulation = ended({ seed, regions, strategy, steps: STEPS, closedMax });
+        expect(findProblems(simulation), seed).toEqual([]);
       }
     },
     3_600_000,
@@ -48,42 +48,42 @@ describe.each(STRATEGIES)("%s", (name, strategy) => {
 it("MR-7 a write that closes a conflict lists all its versions (FC-119)", () => {
   for (let run = 0; run < RUNS; run += 1) {
     const seed = `unlisted/${run}`;
-    const world = ended({ seed, regions: 3, strategy: "last_write_wins", steps: STEPS });
-    expect(unlisted(world), seed).toEqual([]);
+    const simulation = ended({ seed, regions: 3, strategy: "last_write_wins", steps: STEPS });
+    expect(unlisted(simulation), seed).toEqual([]);
   }
 });
 
-const PLANTED: readonly (readonly [string, Partial<WorldOptions>])[] = [
+const INJECTED_BUGS: readonly (readonly [string, Partial<CrdtSimulationOptions>])[] = [
   [
     "MR-1 a clock that follows the wall clock back",
-    plant({ nextReading: (_, ms) => ({ ms, counter: 0 }) }),
+    inject({ nextReading: (_, ms) => ({ ms, counter: 0 }) }),
   ],
   [
     "MR-2 a tie that the region does not break",
-    plant({ compare: (a, b) => a.ms - b.ms || a.counter - b.counter }),
+    inject({ compare: (a, b) => a.ms - b.ms || a.counter - b.counter }),
   ],
-  ["MR-4 a write that takes the place of what it did not know", plant({ knew: () => true })],
-  ["MR-4 a write that does not take the place of what it knew", plant({ knew: () => false })],
+  ["MR-4 a write that takes the place of what it did not know", inject({ knew: () => true })],
+  ["MR-4 a write that does not take the place of what it knew", inject({ knew: () => false })],
   [
     "MR-10 a batch that is dropped, and a receiver that goes on behind it",
-    { ...plant({ order: (have, seq) => (seq <= have ? "known" : "next") }), dropsBatches: true },
+    { ...inject({ order: (have, seq) => (seq <= have ? "known" : "next") }), dropsBatches: true },
   ],
-  ["MR-10 a change that is taken twice", plant({ order: () => "next" })],
-  ["MR-11 a change that is taken before what its writer knew", plant({ isReady: () => true })],
+  ["MR-10 a change that is taken twice", inject({ order: () => "next" })],
+  ["MR-11 a change that is taken before what its writer knew", inject({ isReady: () => true })],
   [
     "MR-14 a tombstone that is dropped while a region has not seen it",
-    plant({ mayForget: () => true }),
+    inject({ mayForget: () => true }),
   ],
 ];
 
-function plant(rules: Partial<RegionRules>): Partial<WorldOptions> {
+function inject(rules: Partial<RegionRules>): Partial<CrdtSimulationOptions> {
   return { rules };
 }
 
-it.each(PLANTED)("detects: %s", (name, planted) => {
+it.each(INJECTED_BUGS)("detects: %s", (name, injected) => {
   for (let run = 0; run < 500; run += 1) {
     const options = { seed: `${name}/${run}`, regions: 3, strategy: "last_write_wins" } as const;
-    if (findProblems(ended({ ...options, steps: STEPS, ...planted })).length > 0) return;
+    if (findProblems(ended({ ...options, steps: STEPS, ...injected })).length > 0) return;
   }
   expect.fail("nobody noticed");
 });
@@ -92,12 +92,17 @@ it("MR-8 the histories cover every scenario", () => {
   const seen = new Map<string, number>();
   const count = (what: string, by = 1) => seen.set(what, (seen.get(what) ?? 0) + by);
   for (let run = 0; run < 150; run += 1) {
-    const world = ended({ seed: `kinds/${run}`, regions: 3, strategy: "manual", steps: STEPS });
-    count("forgotten", world.forgotten);
-    count("alarm", world.alarms);
-    for (const [why, times] of world.refused) count(why, times);
-    for (const { kind } of world.regions[0]?.state.conflicts() ?? []) count(kind);
-    for (const { change } of world.events) {
+    const simulation = ended({
+      seed: `kinds/${run}`,
+      regions: 3,
+      strategy: "manual",
+      steps: STEPS,
+    });
+    count("forgotten", simulation.collected);
+    count("alarm", simulation.alarms);
+    for (const [why, times] of simulation.refused) count(why, times);
+    for (const { kind } of simulation.regions[0]?.state.conflicts() ?? []) count(kind);
+    for (const { change } of simulation.events) {
       for (const { kind, how } of change.closed) count(`${kind} ${how}`);
       for (const { properties } of change.entities) {
         if (properties.some(({ contains }) => contains !== undefined)) count("number set");

@@ -3,35 +3,35 @@ import { canonicalText } from "../../../pkg/storage/canonical.js";
 import type { RegionState } from "../../../pkg/storage/crdt/region-state.js";
 import { compareHlc } from "../../../pkg/storage/crdt/stamp.js";
 import { type Expected, Oracle } from "./oracle.js";
-import { DRIFT_MS_MAX, KEYS, outcomeOf, type RegionsWorld } from "./regions-world.js";
+import { type CrdtSimulation, DRIFT_MS_MAX, KEYS, outcomeOf } from "./regions-world.js";
 
 /** Checks convergence and correctness after all changes are delivered. Returns the violations. */
-export function findProblems(world: RegionsWorld): readonly string[] {
-  const observers = [1, 2].map((n) => world.observer(world.random.fork(`order ${n}`)));
-  const states = [...world.regions.map(({ state }) => state), ...observers];
+export function findProblems(simulation: CrdtSimulation): readonly string[] {
+  const observers = [1, 2].map((n) => simulation.observer(simulation.random.fork(`order ${n}`)));
+  const states = [...simulation.regions.map(({ state }) => state), ...observers];
   const outcomes = states.map(outcomeOf);
   const found = outcomes.some((outcome) => outcome !== outcomes[0])
     ? [`regions differ:\n${[...new Set(outcomes)].join("\n")}`]
     : [];
-  found.push(...clockProblems(world));
-  const { strategy } = world.options;
+  found.push(...clockProblems(simulation));
+  const { strategy } = simulation.options;
   const [first] = states;
   if (first === undefined || typeof strategy !== "string") return found;
-  return [...found, ...contentProblems(first, world, strategy === "first_write_wins")];
+  return [...found, ...contentProblems(first, simulation, strategy === "first_write_wins")];
 }
 
 /**
  * A write's timestamp must exceed those of its causal predecessors, unless a clock exceeded the
  * drift bound.
  */
-function clockProblems(world: RegionsWorld): string[] {
+function clockProblems(simulation: CrdtSimulation): string[] {
   const found: string[] = [];
-  for (const { change: later } of world.events) {
-    for (const { change: earlier } of world.events) {
+  for (const { change: later } of simulation.events) {
+    for (const { change: earlier } of simulation.events) {
       const isSame = later.origin === earlier.origin;
       if (!(isSame ? earlier.seq < later.seq : knows(later, earlier))) continue;
       const isFar = !isSame && earlier.ms > later.ms + DRIFT_MS_MAX;
-      if (compareHlc(later, earlier) <= 0 && !(isFar || world.alarms > 0)) {
+      if (compareHlc(later, earlier) <= 0 && !(isFar || simulation.alarms > 0)) {
         found.push(
           `${later.origin}:${later.seq} has an earlier timestamp than a causal predecessor`,
         );
@@ -50,8 +50,12 @@ function knows(
   return (later.seen.get(earlier.origin) ?? 0) >= earlier.seq;
 }
 
-function contentProblems(state: RegionState, world: RegionsWorld, firstWins: boolean): string[] {
-  const oracle = new Oracle(world.events, firstWins);
+function contentProblems(
+  state: RegionState,
+  simulation: CrdtSimulation,
+  firstWins: boolean,
+): string[] {
+  const oracle = new Oracle(simulation.events, firstWins);
   const open = new Set(state.conflicts().map(({ id }) => id));
   const found: string[] = [];
   const check = (what: string, is: unknown, expected: unknown) => {
@@ -61,11 +65,11 @@ function contentProblems(state: RegionState, world: RegionsWorld, firstWins: boo
   const isListed = (key: string, field: string, versions: readonly string[]) =>
     open.has(`${key}/${field}/${[...versions].sort().join(",")}`);
   for (const key of KEYS) {
-    const life = oracle.life(key);
-    check(`conflict over ${key}`, isListed(key, "life", life.versions), life.disagrees);
+    const existence = oracle.existence(key);
+    check(`conflict over ${key}`, isListed(key, "life", existence.versions), existence.disagrees);
     const image = state.image(key);
     if (key.startsWith("n:"))
-      check(`existence of ${key}`, image !== undefined, life.winner === true);
+      check(`existence of ${key}`, image !== undefined, existence.winner === true);
     if (image === undefined) continue;
     for (const label of ["A", "B"]) {
       check(`${label} of ${key}`, image.labels.includes(label), oracle.hasLabel(key, label));
@@ -77,7 +81,7 @@ function contentProblems(state: RegionState, world: RegionsWorld, firstWins: boo
       if (!counts) {
         check(where, image.properties[name], winner);
         check(`conflict of ${where}`, isListed(key, `property:${name}`, versions), disagrees);
-      } else if (!oracle.hasSeveralLives(key) && versions.length < 2) {
+      } else if (!oracle.hasSeveralIncarnations(key) && versions.length < 2) {
         check(where, image.properties[name], oracle.sum(key, name));
       }
     }
@@ -86,18 +90,18 @@ function contentProblems(state: RegionState, world: RegionsWorld, firstWins: boo
 }
 
 /** Finds conflicts that a write superseded without listing them as closed. */
-export function unlisted(world: RegionsWorld): readonly string[] {
+export function unlisted(simulation: CrdtSimulation): readonly string[] {
   const found: string[] = [];
-  for (const [at, { change, writes }] of world.events.entries()) {
-    const before = world.events.slice(0, at).filter(({ change: earlier }) => {
+  for (const [at, { change, writes }] of simulation.events.entries()) {
+    const before = simulation.events.slice(0, at).filter(({ change: earlier }) => {
       return earlier.origin === change.origin || knows(change, earlier);
     });
-    const oracle = new Oracle(before, world.options.strategy === "first_write_wins");
+    const oracle = new Oracle(before, simulation.options.strategy === "first_write_wins");
     const listed = new Set(change.closed.map(({ id }) => id));
     for (const { key, properties } of writes) {
-      const life = oracle.life(key);
-      const fields: (readonly [string, Expected])[] = [["life", life]];
-      for (const name of life.winner === true ? (properties?.keys() ?? []) : []) {
+      const existence = oracle.existence(key);
+      const fields: (readonly [string, Expected])[] = [["life", existence]];
+      for (const name of existence.winner === true ? (properties?.keys() ?? []) : []) {
         if (oracle.increments(key, name).length > 0) continue;
         fields.push([`property:${name}`, oracle.property(key, name)]);
       }

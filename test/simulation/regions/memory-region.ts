@@ -22,7 +22,7 @@ import { definitionLine } from "./schema-model.js";
 
 /** An in-memory `RegionStore`. */
 class MemoryRegionStore extends MemoryStore implements RegionStore {
-  readonly things = new Map<string, { readonly record: TextRecord; marks: number }>();
+  readonly entities = new Map<string, { readonly record: TextRecord; marks: number }>();
   readonly #edgeKeys = new Map<string, Set<string>>();
   readonly #notes = new Map<string, TextRecord>();
   readonly changes = new Map<string, { seq: number; text: string }[]>();
@@ -32,7 +32,8 @@ class MemoryRegionStore extends MemoryStore implements RegionStore {
     for (const [id, edge] of other.edges) this.changeEdge(id, undefined, edge);
     for (const [id, index] of other.indexes) this.indexes.set(id, index);
     this.rows = [...other.rows];
-    for (const [key, { record, marks }] of other.things) this.things.set(key, { record, marks });
+    for (const [key, { record, marks }] of other.entities)
+      this.entities.set(key, { record, marks });
     for (const [node, keys] of other.#edgeKeys) this.#edgeKeys.set(node, new Set(keys));
     for (const [id, note] of other.#notes) this.#notes.set(id, note);
     for (const [origin, kept] of other.changes) this.changes.set(origin, [...kept]);
@@ -43,7 +44,7 @@ class MemoryRegionStore extends MemoryStore implements RegionStore {
   }
 
   entity(key: string): TextRecord | undefined {
-    return this.things.get(key)?.record;
+    return this.entities.get(key)?.record;
   }
 
   changeEntity(
@@ -53,8 +54,8 @@ class MemoryRegionStore extends MemoryStore implements RegionStore {
   ): void {
     const { id } = (after ?? before) as TextRecord;
     for (const end of oldEnds) this.#edgeKeys.get(end)?.delete(id);
-    if (after === undefined) this.things.delete(id);
-    else this.things.set(id, { record: after, marks });
+    if (after === undefined) this.entities.delete(id);
+    else this.entities.set(id, { record: after, marks });
     for (const end of newEnds) {
       const keys = this.#edgeKeys.get(end) ?? new Set();
       this.#edgeKeys.set(end, keys.add(id));
@@ -62,7 +63,7 @@ class MemoryRegionStore extends MemoryStore implements RegionStore {
   }
 
   markEntity(key: string, marks: number): void {
-    const found = this.things.get(key);
+    const found = this.entities.get(key);
     if (found !== undefined) found.marks = marks;
   }
 
@@ -71,8 +72,8 @@ class MemoryRegionStore extends MemoryStore implements RegionStore {
   }
 
   markedKeys(marks: number, after: string, limit: number): readonly string[] {
-    return [...this.things]
-      .filter(([key, thing]) => (thing.marks & marks) > 0 && compareUtf8(key, after) > 0)
+    return [...this.entities]
+      .filter(([key, entity]) => (entity.marks & marks) > 0 && compareUtf8(key, after) > 0)
       .map(([key]) => key)
       .sort(compareUtf8)
       .slice(0, limit);

@@ -3,7 +3,7 @@ import { canonicalText } from "../../../pkg/storage/canonical.js";
 import type { Event } from "./regions-world.js";
 
 /** One write to one field, with its command. */
-interface Placed {
+interface FieldWrite {
   readonly event: Event;
   /** undefined for a removal. */
   readonly value: JsonValue | undefined;
@@ -17,7 +17,7 @@ export interface Expected {
 }
 
 /** Whether `earlier` happened before `later`. */
-function knew(later: Event, earlier: Event): boolean {
+function observed(later: Event, earlier: Event): boolean {
   const [a, b] = [later.change, earlier.change];
   if (a.origin === b.origin) return b.seq < a.seq;
   return (a.seen.get(b.origin) ?? 0) >= b.seq;
@@ -45,7 +45,7 @@ export class Oracle {
     this.#firstWins = firstWins;
   }
 
-  life(key: string): Expected {
+  existence(key: string): Expected {
     return this.#decide(
       this.#writes(key, (write) => [write.existence]),
       [],
@@ -54,11 +54,11 @@ export class Oracle {
 
   property(key: string, name: string): Expected {
     const writes = this.#events.flatMap((event) => {
-      const sent = event.change.entities.find((thing) => thing.key === key);
+      const sent = event.change.entities.find((entity) => entity.key === key);
       const hit = sent?.properties.find((property) => property.name === name);
       return hit === undefined ? [] : [{ event, value: hit.value }];
     });
-    return this.#decide(writes, this.#begins(key));
+    return this.#decide(writes, this.#incarnations(key));
   }
 
   hasLabel(key: string, label: string): boolean {
@@ -66,7 +66,7 @@ export class Oracle {
       const present = labels?.get(label);
       return present === undefined ? [] : [present];
     });
-    return this.#front(writes, this.#begins(key)).some(({ value }) => value === true);
+    return this.#frontier(writes, this.#incarnations(key)).some(({ value }) => value === true);
   }
 
   /** The commands that incremented the property. */
@@ -84,27 +84,27 @@ export class Oracle {
     if (winner !== undefined && typeof winner !== "number") return winner;
     const counting = this.#events.find((event) => nameOf(event) === versions[0]);
     const missing = this.increments(key, name).filter(
-      ([event]) => counting === undefined || !(event === counting || knew(counting, event)),
+      ([event]) => counting === undefined || !(event === counting || observed(counting, event)),
     );
     if (missing.length === 0) return winner;
     return missing.reduce((sum, [, by]) => sum + by, (winner as number | undefined) ?? 0);
   }
 
   /** The commands that started a new incarnation of the entity. */
-  #begins(key: string): readonly Event[] {
+  #incarnations(key: string): readonly Event[] {
     return this.#events.filter(({ change }) =>
-      change.entities.some((thing) => thing.key === key && thing.fresh === true),
+      change.entities.some((entity) => entity.key === key && entity.fresh === true),
     );
   }
 
-  hasSeveralLives(key: string): boolean {
-    return this.#begins(key).length > 1;
+  hasSeveralIncarnations(key: string): boolean {
+    return this.#incarnations(key).length > 1;
   }
 
   #writes(
     key: string,
     read: (write: Event["writes"][number]) => readonly (JsonValue | undefined)[],
-  ): readonly Placed[] {
+  ): readonly FieldWrite[] {
     return this.#events.flatMap((event) =>
       event.writes
         .filter((write) => write.key === key)
@@ -112,16 +112,16 @@ export class Oracle {
     );
   }
 
-  #front(writes: readonly Placed[], begins: readonly Event[]): readonly Placed[] {
+  #frontier(writes: readonly FieldWrite[], begins: readonly Event[]): readonly FieldWrite[] {
     return writes.filter(
       ({ event }) =>
-        !writes.some((other) => knew(other.event, event)) &&
-        !begins.some((begin) => begin !== event && knew(begin, event)),
+        !writes.some((other) => observed(other.event, event)) &&
+        !begins.some((begin) => begin !== event && observed(begin, event)),
     );
   }
 
-  #decide(writes: readonly Placed[], begins: readonly Event[]): Expected {
-    const front = [...this.#front(writes, begins)].sort((a, b) =>
+  #decide(writes: readonly FieldWrite[], begins: readonly Event[]): Expected {
+    const front = [...this.#frontier(writes, begins)].sort((a, b) =>
       isLater(a.event, b.event) !== this.#firstWins ? -1 : 1,
     );
     const texts = new Set(

@@ -24,14 +24,14 @@ export interface RegionOutcome {
  * @param random - interleaves the regions; each region's changes stay in sequence
  */
 export function pureOutcome(
-  told: ReadonlyMap<RegionId, readonly string[]>,
+  changes: ReadonlyMap<RegionId, readonly string[]>,
   upTo: ReadonlyMap<RegionId, number>,
   strategy: Strategy,
   moreNodes: readonly string[] = [],
   random?: SeededRandom,
 ): RegionOutcome {
   const self = parseRegionId("zz") as RegionId;
-  const others = [...told.keys()];
+  const others = [...changes.keys()];
   const bounds = { driftMsMax: 10_000, closedConflictsMax: 1_000 };
   const state = new RegionState(
     { self, others, strategy, ...bounds },
@@ -40,7 +40,7 @@ export function pureOutcome(
   );
   for (let moved = true; moved; ) {
     moved = false;
-    for (const [region, texts] of random?.shuffle([...told]) ?? told) {
+    for (const [region, texts] of random?.shuffle([...changes]) ?? changes) {
       const have = state.meta.have.get(region) ?? 0;
       const next = have < (upTo.get(region) ?? 0) ? texts[have] : undefined;
       if (next === undefined) continue;

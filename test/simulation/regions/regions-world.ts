@@ -11,7 +11,7 @@ import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/rules.
 import { diffImages, type EntityWrite } from "../../../pkg/storage/crdt/write-change.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
 
-export interface WorldOptions {
+export interface CrdtSimulationOptions {
   readonly seed: string;
   readonly regions: number;
   readonly strategy: Strategy;
@@ -33,7 +33,7 @@ export interface Event {
 interface Region {
   readonly id: RegionId;
   readonly state: RegionState;
-  readonly things: MemoryEntityStore;
+  readonly entities: MemoryEntityStore;
   /** Wall clock offset. It can jump, as it does when the leader changes. */
   skewMs: number;
 }
@@ -62,21 +62,21 @@ export const KEYS: readonly string[] = [
  * Seeded simulation of regions that write, exchange changes and collect tombstones under clock
  * skew.
  */
-export class RegionsWorld {
+export class CrdtSimulation {
   readonly random: SeededRandom;
   readonly regions: readonly Region[];
   readonly events: Event[] = [];
   /** Entities changed by tombstone GC. */
-  forgotten = 0;
+  collected = 0;
   /** Refused deliveries, by outcome. */
   readonly refused = new Map<string, number>();
   /** Timestamps that exceeded the drift bound. */
   alarms = 0;
   readonly rules: RegionRules;
-  readonly options: WorldOptions;
+  readonly options: CrdtSimulationOptions;
   #nowMs = 1_700_000_000_000;
 
-  constructor(options: WorldOptions) {
+  constructor(options: CrdtSimulationOptions) {
     this.options = options;
     this.random = seededRandom(options.seed);
     this.rules = { ...REGION_RULES, ...options.rules };
@@ -129,7 +129,7 @@ export class RegionsWorld {
   }
 
   #region(id: RegionId, all: readonly RegionId[], rules: RegionRules): Region {
-    const things = new MemoryEntityStore();
+    const entities = new MemoryEntityStore();
     const options = {
       self: id,
       others: all.filter((other) => other !== id),
@@ -137,7 +137,7 @@ export class RegionsWorld {
       driftMsMax: DRIFT_MS_MAX,
       closedConflictsMax: this.options.closedMax ?? 4,
     };
-    return { id, things, state: new RegionState(options, things, rules), skewMs: 0 };
+    return { id, entities, state: new RegionState(options, entities, rules), skewMs: 0 };
   }
 
   #step(): void {
@@ -147,20 +147,20 @@ export class RegionsWorld {
     const kind = random.below(30);
     if (kind < 8) this.#write(region);
     else if (kind < 21) this.#deliver(random.pick(this.regions), region);
-    else if (kind < 24) this.#hear(random.pick(this.regions), region);
-    else if (kind < 27) this.forgotten += region.state.collectTombstones(this.#nowMs + 3_600_000);
+    else if (kind < 24) this.#sync(random.pick(this.regions), region);
+    else if (kind < 27) this.collected += region.state.collectTombstones(this.#nowMs + 3_600_000);
     else if (kind < 28) this.#resolve(region);
-    else if (kind < 29 && random.chance(1, 2)) this.#calm();
+    else if (kind < 29 && random.chance(1, 2)) this.#quiesced();
     else region.skewMs = random.pick([0, 0, -700, 900, -3_600_000, 3_600_000]);
   }
 
   /** Delivers all changes and version vectors, then runs tombstone GC in some regions. */
-  #calm(): void {
+  #quiesced(): void {
     this.settle();
-    for (const to of this.regions) for (const from of this.regions) this.#hear(from, to);
+    for (const to of this.regions) for (const from of this.regions) this.#sync(from, to);
     for (const { state } of this.regions) {
       if (this.random.chance(2, 3))
-        this.forgotten += state.collectTombstones(this.#nowMs + 3_600_000);
+        this.collected += state.collectTombstones(this.#nowMs + 3_600_000);
     }
   }
 
@@ -171,7 +171,7 @@ export class RegionsWorld {
   #write(region: Region): void {
     const writes = new Map<string, EntityWrite>();
     for (let n = this.random.chance(1, 4) ? 2 : 1; n > 0; n -= 1) {
-      for (const write of this.#wish(region.state)) writes.set(write.key, write);
+      for (const write of this.#randomWrites(region.state)) writes.set(write.key, write);
     }
     this.#commit(region, [...writes.values()], "overwritten");
   }
@@ -182,9 +182,9 @@ export class RegionsWorld {
     this.events.push({ change, text: encodeChange(change), writes });
   }
 
-  #wish(state: RegionState): readonly EntityWrite[] {
+  #randomWrites(state: RegionState): readonly EntityWrite[] {
     const { random } = this;
-    if (random.chance(1, 4)) return this.#wishOfEdge(state);
+    if (random.chance(1, 4)) return this.#randomEdgeWrites(state);
     const id = random.pick(NODES);
     const key = `n:${id}`;
     const before = state.image(key);
@@ -207,7 +207,7 @@ export class RegionsWorld {
     return [diffImages(key, before, { labels, properties })];
   }
 
-  #wishOfEdge(state: RegionState): readonly EntityWrite[] {
+  #randomEdgeWrites(state: RegionState): readonly EntityWrite[] {
     const { random } = this;
     const key = `e:${random.pick(EDGES)}`;
     const before = state.image(key);
@@ -272,7 +272,7 @@ export class RegionsWorld {
     return received.outcome === "applied" || again > 0;
   }
 
-  #hear(from: Region, to: Region): void {
+  #sync(from: Region, to: Region): void {
     const { have } = from.state.meta;
     to.state.learn(from.id, have.get(from.id) ?? 0, have);
   }

@@ -38,7 +38,7 @@ export class StoredRegion {
 
   readonly #open: (name: string) => Promise<SingleThreadRegion>;
 
-  static async found(random: SeededRandom, settings: RegionSettings): Promise<StoredRegion> {
+  static async bootstrap(random: SeededRandom, settings: RegionSettings): Promise<StoredRegion> {
     const region: StoredRegion = new StoredRegion(random, (name) =>
       openRegionStorage({ path: join(region.#folder, name) }),
     );
@@ -118,9 +118,9 @@ export class StoredRegion {
     if (JSON.stringify(here) !== JSON.stringify(there)) {
       found.push(`nodes of ${this.self} list different conflicts`);
     }
-    const told = await this.#replayed();
+    const changes = await this.#replayed();
     const shown = await this.#shown();
-    if (JSON.stringify(told) !== JSON.stringify(shown)) {
+    if (JSON.stringify(changes) !== JSON.stringify(shown)) {
       found.push(`the change stream of ${this.self} does not match its graph`);
     }
     return found;
@@ -129,8 +129,8 @@ export class StoredRegion {
   /** The visible records by key, with versions zeroed. */
   async graph(): Promise<ReadonlyMap<string, JsonValue>> {
     return new Map(
-      [...(await this.#shown())].map(([key, thing]) => {
-        return [key, { ...(thing as object), version: 0 }];
+      [...(await this.#shown())].map(([key, entity]) => {
+        return [key, { ...(entity as object), version: 0 }];
       }),
     );
   }
@@ -150,28 +150,28 @@ export class StoredRegion {
 
   async #shown(): Promise<readonly (readonly [string, JsonValue])[]> {
     const { items } = await this.first.findNodes({ limit: 1_000 }, NO_POSITION);
-    const things = new Map<string, JsonValue>();
-    for (const node of items) things.set(`n:${node.id}`, node as unknown as JsonValue);
+    const entities = new Map<string, JsonValue>();
+    for (const node of items) entities.set(`n:${node.id}`, node as unknown as JsonValue);
     for (const { id } of items) {
       const query = { nodeId: id, direction: "both", limit: 1_000 } as const;
       for (const edge of (await this.first.findEdges(query, NO_POSITION)).items) {
-        things.set(`e:${edge.id}`, edge as unknown as JsonValue);
+        entities.set(`e:${edge.id}`, edge as unknown as JsonValue);
       }
     }
-    return [...things].sort(([a], [b]) => (a < b ? -1 : 1));
+    return [...entities].sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
   async #replayed(): Promise<readonly (readonly [string, JsonValue])[]> {
-    const things = new Map<string, JsonValue>();
+    const entities = new Map<string, JsonValue>();
     for (const { effects } of await this.second.changes(NO_POSITION.index, 10_000)) {
       for (const effect of effects) {
-        if (effect.kind === "node_put") things.set(`n:${effect.node.id}`, effect.node as never);
-        if (effect.kind === "edge_put") things.set(`e:${effect.edge.id}`, effect.edge as never);
-        if (effect.kind === "node_deleted") things.delete(`n:${effect.id}`);
-        if (effect.kind === "edge_deleted") things.delete(`e:${effect.id}`);
+        if (effect.kind === "node_put") entities.set(`n:${effect.node.id}`, effect.node as never);
+        if (effect.kind === "edge_put") entities.set(`e:${effect.edge.id}`, effect.edge as never);
+        if (effect.kind === "node_deleted") entities.delete(`n:${effect.id}`);
+        if (effect.kind === "edge_deleted") entities.delete(`e:${effect.id}`);
       }
     }
-    return [...things].sort(([a], [b]) => (a < b ? -1 : 1));
+    return [...entities].sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
   async close(): Promise<void> {

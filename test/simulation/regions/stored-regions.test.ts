@@ -20,13 +20,13 @@ const START_MS = 1_700_000_000_000;
 const STRATEGIES = ["last_write_wins", "first_write_wins", "manual"] as const;
 type StrategyName = (typeof STRATEGIES)[number];
 
-class StoredWorld {
+class StoredSimulation {
   readonly #random: SeededRandom;
   readonly #strategy: StrategyName;
   readonly #hasSchema: boolean;
   readonly regions: StoredRegion[] = [];
   /** Every change, as its origin encoded it. */
-  readonly #told = new Map<RegionId, string[]>();
+  readonly #changes = new Map<RegionId, string[]>();
   relayed = 0;
   conflicts = 0;
   violations = 0;
@@ -43,8 +43,8 @@ class StoredWorld {
     for (const self of names) {
       const others = names.filter((other) => other !== self).sort();
       const settings = { self, others, strategy: this.#strategy, driftMsMax: 10_000 };
-      this.regions.push(await StoredRegion.found(this.#random.fork(self), settings));
-      this.#told.set(self, []);
+      this.regions.push(await StoredRegion.bootstrap(this.#random.fork(self), settings));
+      this.#changes.set(self, []);
     }
     if (this.#hasSchema) for (const region of this.regions) await region.raise(3);
     for (let step = 0; step < STEPS; step += 1) {
@@ -54,7 +54,7 @@ class StoredWorld {
       if (found.length > 0) return [`step ${step}`, ...found];
     }
     for (let round = 0; round < 6; round += 1) {
-      for (const to of this.regions) for (const from of this.regions) await this.#hear(from, to);
+      for (const to of this.regions) for (const from of this.regions) await this.#sync(from, to);
     }
     return this.#problems();
   }
@@ -67,7 +67,7 @@ class StoredWorld {
     if (kind < 11 && this.#hasSchema)
       await region.write(randomSchemaOperations(random), this.#nowMs);
     else if (kind < 9) await region.write(randomOperations(random), this.#nowMs);
-    else if (kind < 14) await this.#hear(random.pick(this.regions), region);
+    else if (kind < 14) await this.#sync(random.pick(this.regions), region);
     else if (kind < 15) await this.#relay(region);
     else if (kind < 16) await this.#increment(region);
     else if (kind < 17) await this.#resolve(region);
@@ -80,18 +80,18 @@ class StoredWorld {
 
   /** Records the region's new changes before they can be dropped. */
   #note(region: StoredRegion): void {
-    const told = this.#told.get(region.self) as string[];
-    const page = region.first.regions.changes(region.self, told.length, ALL);
-    told.push(...page.texts);
+    const changes = this.#changes.get(region.self) as string[];
+    const page = region.first.regions.changes(region.self, changes.length, ALL);
+    changes.push(...page.texts);
   }
 
-  async #hear(from: StoredRegion, to: StoredRegion): Promise<void> {
+  async #sync(from: StoredRegion, to: StoredRegion): Promise<void> {
     if (from === to) return;
     const { self } = from;
     const have = to.state.meta.have.get(self) ?? 0;
     const again = this.#random.chance(1, 6) ? 1 : 0;
-    const told = this.#told.get(self) as string[];
-    const texts = told.slice(Math.max(0, have - again)).slice(0, 1 + this.#random.below(20));
+    const changes = this.#changes.get(self) as string[];
+    const texts = changes.slice(Math.max(0, have - again)).slice(0, 1 + this.#random.below(20));
     const contains = from.state.meta.have;
     const upTo = contains.get(self) ?? 0;
     await to.run({ op: "receive", from: self, upTo, contains, texts }, this.#nowMs);
@@ -139,7 +139,9 @@ class StoredWorld {
 
   async #problemsOf(region: StoredRegion): Promise<readonly string[]> {
     const { have } = region.state.meta;
-    const expected = JSON.stringify(pureOutcome(this.#told, have, this.#strategy, MORE_NODE_IDS));
+    const expected = JSON.stringify(
+      pureOutcome(this.#changes, have, this.#strategy, MORE_NODE_IDS),
+    );
     const outcome = await outcomeOf(region);
     const is = JSON.stringify(outcome);
     if (is !== expected) return [`${region.self} is\n${is}\nand should be\n${expected}`];
@@ -150,8 +152,8 @@ class StoredWorld {
 }
 
 async function outcomeOf(region: StoredRegion): Promise<RegionOutcome> {
-  const graph = [...(await region.graph())].map(([key, thing]) => {
-    const { labels, properties, from, to, type } = thing as Record<string, JsonValue>;
+  const graph = [...(await region.graph())].map(([key, entity]) => {
+    const { labels, properties, from, to, type } = entity as Record<string, JsonValue>;
     const shape = from === undefined ? null : { from, to, type };
     return JSON.stringify([key, labels ?? [], properties, shape]);
   });
@@ -167,16 +169,16 @@ it("MR-19 MR-20 MR-26 MR-27 stored regions match the pure merge, and their nodes
   const seen = { relayed: 0, conflicts: 0, violations: 0, restarts: 0 };
   for (let run = FROM; run < FROM + 1.5 * RUNS; run += 1) {
     const strategy = STRATEGIES[run % STRATEGIES.length] as StrategyName;
-    const world = new StoredWorld(`stored/${run}`, strategy, run >= FROM + RUNS);
+    const simulation = new StoredSimulation(`stored/${run}`, strategy, run >= FROM + RUNS);
     try {
-      expect(await world.run(), `run ${run}`).toEqual([]);
+      expect(await simulation.run(), `run ${run}`).toEqual([]);
     } finally {
-      for (const region of world.regions) await region.close();
+      for (const region of simulation.regions) await region.close();
     }
-    seen.relayed += world.relayed;
-    seen.conflicts += world.conflicts;
-    seen.violations += world.violations;
-    for (const { restarts } of world.regions) seen.restarts += restarts;
+    seen.relayed += simulation.relayed;
+    seen.conflicts += simulation.conflicts;
+    seen.violations += simulation.violations;
+    for (const { restarts } of simulation.regions) seen.restarts += restarts;
   }
   for (const [what, times] of Object.entries(seen)) expect(times, what).toBeGreaterThan(0);
 }, 600_000);

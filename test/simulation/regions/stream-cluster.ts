@@ -18,7 +18,7 @@ export class Cluster {
   readonly log: Entry[] = [];
   readonly pending: Pending[] = [];
   /** Every change that the region made, in encoded form. */
-  readonly told: string[] = [];
+  readonly changes: string[] = [];
   readonly nodes: StreamNode[] = [];
   leader = 0;
   skewMs = 0;

@@ -14,7 +14,7 @@ import type { Region } from "../../../pkg/storage/crdt/region-record.js";
 import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
 import { MemoryRegion } from "./memory-region.js";
 
-export type Carried = Exclude<RegionEffect, { readonly kind: "load" | "note" }>;
+export type ExternalEffect = Exclude<RegionEffect, { readonly kind: "load" | "note" }>;
 
 /** One node of a region: its core and its state machine. */
 export class StreamNode {
@@ -25,19 +25,19 @@ export class StreamNode {
   /** The index of the target node in each other region. */
   readonly targets = new Map<RegionId, number>();
   readonly #core: RegionCore;
-  readonly #out: (effect: Carried) => void;
+  readonly #out: (effect: ExternalEffect) => void;
   readonly #inbox: RegionInput[] = [];
   #busy = false;
   state: RegionState;
 
   constructor(
-    place: { readonly name: string; readonly region: RegionId },
+    identity: { readonly name: string; readonly region: RegionId },
     options: RegionCoreOptions,
     rules: { readonly machine: RegionRules; readonly stream: StreamRules },
-    out: (effect: Carried) => void,
+    out: (effect: ExternalEffect) => void,
   ) {
-    this.name = place.name;
-    this.region = place.region;
+    this.name = identity.name;
+    this.region = identity.region;
     this.machine = new MemoryRegion(rules.machine);
     this.#core = createRegionCore(options, rules.stream);
     this.state = this.#core.initial;

@@ -21,7 +21,7 @@ import { type SeededRandom, seededRandom } from "../../support/index.js";
 import { pureOutcome, type RegionOutcome } from "./pure-outcome.js";
 import { randomOperations } from "./random-operations.js";
 import { Cluster, type Pending } from "./stream-cluster.js";
-import { type Carried, StreamNode } from "./stream-node.js";
+import { type ExternalEffect, StreamNode } from "./stream-node.js";
 
 export interface StreamOptions {
   readonly seed: string;
@@ -52,7 +52,7 @@ const OPTIONS = {
 };
 
 /** Regions that stream over faulty links while their leaders change. */
-export class StreamWorld {
+export class StreamSimulation {
   readonly #options: StreamOptions;
   readonly #random: SeededRandom;
   readonly clusters: readonly Cluster[];
@@ -62,7 +62,7 @@ export class StreamWorld {
   readonly found: string[] = [];
   readonly counts = new Map<string, number>();
   #now = 0;
-  #calm = false;
+  #quiesced = false;
   #calls = 0;
 
   constructor(options: StreamOptions) {
@@ -76,9 +76,9 @@ export class StreamWorld {
     };
     for (const cluster of this.clusters) {
       for (const at of [0, 1]) {
-        const place = { name: `${cluster.id}-${at}`, region: cluster.id };
+        const identity = { name: `${cluster.id}-${at}`, region: cluster.id };
         const node: StreamNode = new StreamNode(
-          place,
+          identity,
           { self: cluster.id, ...OPTIONS },
           rules,
           (effect) => this.#carryOut(cluster, node, effect),
@@ -98,10 +98,10 @@ export class StreamWorld {
   /** @returns the violations found */
   run(): readonly string[] {
     for (let tick = 0; tick < CHAOS_TICKS && this.found.length === 0; tick += 1) {
-      this.#disturb();
+      this.#randomStep();
       this.#tick();
     }
-    this.#calm = true;
+    this.#quiesced = true;
     this.#cuts.clear();
     let tick = 0;
     while (tick < SETTLE_TICKS && !this.#isSettled() && this.found.length === 0) {
@@ -129,7 +129,7 @@ export class StreamWorld {
     }
   }
 
-  #disturb(): void {
+  #randomStep(): void {
     const random = this.#random;
     const cluster = random.pick(this.clusters);
     const kind = random.below(24);
@@ -137,7 +137,7 @@ export class StreamWorld {
     else if (kind < 11) this.#changeLeader(cluster);
     else if (kind < 12) this.#cut();
     else if (kind < 13) cluster.skewMs = random.pick([0, 700, -3_600_000, 3_600_000]);
-    else if (kind < 14) this.#forget(cluster);
+    else if (kind < 14) this.#collectTombstones(cluster);
     else if (kind < 15) {
       cluster.nodes[1 - cluster.leader]?.restart();
     }
@@ -154,14 +154,14 @@ export class StreamWorld {
     const isWaiting = this.#random.chance(1, 3);
     this.#propose(cluster, node, command, (result) => {
       if (result?.ok !== true || !isWaiting) return;
-      const seq = cluster.told.length;
+      const seq = cluster.changes.length;
       if (seq === 0) return;
       this.#waits.set(request, { cluster, seq });
       node.input({ kind: "wait", request, seq });
     });
   }
 
-  #forget(cluster: Cluster): void {
+  #collectTombstones(cluster: Cluster): void {
     const beforeMs = START_MS + this.#now * 100 + 1e9;
     const command = encodeRegionOperation({ op: "forget", beforeMs, after: "" });
     this.#propose(cluster, cluster.first, command, (result) => {
@@ -216,7 +216,7 @@ export class StreamWorld {
       if (node === cluster.first) done(results.at(-1));
     }
     const other = cluster.nodes[1 - cluster.leader] as StreamNode;
-    if (this.#calm || this.#random.chance(1, 4)) this.#catchUp(cluster, other);
+    if (this.#quiesced || this.#random.chance(1, 4)) this.#catchUp(cluster, other);
   }
 
   #commit(cluster: Cluster, command: Pending["command"]): readonly ApplyResult[] {
@@ -226,7 +226,7 @@ export class StreamWorld {
     const results = this.#catchUp(cluster, cluster.first);
     const { machine } = cluster.first;
     if (machine.region !== undefined) {
-      cluster.told.push(...machine.changesOf(cluster.id, cluster.told.length, 10));
+      cluster.changes.push(...machine.changesOf(cluster.id, cluster.changes.length, 10));
     }
     return results;
   }
@@ -240,7 +240,7 @@ export class StreamWorld {
     this.#due.push({ at: this.#now + 1 + this.#random.below(ticksMax), run });
   }
 
-  #carryOut(cluster: Cluster, node: StreamNode, effect: Carried): void {
+  #carryOut(cluster: Cluster, node: StreamNode, effect: ExternalEffect): void {
     switch (effect.kind) {
       case "send":
         this.#send(node, effect.region, effect.ticket, effect.message);
@@ -280,7 +280,7 @@ export class StreamWorld {
     };
     this.#due.push({ at: this.#now + 25, run: lose });
     if (this.#isLost(node.region, region)) return;
-    const copies = !this.#calm && this.#random.chance(1, 10) ? 2 : 1;
+    const copies = !this.#quiesced && this.#random.chance(1, 10) ? 2 : 1;
     for (let copy = 0; copy < copies; copy += 1) {
       this.#later(8, () => {
         this.#calls += 1;
@@ -301,7 +301,7 @@ export class StreamWorld {
   }
 
   #isLost(from: RegionId, to: RegionId): boolean {
-    if (this.#calm) return false;
+    if (this.#quiesced) return false;
     return (this.#cuts.get(`${from}>${to}`) ?? 0) > this.#now || this.#random.chance(1, 20);
   }
 
@@ -329,9 +329,9 @@ export class StreamWorld {
         isEven &&
         pending.length === 0 &&
         this.clusters.every(
-          ({ id, told }) =>
-            (region.meta.have.get(id) ?? 0) === told.length &&
-            (region.floor.get(id) ?? 0) === told.length,
+          ({ id, changes }) =>
+            (region.meta.have.get(id) ?? 0) === changes.length &&
+            (region.floor.get(id) ?? 0) === changes.length,
         )
       );
     });
@@ -339,22 +339,24 @@ export class StreamWorld {
 
   #positions(): string {
     return this.clusters
-      .map(({ id, region, told }) => {
+      .map(({ id, region, changes }) => {
         const vectors = [region.meta.have, region.floor].map((vector) =>
           JSON.stringify([...vector]),
         );
-        return `${id} wrote ${told.length}, has ${vectors.join(", dropped ")}`;
+        return `${id} wrote ${changes.length}, has ${vectors.join(", dropped ")}`;
       })
       .join("; ");
   }
 
   #differences(): readonly string[] {
     const found: string[] = [];
-    const told = new Map(this.clusters.map((cluster) => [cluster.id, cluster.told] as const));
+    const changes = new Map(this.clusters.map((cluster) => [cluster.id, cluster.changes] as const));
     for (const { id, region, nodes, first } of this.clusters) {
       const digests = nodes.map(({ machine }) => JSON.stringify(machine.digest()));
       if (new Set(digests).size > 1) found.push(`nodes of ${id} differ`);
-      const expected = JSON.stringify(pureOutcome(told, region.meta.have, this.#options.strategy));
+      const expected = JSON.stringify(
+        pureOutcome(changes, region.meta.have, this.#options.strategy),
+      );
       const outcome: RegionOutcome = {
         graph: first.machine.graph(),
         schema: first.machine.schema(),

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { join } from "../../../pkg/replication/multi-region/core/vectors.js";
 import { runsOf, someOf } from "../../support/lane-sampling.js";
-import { type StreamOptions, StreamWorld } from "./stream-world.js";
+import { type StreamOptions, StreamSimulation } from "./stream-world.js";
 
 /** Seeds per strategy and region count. The full run uses 350. */
 const RUNS = runsOf(8);
@@ -14,14 +14,14 @@ describe.each(STRATEGIES)("%s", (strategy) => {
     (regions) => {
       for (let run = FROM; run < FROM + RUNS; run += 1) {
         const seed = `${strategy}/${regions}/${run}`;
-        expect(new StreamWorld({ seed, regions, strategy }).run(), seed).toEqual([]);
+        expect(new StreamSimulation({ seed, regions, strategy }).run(), seed).toEqual([]);
       }
     },
     3_600_000,
   );
 });
 
-const PLANTED: readonly (readonly [string, Partial<StreamOptions>])[] = [
+const INJECTED_BUGS: readonly (readonly [string, Partial<StreamOptions>])[] = [
   ["MR-31 a sender that goes on from where it was", { stream: { resumeAt: Math.max } }],
   ["MR-34 a receiver that says that it has what is under way", { stream: { contained: join } }],
   [
@@ -54,12 +54,12 @@ const PLANTED: readonly (readonly [string, Partial<StreamOptions>])[] = [
   ],
 ];
 
-it.each(someOf(PLANTED))(
+it.each(someOf(INJECTED_BUGS))(
   "detects: %s",
-  (name, planted) => {
+  (name, injected) => {
     for (let run = 0; run < 500; run += 1) {
       const options = { seed: `${name}/${run}`, regions: 3, strategy: "last_write_wins" } as const;
-      if (isFound({ ...options, ...planted })) return;
+      if (isFound({ ...options, ...injected })) return;
     }
     expect.fail("nobody noticed");
   },
@@ -68,7 +68,7 @@ it.each(someOf(PLANTED))(
 
 function isFound(options: StreamOptions): boolean {
   try {
-    return new StreamWorld(options).run().length > 0;
+    return new StreamSimulation(options).run().length > 0;
   } catch (error) {
     if (error instanceof Error && error.name === "InvariantViolation") return true;
     throw error;
@@ -79,10 +79,14 @@ it("MR-35 the runs cover every scenario", () => {
   const seen = new Map<string, number>();
   const add = (what: string, by: number) => seen.set(what, (seen.get(what) ?? 0) + by);
   for (let run = 0; run < 20; run += 1) {
-    const world = new StreamWorld({ seed: `kinds/${run}`, regions: 3, strategy: "manual" });
-    expect(world.run()).toEqual([]);
-    for (const [what, times] of world.counts) add(what, times);
-    for (const { nodes } of world.clusters) {
+    const simulation = new StreamSimulation({
+      seed: `kinds/${run}`,
+      regions: 3,
+      strategy: "manual",
+    });
+    expect(simulation.run()).toEqual([]);
+    for (const [what, times] of simulation.counts) add(what, times);
+    for (const { nodes } of simulation.clusters) {
       for (const { notes } of nodes) for (const [event, times] of notes) add(event, times);
     }
   }
