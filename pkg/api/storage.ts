@@ -16,6 +16,8 @@ export { VERSION_GUARDS } from "../storage/apply/version-guards.js";
 export type { ClosedConflict, Conflict, ConflictVersion } from "../storage/crdt/conflict.js";
 export type {
   ConflictNotice,
+  ConflictNotifications,
+  /** @deprecated Use `ConflictNotifications`. */
   ConflictNotifications as ConflictNews,
 } from "../storage/crdt/conflict-news.js";
 export type { Image, Resolver } from "../storage/crdt/conflict-resolver.js";
