@@ -190,7 +190,7 @@ test("MR-51 a region that was given up and comes back is readmitted, and lacks n
   await eu?.order("give up region", { region: "us" });
   await expect(eu?.order("readmit region", { region: "us" })).rejects.toMatchObject({
     code: "CONFLICT",
-    message: expect.stringMatching(/did not say what it contains/),
+    message: expect.stringMatching(/did not report its version vector/),
   });
   await us?.restart();
   const readmitted = await eu?.order("readmit region", { region: "us" });
@@ -282,7 +282,7 @@ test("MR-53 bootstrap and writes wait until all members run the mode", async () 
   await world.until(() => leader.countLogged("region_waits") > 0);
   expect(await leader.health()).toMatchObject({
     healthy: false,
-    reason: expect.stringMatching(/n3 does not say so/),
+    reason: expect.stringMatching(/n3 did not report its mode/),
   });
   expect(leader.countLogged("region_settled")).toBe(0);
   await world.start([third] as LabNode[]);
