@@ -4,13 +4,13 @@ import { describe, expect, it } from "vitest";
 import { type NodeId, toLogIndex, toTerm } from "../../pkg/base/index.js";
 import type { PeerMessage } from "../../pkg/replication/ports/index.js";
 import type { SnapshotRequest } from "../../pkg/replication/snapshot/core/messages.js";
-import { DIRECTORY, LIMITS, SnapshotWorld } from "./snapshot-world.js";
+import { DIRECTORY, LIMITS, SnapshotSimulation } from "./snapshot-world.js";
 
 const FILE = `${DIRECTORY}/incoming.snapshot`;
 const NODES = 60;
 
-async function world(seed = 1): Promise<SnapshotWorld> {
-  const made = new SnapshotWorld(seed);
+async function world(seed = 1): Promise<SnapshotSimulation> {
+  const made = new SnapshotSimulation(seed);
   await made.fill(NODES);
   await made.open();
   return made;
@@ -191,7 +191,7 @@ describe("a snapshot transfer", () => {
 });
 
 describe("a complete snapshot", () => {
-  async function received(): Promise<SnapshotWorld> {
+  async function received(): Promise<SnapshotSimulation> {
     const w = await world();
     w.install = false;
     w.send();
@@ -262,7 +262,7 @@ describe("a faulty sender", () => {
    * request.
    */
   async function offered() {
-    const w = new SnapshotWorld();
+    const w = new SnapshotSimulation();
     w.install = false;
     await w.open();
     const ask = (request: SnapshotRequest) =>
@@ -320,7 +320,7 @@ describe("a faulty sender", () => {
   });
 
   it("SX-14 requests beyond the queue limit are refused", async () => {
-    const w = new SnapshotWorld();
+    const w = new SnapshotSimulation();
     await w.open();
     const abort = { kind: "abort", id: "a" } as const;
     const sent = Array.from({ length: LIMITS.waitingMax + 1 }, () =>
@@ -386,7 +386,7 @@ describe("a faulty disk", () => {
   });
 
   it("SX-17 an invalid staging file is deleted, and ids are never used as file names (FC-173)", async () => {
-    const w = new SnapshotWorld();
+    const w = new SnapshotSimulation();
     await w.fill(NODES);
     await w.run(w.disk.makeDirectory(DIRECTORY));
     const file = w.disk.open(FILE, "create");

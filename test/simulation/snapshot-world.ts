@@ -40,7 +40,7 @@ export type Fault = (message: PeerMessage) => "lost" | "answer_lost" | PeerMessa
  * A snapshot sender and a receiver, with fault injection on the link and on the receiver's disk.
  * Messages pass through the real codec.
  */
-export class SnapshotWorld {
+export class SnapshotSimulation {
   readonly time = new VirtualTime();
   readonly random: SeededRandom;
   readonly disk: SimDisk;

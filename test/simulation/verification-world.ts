@@ -9,7 +9,7 @@ import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../suppor
 
 type TestStorage = Storage & { recomputeDigest(): unknown };
 
-export interface WorldOptions {
+export interface SimulationOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly intervalMs?: number;
@@ -40,29 +40,29 @@ interface WorldNode {
  * Raft, so only verification is under test. A reference storage applies the same log without
  * faults; every replica must equal it in the end.
  */
-export class VerificationWorld {
+export class VerificationSimulation {
   readonly time = new VirtualTime();
   readonly random: SeededRandom;
   readonly reference = createMemoryStorage();
   readonly nodes = new Map<NodeId, WorldNode>();
   readonly lines: LogLine[] = [];
   readonly log: Entry[] = [];
-  readonly #options: WorldOptions;
+  readonly #options: SimulationOptions;
   readonly #commands = new Entries();
   #referenceIndex = 0;
   #lossPercent: number;
   leader = "n1" as NodeId;
 
-  private constructor(options: WorldOptions) {
+  private constructor(options: SimulationOptions) {
     this.#options = options;
     this.#lossPercent = options.lossPercent ?? 0;
     this.random = seededRandom(options.seed);
   }
 
-  static async make(options: WorldOptions): Promise<VerificationWorld> {
-    const world = new VerificationWorld(options);
-    for (let at = 1; at <= options.nodes; at += 1) await world.#add(`n${at}` as NodeId);
-    return world;
+  static async make(options: SimulationOptions): Promise<VerificationSimulation> {
+    const simulation = new VerificationSimulation(options);
+    for (let at = 1; at <= options.nodes; at += 1) await simulation.#add(`n${at}` as NodeId);
+    return simulation;
   }
 
   async #add(id: NodeId): Promise<void> {

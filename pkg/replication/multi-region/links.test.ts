@@ -78,7 +78,7 @@ test("MR-51 a probe retries for the region's leader until its timeout", async ()
     if (address === "a:1") throw new Error("gone");
     return toResponseFrame({ kind: "not_leader", leader: "a:1" });
   });
-  const answer = time.run(links.ask(US, MESSAGE), { ticksMax: 1_000 });
+  const answer = time.run(links.probe(US, MESSAGE), { ticksMax: 1_000 });
   await expect(answer).rejects.toThrow(/gone|not_leader/);
   await settle();
   expect(asked.slice(0, 3)).toEqual(["a:1", "b:1", "a:1"]);

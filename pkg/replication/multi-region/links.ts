@@ -122,7 +122,7 @@ export class RegionLinks {
    * Fetches the region's version vector from its leader.
    * @throws Error if no leader responded
    */
-  async ask(region: RegionId, message: ChangesMessage): Promise<Vector> {
+  async probe(region: RegionId, message: ChangesMessage): Promise<Vector> {
     const { clock, timers } = this.#deps;
     const untilMs = clock.monotonicMs() + PROBE_MS_MAX;
     let reason = "nobody answered";

@@ -151,7 +151,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       regions: () => this.#regions(),
       reportedSeq: (region) => this.#requestHandler.reportedSeq(region),
       obstacle: () => this.#bootstrap.obstacle,
-      ask: (region) => this.#probe(region),
+      probe: (region) => this.#probe(region),
       lookAgain: () => {
         this.#poller.invalidate();
         this.#follow();
@@ -411,7 +411,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   /** Fetches another region's version vector. */
   async #probe(region: RegionId): Promise<Vector> {
     const contains = this.#info?.have ?? new Map();
-    return this.#links.ask(region, { from: this.#deps.settings.self, contains, runs: [] });
+    return this.#links.probe(region, { from: this.#deps.settings.self, contains, runs: [] });
   }
 
   #note(event: RegionEvent, region: RegionId, reason: string): void {

@@ -142,7 +142,7 @@ function coreOptions(region: MultiRegionSettings, tickMs: number): RegionCoreOpt
     backoffTicks: ticks(limits.backoffMs),
     backoffTicksMax: ticks(limits.backoffMsMax),
     relayTicks: ticks(limits.relayMs),
-    tellTicks: ticks(limits.reportMs),
+    reportTicks: ticks(limits.reportMs),
     waitsMax: limits.waitsMax,
     keptChangesMax: region.keptChangesMax,
   };

@@ -17,7 +17,7 @@ export interface RegionAdminDeps {
   /** Why this region is not open. */
   obstacle(): ReplicationError | undefined;
   /** Fetches another region's version vector. */
-  ask(region: RegionId): Promise<Vector>;
+  probe(region: RegionId): Promise<Vector>;
   lookAgain(): void;
 }
 
@@ -122,7 +122,7 @@ export class RegionAdminCommands {
   /** Fetches the region's version vector. The state machine decides whether it is recent enough. */
   async #readmit(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);
-    const { facts: info, ask } = this.#deps;
+    const { facts: info, probe: ask } = this.#deps;
     if (info()?.lost.has(region) !== true) {
       throw new ReplicationError("CONFLICT", `region "${region}" was not given up`, {
         hint: "nothing needs to be done; nornicctl region status shows its state",

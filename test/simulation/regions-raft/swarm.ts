@@ -87,7 +87,7 @@ function coreOptionsOf(random: SeededRandom): RegionSwarm["core"] {
     backoffTicks: 2,
     backoffTicksMax: 16,
     relayTicks: random.pick([4, 12, 40]),
-    tellTicks: random.pick([2, 4, 10]),
+    reportTicks: random.pick([2, 4, 10]),
     waitsMax: random.pick([2, 50]),
     keptChangesMax: 0,
   };

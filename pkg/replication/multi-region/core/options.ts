@@ -20,7 +20,7 @@ export interface RegionCoreOptions {
   /**
    * Minimum interval between vector-only messages, and between the log entries that record them.
    */
-  readonly tellTicks: number;
+  readonly reportTicks: number;
   /** Maximum waits for a remote acknowledgement. */
   readonly waitsMax: number;
   /** A region is given up once more changes than this are retained for it. 0 disables the limit. */
@@ -39,7 +39,7 @@ export function checkRegionOptions(options: RegionCoreOptions): void {
     "the backoff is positive and within its maximum",
   );
   invariant(
-    options.tellTicks >= 1 && options.relayTicks >= 1,
+    options.reportTicks >= 1 && options.relayTicks >= 1,
     "the report and relay intervals are positive",
   );
 }

@@ -57,7 +57,7 @@ function onNothingNew(turn: Turn, call: number, message: ChangesMessage, receive
   const known = s.view.known.get(from) ?? EMPTY_VECTOR;
   const hasAdvanced = !includes(known, contains);
   const isBehind = seqOf(s.view.have, from) < seqOf(contains, from);
-  const isSoon = s.now - receiver.learnedAt < options.tellTicks;
+  const isSoon = s.now - receiver.learnedAt < options.reportTicks;
   const have = contained(turn, receiver);
   if (!isHere) respond(turn, call, { kind: "busy", have });
   else if (!hasAdvanced || isBehind || isSoon || receiver.proposals.length > 0) {

@@ -30,8 +30,8 @@ export function advanceSender(turn: Turn, region: RegionId): void {
   const orphan = orphanOf(turn, sender.position);
   if (orphan !== undefined) relay(turn, region, orphan, seqOf(sender.position, orphan));
   else if (
-    s.now - sender.toldAt >= options.tellTicks &&
-    turn.rules.hasAdvanced(s.view.have, sender.told)
+    s.now - sender.reportedAt >= options.reportTicks &&
+    turn.rules.hasAdvanced(s.view.have, sender.reported)
   )
     sendMessage(turn, region, []);
 }
@@ -104,7 +104,7 @@ function sendMessage(turn: Turn, region: RegionId, runs: readonly ChangesRun[]):
   const inFlight = [...sender.inFlight, { ticket, upTo, contains }];
   // The receiver may meanwhile have reported a later position, reached under a previous leader.
   const next = Math.max(sender.next, upTo);
-  setSender(turn, region, { inFlight, next, toldAt: turn.s.now, waitingSince: null });
+  setSender(turn, region, { inFlight, next, reportedAt: turn.s.now, waitingSince: null });
   const message = { from: self, contains, runs };
   turn.effects.push({ kind: "send", region, ticket, message });
 }
@@ -230,7 +230,7 @@ function onAccepted(
   setSender(turn, region, {
     position,
     next: wasProbe ? turn.rules.resumeAt(own, sender.next) : Math.max(own, sender.next),
-    told: learned ? join(sender.told, sent.contains) : sender.told,
+    reported: learned ? join(sender.reported, sent.contains) : sender.reported,
     failures: 0,
     held: isHeld ? sender.held : null,
     needsCopy: false,

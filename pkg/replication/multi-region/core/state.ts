@@ -35,8 +35,8 @@ export interface Sender {
   /** The dependencies that block the receiver, and since which tick. */
   readonly held: { readonly missing: Vector; readonly since: number } | null;
   /** The version vector that the receiver has recorded, and the tick of the last send. */
-  readonly told: Vector;
-  readonly toldAt: number;
+  readonly reported: Vector;
+  readonly reportedAt: number;
   readonly needsCopy: boolean;
   /** `ahead`: the receiver has changes of this region that do not exist here. */
   readonly refused: Refusal | "ahead" | null;
@@ -89,8 +89,8 @@ export const NEW_SENDER: Sender = {
   failures: 0,
   waitingSince: null,
   held: null,
-  told: EMPTY_VECTOR,
-  toldAt: 0,
+  reported: EMPTY_VECTOR,
+  reportedAt: 0,
   needsCopy: false,
   refused: null,
 };

@@ -22,7 +22,7 @@ export const OPTIONS: RegionCoreOptions = {
   backoffTicks: 2,
   backoffTicksMax: 8,
   relayTicks: 5,
-  tellTicks: 3,
+  reportTicks: 3,
   waitsMax: 2,
   keptChangesMax: 0,
 };
