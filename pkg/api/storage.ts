@@ -13,27 +13,31 @@ export {
 } from "../storage/apply/format-level.js";
 export { KEY_REUSED } from "../storage/apply/idempotency-cache.js";
 export { VERSION_GUARDS } from "../storage/apply/version-guards.js";
-export type { ClosedConflict, Conflict, ConflictVersion } from "../storage/crdt/conflict.js";
+export {
+  encodeRegionOperation,
+  REGION_COMMAND,
+  type RegionOperation,
+} from "../storage/crdt/codec/region-commands.js";
+export {
+  type RegionSettings,
+  STRATEGIES,
+  type StrategyName,
+} from "../storage/crdt/codec/region-settings.js";
+export type {
+  ClosedConflict,
+  Conflict,
+  ConflictVersion,
+} from "../storage/crdt/conflicts/conflict.js";
+export type { Image, Resolver } from "../storage/crdt/conflicts/conflict-resolver.js";
 export type {
   ConflictNotice,
   ConflictNotifications,
   /** @deprecated Use `ConflictNotifications`. */
   ConflictNotifications as ConflictNews,
-} from "../storage/crdt/conflict-news.js";
-export type { Image, Resolver } from "../storage/crdt/conflict-resolver.js";
+} from "../storage/crdt/conflicts/notifications.js";
+export type { Choice } from "../storage/crdt/conflicts/resolve-conflict.js";
 export { REGION_LIMITS } from "../storage/crdt/limits.js";
-export {
-  encodeRegionOperation,
-  REGION_COMMAND,
-  type RegionOperation,
-} from "../storage/crdt/region-commands.js";
-export type { ConflictPage, EndedConflict } from "../storage/crdt/region-reader.js";
-export {
-  type RegionSettings,
-  STRATEGIES,
-  type StrategyName,
-} from "../storage/crdt/region-settings.js";
-export type { Choice } from "../storage/crdt/resolve-conflict.js";
+export type { ConflictPage, EndedConflict } from "../storage/crdt/store/region-reader.js";
 export {
   type CommandKeys,
   edgeKey,

@@ -22,18 +22,22 @@ export {
 } from "./apply/format-level.js";
 export { KEY_REUSED } from "./apply/idempotency-cache.js";
 export { VERSION_GUARDS } from "./apply/version-guards.js";
-export type { ClosedConflict, Conflict, ConflictVersion } from "./crdt/conflict.js";
-export type { ConflictNotice, ConflictNotifications } from "./crdt/conflict-news.js";
-export type { Image, Resolver } from "./crdt/conflict-resolver.js";
-export { REGION_LIMITS } from "./crdt/limits.js";
 export {
   encodeRegionOperation,
   REGION_COMMAND,
   type RegionOperation,
-} from "./crdt/region-commands.js";
-export type { ConflictPage, EndedConflict } from "./crdt/region-reader.js";
-export { type RegionSettings, STRATEGIES, type StrategyName } from "./crdt/region-settings.js";
-export type { Choice } from "./crdt/resolve-conflict.js";
+} from "./crdt/codec/region-commands.js";
+export {
+  type RegionSettings,
+  STRATEGIES,
+  type StrategyName,
+} from "./crdt/codec/region-settings.js";
+export type { ClosedConflict, Conflict, ConflictVersion } from "./crdt/conflicts/conflict.js";
+export type { Image, Resolver } from "./crdt/conflicts/conflict-resolver.js";
+export type { ConflictNotice, ConflictNotifications } from "./crdt/conflicts/notifications.js";
+export type { Choice } from "./crdt/conflicts/resolve-conflict.js";
+export { REGION_LIMITS } from "./crdt/limits.js";
+export type { ConflictPage, EndedConflict } from "./crdt/store/region-reader.js";
 export { type CommandKeys, edgeKey, keysOfCommand, nodeKey } from "./graph/command-keys.js";
 export {
   type DecodedCommand,

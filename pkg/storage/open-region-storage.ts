@@ -2,16 +2,20 @@ import type { Awaitable } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { RegionLog } from "../replication/ports/index.js";
 import { type FileLock, silentLogger } from "../runtime/index.js";
-import type { Conflict } from "./crdt/conflict.js";
-import type { ConflictNotifications } from "./crdt/conflict-news.js";
-import type { Resolver } from "./crdt/conflict-resolver.js";
-import type { RegionalOptions } from "./crdt/open-session.js";
-import type { WriterRegionLog } from "./crdt/region-log.js";
-import { regionModel } from "./crdt/region-model.js";
-import { type ConflictPage, type EndedConflict, RegionFileReader } from "./crdt/region-reader.js";
-import type { Region } from "./crdt/region-record.js";
-import type { RegionalRules } from "./crdt/regional-rules.js";
-import { REGION_RULES, type RegionRules } from "./crdt/rules.js";
+import type { RegionalOptions } from "./crdt/apply/open-session.js";
+import type { RegionalRules } from "./crdt/apply/regional-rules.js";
+import type { Region } from "./crdt/codec/region-record.js";
+import type { Conflict } from "./crdt/conflicts/conflict.js";
+import type { Resolver } from "./crdt/conflicts/conflict-resolver.js";
+import type { ConflictNotifications } from "./crdt/conflicts/notifications.js";
+import { REGION_RULES, type RegionRules } from "./crdt/merge/rules.js";
+import type { WriterRegionLog } from "./crdt/store/region-log.js";
+import { regionModel } from "./crdt/store/region-model.js";
+import {
+  type ConflictPage,
+  type EndedConflict,
+  RegionFileReader,
+} from "./crdt/store/region-reader.js";
 import { STORAGE_LIMITS } from "./limits.js";
 import { openFile } from "./sqlite/open-file.js";
 import { latestRegionLog } from "./sqlite/region-log.js";

@@ -1,8 +1,8 @@
 import { closeSync, openSync } from "node:fs";
 import { ReplicationError } from "../replication/errors.js";
 import type { Entry } from "../replication/ports/index.js";
-import type { Region } from "./crdt/region-record.js";
-import { REGION_TABLE_NAMES } from "./crdt/sqlite-regions.js";
+import type { Region } from "./crdt/codec/region-record.js";
+import { REGION_TABLE_NAMES } from "./crdt/store/sqlite-regions.js";
 import { assertNoCorruption } from "./integrity/corruption.js";
 import { openRegionStorage } from "./open-region-storage.js";
 import { openSqliteStorage } from "./open-sqlite-storage.js";

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { type NodeId, toLogIndex, toTerm } from "../../pkg/base/index.js";
 import type { PeerMessage } from "../../pkg/replication/ports/index.js";
 import type { SnapshotRequest } from "../../pkg/replication/snapshot/core/messages.js";
-import { DIRECTORY, LIMITS, SnapshotSimulation } from "./snapshot-world.js";
+import { DIRECTORY, LIMITS, SnapshotSimulation } from "./snapshot-simulation.js";
 
 const FILE = `${DIRECTORY}/incoming.snapshot`;
 const NODES = 60;

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { NodeId } from "../../pkg/base/index.js";
 import type { ContentRecord } from "../../pkg/replication/ports/index.js";
 import { openSqliteStorage } from "../../pkg/storage/index.js";
-import { VerificationSimulation } from "./verification-world.js";
+import { VerificationSimulation } from "./verification-simulation.js";
 
 /** Records that the log never wrote, used to make a replica diverge. */
 function bogusRecords(keys: readonly string[]): readonly ContentRecord[] {

@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
 import { ClockAlarms } from "./clock-alarms.js";
 import { US } from "./core/testing.js";
-import { TombstoneGc } from "./forgetting.js";
 import type { RegionOperation } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
+import { TombstoneGc } from "./tombstone-gc.js";
 
 const HOUR = 3_600_000;
 

@@ -7,7 +7,7 @@ import type { LinkedClusters } from "../upgrade/index.js";
 import { createRegionCore, type RegionCoreOptions } from "./core/index.js";
 import { REGION_STREAM_LIMITS } from "./limits.js";
 import { MultiRegionMode } from "./mode.js";
-import type { RegionAdminHandler, RegionMessageHandler } from "./mode-parts.js";
+import type { RegionAdminHandler, RegionMessageHandler } from "./mode-deps.js";
 import type { EncodeRegionOperation, RegionSettings } from "./operations.js";
 import { REGION_WIRE_LIMITS } from "./wire/index.js";
 

@@ -14,9 +14,9 @@ import { createMemoryStorage } from "../memory/memory-storage.js";
 import { openRegionStorage } from "../open-region-storage.js";
 import { openSqliteStorage } from "../open-sqlite-storage.js";
 import { connectStateMachine, serveStateMachine } from "../threads/state-machine-port.js";
-import type { Resolver } from "./conflict-resolver.js";
+import { encodeRegionOperation } from "./codec/region-commands.js";
+import type { Resolver } from "./conflicts/conflict-resolver.js";
 import { REGION_LIMITS } from "./limits.js";
-import { encodeRegionOperation } from "./region-commands.js";
 import {
   AP,
   closeAll,

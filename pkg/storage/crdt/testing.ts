@@ -15,8 +15,8 @@ import type { Timers } from "../../runtime/index.js";
 import { encodeOperations } from "../graph/commands.js";
 import type { Operation } from "../graph/graph.js";
 import { openRegionStorage, type SingleThreadRegion } from "../open-region-storage.js";
-import { encodeRegionOperation } from "./region-commands.js";
-import type { RegionSettings, StrategyName } from "./region-settings.js";
+import { encodeRegionOperation } from "./codec/region-commands.js";
+import type { RegionSettings, StrategyName } from "./codec/region-settings.js";
 
 export const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name) as RegionId) as [
   RegionId,

@@ -11,7 +11,7 @@ import type {
 import type { Logger } from "../../runtime/index.js";
 import { systemTimers } from "../../runtime/node/index.js";
 import { toOperationResult } from "../apply/offline-writes.js";
-import { RegionalRules } from "../crdt/regional-rules.js";
+import { RegionalRules } from "../crdt/apply/regional-rules.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import { ignoreCorruption } from "../integrity/corruption.js";

@@ -1,7 +1,7 @@
 import { invariant } from "../../base/index.js";
-import { regionModel } from "../crdt/region-model.js";
-import { RegionFileReader } from "../crdt/region-reader.js";
-import { REGION_RULES } from "../crdt/rules.js";
+import { REGION_RULES } from "../crdt/merge/rules.js";
+import { regionModel } from "../crdt/store/region-model.js";
+import { RegionFileReader } from "../crdt/store/region-reader.js";
 import type { Connection } from "../sqlite/connection.js";
 import { graphModel } from "../sqlite/graph/graph-model.js";
 import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";

@@ -3,7 +3,7 @@ import {
   type StreamRules,
 } from "../../../pkg/replication/multi-region/core/index.js";
 import { RULES, type Rules } from "../../../pkg/replication/raft/index.js";
-import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/rules.js";
+import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
 
 /**
  * The decisions in the glue between the region core, Raft and the clients, so that tests can mutate

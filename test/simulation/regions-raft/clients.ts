@@ -1,5 +1,5 @@
 import type { JsonValue, RegionId } from "../../../pkg/base/index.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/region-commands.js";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
 import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
 import type { SeededRandom } from "../../support/index.js";
 import { Violation } from "../cores/violation.js";

@@ -1,15 +1,15 @@
 import type { NodeId, RegionId } from "../../../pkg/base/index.js";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
 import type { RaftEffect } from "../../../pkg/replication/raft/index.js";
-import type { RegionSettings } from "../../../pkg/storage/crdt/region-settings.js";
-import type { VersionVector } from "../../../pkg/storage/crdt/version-vector.js";
+import type { RegionSettings } from "../../../pkg/storage/crdt/codec/region-settings.js";
+import type { VersionVector } from "../../../pkg/storage/crdt/merge/version-vector.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
 import { Violation } from "../cores/violation.js";
 import type { Application } from "../raft-core/application.js";
 import type { SimNode } from "../raft-core/sim-node.js";
 import type { Swarm } from "../raft-core/swarm.js";
 import { World } from "../raft-core/world.js";
-import { LARGEST } from "../regions/command-world.js";
+import { LARGEST } from "../regions/command-simulation.js";
 import { MemoryRegion } from "../regions/memory-region.js";
 import type { Timeline } from "../support/timeline.js";
 import type { SimRules } from "./binding.js";

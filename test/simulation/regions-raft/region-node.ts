@@ -10,10 +10,10 @@ import {
   type RegionState,
 } from "../../../pkg/replication/multi-region/core/index.js";
 import { toProposed } from "../../../pkg/replication/multi-region/to-proposed.js";
-import type { Conflict } from "../../../pkg/storage/crdt/conflict.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/region-commands.js";
-import type { Region } from "../../../pkg/storage/crdt/region-record.js";
-import type { VersionVector } from "../../../pkg/storage/crdt/version-vector.js";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
+import type { Region } from "../../../pkg/storage/crdt/codec/region-record.js";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
+import type { VersionVector } from "../../../pkg/storage/crdt/merge/version-vector.js";
 import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
 import type { SimNode } from "../raft-core/sim-node.js";
 import type { MemoryRegion } from "../regions/memory-region.js";

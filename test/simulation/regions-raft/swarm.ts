@@ -1,5 +1,5 @@
 import type { RegionCoreOptions } from "../../../pkg/replication/multi-region/core/index.js";
-import type { StrategyName } from "../../../pkg/storage/crdt/region-settings.js";
+import type { StrategyName } from "../../../pkg/storage/crdt/codec/region-settings.js";
 import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.js";
 import { mixFaults } from "../cores/swarm.js";
 import type { Swarm } from "../raft-core/swarm.js";

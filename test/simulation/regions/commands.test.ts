@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
+import type { RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
 import { runsOf, someOf } from "../../support/lane-sampling.js";
-import { type CommandOptions, CommandSimulation, LARGEST } from "./command-world.js";
+import { type CommandOptions, CommandSimulation, LARGEST } from "./command-simulation.js";
 
 /** Histories per strategy. The full run uses 10000. */
 const RUNS = runsOf(60);

@@ -2,19 +2,22 @@ import { compareUtf8, type RegionId } from "../../../pkg/base/index.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import type { ApplyResult, Digest, Entry } from "../../../pkg/replication/ports/index.js";
 import { StateEngine } from "../../../pkg/storage/apply/state-engine.js";
-import type { Conflict } from "../../../pkg/storage/crdt/conflict.js";
-import type { Image, Resolver } from "../../../pkg/storage/crdt/conflict-resolver.js";
-import { CONFLICT_MARKS, openConflictsOf } from "../../../pkg/storage/crdt/open-conflicts.js";
-import { openSession, type RegionalOptions } from "../../../pkg/storage/crdt/open-session.js";
-import type { Region } from "../../../pkg/storage/crdt/region-record.js";
+import { openSession, type RegionalOptions } from "../../../pkg/storage/crdt/apply/open-session.js";
+import { RegionalRules } from "../../../pkg/storage/crdt/apply/regional-rules.js";
+import type { Region } from "../../../pkg/storage/crdt/codec/region-record.js";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
+import type { Image, Resolver } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.js";
+import {
+  CONFLICT_MARKS,
+  openConflictsOf,
+} from "../../../pkg/storage/crdt/conflicts/open-conflicts.js";
+import type { RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
 import type {
   ChangeRun,
   EntityIndexing,
   RegionStore,
   TextRecord,
-} from "../../../pkg/storage/crdt/region-store.js";
-import { RegionalRules } from "../../../pkg/storage/crdt/regional-rules.js";
-import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
+} from "../../../pkg/storage/crdt/store/region-store.js";
 import type { IndexRecord } from "../../../pkg/storage/graph/records.js";
 import { definitionOf, isDefinition } from "../../../pkg/storage/index/definitions.js";
 import { MemoryStore } from "../../../pkg/storage/memory/memory-store.js";

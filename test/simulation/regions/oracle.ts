@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../../pkg/base/index.js";
 import { canonicalText } from "../../../pkg/storage/canonical.js";
-import type { Event } from "./regions-world.js";
+import type { Event } from "./crdt-simulation.js";
 
 /** One write to one field, with its command. */
 interface FieldWrite {

@@ -1,5 +1,5 @@
 import type { JsonValue } from "../../../pkg/base/index.js";
-import type { Conflict } from "../../../pkg/storage/crdt/conflict.js";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
 import type { Operation, SchemaDefinition } from "../../../pkg/storage/index.js";
 import type { SeededRandom } from "../../support/index.js";
 import { NODE_IDS } from "./random-operations.js";

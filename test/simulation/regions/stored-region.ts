@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type JsonValue, NO_POSITION, type RegionId } from "../../../pkg/base/index.js";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/region-commands.js";
-import type { Region } from "../../../pkg/storage/crdt/region-record.js";
-import type { RegionSettings } from "../../../pkg/storage/crdt/region-settings.js";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
+import type { Region } from "../../../pkg/storage/crdt/codec/region-record.js";
+import type { RegionSettings } from "../../../pkg/storage/crdt/codec/region-settings.js";
 import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
 import {
   openRegionStorage,

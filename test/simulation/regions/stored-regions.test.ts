@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.js";
-import { closedName } from "../../../pkg/storage/crdt/closed-conflicts.js";
+import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
 import { runsOf } from "../../support/lane-sampling.js";
 import { pureOutcome, type RegionOutcome } from "./pure-outcome.js";

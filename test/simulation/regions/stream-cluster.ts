@@ -1,6 +1,6 @@
 import type { RegionId } from "../../../pkg/base/index.js";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
-import type { Region } from "../../../pkg/storage/crdt/region-record.js";
+import type { Region } from "../../../pkg/storage/crdt/codec/region-record.js";
 import { Entries } from "../../contract/index.js";
 import type { StreamNode } from "./stream-node.js";
 

@@ -10,8 +10,8 @@ import {
   type StreamRules,
 } from "../../../pkg/replication/multi-region/core/index.js";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
-import type { Region } from "../../../pkg/storage/crdt/region-record.js";
-import type { RegionRules } from "../../../pkg/storage/crdt/rules.js";
+import type { Region } from "../../../pkg/storage/crdt/codec/region-record.js";
+import type { RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
 import { MemoryRegion } from "./memory-region.js";
 
 export type ExternalEffect = Exclude<RegionEffect, { readonly kind: "load" | "note" }>;

@@ -1,0 +1,60 @@
+import type { JsonValue } from "../../../base/index.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import type { WriteSet } from "../../graph/write-set.js";
+import { STORAGE_LIMITS } from "../../limits.js";
+import { encodeChange } from "../codec/change-codec.js";
+import type { Region } from "../codec/region-record.js";
+import type { Change } from "../merge/change.js";
+import type { Session } from "./materialize.js";
+
+/** An applied change with its encoded form. */
+export interface EncodedChange {
+  readonly change: Change;
+  readonly text: string;
+}
+
+/** The uncommitted result of one command in a bootstrapped region. */
+export interface CommandResult extends Session {
+  readonly changes: readonly EncodedChange[];
+  /** The changes that announce an existing index or constraint. */
+  readonly published?: readonly EncodedChange[] | undefined;
+  readonly value: JsonValue;
+  /** Set if the command changed the region's settings or promotion. */
+  readonly region?: Region | undefined;
+  /** Unchanged entities that must also be materialized again. */
+  readonly keys?: readonly string[] | undefined;
+  /** The graph write set of a client command. */
+  readonly writeSet?: WriteSet | undefined;
+}
+
+/** Bytes of a `receive` command reserved for its header line. */
+const HEADER_BYTES = 64 * 1024;
+
+/**
+ * Encodes a local change for replication.
+ * @throws ReplicationError `TOO_LARGE` if it would not fit in a `receive` command; `CONFLICT` if
+ * the region's increment total is no longer a safe integer
+ */
+export function encodeLocalChange(change: Change): EncodedChange {
+  for (const { key, runs } of change.entities) {
+    for (const [name, { total }] of runs) {
+      if (!Number.isSafeInteger(total)) throw overflow(key, name);
+    }
+  }
+  const text = encodeChange(change);
+  const bytesMax = STORAGE_LIMITS.commandBytesMax - HEADER_BYTES;
+  if (text.length * 3 > bytesMax && Buffer.byteLength(text) > bytesMax) {
+    throw new ReplicationError(
+      "TOO_LARGE",
+      `what other regions must be told of it takes more than ${bytesMax} bytes; split it into several commands`,
+    );
+  }
+  return { change, text };
+}
+
+function overflow(key: string, property: string): ReplicationError {
+  return new ReplicationError(
+    "CONFLICT",
+    `what this region has added to property "${property}" of "${key.slice(2)}" would exceed 2^53 - 1; assign it`,
+  );
+}

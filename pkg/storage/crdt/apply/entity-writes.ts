@@ -1,0 +1,84 @@
+import type { JsonObject } from "../../../base/index.js";
+import type { EdgeRecord, NodeRecord } from "../../graph/records.js";
+import type { WriteSet } from "../../graph/write-set.js";
+import type { Image } from "../conflicts/conflict-resolver.js";
+import { diffImages, type EntityWrite } from "../merge/write-change.js";
+import type { Session } from "./materialize.js";
+
+/**
+ * Converts a client command's graph write set into entity writes. Deleting a node also deletes its
+ * hidden edges.
+ */
+export function toEntityWrites(writeSet: WriteSet, session: Session): EntityWrite[] {
+  const writes: EntityWrite[] = [];
+  for (const [id, { before, after }] of writeSet.edges) {
+    if (before === after) continue;
+    const key = `e:${id}`;
+    const known = before === undefined ? hiddenImage(session, key) : edgeImage(before);
+    const write = diffImages(key, known, edgeImage(after));
+    writes.push(withIncrements(write, edgeImage(before), edgeImage(after), writeSet));
+  }
+  const hidden = new Set<string>();
+  for (const [id, { before, after }] of writeSet.nodes) {
+    if (before === after) continue;
+    const [was, is] = [nodeImage(before), nodeImage(after)];
+    writes.push(withIncrements(diffImages(`n:${id}`, was, is), was, is, writeSet));
+    if (after !== undefined) continue;
+    for (const { key } of session.entities.edgesAt(id)) {
+      if (writeSet.edges.has(key.slice(2)) || session.state.image(key) !== undefined) continue;
+      const { from, to } = (hiddenImage(session, key)?.shape ?? {}) as {
+        from?: string;
+        to?: string;
+      };
+      if (from === id || to === id) hidden.add(key);
+    }
+  }
+  for (const key of hidden) writes.push({ key, existence: false });
+  return writes;
+}
+
+/**
+ * Replicates a property that was only incremented as a delta, so that concurrent increments are not
+ * lost. A property that the same command also assigned stays an assignment.
+ */
+function withIncrements(
+  write: EntityWrite,
+  before: Image | undefined,
+  after: Image | undefined,
+  { increments }: WriteSet,
+): EntityWrite {
+  const sums = increments.get(write.key);
+  if (sums === undefined || before === undefined || after === undefined) return write;
+  const properties = new Map(write.properties);
+  const added = new Map<string, number>();
+  for (const [name, by] of sums) {
+    const was = Object.hasOwn(before.properties, name) ? before.properties[name] : 0;
+    const isSum = typeof was === "number" && after.properties[name] === was + by;
+    if (!isSum || !properties.has(name) || !Number.isSafeInteger(by)) continue;
+    properties.delete(name);
+    added.set(name, by);
+  }
+  return { ...write, properties, increments: added };
+}
+
+/** The image of a live edge, even if an endpoint is deleted. */
+function hiddenImage({ state, entities }: Session, key: string): Image | undefined {
+  const entity = entities.get(key);
+  const isAlive = entity !== undefined && state.conflictResolver.isAlive(entity);
+  return isAlive ? state.conflictResolver.image(entity) : undefined;
+}
+
+function nodeImage(node: NodeRecord | undefined): Image | undefined {
+  if (node === undefined) return undefined;
+  return { labels: JSON.parse(node.labels), properties: parsed(node) };
+}
+
+function edgeImage(edge: EdgeRecord | undefined): Image | undefined {
+  if (edge === undefined) return undefined;
+  const { from, to, type } = edge;
+  return { labels: [], properties: parsed(edge), shape: { from, to, type } };
+}
+
+function parsed(record: { readonly properties: string }): JsonObject {
+  return JSON.parse(record.properties);
+}

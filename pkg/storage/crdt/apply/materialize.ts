@@ -1,0 +1,136 @@
+import { canonicalText, labelsText } from "../../canonical.js";
+import { type EdgeRecord, edgeRecord, type NodeRecord, nodeRecord } from "../../graph/records.js";
+import { WriteSet } from "../../graph/write-set.js";
+import { hasConflicts } from "../conflicts/conflict.js";
+import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.js";
+import { type Entity, isEdgeKey } from "../merge/entity.js";
+import type { RegionState } from "../merge/region-state.js";
+import type { Register } from "../merge/register.js";
+import { Mark, type RegionStore } from "../store/region-store.js";
+import type { EntityWriteSet } from "./entity-write-set.js";
+import { isSchemaKey, reconcileSchema } from "./schema-replication.js";
+
+export interface Session {
+  readonly state: RegionState;
+  readonly entities: EntityWriteSet;
+  /** The stored state, without this session's changes. */
+  readonly view: RegionStore;
+}
+
+interface MaterializeOptions {
+  /** The graph write set, if the command came from a local client. */
+  readonly own: WriteSet | undefined;
+  /** The version given to records that change. */
+  readonly version: number;
+}
+
+/**
+ * Computes the graph records of the entities with these keys, and of the edges that become visible
+ * or hidden because an endpoint was created or deleted.
+ */
+export function materialize(
+  { state, entities, view }: Session,
+  keys: readonly string[],
+  { own, version }: MaterializeOptions,
+): WriteSet {
+  const writeSet = new WriteSet(view);
+  const earlier = own?.before ?? view;
+  const edges = new Set<string>();
+  for (const key of keys) {
+    if (isEdgeKey(key)) {
+      edges.add(key);
+      continue;
+    }
+    if (isSchemaKey(key)) {
+      entities.mark(key, marksOf(entities.get(key), state.conflictResolver));
+      if (own === undefined)
+        reconcileSchema(writeSet, key, state.image(key)?.shape, { view, version });
+      continue;
+    }
+    const id = key.slice(2);
+    const before = earlier.node(id);
+    const { marks, isPlain } = summarize(entities.get(key), state.conflictResolver);
+    const done = isPlain ? own?.nodes.get(id) : undefined;
+    const after = done === undefined ? nodeOf(id, state.image(key), before, version) : done.after;
+    writeSet.setNode(id, before, after);
+    entities.mark(key, marks);
+    const isOld = entities.was(key) !== undefined;
+    if (isOld && (before === undefined) !== (after === undefined)) {
+      for (const edge of entities.edgesAt(id)) edges.add(edge.key);
+    }
+  }
+  for (const key of edges) {
+    const id = key.slice(2);
+    const before = earlier.edge(id);
+    const entity = entities.get(key);
+    const { marks, isPlain } = summarize(entity, state.conflictResolver);
+    const done = isPlain ? own?.edges.get(id) : undefined;
+    const after = done === undefined ? edgeOf(id, state.image(key), before, version) : done.after;
+    writeSet.setEdge(id, before, after);
+    const isHidden =
+      after === undefined && entity !== undefined && state.conflictResolver.isAlive(entity);
+    entities.mark(key, isHidden ? marks | Mark.hidden : marks);
+  }
+  for (const { before, after } of own?.indexes.values() ?? []) writeSet.setIndex(before, after);
+  return writeSet;
+}
+
+/** The marks that follow from the entity alone. */
+export function marksOf(entity: Entity | undefined, conflictResolver: ConflictResolver): number {
+  return summarize(entity, conflictResolver).marks;
+}
+
+function nodeOf(
+  id: string,
+  image: Image | undefined,
+  before: NodeRecord | undefined,
+  version: number,
+): NodeRecord | undefined {
+  if (image === undefined) return undefined;
+  const labels = labelsText(image.labels);
+  const properties = canonicalText(image.properties);
+  if (before?.labels === labels && before.properties === properties) return before;
+  return nodeRecord(id, labels, properties, version);
+}
+
+function edgeOf(
+  id: string,
+  image: Image | undefined,
+  before: EdgeRecord | undefined,
+  version: number,
+): EdgeRecord | undefined {
+  if (image === undefined) return undefined;
+  const { from, to, type } = image.shape as { from: string; to: string; type: string };
+  const properties = canonicalText(image.properties);
+  const isSame = before?.from === from && before.to === to && before.type === type;
+  if (isSame && before.properties === properties) return before;
+  return edgeRecord({ id, from, to, type, properties, version });
+}
+
+interface EntitySummary {
+  readonly marks: number;
+  /**
+   * No register has concurrent versions or counter runs, so the last writer's record is the merged
+   * one.
+   */
+  readonly isPlain: boolean;
+}
+
+function summarize(entity: Entity | undefined, conflictResolver: ConflictResolver): EntitySummary {
+  if (entity === undefined) return { marks: 0, isPlain: true };
+  let hasTombstone = false;
+  let isPlain = true;
+  // A callback, not a generator: this runs for every entity that any command changes.
+  const inspect = ({ versions, runs }: Register) => {
+    if (versions.length > 1 || runs !== undefined) isPlain = false;
+    for (const { value } of versions)
+      if (value === undefined || value === false) hasTombstone = true;
+  };
+  inspect(entity.existence);
+  inspect(entity.shape);
+  for (const register of entity.labels.values()) inspect(register);
+  for (const register of entity.properties.values()) inspect(register);
+  const isConflicted = !isPlain && hasConflicts(entity, conflictResolver);
+  const marks = (hasTombstone ? Mark.hasTombstone : 0) | (isConflicted ? Mark.conflicted : 0);
+  return { marks, isPlain };
+}

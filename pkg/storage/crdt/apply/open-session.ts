@@ -1,0 +1,62 @@
+import { StateMachineError } from "../../../replication/ports/index.js";
+import { decodeRegion, REGION_NOTE, type Region } from "../codec/region-record.js";
+import type { RegionSettings } from "../codec/region-settings.js";
+import { type ClosedEntry, compareClosed } from "../conflicts/closed-conflicts.js";
+import type { Resolver, Strategy } from "../conflicts/conflict-resolver.js";
+import { REGION_LIMITS } from "../limits.js";
+import { RegionState } from "../merge/region-state.js";
+import type { RegionRules } from "../merge/rules.js";
+import type { RegionStore, TextRecord } from "../store/region-store.js";
+import { EntityWriteSet, type GcRange } from "./entity-write-set.js";
+import type { Session } from "./materialize.js";
+
+export interface RegionalOptions {
+  readonly rules: RegionRules;
+  /**
+   * Required by the `resolver` strategy. Must be the same function on every node of every region.
+   */
+  readonly resolver: Resolver | undefined;
+}
+
+/** Opens the CRDT state over its store, for one command or one read. */
+export function openSession(
+  store: RegionStore,
+  region: Region,
+  { rules, resolver }: RegionalOptions,
+  slice?: GcRange,
+): Session {
+  const entities = new EntityWriteSet(store, region.base, slice);
+  const { self, others, driftMsMax } = region.settings;
+  const strategy = strategyOf(region.settings, resolver);
+  const { closedConflictsMax } = REGION_LIMITS;
+  const options = { self, others, strategy, driftMsMax, closedConflictsMax };
+  const state = new RegionState(options, entities, rules);
+  state.load(region.meta);
+  return { state, entities, view: store };
+}
+
+/**
+ * @throws StateMachineError `STORAGE_FAILED` if the strategy needs a resolver and none was given
+ */
+export function strategyOf({ strategy }: RegionSettings, resolver: Resolver | undefined): Strategy {
+  if (strategy !== "resolver") return strategy;
+  if (resolver !== undefined) return { resolve: resolver };
+  throw new StateMachineError(
+    "STORAGE_FAILED",
+    "the region uses a custom conflict resolver, but none was given: open the storage with it",
+  );
+}
+
+/** @returns undefined before the region is bootstrapped */
+export function regionOfNotes(
+  notes: ReadonlyMap<string, TextRecord>,
+  rules: RegionRules,
+): Region | undefined {
+  const note = notes.get(REGION_NOTE);
+  if (note === undefined) return undefined;
+  const closed = [...notes.values()]
+    .filter(({ id }) => id !== REGION_NOTE)
+    .map(({ text }) => JSON.parse(text) as ClosedEntry)
+    .sort((a, b) => compareClosed(a, b, rules));
+  return decodeRegion(note.text, closed);
+}

@@ -1,0 +1,277 @@
+import { type JsonValue, type RegionId, unreachable } from "../../../base/index.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import type { Counts } from "../../apply/state-engine.js";
+import type { RegionOperation } from "../codec/region-commands.js";
+import type { Region } from "../codec/region-record.js";
+import type { RegionSettings } from "../codec/region-settings.js";
+import { isViolation } from "../conflicts/constraint-violations.js";
+import { findConflict } from "../conflicts/open-conflicts.js";
+import { resolveConflict } from "../conflicts/resolve-conflict.js";
+import { REGION_LIMITS } from "../limits.js";
+import type { Change } from "../merge/change.js";
+import { CLOCK_START } from "../merge/hlc.js";
+import type { RegionState } from "../merge/region-state.js";
+import type { RegionRules } from "../merge/rules.js";
+import { includes, type VersionVector, vectorPairs } from "../merge/version-vector.js";
+import type { BaseWrite } from "./base-write.js";
+import { type CommandResult, type EncodedChange, encodeLocalChange } from "./command-result.js";
+import type { GcRange } from "./entity-write-set.js";
+import type { Session } from "./materialize.js";
+
+type Step<Op extends RegionOperation["op"]> = Extract<RegionOperation, { readonly op: Op }>;
+
+export interface OperationContext {
+  readonly region: Region | undefined;
+  /** The leader's wall clock, from the log entry. */
+  readonly wallMs: number;
+  readonly counts: Counts;
+  readonly rules: RegionRules;
+  open(region: Region, slice?: GcRange): Session;
+  /** Writes a change for each index and constraint that none has announced yet. */
+  publishSchema(session: Session): readonly EncodedChange[];
+}
+
+interface BootstrappedContext extends OperationContext {
+  readonly region: Region;
+}
+
+/**
+ * Executes a region operation in memory. The caller commits the result.
+ * @throws ReplicationError if the operation is refused
+ */
+export function runRegionOperation(
+  operation: RegionOperation,
+  context: OperationContext,
+): CommandResult {
+  if (operation.op === "settle") return configure(operation.settings, context);
+  const { region } = context;
+  if (region === undefined) throw refuse("CONFLICT", "the region is not founded yet");
+  const bootstrapped = { ...context, region };
+  switch (operation.op) {
+    case "adopt":
+      return adopt(operation.settings, bootstrapped);
+    case "receive":
+      return receive(operation, bootstrapped);
+    case "resolve":
+      return resolve(operation, bootstrapped);
+    case "forget":
+      return collectTombstones(operation, bootstrapped);
+    case "publish_schema":
+      return publishSchema(bootstrapped);
+    case "give_up":
+      return giveUp(operation.region, bootstrapped);
+    case "promote":
+      return promote(operation, bootstrapped);
+    case "readmit":
+      return readmit(operation, bootstrapped);
+    default:
+      return unreachable(operation);
+  }
+}
+
+function configure(settings: RegionSettings, context: OperationContext): CommandResult {
+  const { region } = context;
+  if (region === undefined) return bootstrap(settings, context);
+  const { self } = region.settings;
+  if (settings.self !== self) {
+    throw refuse("CONFLICT", `this is region "${self}"; it cannot become "${settings.self}"`);
+  }
+  const known = new Map(
+    settings.others.map((other) => [other, region.meta.known.get(other) ?? EMPTY_VECTOR] as const),
+  );
+  return applySettings(settings, known, context, region);
+}
+
+/**
+ * Existing data counts as the region's first write. It has no change, so only a snapshot transfers
+ * it.
+ */
+function bootstrap(settings: RegionSettings, context: OperationContext): CommandResult {
+  const hasContent = Object.values(context.counts).some((count) => count > 0);
+  const clock = hasContent ? context.rules.nextReading(CLOCK_START, context.wallMs) : CLOCK_START;
+  const { self } = settings;
+  const base: BaseWrite | undefined = hasContent ? { origin: self, seq: 1, ...clock } : undefined;
+  const have: VersionVector = new Map(hasContent ? [[self, 1]] : []);
+  const known = new Map(settings.others.map((other) => [other, EMPTY_VECTOR]));
+  const meta = { clock, have, known, lost: new Set<RegionId>(), closed: [] };
+  const region = { settings, base, meta, floor: have };
+  return {
+    ...context.open(region),
+    changes: [],
+    region,
+    value: { op: "settle", outcome: "created" },
+  };
+}
+
+/** A change of strategy can change winners, so entities in conflict are materialized again. */
+function applySettings(
+  settings: RegionSettings,
+  known: ReadonlyMap<RegionId, VersionVector>,
+  context: OperationContext,
+  before: Region,
+): CommandResult {
+  const lost = new Set([...before.meta.lost].filter((other) => known.has(other)));
+  const region = { ...before, settings, meta: { ...before.meta, known, lost } };
+  const session = context.open(region);
+  const isSame = settings.strategy === before.settings.strategy;
+  const keys = isSame ? [] : [...session.entities.conflicted()].map(({ key }) => key);
+  return { ...session, changes: [], region, keys, value: { op: "settle", outcome: "updated" } };
+}
+
+function adopt(settings: RegionSettings, context: BootstrappedContext): CommandResult {
+  const { region } = context;
+  const { self, others } = region.settings;
+  if (!others.includes(settings.self)) {
+    throw refuse(
+      "CONFLICT",
+      `region "${self}" did not know "${settings.self}" when it was copied; add it there, then copy`,
+    );
+  }
+  if ((region.meta.have.get(settings.self) ?? 0) > 0) {
+    throw refuse("CONFLICT", `region "${settings.self}" has written already`);
+  }
+  if (!settings.others.includes(self)) {
+    throw refuse("CONFLICT", `others must name "${self}", of which this is a copy`);
+  }
+  const known = new Map(
+    settings.others.map((other) => {
+      const vector = other === self ? region.meta.have : region.meta.known.get(other);
+      return [other, vector ?? EMPTY_VECTOR] as const;
+    }),
+  );
+  return applySettings(settings, known, context, region);
+}
+
+function receive(operation: Step<"receive">, context: BootstrappedContext): CommandResult {
+  const session = context.open(context.region);
+  const { from, upTo, contains } = operation;
+  // First, so that a remote definition under the same name is concurrent with the local one.
+  const published = context.publishSchema(session);
+  const {
+    told: encoded,
+    stopped,
+    clockAheadMs,
+  } = receiveChanges(operation, session.state, context.wallMs);
+  if (!session.state.isLost(from)) session.state.learn(from, upTo, contains);
+  const have = vectorPairs(session.state.meta.have);
+  const value = { op: "receive", applied: encoded.length, have, stopped, clockAheadMs };
+  return { ...session, changes: [...published, ...encoded], published, value };
+}
+
+/** Applies changes in order, up to the first that cannot be applied yet. */
+function receiveChanges(
+  { changes, texts, from }: Step<"receive">,
+  state: RegionState,
+  wallMs: number,
+) {
+  const isLost = state.isLost(from);
+  const encoded: EncodedChange[] = [];
+  let clockAheadMs = 0;
+  let stopped: JsonValue = null;
+  for (let at = 0; at < changes.length && stopped === null; at += 1) {
+    const change = changes[at] as Change;
+    const received = isLost ? LOST : state.receive(change, wallMs);
+    if (received.outcome === "applied") {
+      clockAheadMs = Math.max(clockAheadMs, received.clockAheadMs);
+      encoded.push({ change, text: texts[at] as string });
+    } else if (received.outcome !== "known") {
+      const missing = "missing" in received ? vectorPairs(received.missing) : [];
+      const { origin, seq } = change;
+      stopped = { outcome: received.outcome, origin, seq, missing };
+    }
+  }
+  return { told: encoded, stopped, clockAheadMs };
+}
+
+function publishSchema(context: BootstrappedContext): CommandResult {
+  const session = context.open(context.region);
+  const published = context.publishSchema(session);
+  const value = { op: "publish_schema", published: published.length };
+  return { ...session, changes: published, published, value };
+}
+
+function resolve({ id, choice }: Step<"resolve">, context: BootstrappedContext): CommandResult {
+  const session = context.open(context.region);
+  const conflict = findConflict(id, session);
+  if (conflict === undefined) throw refuse("NOT_FOUND", `there is no open conflict "${id}"`);
+  if (isViolation(conflict)) {
+    throw refuse(
+      "INVALID",
+      `conflict "${id}" is a constraint violation and has no side to keep; nothing was changed. Update or delete node "${conflict.key.slice(2)}", or drop the constraint`,
+    );
+  }
+  const write = resolveConflict(conflict, choice);
+  if (write === undefined) throw refuse("INVALID", `conflict "${id}" does not offer that choice`);
+  if (write.existence && write.revive !== true && !isAlive(write.key, session)) {
+    throw refuse("CONFLICT", `"${write.key}" is deleted for now; first resolve whether it is`);
+  }
+  const encoded = [encodeLocalChange(session.state.write([write], context.wallMs, "resolved"))];
+  return { ...session, changes: encoded, value: { op: "resolve", id, outcome: "updated" } };
+}
+
+function isAlive(key: string, { state, entities }: Session): boolean {
+  const entity = entities.get(key);
+  return entity !== undefined && state.conflictResolver.isAlive(entity);
+}
+
+function collectTombstones(
+  { beforeMs, after }: Step<"forget">,
+  context: BootstrappedContext,
+): CommandResult {
+  const limit = REGION_LIMITS.forgetMax;
+  const session = context.open(context.region, { after, limit });
+  const scanned = [...session.entities.withTombstones()].map(({ key }) => key);
+  const forgotten = session.state.collectTombstones(beforeMs);
+  const next = scanned.length < limit ? null : (scanned.at(-1) as string);
+  return { ...session, changes: [], value: { op: "forget", forgotten, next } };
+}
+
+function giveUp(region: RegionId, context: BootstrappedContext): CommandResult {
+  const session = context.open(context.region);
+  if (!context.region.meta.known.has(region))
+    throw refuse("NOT_FOUND", unknownRegionMessage(region));
+  session.state.giveUp(region);
+  return { ...session, changes: [], value: { op: "give_up", region } };
+}
+
+/** The highest epoch wins and the greater region name breaks ties, so all regions converge. */
+function promote({ region, epoch }: Step<"promote">, context: BootstrappedContext): CommandResult {
+  const { settings, promotion: before, meta } = context.region;
+  if (region !== settings.self && !meta.known.has(region)) {
+    throw refuse("NOT_FOUND", unknownRegionMessage(region));
+  }
+  const isNewer =
+    before === undefined ||
+    epoch > before.epoch ||
+    (epoch === before.epoch && region > before.region);
+  const promotion = isNewer ? { region, epoch } : before;
+  const session = context.open(context.region);
+  const value = { op: "promote", region: promotion.region, epoch: promotion.epoch };
+  return { ...session, changes: [], region: { ...context.region, promotion }, value };
+}
+
+function readmit(
+  { region, contains }: Step<"readmit">,
+  context: BootstrappedContext,
+): CommandResult {
+  const session = context.open(context.region);
+  if (!context.region.meta.known.has(region))
+    throw refuse("NOT_FOUND", unknownRegionMessage(region));
+  session.state.readmit(region);
+  if (!includes(contains, context.region.floor)) {
+    throw refuse("CONFLICT", `region "${region}" needs a full copy: what it lacks is not kept`);
+  }
+  return { ...session, changes: [], value: { op: "readmit", region } };
+}
+
+const LOST = { outcome: "lost" } as const;
+
+function unknownRegionMessage(region: RegionId): string {
+  return `region "${region}" is none of the others`;
+}
+
+function refuse(code: ReplicationError["code"], message: string): ReplicationError {
+  return new ReplicationError(code, message);
+}
+
+const EMPTY_VECTOR: VersionVector = new Map();

@@ -1,0 +1,320 @@
+import type { JsonValue, RegionId } from "../../../base/index.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import type { Envelope } from "../../apply/envelope.js";
+import { isFeatureEnabled } from "../../apply/format-level.js";
+import { runToCompletion } from "../../apply/slices.js";
+import {
+  type Counts,
+  type Prepared,
+  refusedCommand,
+  type StateRules,
+} from "../../apply/state-engine.js";
+import { applyOperations } from "../../graph/apply-operations.js";
+import { type DecodedCommand, readCommand } from "../../graph/commands.js";
+import { effectsText } from "../../graph/effects.js";
+import { GraphRules } from "../../graph/graph-rules.js";
+import { type IndexRecord, indexId } from "../../graph/records.js";
+import { WriteSet } from "../../graph/write-set.js";
+import type { DigestSums } from "../../integrity/digest-sums.js";
+import { REGION_COMMAND, readRegionOperation } from "../codec/region-commands.js";
+import { CLOSED_NOTE, encodeRegion, REGION_NOTE, type Region } from "../codec/region-record.js";
+import { type ClosedEntry, closedName, diffClosed } from "../conflicts/closed-conflicts.js";
+import {
+  ConflictNotificationBuffer,
+  type ConflictNotifications,
+} from "../conflicts/notifications.js";
+import { ViolationMarks } from "../conflicts/violation-marks.js";
+import { REGION_LIMITS } from "../limits.js";
+import { join } from "../merge/version-vector.js";
+import type { EntityWrite } from "../merge/write-change.js";
+import { PendingChanges } from "../store/pending-changes.js";
+import {
+  type ChangeRun,
+  noteDigestKey,
+  noteRecord,
+  type RegionStore,
+  type TextRecord,
+} from "../store/region-store.js";
+import { type CommandResult, type EncodedChange, encodeLocalChange } from "./command-result.js";
+import type { GcRange } from "./entity-write-set.js";
+import { toEntityWrites } from "./entity-writes.js";
+import { materialize, type Session } from "./materialize.js";
+import { openSession, type RegionalOptions, regionOfNotes } from "./open-session.js";
+import { runRegionOperation } from "./region-operations.js";
+import { schemaKeyOf, schemaWrites, unpublishedSchema } from "./schema-replication.js";
+
+/** Replaces effects that are too large for the change stream. Remote changes cannot be refused. */
+const OMITTED = '[{"kind":"omitted"}]';
+
+/**
+ * The graph's state rules in a region: every write also records CRDT metadata, and remote changes
+ * are merged in. Before bootstrap, they behave as the plain graph rules.
+ */
+export class RegionalRules implements StateRules {
+  readonly #store: RegionStore;
+  readonly #graph: GraphRules;
+  readonly #options: RegionalOptions;
+  readonly #pending = new PendingChanges();
+  readonly #notifications = new ConflictNotificationBuffer();
+  #region: Region | undefined;
+  #note: TextRecord | undefined;
+  /** The index of the entry that last changed the region, while its note is not yet re-encoded. */
+  #noteDue: number | undefined;
+  #closed = new Map<string, TextRecord>();
+  #droppedTo: Region["floor"] = new Map();
+  /** Caches an empty `unpublishedSchema`: from then on every schema write is a change. */
+  #isSchemaPublished = false;
+
+  constructor(store: RegionStore, options: RegionalOptions) {
+    this.#store = store;
+    this.#graph = new GraphRules(store);
+    this.#options = options;
+    this.reload();
+  }
+
+  get level(): number {
+    return this.#graph.level;
+  }
+
+  set level(level: number) {
+    this.#graph.level = level;
+  }
+
+  get counts(): { readonly nodes: number; readonly edges: number } {
+    return this.#graph.counts;
+  }
+
+  set counts(counts: Counts) {
+    this.#graph.counts = counts;
+  }
+
+  /** undefined before bootstrap. */
+  get region(): Region | undefined {
+    return this.#region;
+  }
+
+  get hasUnpublishedSchema(): boolean {
+    return this.#unpublishedSchema().length > 0;
+  }
+
+  conflictNews(after: number): ConflictNotifications {
+    return { ...this.#notifications.since(after), strategy: this.#region?.settings.strategy };
+  }
+
+  /** Buffered changes of one origin, local or remote. */
+  pendingChanges(origin: RegionId): Omit<ChangeRun, "origin"> | undefined {
+    return this.#pending.of(origin);
+  }
+
+  /** Discards the in-memory state and reloads it from the store. */
+  reload(): void {
+    this.#pending.clear();
+    this.#isSchemaPublished = false;
+    this.#noteDue = undefined;
+    this.#droppedTo = new Map();
+    const notes = new Map([...this.#store.notes()].map((note) => [note.id, note]));
+    this.#region = regionOfNotes(notes, this.#options.rules);
+    this.#note = notes.get(REGION_NOTE);
+    notes.delete(REGION_NOTE);
+    this.#closed = notes;
+  }
+
+  /** Writes the buffered changes and the region note. Runs before every commit, after `settle`. */
+  flush(): void {
+    this.#writeChanges();
+    if (this.#note !== undefined) this.#store.changeNote(undefined, this.#note);
+    const floor = this.#region?.floor ?? new Map();
+    for (const [origin, upTo] of floor) {
+      if (upTo > (this.#droppedTo.get(origin) ?? 0)) this.#store.dropChanges(origin, upTo);
+    }
+    this.#droppedTo = floor;
+  }
+
+  #writeChanges(): void {
+    const region = this.#region;
+    for (const run of this.#pending.take()) {
+      // Remote changes are kept only to relay them, which is unnecessary with two regions.
+      const isRelayed = run.origin !== region?.settings.self;
+      const floor = isRelayed ? (region?.floor.get(run.origin as RegionId) ?? 0) : 0;
+      if (run.firstSeq + run.texts.length - 1 > floor) this.#store.appendChanges(run);
+    }
+  }
+
+  prepare(envelope: Envelope, index: number): Prepared {
+    if (envelope.type !== REGION_COMMAND) {
+      return this.prepareCommand(readCommand(envelope, this.level), index);
+    }
+    return this.#orRefused(() => {
+      const operation = readRegionOperation(envelope, this.level);
+      const done = runRegionOperation(operation, {
+        region: this.#region,
+        wallMs: envelope.timestampMs,
+        counts: this.counts,
+        rules: this.#options.rules,
+        open: (region, slice) => this.#open(region, slice),
+        publishSchema: (session) => this.#publishSchema(session, envelope.timestampMs),
+      });
+      return this.#prepared(done, index);
+    });
+  }
+
+  /** @param version - the version given to the records that the command writes */
+  prepareCommand(command: DecodedCommand, version: number): Prepared {
+    const region = this.#region;
+    if (region === undefined) return this.#graph.prepareCommand(command, version);
+    if (command.refusal !== undefined) return refusedCommand(command.refusal);
+    const writeSet = new WriteSet(this.#store);
+    const applied = runToCompletion(applyOperations(writeSet, command, version, this.level));
+    if ("code" in applied) return refusedCommand(applied);
+    return this.#orRefused(() => {
+      const session = this.#open(region);
+      const published = this.#publishSchema(session, command.timestampMs);
+      const writes = toEntityWrites(writeSet, session);
+      if (isFeatureEnabled("regionSchema", this.level)) writes.push(...schemaWrites(writeSet));
+      const changes = [...published];
+      if (writes.length > 0)
+        changes.push(encodeLocalChange(session.state.write(writes, command.timestampMs)));
+      const value = applied as unknown as JsonValue;
+      return this.#prepared({ ...session, changes, published, value, writeSet }, version);
+    });
+  }
+
+  #unpublishedSchema(): readonly EntityWrite[] {
+    const isReplicated = this.#region !== undefined && isFeatureEnabled("regionSchema", this.level);
+    if (!isReplicated || this.#isSchemaPublished) return [];
+    const writes = unpublishedSchema(this.#store);
+    this.#isSchemaPublished = writes.length === 0;
+    return writes;
+  }
+
+  /** One change each, so that no number of definitions exceeds the size limit of a change. */
+  #publishSchema({ state }: Session, wallMs: number): readonly EncodedChange[] {
+    return this.#unpublishedSchema().map((write) =>
+      encodeLocalChange(state.write([write], wallMs)),
+    );
+  }
+
+  #orRefused(body: () => Prepared): Prepared {
+    try {
+      return body();
+    } catch (error) {
+      if (!(error instanceof ReplicationError)) throw error;
+      return refusedCommand({ code: error.code, message: error.message });
+    }
+  }
+
+  #open(region: Region, slice?: GcRange): Session {
+    return openSession(this.#store, region, this.#options, slice);
+  }
+
+  #prepared(work: CommandResult, version: number): Prepared {
+    const { state, entities, changes, value } = work;
+    const changed = entities.changedKeys();
+    const keys = work.keys === undefined ? changed : [...new Set([...changed, ...work.keys])];
+    const writeSet = materialize(work, keys, { own: work.writeSet, version });
+    return {
+      outcome: { ok: true, value },
+      effects: effectsText(writeSet) ?? OMITTED,
+      commit: (digest) => {
+        const write = () => {
+          this.#graph.commit(writeSet, digest);
+          entities.commit(digest, version);
+        };
+        const isBulk = keys.length > 1 && writeSet.indexes.size === 0;
+        if (isBulk && this.#store.batchInserts !== undefined) this.#store.batchInserts(write);
+        else write();
+        for (const { change, text } of changes) this.#pending.add(change, text);
+        const region = work.region ?? (this.#region as Region);
+        const floor = join(region.floor, state.stable());
+        const updated = { ...region, meta: state.meta, floor };
+        this.#updateRegion(updated, { digest, version, isChanged: changes.length > 0 });
+        this.#notifications.note(changes, entities, state);
+        this.#markViolations(work, writeSet, digest, version);
+        if (this.#pending.chars > REGION_LIMITS.pendingCharsMax) this.#writeChanges();
+      },
+    };
+  }
+
+  #markViolations(
+    work: CommandResult,
+    writeSet: WriteSet,
+    digest: DigestSums,
+    version: number,
+  ): void {
+    const store = this.#store;
+    if (!isFeatureEnabled("regionSchema", this.level)) return;
+    if (store.definitions().length === 0 && writeSet.indexes.size === 0) return;
+    const isLocal = work.writeSet !== undefined;
+    const published = new Set(work.published?.map(({ change }) => change.entities[0]?.key));
+    const isUnchecked = (constraint: IndexRecord) =>
+      (!isLocal && writeSet.indexes.has(indexId(constraint))) ||
+      (published.size > 0 && published.has(schemaKeyOf(constraint)));
+    const withSession = (body: (session: Session) => void) => {
+      const session = this.#open(this.#region as Region);
+      body(session);
+      session.entities.commit(digest, version);
+    };
+    const report = this.#notifications.add.bind(this.#notifications);
+    new ViolationMarks({ store, withSession, report }, writeSet).update(isUnchecked, isLocal);
+  }
+
+  /**
+   * Applying a change always alters the region note, so its encoding is then deferred until needed.
+   */
+  #updateRegion(region: Region, { digest, version, isChanged }: RegionUpdate): void {
+    if (this.#region?.meta.closed !== region.meta.closed) {
+      this.#updateClosed(region.meta.closed, digest, version);
+    }
+    if (!isChanged) this.settle(digest);
+    this.#region = region;
+    this.#noteDue = version;
+    if (!isChanged) this.settle(digest);
+  }
+
+  /** See `StateRules.settle`. */
+  settle(digest: DigestSums): void {
+    const version = this.#noteDue;
+    this.#noteDue = undefined;
+    if (version === undefined || this.#region === undefined) return;
+    const text = encodeRegion(this.#region);
+    if (text === this.#note?.text) return;
+    const note = noteRecord(REGION_NOTE, text, version);
+    digest.change(noteDigestKey(REGION_NOTE), this.#note?.hash ?? 0, note.hash);
+    this.#note = note;
+  }
+
+  #updateClosed(entries: readonly ClosedEntry[], digest: DigestSums, version: number): void {
+    const before = this.#region?.meta.closed ?? [];
+    const { gone, added } = diffClosed(before, entries, this.#options.rules);
+    for (const entry of gone) {
+      this.#changeClosed(this.#closed.get(noteOf(entry)), undefined, digest);
+    }
+    for (const entry of added) {
+      const note = noteRecord(noteOf(entry), JSON.stringify(entry), version);
+      this.#changeClosed(undefined, note, digest);
+    }
+  }
+
+  #changeClosed(
+    before: TextRecord | undefined,
+    after: TextRecord | undefined,
+    digest: DigestSums,
+  ): void {
+    const { id } = (after ?? before) as TextRecord;
+    digest.change(noteDigestKey(id), before?.hash ?? 0, after?.hash ?? 0);
+    this.#store.changeNote(before, after);
+    if (after === undefined) this.#closed.delete(id);
+    else this.#closed.set(id, after);
+  }
+}
+
+function noteOf(entry: ClosedEntry): string {
+  return `${CLOSED_NOTE}${closedName(entry)}`;
+}
+
+interface RegionUpdate {
+  readonly digest: DigestSums;
+  readonly version: number;
+  /** The region note is known to have changed. */
+  readonly isChanged: boolean;
+}

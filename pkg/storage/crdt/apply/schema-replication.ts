@@ -1,0 +1,108 @@
+import type { JsonValue } from "../../../base/index.js";
+import { type IndexRecord, indexId, indexRecord } from "../../graph/records.js";
+import type { WriteSet } from "../../graph/write-set.js";
+import { definitionOf, definitionText, isDefinition } from "../../index/definitions.js";
+import { DEFINITION_TYPES, type SchemaDefinition } from "../../index/schema-definition.js";
+import type { EntityWrite } from "../merge/write-change.js";
+import type { RegionStore } from "../store/region-store.js";
+
+/**
+ * Indexes and constraints are replicated as entities with an existence and a `shape` register, so
+ * they merge, conflict and leave tombstones as edges do. A named definition has the key `d:NAME`,
+ * an unnamed index `i:["LABEL","PROPERTY"]`.
+ */
+type SchemaShape = SchemaDefinition | { readonly label: string; readonly property: string };
+
+export function isSchemaKey(key: string): boolean {
+  return key.startsWith("d:") || key.startsWith("i:");
+}
+
+export function schemaKeyOf(index: IndexRecord): string {
+  return keyOfShape(shapeOf(index));
+}
+
+/** Whether another region's `shape` is a valid definition for that key. */
+export function isShapeOf(key: string, shape: Readonly<Record<string, unknown>>): boolean {
+  const { name, type, label, property, properties } = shape;
+  const isValid =
+    "name" in shape
+      ? isName(name) &&
+        DEFINITION_TYPES.some((known) => known === type) &&
+        Array.isArray(properties) &&
+        properties.length > 0 &&
+        properties.every(isName)
+      : isName(property) && !isDefinition({ property });
+  return isValid && isName(label) && keyOfShape(shape as unknown as SchemaShape) === key;
+}
+
+/** A drop and a create under one name in the same command are one write. */
+export function schemaWrites(writeSet: WriteSet): readonly EntityWrite[] {
+  const writes = new Map<string, EntityWrite>();
+  for (const { before, after } of writeSet.indexes.values()) {
+    if (after !== undefined) writes.set(schemaKeyOf(after), creationOf(after));
+    else if (before !== undefined) {
+      const key = schemaKeyOf(before);
+      if (!writes.has(key)) writes.set(key, { key, existence: false });
+    }
+  }
+  return [...writes.values()];
+}
+
+/**
+ * Creations of the indexes and constraints that no change has announced: those from before the
+ * region was founded or reached format level 3. Sorted, so that all members number them alike.
+ */
+export function unpublishedSchema(store: RegionStore): readonly EntityWrite[] {
+  return [...store.allIndexes()]
+    .map(creationOf)
+    .filter(({ key }) => store.entity(key) === undefined)
+    .sort((a, b) => (a.key < b.key ? -1 : 1));
+}
+
+/**
+ * Makes the local index under that key match the merged definition. A constraint is installed even
+ * if local data violates it.
+ * @param shape - undefined: it is dropped
+ */
+export function reconcileSchema(
+  writeSet: WriteSet,
+  key: string,
+  shape: JsonValue | undefined,
+  { view, version }: { readonly view: RegionStore; readonly version: number },
+): void {
+  const current = storedIndex(view, key);
+  const wanted =
+    shape === undefined ? undefined : recordOf(shape as unknown as SchemaShape, version);
+  if (current !== undefined && wanted !== undefined && indexId(current) === indexId(wanted)) return;
+  if (current !== undefined) writeSet.setIndex(current, undefined);
+  if (wanted !== undefined) writeSet.setIndex(undefined, wanted);
+}
+
+function storedIndex(store: RegionStore, key: string): IndexRecord | undefined {
+  for (const index of store.allIndexes()) if (schemaKeyOf(index) === key) return index;
+  return undefined;
+}
+
+function creationOf(index: IndexRecord): EntityWrite {
+  const shape = shapeOf(index);
+  return { key: keyOfShape(shape), existence: true, shape: shape as unknown as JsonValue };
+}
+
+function shapeOf(index: IndexRecord): SchemaShape {
+  if (!isDefinition(index)) return { label: index.label, property: index.property };
+  const { name, type, label, properties } = definitionOf(index);
+  return { name, type, label, properties };
+}
+
+function recordOf(shape: SchemaShape, version: number): IndexRecord {
+  const property = "name" in shape ? definitionText(shape) : shape.property;
+  return indexRecord({ label: shape.label, property, version });
+}
+
+function keyOfShape(shape: SchemaShape): string {
+  return "name" in shape ? `d:${shape.name}` : `i:${JSON.stringify([shape.label, shape.property])}`;
+}
+
+function isName(value: unknown): value is string {
+  return typeof value === "string" && value !== "";
+}

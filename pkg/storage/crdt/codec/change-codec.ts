@@ -1,0 +1,215 @@
+import { isSafeCount, type JsonValue, parseRegionId, type RegionId } from "../../../base/index.js";
+import { invalid } from "../../apply/envelope.js";
+import { isFeatureEnabled, LEVEL_NEWEST } from "../../apply/format-level.js";
+import { isSchemaKey, isShapeOf } from "../apply/schema-replication.js";
+import type { ClosedConflict, ConflictVersion } from "../conflicts/conflict.js";
+import type { Change, EntityChange, PropertyWrite } from "../merge/change.js";
+import { COUNTER_MAX, parseHlc } from "../merge/hlc.js";
+import type { CounterRun } from "../merge/register.js";
+import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
+
+type Fields = Readonly<Record<string, unknown>>;
+const KINDS = ["value", "update_delete", "edge_end", "increment"] as const;
+const GRAPH_KEY = /^[ne]:./s;
+const GRAPH_OR_SCHEMA_KEY = /^[nedi]:./s;
+
+/** Encodes a change as JSON. User-supplied names are stored in arrays, never as object keys. */
+export function encodeChange(change: Change): string {
+  const { origin, seq, ms, counter, seen, entities, closed } = change;
+  return JSON.stringify({
+    origin,
+    seq,
+    clock: [ms, counter],
+    seen: vectorPairs(seen),
+    things: entities.map(entityData),
+    closed,
+  });
+}
+
+function entityData({ key, existence, fresh, shape, labels, properties, runs }: EntityChange) {
+  return {
+    key,
+    life: existence,
+    fresh,
+    shape,
+    labels: labels.length === 0 ? undefined : labels,
+    put: nonEmpty(properties.filter(({ value }) => value !== undefined).map(propertyData)),
+    gone: nonEmpty(properties.filter(({ value }) => value === undefined).map(removalData)),
+    runs: nonEmpty(runs.map(([name, run]) => [name, runData(run)])),
+  };
+}
+
+function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {
+  return items.length === 0 ? undefined : items;
+}
+
+function propertyData({ name, value, contains }: PropertyWrite) {
+  return contains === undefined ? [name, value] : [name, value, contains.map(runData)];
+}
+
+function removalData({ name, contains }: PropertyWrite) {
+  return contains === undefined ? [name] : [name, contains.map(runData)];
+}
+
+function runData({ origin, since, seq, ms, counter, total }: CounterRun) {
+  return [origin, since, seq, ms, counter, total];
+}
+
+/**
+ * Decodes and validates a change from another region.
+ * @param level - the format level at which the change is applied
+ * @throws ReplicationError `INVALID` naming the bad field
+ */
+export function parseChange(data: unknown, level: number = LEVEL_NEWEST): Change {
+  const keys = isFeatureEnabled("regionSchema", level) ? GRAPH_OR_SCHEMA_KEY : GRAPH_KEY;
+  const fields = toFields(data, "change");
+  const [ms, counter] = toList(fields.clock, "clock");
+  check(isSafeCount(ms), "clock[0]");
+  check(isSafeCount(counter) && counter <= COUNTER_MAX, "clock[1]");
+  const origin = toRegion(fields.origin, "origin");
+  check(isSafeCount(fields.seq) && fields.seq > 0, "seq");
+  return {
+    origin,
+    seq: fields.seq,
+    ms,
+    counter,
+    seen: toVector(fields.seen),
+    entities: toList(fields.things, "things").map((entity) => toEntityChange(entity, keys)),
+    closed: toList(fields.closed, "closed").map((closed) => toClosed(closed, keys)),
+  };
+}
+
+function toEntityChange(data: unknown, keys: RegExp): EntityChange {
+  const {
+    key,
+    life: existence,
+    fresh,
+    shape,
+    labels,
+    put,
+    gone,
+    runs,
+  } = toFields(data, "things[]");
+  check(typeof key === "string" && keys.test(key), "key");
+  check(typeof existence === "boolean", "life");
+  check(fresh === undefined || typeof fresh === "boolean", "fresh");
+  if (shape !== undefined) checkShape(key, shape);
+  check(fresh !== true || key.startsWith("n:") || shape !== undefined, "shape");
+  // Every field is always set: one object shape keeps the code that merges changes monomorphic.
+  return {
+    key,
+    existence,
+    fresh: fresh === true ? fresh : undefined,
+    shape: shape as JsonValue | undefined,
+    labels: addAll([], labels, "labels", toLabel),
+    properties: addAll(addAll([], put, "put", toPut), gone, "gone", toRemoval),
+    runs: addAll([], runs, "runs", toNamedRun),
+  };
+}
+
+/** @param data - an optional array */
+function addAll<T>(items: T[], data: unknown, field: string, parse: (item: unknown) => T): T[] {
+  if (data === undefined || data === null) return items;
+  for (const item of toList(data, field)) items.push(parse(item));
+  return items;
+}
+
+function checkShape(key: string, shape: unknown): void {
+  const fields = toFields(shape, "shape");
+  const { from, to, type } = fields;
+  if (isSchemaKey(key)) check(isShapeOf(key, fields), "shape");
+  else for (const part of [from, to, type]) check(typeof part === "string", "shape");
+}
+
+function toLabel(data: unknown): readonly [string, boolean] {
+  const [label, present] = toList(data, "labels[]");
+  check(typeof label === "string" && typeof present === "boolean", "labels[]");
+  return [label, present];
+}
+
+function toPut(data: unknown): PropertyWrite {
+  const [name, value, contains] = toList(data, "put[]");
+  check(typeof name === "string" && value !== undefined, "put[]");
+  return withRuns({ name, value: value as JsonValue }, contains);
+}
+
+function toRemoval(data: unknown): PropertyWrite {
+  const [name, contains] = toList(data, "gone[]");
+  check(typeof name === "string", "gone[]");
+  return withRuns({ name, value: undefined }, contains);
+}
+
+function withRuns(write: PropertyWrite, contains: unknown): PropertyWrite {
+  if (contains === undefined) return write;
+  return { ...write, contains: toList(contains, "runs").map(toRun) };
+}
+
+function toNamedRun(data: unknown): readonly [string, CounterRun] {
+  const [name, run] = toList(data, "runs[]");
+  check(typeof name === "string", "runs[]");
+  return [name, toRun(run)];
+}
+
+function toRun(data: unknown): CounterRun {
+  const [origin, since, seq, ms, counter, total] = toList(data, "run");
+  for (const part of [since, seq, ms, counter]) check(isSafeCount(part), "run");
+  check(Number.isSafeInteger(total), "run");
+  return { origin: toRegion(origin, "run"), since, seq, ms, counter, total } as CounterRun;
+}
+
+function toClosed(data: unknown, keys: RegExp): ClosedConflict {
+  const { id, key, field, kind, winner, losers, how } = toFields(data, "closed[]");
+  check(typeof id === "string" && typeof field === "string", "closed[]");
+  check(typeof key === "string" && keys.test(key), "closed[].key");
+  const known = KINDS.find((name) => name === kind);
+  check(known !== undefined, "closed[].kind");
+  check(how === "overwritten" || how === "resolved", "closed[].how");
+  return {
+    id,
+    key,
+    field,
+    kind: known,
+    winner: toConflictVersion(winner),
+    losers: toList(losers, "closed[].losers").map(toConflictVersion),
+    how,
+  };
+}
+
+function toConflictVersion(data: unknown): ConflictVersion {
+  const { origin, seq, clock, value } = toFields(data, "closed[]");
+  check(isSafeCount(seq), "closed[].seq");
+  check(typeof clock === "string" && parseHlc(clock) !== undefined, "closed[].clock");
+  const side = { origin: toRegion(origin, "closed[].origin"), seq, clock };
+  return value === undefined ? side : { ...side, value: value as JsonValue };
+}
+
+/** @throws ReplicationError `INVALID` */
+export function toVector(data: unknown): VersionVector {
+  const vector = new Map<RegionId, number>();
+  for (const pair of toList(data, "seen")) {
+    const [region, seq] = toList(pair, "seen[]");
+    check(isSafeCount(seq), "seen[]");
+    vector.set(toRegion(region, "seen[]"), seq);
+  }
+  return vector;
+}
+
+function toRegion(data: unknown, field: string): RegionId {
+  const region = typeof data === "string" ? parseRegionId(data) : undefined;
+  check(region !== undefined, field);
+  return region;
+}
+
+function toList(data: unknown, field: string): readonly unknown[] {
+  check(Array.isArray(data), field);
+  return data;
+}
+
+function toFields(data: unknown, field: string): Fields {
+  check(typeof data === "object" && data !== null && !Array.isArray(data), field);
+  return data as Fields;
+}
+
+function check(condition: boolean, field: string): asserts condition {
+  if (!condition) throw invalid(`a region's change has a wrong ${field}`);
+}

@@ -1,0 +1,130 @@
+import type { JsonValue, RegionId } from "../../../base/index.js";
+import { quoted } from "../../canonical.js";
+import type { Entity } from "../merge/entity.js";
+import type { CounterRun, Register, Version } from "../merge/register.js";
+
+/**
+ * `[origin, seq, ms, counter]`. Versions refer to these by index, since most share a few writes.
+ */
+type WriteData = readonly [origin: RegionId, seq: number, ms: number, counter: number];
+type RunData = readonly [write: number, since: number, total: number];
+/** A tombstone omits the value. If it must list runs, a trailing 0 marks it instead. */
+type VersionData =
+  | readonly [write: number]
+  | readonly [write: number, value: JsonValue]
+  | readonly [write: number, value: JsonValue, contains: readonly RunData[]]
+  | readonly [write: number, value: null, contains: readonly RunData[], gone: 0];
+type RegisterData = readonly [versions: readonly VersionData[], runs?: readonly RunData[]];
+type NamedData = readonly (readonly [name: string, register: RegisterData])[];
+type EntityData = readonly [
+  writes: readonly WriteData[],
+  life: RegisterData,
+  shape: RegisterData,
+  labels: NamedData,
+  properties: NamedData,
+];
+
+/** The stored form of an entity. Entities with the same history encode identically. */
+export function encodeEntity({ existence, shape, labels, properties }: Entity): string {
+  const writer = new EntityEncoder();
+  const registers = `${writer.register(existence)},${writer.register(shape)}`;
+  return `[${writer.close(`${registers},${writer.named(labels)},${writer.named(properties)}`)}]`;
+}
+
+/** @param text - the output of `encodeEntity` */
+export function decodeEntity(key: string, text: string): Entity {
+  const [writes, existence, shape, labels, properties] = JSON.parse(text) as EntityData;
+  return {
+    key,
+    existence: toRegister(existence, writes),
+    shape: toRegister(shape, writes),
+    labels: toNamed(labels, writes),
+    properties: toNamed(properties, writes),
+  };
+}
+
+/**
+ * Numbers the distinct writes while encoding. Builds the JSON by hand, because every write runs it.
+ */
+class EntityEncoder {
+  readonly #writes: (Version | CounterRun)[] = [];
+
+  /** @returns the table of writes followed by `body` */
+  close(body: string): string {
+    let writes = "";
+    for (const { origin, seq, ms, counter } of this.#writes) {
+      writes += `${writes === "" ? "" : ","}[${quoted(origin)},${seq},${ms},${counter}]`;
+    }
+    return `[${writes}],${body}`;
+  }
+
+  named(registers: ReadonlyMap<string, Register>): string {
+    let text = "";
+    for (const [name, register] of registers) {
+      text += `${text === "" ? "" : ","}[${quoted(name)},${this.register(register)}]`;
+    }
+    return `[${text}]`;
+  }
+
+  register({ versions, runs }: Register): string {
+    let text = "";
+    for (const version of versions) text += `${text === "" ? "" : ","}${this.#version(version)}`;
+    return runs === undefined ? `[[${text}]]` : `[[${text}],${this.#runs(runs)}]`;
+  }
+
+  #version(version: Version): string {
+    const write = this.#write(version);
+    const { value, contains } = version;
+    const shown = valueText(value ?? null);
+    if (contains === undefined) return value === undefined ? `[${write}]` : `[${write},${shown}]`;
+    return `[${write},${shown},${this.#runs(contains)}${value === undefined ? ",0" : ""}]`;
+  }
+
+  #runs(runs: readonly CounterRun[]): string {
+    return `[${runs.map((run) => `[${this.#write(run)},${run.since},${run.total}]`).join(",")}]`;
+  }
+
+  #write(write: Version | CounterRun): number {
+    for (let at = 0; at < this.#writes.length; at += 1) {
+      const known = this.#writes[at] as Version | CounterRun;
+      if (known.seq === write.seq && known.origin === write.origin) return at;
+    }
+    return this.#writes.push(write) - 1;
+  }
+}
+
+/** Equivalent to `JSON.stringify`, but avoids its overhead for short scalars. */
+function valueText(value: JsonValue): string {
+  if (typeof value === "boolean") return value ? "true" : "false";
+  return typeof value === "string" ? quoted(value) : JSON.stringify(value);
+}
+
+type WriteList = readonly WriteData[];
+
+function toRegister([versions, runs]: RegisterData, writes: WriteList): Register {
+  const found: Version[] = [];
+  for (const version of versions) found.push(toVersion(version, writes));
+  return runs === undefined ? { versions: found } : { versions: found, runs: toRuns(runs, writes) };
+}
+
+function toNamed(data: NamedData, writes: WriteList): ReadonlyMap<string, Register> {
+  const named = new Map<string, Register>();
+  for (const [name, register] of data) named.set(name, toRegister(register, writes));
+  return named;
+}
+
+function toVersion(data: VersionData, writes: WriteList): Version {
+  const [write, shown, contains] = data;
+  const [origin, seq, ms, counter] = writes[write] as WriteData;
+  const isTombstone = data.length === 1 || data.length === 4;
+  const value = isTombstone ? undefined : (shown as JsonValue);
+  if (contains === undefined) return { origin, seq, ms, counter, value };
+  return { origin, seq, ms, counter, value, contains: toRuns(contains, writes) };
+}
+
+function toRuns(runs: readonly RunData[], writes: WriteList): CounterRun[] {
+  return runs.map(([write, since, total]) => {
+    const [origin, seq, ms, counter] = writes[write] as WriteData;
+    return { origin, seq, ms, counter, since, total };
+  });
+}

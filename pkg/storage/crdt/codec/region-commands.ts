@@ -1,0 +1,180 @@
+import { isSafeCount, type JsonValue, type RegionId } from "../../../base/index.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import { asText, type Envelope, type Fields, invalid, toObject } from "../../apply/envelope.js";
+import { isFeatureEnabled } from "../../apply/format-level.js";
+import { validateOperations } from "../../graph/validate.js";
+import { STORAGE_LIMITS } from "../../limits.js";
+import type { Choice } from "../conflicts/resolve-conflict.js";
+import { REGION_LIMITS } from "../limits.js";
+import type { Change } from "../merge/change.js";
+import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
+import { parseChange, toVector } from "./change-codec.js";
+import { type RegionSettings, toRegion, toRegionSettings } from "./region-settings.js";
+
+/** Command type, from the range reserved for state machines other than the graph. */
+export const REGION_COMMAND = 140;
+
+/** The commands that a region's leader appends in addition to client writes. */
+export type RegionOperation =
+  /** Bootstraps the region or updates its settings. It cannot rename the region. */
+  | { readonly op: "settle"; readonly settings: RegionSettings }
+  /** Turns a restored snapshot of another region into a region of its own. */
+  | { readonly op: "adopt"; readonly settings: RegionSettings }
+  /** Applies changes sent by another region, its own or relayed, in causal order. */
+  | {
+      readonly op: "receive";
+      readonly from: RegionId;
+      /**
+       * The sender's own latest sequence number. `contains` takes effect only once it is applied
+       * here.
+       */
+      readonly upTo: number;
+      /** The sender's version vector when it sent the changes. */
+      readonly contains: VersionVector;
+      readonly changes: readonly Change[];
+      /** The encoded form of `changes`, in the same order. */
+      readonly texts: readonly string[];
+    }
+  | { readonly op: "resolve"; readonly id: string; readonly choice: Choice }
+  /** Collects tombstones older than `beforeMs`, scanning from the key `after`. */
+  | { readonly op: "forget"; readonly beforeMs: number; readonly after: string }
+  /** Announces the indexes and constraints that the other regions have not been sent. */
+  | { readonly op: "publish_schema" }
+  | { readonly op: "give_up"; readonly region: RegionId }
+  /** Records a promotion, made locally or learned from another region. */
+  | { readonly op: "promote"; readonly region: RegionId; readonly epoch: number }
+  | { readonly op: "readmit"; readonly region: RegionId; readonly contains: VersionVector };
+
+interface EncodedCommand {
+  readonly type: number;
+  readonly data: Uint8Array;
+}
+
+/**
+ * Encodes an operation for `Replicator.apply`: one JSON header line, then one line per change.
+ * @throws ReplicationError `TOO_LARGE`
+ */
+export function encodeRegionOperation(
+  operation:
+    | Exclude<RegionOperation, { readonly op: "receive" }>
+    | Omit<Extract<RegionOperation, { readonly op: "receive" }>, "changes">,
+): EncodedCommand {
+  const lines = [JSON.stringify(headerOf(operation))];
+  if (operation.op === "receive") lines.push(...operation.texts);
+  const data = Buffer.from(lines.join("\n"));
+  if (data.length <= STORAGE_LIMITS.commandBytesMax) return { type: REGION_COMMAND, data };
+  throw new ReplicationError(
+    "TOO_LARGE",
+    `the command takes ${data.length} bytes; ${STORAGE_LIMITS.commandBytesMax} are allowed`,
+  );
+}
+
+function headerOf(
+  operation: Parameters<typeof encodeRegionOperation>[0],
+): Readonly<Record<string, unknown>> {
+  switch (operation.op) {
+    case "settle":
+    case "adopt":
+      return { op: operation.op, ...operation.settings };
+    case "receive": {
+      const { op, from, upTo, contains } = operation;
+      return { op, from, upTo, contains: vectorPairs(contains) };
+    }
+    case "readmit":
+      return { ...operation, contains: vectorPairs(operation.contains) };
+    default:
+      return { ...operation };
+  }
+}
+
+/** @throws ReplicationError `INVALID` naming the bad field */
+export function readRegionOperation(envelope: Envelope, level: number): RegionOperation {
+  const [header = "", ...texts] = asText(envelope.data).split("\n");
+  const fields = toObject(Buffer.from(header));
+  if (fields.op === "publish_schema" && isFeatureEnabled("regionSchema", level))
+    return { op: fields.op };
+  switch (fields.op) {
+    case "settle":
+    case "adopt":
+      return { op: fields.op, settings: toRegionSettings(fields) };
+    case "receive":
+      return readReceive(fields, texts, level);
+    case "resolve":
+      return { op: "resolve", id: toText(fields.id, "id"), choice: toChoice(fields.choice) };
+    case "forget":
+      return {
+        op: "forget",
+        beforeMs: toCount(fields.beforeMs, "beforeMs"),
+        after: toText(fields.after, "after"),
+      };
+    case "give_up":
+      return { op: "give_up", region: toRegion(fields.region, "region") };
+    case "promote":
+      return {
+        op: "promote",
+        region: toRegion(fields.region, "region"),
+        epoch: toCount(fields.epoch, "epoch"),
+      };
+    case "readmit":
+      return {
+        op: "readmit",
+        region: toRegion(fields.region, "region"),
+        contains: toVector(fields.contains),
+      };
+    default:
+      throw invalid("op must be one of a region's operations");
+  }
+}
+
+function readReceive(fields: Fields, texts: readonly string[], level: number): RegionOperation {
+  if (texts.length > REGION_LIMITS.receiveMax) {
+    throw invalid(`${texts.length} changes came at once; ${REGION_LIMITS.receiveMax} are allowed`);
+  }
+  return {
+    op: "receive",
+    from: toRegion(fields.from, "from"),
+    upTo: toCount(fields.upTo, "upTo"),
+    contains: toVector(fields.contains),
+    changes: texts.map((text) => readChange(text, level)),
+    texts,
+  };
+}
+
+function readChange(text: string, level: number): Change {
+  try {
+    return parseChange(JSON.parse(text), level);
+  } catch (error) {
+    if (error instanceof ReplicationError) throw error;
+    throw invalid("a region's change is not JSON");
+  }
+}
+
+/** @throws ReplicationError `INVALID` */
+export function toChoice(value: unknown): Choice {
+  if (typeof value !== "object" || value === null) throw invalid("choice must be an object");
+  const { keep, origin, seq, value: chosen } = value as Fields;
+  if (keep === "winner") return { keep };
+  if (keep === "loser" && typeof origin === "string" && isSafeCount(seq)) {
+    return { keep, origin, seq };
+  }
+  if (keep === undefined && chosen !== undefined) {
+    checkProperty("id", "value", chosen as JsonValue);
+    return { value: chosen as JsonValue };
+  }
+  throw invalid("choice must keep the winner, keep a loser by origin and seq, or give a value");
+}
+
+function checkProperty(id: string, name: string, value: JsonValue): void {
+  const properties = Object.fromEntries([[name, value]]);
+  validateOperations([{ op: "patch_node", id, properties }]);
+}
+
+function toText(value: unknown, field: string): string {
+  if (typeof value !== "string") throw invalid(`${field} must be a text`);
+  return value;
+}
+
+function toCount(value: unknown, field: string): number {
+  if (!isSafeCount(value)) throw invalid(`${field} must be a whole number from 0`);
+  return value;
+}

@@ -1,0 +1,68 @@
+import type { RegionId } from "../../../base/index.js";
+import type { Promotion } from "../../../replication/ports/index.js";
+import type { BaseWrite } from "../apply/base-write.js";
+import type { ClosedEntry } from "../conflicts/closed-conflicts.js";
+import type { RegionMeta } from "../merge/region-state.js";
+import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
+import type { RegionSettings } from "./region-settings.js";
+
+/** The metadata of a bootstrapped region, apart from its entities and changes. */
+export interface Region {
+  readonly settings: RegionSettings;
+  readonly base: BaseWrite | undefined;
+  readonly meta: RegionMeta;
+  /** Changes up to this version vector have been dropped, because every region has them. */
+  readonly floor: VersionVector;
+  readonly promotion?: Promotion | undefined;
+}
+
+/** The id of the region's row in `region_notes`. Closed conflicts use the prefix `CLOSED_NOTE`. */
+export const REGION_NOTE = "region";
+export const CLOSED_NOTE = "closed:";
+
+type Pairs = readonly (readonly [RegionId, number])[];
+
+interface RegionData {
+  readonly settings: RegionSettings;
+  readonly base?: BaseWrite | undefined;
+  readonly clock: readonly [ms: number, counter: number];
+  readonly have: Pairs;
+  readonly known: readonly (readonly [RegionId, Pairs])[];
+  readonly lost: readonly RegionId[];
+  readonly floor: Pairs;
+  readonly promotion?: Promotion | undefined;
+}
+
+/** Omits the closed conflicts, which are stored in one note each. */
+export function encodeRegion({ settings, base, meta, floor, promotion }: Region): string {
+  const known = [...meta.known].sort(([a], [b]) => (a < b ? -1 : 1));
+  return JSON.stringify({
+    settings,
+    base,
+    clock: [meta.clock.ms, meta.clock.counter],
+    have: vectorPairs(meta.have),
+    known: known.map(([region, vector]) => [region, vectorPairs(vector)] as const),
+    lost: [...meta.lost].sort(),
+    floor: vectorPairs(floor),
+    promotion,
+  } satisfies RegionData);
+}
+
+/** @param text - the output of `encodeRegion` */
+export function decodeRegion(text: string, closed: readonly ClosedEntry[]): Region {
+  const data = JSON.parse(text) as RegionData;
+  const [ms, counter] = data.clock;
+  return {
+    settings: data.settings,
+    base: data.base,
+    meta: {
+      clock: { ms, counter },
+      have: new Map(data.have),
+      known: new Map(data.known.map(([region, pairs]) => [region, new Map(pairs)])),
+      lost: new Set(data.lost),
+      closed,
+    },
+    floor: new Map(data.floor),
+    promotion: data.promotion,
+  };
+}

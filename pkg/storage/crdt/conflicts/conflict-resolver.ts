@@ -1,0 +1,105 @@
+import type { JsonObject, JsonValue, RegionId } from "../../../base/index.js";
+import type { Entity } from "../merge/entity.js";
+import { disagrees, effectiveValue, type Register, type Version } from "../merge/register.js";
+import type { RegionRules } from "../merge/rules.js";
+
+/** One concurrent version as passed to a resolver. Versions are ordered oldest first. */
+export interface ResolverVersion {
+  readonly value: JsonValue | null;
+  readonly origin: RegionId;
+  readonly clock: { readonly ms: number; readonly counter: number };
+}
+
+/**
+ * Merges concurrent versions into one value. Every node of every region calls it independently, so
+ * it must be deterministic: no clock, randomness or I/O. If it throws, the latest version wins.
+ */
+export type Resolver = (place: {
+  readonly key: string;
+  readonly property: string;
+  readonly versions: readonly ResolverVersion[];
+}) => JsonValue;
+
+/**
+ * Selects the winner among concurrent versions of a field. With `manual`, the latest version is
+ * visible until an operator resolves the conflict.
+ */
+export type Strategy =
+  | "last_write_wins"
+  | "first_write_wins"
+  | "manual"
+  | { readonly resolve: Resolver };
+
+/** The merged value of an entity, as readers see it. */
+export interface Image {
+  readonly labels: readonly string[];
+  readonly properties: JsonObject;
+  readonly shape?: JsonValue | undefined;
+}
+
+/**
+ * Picks the winner among concurrent versions by the configured strategy. It only reads: all
+ * concurrent versions stay stored, so changing the strategy loses nothing.
+ */
+export class ConflictResolver {
+  readonly strategy: Strategy;
+  readonly #rules: RegionRules;
+
+  constructor(strategy: Strategy, rules: RegionRules) {
+    this.strategy = strategy;
+    this.#rules = rules;
+  }
+
+  /** The versions in strategy order, winner first. */
+  ranked(register: Register): readonly Version[] {
+    const sign = this.strategy === "first_write_wins" ? 1 : -1;
+    return [...register.versions].sort((a, b) => sign * this.#rules.compare(a, b));
+  }
+
+  winner(register: Register): Version | undefined {
+    return register.versions.length < 2 ? register.versions[0] : this.ranked(register)[0];
+  }
+
+  isAlive(entity: Entity): boolean {
+    return this.winner(entity.existence)?.value === true;
+  }
+
+  /** The merged value of the entity, ignoring whether it is deleted. */
+  image(entity: Entity): Image {
+    const labels: string[] = [];
+    for (const [label, { versions }] of entity.labels) {
+      if (versions.some(({ value }) => value === true)) labels.push(label);
+    }
+    const properties: [string, JsonValue][] = [];
+    for (const [name, register] of entity.properties) {
+      const value = this.property(entity.key, name, register);
+      if (value !== undefined) properties.push([name, value]);
+    }
+    properties.sort(([a], [b]) => (a < b ? -1 : 1));
+    const shape = this.winner(entity.shape)?.value;
+    return {
+      labels: labels.sort(),
+      properties: Object.fromEntries(properties),
+      ...(shape === undefined ? {} : { shape }),
+    };
+  }
+
+  property(key: string, name: string, register: Register): JsonValue | undefined {
+    const { versions: all, runs } = register;
+    if (all.length === 1 && runs === undefined) return all[0]?.value;
+    const fallback = () => effectiveValue(register, this.winner(register));
+    if (typeof this.strategy === "string" || !disagrees(register)) return fallback();
+    const versions = [...register.versions]
+      .sort((a, b) => this.#rules.compare(a, b))
+      .map((version) => ({
+        value: effectiveValue(register, version) ?? null,
+        origin: version.origin,
+        clock: { ms: version.ms, counter: version.counter },
+      }));
+    try {
+      return this.strategy.resolve({ key, property: name, versions });
+    } catch {
+      return fallback();
+    }
+  }
+}

@@ -1,0 +1,198 @@
+import type { JsonValue, RegionId } from "../../../base/index.js";
+import type { Entity } from "../merge/entity.js";
+import { formatHlc, type HlcTimestamp } from "../merge/hlc.js";
+import {
+  type CounterRun,
+  disagrees,
+  effectiveValue,
+  effectiveValueKey,
+  missingRuns,
+  type Register,
+  type Version,
+} from "../merge/register.js";
+import type { Dot } from "../merge/version-vector.js";
+import type { ConflictResolver } from "./conflict-resolver.js";
+
+/** One version in a conflict, with its dot and HLC timestamp. */
+export interface ConflictVersion {
+  readonly origin: RegionId;
+  readonly seq: number;
+  /** The HLC timestamp, as `formatHlc` prints it. */
+  readonly clock: string;
+  /** For an update that conflicts with a delete, the whole entity. Absent for a removal. */
+  readonly value?: JsonValue | undefined;
+}
+
+/**
+ * Concurrent writes of several regions that disagree on one field, or together violate a
+ * constraint. The same writes produce the same conflict in every region, in any delivery order.
+ */
+export interface Conflict {
+  /** Derived from the key, the field and the dots of the writes. */
+  readonly id: string;
+  /** `n:` or `e:` and the id; `d:` and the name of an index or constraint; `i:` for an unnamed index. */
+  readonly key: string;
+  /** `property:NAME`, `shape`, `life`, `end:NODE`, `constraint:NAME` */
+  readonly field: string;
+  readonly kind:
+    | "value"
+    | "update_delete"
+    | "edge_end"
+    | "increment"
+    | "unique_violation"
+    | "not_null_violation";
+  readonly winner: ConflictVersion;
+  /** In strategy order. */
+  readonly losers: readonly ConflictVersion[];
+}
+
+/** A conflict superseded by a write that had observed all its versions. */
+export interface ClosedConflict extends Conflict {
+  /** `overwritten`: by an ordinary write. `resolved`: by an explicit resolution. */
+  readonly how: "overwritten" | "resolved";
+}
+
+/**
+ * The conflicts among the entity's own registers. An entity whose deletion is uncontested has none:
+ * a delete closes all conflicts that its writer had observed.
+ */
+export function conflictsOf(
+  entity: Entity,
+  conflictResolver: ConflictResolver,
+): readonly Conflict[] {
+  const found: Conflict[] = [];
+  const existence = existenceConflict(entity, conflictResolver);
+  if (existence !== undefined) found.push(existence);
+  if (existence === undefined && !conflictResolver.isAlive(entity)) return found;
+  const shape = valueConflict(entity.key, "shape", entity.shape, conflictResolver);
+  if (shape !== undefined) found.push(shape);
+  for (const [name, register] of entity.properties) {
+    const field = `property:${name}`;
+    const value = valueConflict(entity.key, field, register, conflictResolver);
+    if (value !== undefined) found.push(value);
+    const increment = incrementConflict(entity.key, field, register, conflictResolver);
+    if (increment !== undefined) found.push(increment);
+  }
+  return found;
+}
+
+/** Whether `conflictsOf` finds any, without the cost of describing them. */
+export function hasConflicts(entity: Entity, conflictResolver: ConflictResolver): boolean {
+  if (disagrees(entity.existence)) return true;
+  if (!conflictResolver.isAlive(entity)) return false;
+  if (disagrees(entity.shape)) return true;
+  for (const register of entity.properties.values()) {
+    if (disagrees(register) || lostIncrements(register, conflictResolver).length > 0) return true;
+  }
+  return false;
+}
+
+/**
+ * The conflict between a live edge and a concurrent delete of one of its endpoints. The delete
+ * wins: the edge is hidden until the node exists again.
+ */
+export function endpointConflict(
+  edge: Entity,
+  end: Entity,
+  conflictResolver: ConflictResolver,
+): Conflict | undefined {
+  const deleted = conflictResolver.winner(end.existence);
+  if (!conflictResolver.isAlive(edge) || deleted?.value !== false) return undefined;
+  const existence = conflictResolver.winner(edge.existence) as Version;
+  const value = conflictResolver.image(edge) as unknown as JsonValue;
+  const field = `end:${end.key.slice(2)}`;
+  return {
+    id: idOf(edge.key, field, [deleted, existence]),
+    key: edge.key,
+    field,
+    kind: "edge_end",
+    winner: toConflictVersion(deleted, undefined),
+    losers: [toConflictVersion(existence, value)],
+  };
+}
+
+function existenceConflict(
+  entity: Entity,
+  conflictResolver: ConflictResolver,
+): Conflict | undefined {
+  if (!disagrees(entity.existence)) return undefined;
+  const [winner, ...others] = conflictResolver.ranked(entity.existence) as readonly [
+    Version,
+    ...Version[],
+  ];
+  const image = conflictResolver.image(entity) as unknown as JsonValue;
+  const show = (version: Version) =>
+    toConflictVersion(version, version.value === true ? image : undefined);
+  return {
+    id: idOf(entity.key, "life", entity.existence.versions),
+    key: entity.key,
+    field: "life",
+    kind: "update_delete",
+    winner: show(winner),
+    losers: others.filter(({ value }) => value !== winner.value).map(show),
+  };
+}
+
+function valueConflict(
+  key: string,
+  field: string,
+  register: Register,
+  conflictResolver: ConflictResolver,
+): Conflict | undefined {
+  if (!disagrees(register)) return undefined;
+  const [winner, ...others] = conflictResolver.ranked(register) as readonly [Version, ...Version[]];
+  const shown = effectiveValueKey(register, winner);
+  return {
+    id: idOf(key, field, register.versions),
+    key,
+    field,
+    kind: "value",
+    winner: toConflictVersion(winner, effectiveValue(register, winner)),
+    losers: others
+      .filter((version) => effectiveValueKey(register, version) !== shown)
+      .map((version) => toConflictVersion(version, effectiveValue(register, version))),
+  };
+}
+
+/** Increments that are concurrent with the assignment of a non-numeric value. */
+function incrementConflict(
+  key: string,
+  field: string,
+  register: Register,
+  conflictResolver: ConflictResolver,
+): Conflict | undefined {
+  const missing = lostIncrements(register, conflictResolver);
+  if (missing.length === 0) return undefined;
+  const winner = conflictResolver.winner(register) as Version;
+  const dots = missing.map(({ origin, seq }) => `${origin}:${seq}`);
+  return {
+    id: `${idOf(key, field, [winner])}+${dots.join(",")}`,
+    key,
+    field,
+    kind: "increment",
+    winner: toConflictVersion(winner, winner.value),
+    losers: missing.map((run) => toConflictVersion(run, run.total)),
+  };
+}
+
+function lostIncrements(
+  register: Register,
+  conflictResolver: ConflictResolver,
+): readonly CounterRun[] {
+  const winner = register.runs && conflictResolver.winner(register);
+  const isNumeric = winner?.value === undefined || typeof winner.value === "number";
+  return isNumeric ? [] : missingRuns(register, winner);
+}
+
+export function toConflictVersion(
+  version: Dot & HlcTimestamp,
+  value: JsonValue | undefined,
+): ConflictVersion {
+  const { origin, seq } = version;
+  const clock = formatHlc(version);
+  return value === undefined ? { origin, seq, clock } : { origin, seq, clock, value };
+}
+
+function idOf(key: string, field: string, versions: readonly Version[]): string {
+  return `${key}/${field}/${versions.map(({ origin, seq }) => `${origin}:${seq}`).join(",")}`;
+}

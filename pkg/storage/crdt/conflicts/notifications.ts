@@ -1,0 +1,58 @@
+import type { EncodedChange } from "../apply/command-result.js";
+import type { EntityWriteSet } from "../apply/entity-write-set.js";
+import type { StrategyName } from "../codec/region-settings.js";
+import { REGION_LIMITS } from "../limits.js";
+import type { RegionState } from "../merge/region-state.js";
+import type { Dot } from "../merge/version-vector.js";
+import type { Conflict } from "./conflict.js";
+
+/** Announces a new conflict. The details can be read by its id. */
+export type ConflictNotice = Pick<Conflict, "id" | "key" | "field" | "kind">;
+
+/** Conflicts detected on this node since the file was opened, numbered from 1. */
+export interface ConflictNotifications {
+  readonly total: number;
+  /** The region's conflict strategy; undefined before bootstrap. */
+  readonly strategy: StrategyName | undefined;
+  /** The most recent conflicts after the requested number. */
+  readonly notices: readonly ConflictNotice[];
+}
+
+/** A bounded buffer of new conflicts for listeners to poll. Local to the node, not replicated. */
+export class ConflictNotificationBuffer {
+  readonly #notices: ConflictNotice[] = [];
+  #total = 0;
+
+  /** Records the conflicts that involve one of the changes just applied. */
+  note(changes: readonly EncodedChange[], entities: EntityWriteSet, state: RegionState): void {
+    if (changes.length === 0) return;
+    const keys = entities.conflictedKeys();
+    if (keys.length === 0) return;
+    const firstSeqs = new Map<string, number>();
+    for (const { change } of changes) {
+      if (!firstSeqs.has(change.origin)) firstSeqs.set(change.origin, change.seq);
+    }
+    const isNew = ({ origin, seq }: Dot) => seq >= (firstSeqs.get(origin) ?? Infinity);
+    for (const key of keys) {
+      const entity = entities.get(key);
+      for (const conflict of entity === undefined ? [] : state.conflictsOf(entity)) {
+        const sides = [conflict.winner, ...conflict.losers];
+        if (sides.some(isNew)) this.add(conflict);
+      }
+    }
+  }
+
+  since(after: number): Omit<ConflictNotifications, "strategy"> {
+    const unreadCount = Math.max(0, this.#total - after);
+    return {
+      total: this.#total,
+      notices: unreadCount === 0 ? [] : this.#notices.slice(-unreadCount),
+    };
+  }
+
+  add({ id, key, field, kind }: ConflictNotice): void {
+    this.#total += 1;
+    this.#notices.push({ id, key, field, kind });
+    if (this.#notices.length > REGION_LIMITS.noticesMax) this.#notices.shift();
+  }
+}

@@ -1,0 +1,25 @@
+import type { Session } from "../apply/materialize.js";
+import { isNodeKey } from "../merge/entity.js";
+import { Mark } from "../store/region-store.js";
+import type { Conflict } from "./conflict.js";
+import { violationsOf } from "./constraint-violations.js";
+
+/** Every entity with an open conflict has one of these marks. */
+export const CONFLICT_MARKS = Mark.conflicted | Mark.hidden | Mark.violating;
+
+/** Concurrent writes to the entity, then the constraints that it violates. */
+export function openConflictsOf(key: string, session: Session): readonly Conflict[] {
+  const entity = session.entities.get(key);
+  if (entity === undefined) return [];
+  const concurrent = session.state.conflictsOf(entity);
+  return isNodeKey(key) ? [...concurrent, ...violationsOf(key.slice(2), session)] : concurrent;
+}
+
+/** The id begins with the key, which may contain slashes itself. */
+export function findConflict(id: string, session: Session): Conflict | undefined {
+  for (let at = id.indexOf("/", 3); at > 0; at = id.indexOf("/", at + 1)) {
+    const found = openConflictsOf(id.slice(0, at), session).find((conflict) => conflict.id === id);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}

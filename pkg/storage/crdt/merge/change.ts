@@ -1,0 +1,35 @@
+import type { JsonValue } from "../../../base/index.js";
+import type { ClosedConflict } from "../conflicts/conflict.js";
+import type { ClockReading } from "./hlc.js";
+import type { CounterRun } from "./register.js";
+import type { Dot, VersionVector } from "./version-vector.js";
+
+/** The replicated effect of one command, as its origin region sends it to the others. */
+export interface Change extends Dot, ClockReading {
+  /** Causal context: the origin's version vector at the time of the write. */
+  readonly seen: VersionVector;
+  readonly entities: readonly EntityChange[];
+  /** Conflicts that this write closed, because its region had observed all their versions. */
+  readonly closed: readonly ClosedConflict[];
+}
+
+/** A delta: fields that are not listed stay unchanged. */
+export interface EntityChange {
+  readonly key: string;
+  readonly existence: boolean;
+  /**
+   * Starts a new incarnation: drops the versions of the previous one that the writer had observed.
+   */
+  readonly fresh?: boolean | undefined;
+  readonly shape?: JsonValue | undefined;
+  readonly labels: readonly (readonly [label: string, present: boolean])[];
+  readonly properties: readonly PropertyWrite[];
+  readonly runs: readonly (readonly [property: string, run: CounterRun])[];
+}
+
+export interface PropertyWrite {
+  readonly name: string;
+  /** undefined removes the property. */
+  readonly value: JsonValue | undefined;
+  readonly contains?: readonly CounterRun[] | undefined;
+}

@@ -1,0 +1,98 @@
+import type { Change, EntityChange } from "./change.js";
+import type { Entity } from "./entity.js";
+import {
+  addVersion,
+  dropObserved,
+  EMPTY_REGISTER,
+  type Register,
+  setRun,
+  type Version,
+} from "./register.js";
+import type { RegionRules } from "./rules.js";
+
+type Registers = ReadonlyMap<string, Register>;
+
+/**
+ * Merges a local or remote change into an entity. Concurrent changes commute, because each removes
+ * only the versions that its writer had observed.
+ */
+export function mergeEntity(
+  entity: Entity,
+  change: Change,
+  written: EntityChange,
+  rules: RegionRules,
+): Entity {
+  const start = written.fresh === true ? withoutObserved(entity, change, rules) : entity;
+  const { shape } = written;
+  return {
+    key: entity.key,
+    existence: assign(entity.existence, change, rules, written.existence),
+    shape: shape === undefined ? start.shape : assign(start.shape, change, rules, shape),
+    labels: mergeLabels(start.labels, change, written, rules),
+    properties: mergeProperties(start.properties, change, written, rules),
+  };
+}
+
+function mergeLabels(before: Registers, change: Change, written: EntityChange, rules: RegionRules) {
+  if (written.labels.length === 0) return before;
+  const labels = copyOf(before);
+  for (const [label, present] of written.labels) {
+    labels.set(label, assign(labels.get(label), change, rules, present));
+  }
+  return labels;
+}
+
+function mergeProperties(
+  before: Registers,
+  change: Change,
+  written: EntityChange,
+  rules: RegionRules,
+) {
+  if (written.properties.length === 0 && written.runs.length === 0) return before;
+  const properties = copyOf(before);
+  for (const { name, value, contains } of written.properties) {
+    properties.set(name, assign(properties.get(name), change, rules, value, contains));
+  }
+  for (const [name, run] of written.runs) {
+    properties.set(name, setRun(properties.get(name) ?? EMPTY_REGISTER, run));
+  }
+  return properties;
+}
+
+function assign(
+  register: Register | undefined,
+  { origin, seq, ms, counter, seen }: Change,
+  rules: RegionRules,
+  value: Version["value"],
+  contains?: Version["contains"],
+): Register {
+  const plain = { origin, seq, ms, counter, value };
+  const version = contains === undefined ? plain : { ...plain, contains };
+  return addVersion(register ?? EMPTY_REGISTER, version, seen, rules);
+}
+
+/** `new Map(iterable)` is slow even for an empty one, and new entities have only those. */
+function copyOf(registers: Registers): Map<string, Register> {
+  return registers.size === 0 ? new Map() : new Map(registers);
+}
+
+/** Starts a new incarnation by dropping the versions that the writer had observed. */
+function withoutObserved(entity: Entity, change: Change, rules: RegionRules): Entity {
+  if (entity.existence.versions.length === 0) return entity;
+  const drop = (register: Register) => dropObserved(register, change, change.seen, rules);
+  return {
+    ...entity,
+    shape: drop(entity.shape),
+    labels: pruneRegisters(entity.labels, drop),
+    properties: pruneRegisters(entity.properties, drop),
+  };
+}
+
+function pruneRegisters(registers: Registers, drop: (register: Register) => Register): Registers {
+  const left = new Map<string, Register>();
+  for (const [name, register] of registers) {
+    const rest = drop(register);
+    if (rest.versions.length > 0 || rest.runs !== undefined) left.set(name, rest);
+  }
+  return left;
+}

@@ -1,0 +1,289 @@
+/**
+ * The CRDT that merges the writes of several regions. Each field of an entity is a multi-value
+ * register whose versions are identified by dots; increments form a PN-counter on top of it. A
+ * change carries the version vector of its writer and is delivered in causal order, so it replaces
+ * exactly the versions that its writer had observed. Hybrid logical clocks only rank concurrent
+ * versions.
+ *
+ * Invariants: regions that applied the same changes have the same state and conflicts, in any
+ * delivery order; a tombstone is collected only once it is causally stable.
+ *
+ * A local write goes from `RegionalRules` through `RegionState.write` and `mergeEntity` to
+ * `materialize`, which updates the graph tables. A remote change enters at `RegionState.receive`.
+ */
+
+import { invariant, type RegionId } from "../../../base/index.js";
+import { ClosedConflicts, type ClosedEntry } from "../conflicts/closed-conflicts.js";
+import {
+  type ClosedConflict,
+  type Conflict,
+  conflictsOf,
+  endpointConflict,
+} from "../conflicts/conflict.js";
+import { ConflictResolver, type Image, type Strategy } from "../conflicts/conflict-resolver.js";
+import type { Change } from "./change.js";
+import { type Entity, emptyEntity, isEdgeKey, isNodeKey } from "./entity.js";
+import { CLOCK_START, type ClockReading, observe } from "./hlc.js";
+import { mergeEntity } from "./merge-change.js";
+import type { RegionRules } from "./rules.js";
+import { stableVector, withoutStableTombstones } from "./tombstone-gc.js";
+import { covers, type Dot, join, type VersionVector } from "./version-vector.js";
+import { type EntityWrite, makeChange } from "./write-change.js";
+
+/** Entity storage. All calls are synchronous and belong to one transaction. */
+export interface EntityStore {
+  get(key: string): Entity | undefined;
+  set(key: string, entity: Entity | undefined): void;
+  /** Edges, including deleted ones, with a version that references the node. No duplicates. */
+  edgesAt(nodeId: string): Iterable<Entity>;
+  /** A superset of the entities that contain tombstones. No duplicates. */
+  withTombstones(): Iterable<Entity>;
+  /**
+   * A superset of the entities in conflict and the edges with a deleted endpoint. No duplicates.
+   */
+  conflicted(): Iterable<Entity>;
+}
+
+export interface RegionOptions {
+  readonly self: RegionId;
+  /** All regions but this one. */
+  readonly others: readonly RegionId[];
+  readonly strategy: Strategy;
+  /** Maximum tolerated lead of another region's clock, in milliseconds. */
+  readonly driftMsMax: number;
+  readonly closedConflictsMax: number;
+}
+
+/** The outcome of delivering a remote change. */
+export type Received =
+  | { readonly outcome: "applied"; readonly clockAheadMs: number }
+  /** A duplicate. */
+  | { readonly outcome: "known" }
+  /**
+   * `missing` must be applied first: earlier changes of the origin (`gap`) or of a third region
+   * (`early`).
+   */
+  | { readonly outcome: "gap" | "early"; readonly missing: VersionVector }
+  /** The change originated here (`echo`), or in an unknown region (`stranger`). */
+  | { readonly outcome: "echo" | "stranger" };
+
+const NO_REGIONS: ReadonlySet<RegionId> = new Set();
+
+/** Region-wide state that is committed atomically with the entities. */
+export interface RegionMeta {
+  readonly clock: ClockReading;
+  /** This region's version vector, including its own changes. */
+  readonly have: VersionVector;
+  /** The latest known version vector of each other region. */
+  readonly known: ReadonlyMap<RegionId, VersionVector>;
+  readonly lost: ReadonlySet<RegionId>;
+  readonly closed: readonly ClosedEntry[];
+}
+
+/**
+ * One region's replica of the CRDT. Every method depends only on the prior state and its arguments,
+ * so all nodes of the region stay identical.
+ */
+export class RegionState {
+  readonly #options: RegionOptions;
+  readonly #rules: RegionRules;
+  readonly #store: EntityStore;
+  readonly #closed: ClosedConflicts;
+  readonly conflictResolver: ConflictResolver;
+  #clock: ClockReading = CLOCK_START;
+  #have: VersionVector = new Map();
+  /** Vectors that no caller has seen yet. A batch of changes advances them in place. */
+  readonly #unshared = new Set<VersionVector>();
+  #known = new Map<RegionId, VersionVector>();
+  #lost: ReadonlySet<RegionId> = new Set();
+
+  constructor(options: RegionOptions, store: EntityStore, rules: RegionRules) {
+    invariant(!options.others.includes(options.self), "a region is not listed in its own others");
+    this.#options = options;
+    this.#rules = rules;
+    this.#store = store;
+    this.#closed = new ClosedConflicts(options.closedConflictsMax, rules);
+    this.conflictResolver = new ConflictResolver(options.strategy, rules);
+    for (const region of options.others) this.#known.set(region, new Map());
+  }
+
+  get meta(): RegionMeta {
+    this.#unshared.clear();
+    return {
+      clock: this.#clock,
+      have: this.#have,
+      known: this.#known,
+      lost: this.#lost,
+      closed: this.#closed.entries,
+    };
+  }
+
+  load(meta: RegionMeta): void {
+    this.#clock = meta.clock;
+    this.#have = meta.have;
+    this.#known = new Map(meta.known);
+    this.#lost = meta.lost;
+    this.#closed.load(meta.closed);
+  }
+
+  /**
+   * Applies a local write.
+   * @param wallMs - the leader's wall clock, from the log entry
+   * @returns the change to send to the other regions
+   */
+  write(
+    writes: readonly EntityWrite[],
+    wallMs: number,
+    how: ClosedConflict["how"] = "overwritten",
+  ): Change {
+    const { self } = this.#options;
+    this.#clock = this.#rules.nextReading(this.#clock, wallMs);
+    this.#unshared.clear();
+    const change = makeChange(writes, {
+      dot: { origin: self, seq: (this.#have.get(self) ?? 0) + 1 },
+      reading: this.#clock,
+      seen: this.#have,
+      conflictResolver: this.conflictResolver,
+      how,
+      getEntity: (key) => this.#store.get(key),
+    });
+    this.#apply(change);
+    return change;
+  }
+
+  /**
+   * Applies a remote change. Any outcome other than `applied` leaves the state unchanged.
+   * @param wallMs - the local leader's wall clock, from the log entry
+   */
+  receive(change: Change, wallMs: number): Received {
+    const { origin, seq } = change;
+    if (this.#rules.isEcho(origin, this.#options.self)) return { outcome: "echo" };
+    const known = this.#known.get(origin);
+    if (known === undefined) return { outcome: "stranger" };
+    const order = this.#rules.order(this.#have.get(origin) ?? 0, seq);
+    if (order === "known") return { outcome: "known" };
+    if (order === "gap") return { outcome: "gap", missing: new Map([[origin, seq - 1]]) };
+    if (!this.#rules.isReady(this.#have, change.seen)) {
+      return { outcome: "early", missing: change.seen };
+    }
+    const { driftMsMax } = this.#options;
+    const { clock, aheadMs } = observe(this.#clock, change, { wallMs, driftMsMax });
+    this.#clock = clock;
+    this.#apply(change);
+    this.#known.set(origin, join(this.#withDot(known, change), change.seen));
+    return { outcome: "applied", clockAheadMs: aheadMs };
+  }
+
+  /**
+   * Records another region's version vector. It takes effect only after that region's earlier
+   * changes are applied here: any change still to come from it then causally follows the vector.
+   * @param upTo - the region's own sequence number when it reported the vector
+   * @returns false if some of those changes are missing
+   */
+  learn(origin: RegionId, upTo: number, contains: VersionVector): boolean {
+    const known = this.#known.get(origin);
+    if (known === undefined || (this.#have.get(origin) ?? 0) < upTo) return false;
+    this.#known.set(origin, join(known, contains));
+    return true;
+  }
+
+  /**
+   * Stops retaining changes for the region and refuses its messages until `readmit`. Its changes
+   * are still accepted when relayed, and it blocks tombstone GC until it is removed from the
+   * settings.
+   */
+  giveUp(region: RegionId): void {
+    if (this.#known.has(region)) this.#lost = new Set([...this.#lost, region]);
+  }
+
+  /** The caller must check that the region needs no change that has been dropped. */
+  readmit(region: RegionId): void {
+    this.#lost = new Set([...this.#lost].filter((other) => other !== region));
+  }
+
+  isLost(region: RegionId): boolean {
+    return this.#lost.has(region);
+  }
+
+  /** The changes that every region has, ignoring given-up regions. */
+  stable(): VersionVector {
+    return stableVector(this.#have, this.#known, this.#lost);
+  }
+
+  /**
+   * Collects causally stable tombstones older than `beforeMs`.
+   * @returns the number of entities changed
+   */
+  collectTombstones(beforeMs: number): number {
+    const stable = stableVector(this.#have, this.#known, NO_REGIONS);
+    const retention = { stable, beforeMs, rules: this.#rules };
+    let changed = 0;
+    const edgesFirst = [...this.#store.withTombstones()].sort(
+      (a, b) => Number(isEdgeKey(b.key)) - Number(isEdgeKey(a.key)),
+    );
+    for (const entity of edgesFirst) {
+      const left = withoutStableTombstones(entity, retention, () => this.#isReferenced(entity));
+      if (left === entity) continue;
+      this.#store.set(entity.key, left);
+      changed += 1;
+    }
+    return changed;
+  }
+
+  /** The entity as readers see it. An edge is visible only while both endpoints are. */
+  image(key: string): Image | undefined {
+    const entity = this.#store.get(key);
+    if (entity === undefined || !this.conflictResolver.isAlive(entity)) return undefined;
+    const image = this.conflictResolver.image(entity);
+    if (!isEdgeKey(key)) return image;
+    const { from, to } = image.shape as unknown as { from: string; to: string };
+    return this.#isNode(from) && this.#isNode(to) ? image : undefined;
+  }
+
+  /** All open conflicts. */
+  conflicts(): readonly Conflict[] {
+    return [...this.#store.conflicted()].flatMap((entity) => this.conflictsOf(entity));
+  }
+
+  conflictsOf(entity: Entity): readonly Conflict[] {
+    const own = conflictsOf(entity, this.conflictResolver);
+    if (!isEdgeKey(entity.key) || !this.conflictResolver.isAlive(entity)) return own;
+    const { from, to } = this.conflictResolver.image(entity).shape as unknown as {
+      from: string;
+      to: string;
+    };
+    const ends = [...new Set([from, to])].map((id) => {
+      const end = this.#store.get(`n:${id}`);
+      return end === undefined ? undefined : endpointConflict(entity, end, this.conflictResolver);
+    });
+    return [...own, ...ends.filter((conflict) => conflict !== undefined)];
+  }
+
+  #apply(change: Change): void {
+    for (const written of change.entities) {
+      const entity = this.#store.get(written.key) ?? emptyEntity(written.key);
+      this.#store.set(written.key, mergeEntity(entity, change, written, this.#rules));
+    }
+    this.#closed.add(change);
+    this.#have = this.#withDot(this.#have, change);
+  }
+
+  #withDot(vector: VersionVector, dot: Dot): VersionVector {
+    if (covers(vector, dot)) return vector;
+    const own = this.#unshared.has(vector) ? (vector as Map<RegionId, number>) : new Map(vector);
+    this.#unshared.add(own);
+    return own.set(dot.origin, dot.seq);
+  }
+
+  #isNode(id: string): boolean {
+    const node = this.#store.get(`n:${id}`);
+    return node !== undefined && this.conflictResolver.isAlive(node);
+  }
+
+  /** A node's tombstone is retained while any edge, even a deleted one, references it. */
+  #isReferenced(entity: Entity): boolean {
+    if (!isNodeKey(entity.key)) return false;
+    for (const _edge of this.#store.edgesAt(entity.key.slice(2))) return true;
+    return false;
+  }
+}

@@ -1,0 +1,131 @@
+import type { JsonValue, RegionId } from "../../../base/index.js";
+import { canonicalText } from "../../canonical.js";
+import type { ClockReading } from "./hlc.js";
+import type { RegionRules } from "./rules.js";
+import type { Dot, VersionVector } from "./version-vector.js";
+
+/** The value that one write assigned to a register. An undefined `value` is a tombstone. */
+export interface Version extends Dot, ClockReading {
+  readonly value: JsonValue | undefined;
+  /** The counter runs that `value` already includes, if any. */
+  readonly contains?: readonly CounterRun[] | undefined;
+}
+
+/**
+ * One region's component of a PN-counter: its net increments since the sequence number `since`,
+ * which identifies the run. A later `seq` of the same region supersedes an earlier one.
+ */
+export interface CounterRun extends Dot, ClockReading {
+  readonly since: number;
+  readonly total: number;
+}
+
+/**
+ * A multi-value register for a property, a label, an edge's endpoints or an entity's existence. It
+ * holds the versions that no other version causally follows, at most one per region. They are
+ * sorted by region, so that equal sets encode identically.
+ */
+export interface Register {
+  readonly versions: readonly Version[];
+  readonly runs?: readonly CounterRun[] | undefined;
+}
+
+export const EMPTY_REGISTER: Register = { versions: [] };
+
+/** Adds a version and drops those that its writer had observed. */
+export function addVersion(
+  register: Register,
+  version: Version,
+  seen: VersionVector,
+  rules: RegionRules,
+): Register {
+  if (register.versions.length === 0 && register.runs === undefined) return { versions: [version] };
+  const kept = register.versions.filter((other) => !rules.knew(seen, version, other));
+  const known = (register.runs ?? []).filter((run) => rules.knew(seen, version, run));
+  return { ...register, versions: byOrigin([...kept, containing(version, known)]) };
+}
+
+/**
+ * Marks every run that the writer had fully observed as included, even if the change does not list
+ * it: the writer may have collected a run that still exists here.
+ */
+function containing(version: Version, runs: readonly CounterRun[]): Version {
+  if (runs.length === 0) return version;
+  const named = (version.contains ?? []).filter(
+    ({ origin }) => !runs.some((run) => run.origin === origin),
+  );
+  return { ...version, contains: byOrigin([...named, ...runs]) };
+}
+
+/** Drops the versions and runs that a writer had observed, without adding a version. */
+export function dropObserved(
+  register: Register,
+  writer: Dot,
+  seen: VersionVector,
+  rules: RegionRules,
+): Register {
+  const versions = register.versions.filter((other) => !rules.knew(seen, writer, other));
+  const runs = register.runs?.filter((run) => !rules.knew(seen, writer, run)) ?? [];
+  return runs.length === 0 ? { versions } : { versions, runs };
+}
+
+export function setRun(register: Register, run: CounterRun): Register {
+  const others = (register.runs ?? []).filter(({ origin }) => origin !== run.origin);
+  return { ...register, runs: byOrigin([...others, run]) };
+}
+
+/** Whether the version's value includes the whole run. */
+export function isContained(run: CounterRun, version: Version): boolean {
+  const known = version.contains?.find(({ origin }) => origin === run.origin);
+  return known !== undefined && known.since === run.since && known.seq >= run.seq;
+}
+
+const NO_RUNS: readonly CounterRun[] = [];
+
+/** The increments that a version does not include. */
+export function missingRuns(
+  register: Register,
+  version: Version | undefined,
+): readonly CounterRun[] {
+  if (register.runs === undefined) return NO_RUNS;
+  const missing = register.runs.map((run) => {
+    const known = version?.contains?.find(({ origin }) => origin === run.origin);
+    const contained = known !== undefined && known.since === run.since;
+    if (!contained) return run;
+    return known.seq >= run.seq ? undefined : { ...run, total: run.total - known.total };
+  });
+  return missing.filter((run) => run !== undefined);
+}
+
+/**
+ * The visible value if this version wins. Increments that it does not include are added to a
+ * number, or to 0 if there is no value.
+ */
+export function effectiveValue(
+  register: Register,
+  version: Version | undefined,
+): JsonValue | undefined {
+  const value = version?.value;
+  const missing = missingRuns(register, version);
+  if (missing.length === 0) return value;
+  if (value !== undefined && typeof value !== "number") return value;
+  return missing.reduce((sum, { total }) => sum + total, value ?? 0);
+}
+
+/** Whether the versions have different effective values. */
+export function disagrees(register: Register): boolean {
+  const { versions } = register;
+  if (versions.length < 2) return false;
+  const text = effectiveValueKey(register, versions[0] as Version);
+  return versions.some((version, at) => at > 0 && effectiveValueKey(register, version) !== text);
+}
+
+/** A canonical encoding of the effective value, for equality tests. */
+export function effectiveValueKey(register: Register, version: Version): string {
+  const value = effectiveValue(register, version);
+  return value === undefined ? "" : canonicalText(value);
+}
+
+function byOrigin<T extends { readonly origin: RegionId }>(items: T[]): T[] {
+  return items.sort((a, b) => (a.origin < b.origin ? -1 : 1));
+}

@@ -1,0 +1,72 @@
+import type { Entity } from "./entity.js";
+import { isContained, type Register } from "./register.js";
+import type { RegionRules } from "./rules.js";
+import { meet, type VersionVector } from "./version-vector.js";
+
+/** The criteria for tombstone GC. */
+export interface GcCriteria {
+  /** The causally stable changes: no concurrent write can still arrive. */
+  readonly stable: VersionVector;
+  /** Only tombstones with an HLC timestamp before this time are collected. */
+  readonly beforeMs: number;
+  readonly rules: RegionRules;
+}
+
+/**
+ * The pointwise minimum of the version vectors that all regions last reported. An unreachable
+ * region keeps it from advancing; only regions in `lost` are ignored.
+ */
+export function stableVector(
+  own: VersionVector,
+  known: ReadonlyMap<string, VersionVector>,
+  lost: ReadonlySet<string>,
+): VersionVector {
+  const others = [...known].filter(([region]) => !lost.has(region)).map(([, vector]) => vector);
+  return meet([own, ...others]);
+}
+
+/**
+ * Removes the collectable tombstones of an entity. Returns undefined if the whole entity can go.
+ * @param isReferenced - whether an edge still references the entity
+ */
+export function withoutStableTombstones(
+  entity: Entity,
+  retention: GcCriteria,
+  isReferenced: () => boolean,
+): Entity | undefined {
+  if (isCollectable(entity.existence, false, retention) && !isReferenced()) return undefined;
+  const labels = retain(entity.labels, false, retention);
+  const properties = retain(entity.properties, undefined, retention);
+  if (labels.size === entity.labels.size && properties.size === entity.properties.size)
+    return entity;
+  return { ...entity, labels, properties };
+}
+
+function retain(
+  registers: ReadonlyMap<string, Register>,
+  tombstone: false | undefined,
+  retention: GcCriteria,
+): ReadonlyMap<string, Register> {
+  return new Map(
+    [...registers].filter(([, register]) => !isCollectable(register, tombstone, retention)),
+  );
+}
+
+/**
+ * Whether all versions are tombstones that are causally stable and old enough.
+ * @param tombstone - the value that denotes a tombstone in this register
+ */
+function isCollectable(
+  { versions, runs }: Register,
+  tombstone: false | undefined,
+  { stable, beforeMs, rules }: GcCriteria,
+): boolean {
+  if (versions.length === 0) return false;
+  return versions.every(
+    (version) =>
+      version.value === tombstone &&
+      version.ms < beforeMs &&
+      rules.mayForget(stable, version) &&
+      (runs ?? []).every((run) => isContained(run, version)),
+  );
+}

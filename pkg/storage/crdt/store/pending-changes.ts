@@ -1,0 +1,52 @@
+import type { RegionId } from "../../../base/index.js";
+import type { Change } from "../merge/change.js";
+import type { ChangeRun } from "./region-store.js";
+
+/** Buffers applied changes, so that many are written with one insert. */
+export class PendingChanges {
+  readonly #runs = new Map<RegionId, { readonly firstSeq: number; readonly texts: string[] }>();
+  #chars = 0;
+
+  get chars(): number {
+    return this.#chars;
+  }
+
+  /** The buffered changes of one region, or undefined. */
+  of(origin: RegionId): Omit<ChangeRun, "origin"> | undefined {
+    return this.#runs.get(origin);
+  }
+
+  /** Each region's changes must be added in sequence, without gaps. */
+  add({ origin, seq }: Change, text: string): void {
+    const run = this.#runs.get(origin);
+    if (run === undefined) this.#runs.set(origin, { firstSeq: seq, texts: [text] });
+    else run.texts.push(text);
+    this.#chars += text.length;
+  }
+
+  /** Drains the buffer into rows small enough to read whole when only a few changes are needed. */
+  take(): readonly ChangeRun[] {
+    const taken: ChangeRun[] = [];
+    for (const [origin, { firstSeq, texts }] of this.#runs) {
+      let start = 0;
+      let chars = 0;
+      for (const [at, text] of texts.entries()) {
+        chars += text.length;
+        if (chars < ROW_CHARS && at + 1 < texts.length) continue;
+        taken.push({ origin, firstSeq: firstSeq + start, texts: texts.slice(start, at + 1) });
+        start = at + 1;
+        chars = 0;
+      }
+    }
+    this.clear();
+    return taken;
+  }
+
+  clear(): void {
+    this.#runs.clear();
+    this.#chars = 0;
+  }
+}
+
+/** A row ends once its changes reach this many characters. */
+const ROW_CHARS = 32 * 1024;

@@ -1,0 +1,194 @@
+import type { JsonValue } from "../../../base/index.js";
+import type { ContentRecord } from "../../../replication/ports/index.js";
+import type { AppliedRow } from "../../apply/state-engine.js";
+import { corruptionError } from "../../integrity/corruption.js";
+import {
+  type ContentShape,
+  type ContentSource,
+  ContentTotals,
+} from "../../integrity/inspect-content.js";
+import {
+  type StoredRecord as GraphThing,
+  keyOf as graphKeyOf,
+  graphShape,
+} from "../../integrity/stored-record.js";
+import type { Connection, Statement } from "../../sqlite/connection.js";
+import { repairStore } from "../../sqlite/integrity/repair.js";
+import { SqliteContent } from "../../sqlite/integrity/sqlite-content.js";
+import type { Repaired } from "../../sqlite/model.js";
+import {
+  entityDigestKey,
+  entityRecord,
+  noteDigestKey,
+  noteRecord,
+  type TextRecord,
+  textHash,
+} from "./region-store.js";
+import { ENTITY_COLUMNS, NOTE_COLUMNS, type SqliteRegionStore } from "./sqlite-regions.js";
+
+/** A record covered by the digest: a graph record, an entity's CRDT metadata or a region note. */
+export type RegionRecord =
+  | { readonly kind: "graph"; readonly thing: GraphThing }
+  | { readonly kind: "thing" | "note"; readonly row: TextRecord };
+
+const DIGEST_KEY = { thing: entityDigestKey, note: noteDigestKey } as const;
+const TABLES = { thing: "region_things", note: "region_notes" } as const;
+const COLUMNS = { thing: ENTITY_COLUMNS, note: NOTE_COLUMNS } as const;
+const ID = { thing: "key", note: "id" } as const;
+const SLICE_ROWS_MAX = 256;
+const SLICE_KEYS_MAX = 1_024;
+
+type TextKind = "thing" | "note";
+
+function keyOf(record: RegionRecord): string {
+  return record.kind === "graph"
+    ? graphKeyOf(record.thing)
+    : DIGEST_KEY[record.kind](record.row.id);
+}
+
+function hashOf(record: RegionRecord): number {
+  if (record.kind === "graph") return graphShape.hashOf(record.thing);
+  return textHash(keyOf(record), record.row.text, record.row.version);
+}
+
+export const regionShape: ContentShape<RegionRecord> = {
+  keyOf,
+  hashOf,
+  storedHashOf: (record) => (record.kind === "graph" ? record.thing.row.hash : record.row.hash),
+  versionOf: (record) =>
+    record.kind === "graph" ? graphShape.versionOf(record.thing) : record.row.version,
+  toValue: (record) => {
+    if (record.kind === "graph") return graphShape.toValue(record.thing);
+    const { text, version } = record.row;
+    return { text, version };
+  },
+};
+
+function textKindOf(key: string): TextKind | undefined {
+  return key.startsWith("r:") ? "thing" : key.startsWith("s:") ? "note" : undefined;
+}
+
+/** Reads the records visible to a connection. No statement is left open when a slice is yielded. */
+export class RegionContent implements ContentSource<RegionRecord> {
+  readonly shape = regionShape;
+  readonly #connection: Connection;
+  readonly #graph: SqliteContent;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+    this.#graph = new SqliteContent(connection);
+  }
+
+  *records(): Iterable<readonly RegionRecord[]> {
+    for (const slice of this.#graph.records()) {
+      yield slice.map((record) => ({ kind: "graph", thing: record }));
+    }
+    yield* this.texts("thing");
+    yield* this.texts("note");
+  }
+
+  *texts(kind: TextKind): Iterable<readonly (RegionRecord & { readonly kind: TextKind })[]> {
+    const slice: Statement = this.#connection.prepare(
+      `SELECT rowid AS "rowid", ${COLUMNS[kind]} FROM ${TABLES[kind]} WHERE rowid > ?
+       ORDER BY rowid LIMIT ${SLICE_ROWS_MAX}`,
+    );
+    let after = Number.MIN_SAFE_INTEGER;
+    for (;;) {
+      const rows = slice.all(after) as (TextRecord & { readonly rowid: number })[];
+      const last = rows.at(-1);
+      if (last === undefined) return;
+      if (last.rowid <= after) throw corruptionError(`the key order of ${TABLES[kind]}`);
+      after = last.rowid;
+      yield rows.map(({ rowid: _, ...row }) => ({ kind, row }));
+    }
+  }
+
+  *keys(): Iterable<readonly string[]> {
+    yield* this.#graph.keys();
+    for (const kind of ["thing", "note"] as const) {
+      const next = this.#connection
+        .prepare(
+          `SELECT ${ID[kind]} FROM ${TABLES[kind]} WHERE ${ID[kind]} > ? ORDER BY 1
+           LIMIT ${SLICE_KEYS_MAX}`,
+        )
+        .pluck();
+      let ids = next.all("") as string[];
+      while (ids.length > 0) {
+        yield ids.map((id) => DIGEST_KEY[kind](id));
+        ids = next.all(ids.at(-1)) as string[];
+      }
+    }
+  }
+
+  record(key: string): RegionRecord | undefined {
+    const kind = textKindOf(key);
+    if (kind === undefined) {
+      const record = this.#graph.record(key);
+      return record === undefined ? undefined : { kind: "graph", thing: record };
+    }
+    const row = this.#connection
+      .prepare(`SELECT ${COLUMNS[kind]} FROM ${TABLES[kind]} WHERE ${ID[kind]} = ?`)
+      .get(key.slice(2));
+    return row === undefined ? undefined : { kind, row: row as TextRecord };
+  }
+
+  isFindable(record: RegionRecord): boolean {
+    return record.kind !== "graph" || this.#graph.isFindable(record.thing);
+  }
+
+  orphanedEntries(): Iterable<number> {
+    return this.#graph.orphanedEntries();
+  }
+
+  appliedRow(index: number): AppliedRow | undefined {
+    return this.#graph.appliedRow(index);
+  }
+}
+
+/** See `ModelStore.repair`. */
+export function repairRegion(
+  connection: Connection,
+  store: SqliteRegionStore,
+  records: readonly ContentRecord[],
+): Repaired {
+  const graph = records.filter(({ key }) => textKindOf(key) === undefined);
+  for (const { key, value } of records) {
+    const kind = textKindOf(key);
+    const id = key.slice(2);
+    if (kind === "thing") store.replaceEntity(id, toRecord(entityRecord, id, value));
+    if (kind === "note") store.changeNote({ ...NO_TEXT, id }, toRecord(noteRecord, id, value));
+  }
+  const repaired = repairStore(connection, store, graph);
+  const content = new RegionContent(connection);
+  const totals = new ContentTotals();
+  for (const kind of ["thing", "note"] as const) {
+    const set = connection.prepare(`UPDATE ${TABLES[kind]} SET hash = ? WHERE ${ID[kind]} = ?`);
+    for (const slice of content.texts(kind)) {
+      for (const record of slice) {
+        const hash = hashOf(record);
+        totals.add(keyOf(record), hash);
+        if (record.row.hash !== hash) set.run(hash, record.row.id);
+      }
+    }
+  }
+  return { content: addTotals(repaired.content, totals.result()), counts: repaired.counts };
+}
+
+const NO_TEXT: TextRecord = { id: "", text: "", version: 0, hash: 0 };
+
+function toRecord(make: typeof entityRecord, id: string, value: JsonValue): TextRecord | undefined {
+  if (value === null) return undefined;
+  const { text, version } = value as { readonly [name: string]: JsonValue };
+  if (typeof text !== "string" || typeof version !== "number") {
+    throw new Error(`the repair record for ${id} is malformed`);
+  }
+  return make(id, text, version);
+}
+
+function addTotals(a: Repaired["content"], b: Repaired["content"]): Repaired["content"] {
+  const modulus = 2 ** 48;
+  return {
+    sums: a.sums.map((sum, shard) => (sum + (b.sums[shard] as number)) % modulus),
+    counts: a.counts.map((count, shard) => count + (b.counts[shard] as number)),
+  };
+}

@@ -1,0 +1,95 @@
+import type { RegionId } from "../../../base/index.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import type {
+  ChangeLimits,
+  RegionInfo,
+  RegionLog,
+  RetainedChanges,
+} from "../../../replication/ports/index.js";
+import type { Connection, Statement } from "../../sqlite/connection.js";
+import type { RegionalRules } from "../apply/regional-rules.js";
+import type { ChangeRun } from "./region-store.js";
+
+/** The writer's `RegionLog`. It includes applied changes that SQLite has not committed yet. */
+export class WriterRegionLog implements RegionLog {
+  readonly resolves: boolean;
+  readonly #rules: RegionalRules;
+  readonly #rows: Statement;
+
+  constructor(connection: Connection, rules: RegionalRules, resolves: boolean) {
+    this.#rules = rules;
+    this.resolves = resolves;
+    this.#rows = connection.prepare(
+      `SELECT first_seq AS "firstSeq", texts FROM region_changes
+       WHERE origin = ? AND last_seq > ? ORDER BY last_seq`,
+    );
+  }
+
+  facts(): RegionInfo | undefined {
+    const { region } = this.#rules;
+    if (region === undefined) return undefined;
+    const { settings, meta, floor, promotion } = region;
+    const { have, known, lost } = meta;
+    const info = { ...settings, have, known, lost, floor, promotion, clockMs: meta.clock.ms };
+    return this.#rules.hasUnpublishedSchema ? { ...info, hasUnpublishedSchema: true } : info;
+  }
+
+  changes(origin: RegionId, after: number, limits: ChangeLimits): RetainedChanges {
+    if (after < (this.#rules.region?.floor.get(origin) ?? 0))
+      throw compactedError(origin, after + 1);
+    const page = new Page(origin, after, limits);
+    for (const run of this.#runs(origin, after)) if (!page.add(run)) break;
+    return { firstSeq: after + 1, texts: page.texts };
+  }
+
+  /** Yields the stored changes, then the buffered ones. */
+  *#runs(origin: RegionId, after: number): Iterable<Omit<ChangeRun, "origin">> {
+    const pending = this.#rules.pendingChanges(origin);
+    if (pending === undefined || after + 1 < pending.firstSeq) {
+      const rows = this.#rows.iterate(origin, after) as IterableIterator<{
+        readonly firstSeq: number;
+        readonly texts: string;
+      }>;
+      for (const { firstSeq, texts } of rows) yield { firstSeq, texts: texts.split("\n") };
+    }
+    if (pending !== undefined) yield pending;
+  }
+}
+
+/** Collects consecutive changes up to the count and size limits. */
+class Page {
+  readonly texts: string[] = [];
+  readonly #origin: RegionId;
+  readonly #limits: ChangeLimits;
+  #next: number;
+  #chars = 0;
+
+  constructor(origin: RegionId, after: number, limits: ChangeLimits) {
+    this.#origin = origin;
+    this.#limits = limits;
+    this.#next = after + 1;
+  }
+
+  /** @returns false once the page is full */
+  add({ firstSeq, texts }: Omit<ChangeRun, "origin">): boolean {
+    if (firstSeq > this.#next) throw compactedError(this.#origin, this.#next);
+    const { countMax, charsMax } = this.#limits;
+    for (let at = this.#next - firstSeq; at < texts.length; at += 1) {
+      const text = texts[at] as string;
+      const isFull = this.texts.length >= countMax || this.#chars + text.length > charsMax;
+      if (isFull && this.texts.length > 0) return false;
+      this.texts.push(text);
+      this.#chars += text.length;
+      this.#next += 1;
+    }
+    return true;
+  }
+}
+
+function compactedError(origin: string, seq: number): ReplicationError {
+  return new ReplicationError(
+    "COMPACTED",
+    `change ${seq} of region "${origin}" is no longer retained`,
+    { hint: "seed the region that needs it from a snapshot" },
+  );
+}

@@ -1,0 +1,49 @@
+import { checkRecords } from "../../integrity/check-records.js";
+import { inspectContent } from "../../integrity/inspect-content.js";
+import { graphModel } from "../../sqlite/graph/graph-model.js";
+import { indexMaintenance } from "../../sqlite/graph/index-entries.js";
+import type { SqliteModel } from "../../sqlite/model.js";
+import { type RegionalOptions, strategyOf } from "../apply/open-session.js";
+import { RegionalRules } from "../apply/regional-rules.js";
+import { RegionContent, repairRegion } from "./region-content.js";
+import { WriterRegionLog } from "./region-log.js";
+import { REGION_TABLES, SqliteRegionStore } from "./sqlite-regions.js";
+
+/** The SQLite model of a region. A plain graph file is upgraded in place. */
+export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules> {
+  return {
+    name: "region",
+    tables: graphModel.tables + REGION_TABLES,
+    indexes: graphModel.indexes,
+    growsFrom: { ...graphModel, tables: REGION_TABLES },
+    hasLargeCommands: true,
+    open: (connection) => {
+      const store = new SqliteRegionStore(connection);
+      store.selfRepairs = true;
+      const rules = new RegionalRules(store, options);
+      if (rules.region !== undefined) strategyOf(rules.region.settings, options.resolver);
+      return {
+        rules,
+        regions: new WriterRegionLog(connection, rules, options.resolver !== undefined),
+        takeRepaired: () => store.repaired.splice(0),
+        reload: () => {
+          store.reload();
+          rules.reload();
+        },
+        flush: () => {
+          store.entries.save();
+          rules.flush();
+        },
+        work: indexMaintenance(store.entries, rules),
+        repair: (records) => {
+          const repaired = repairRegion(connection, store, records);
+          rules.reload();
+          return repaired;
+        },
+      };
+    },
+    inspect: (connection, query, pause) =>
+      inspectContent(new RegionContent(connection), query, pause),
+    check: (connection, found, pause) => checkRecords(new RegionContent(connection), found, pause),
+  };
+}

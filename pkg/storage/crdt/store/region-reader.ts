@@ -1,0 +1,113 @@
+import { checkLimit } from "../../graph/queries.js";
+import { ContentTotals } from "../../integrity/inspect-content.js";
+import type { Connection } from "../../sqlite/connection.js";
+import { SqliteReader } from "../../sqlite/graph/sqlite-reader.js";
+import { openSession, type RegionalOptions, regionOfNotes } from "../apply/open-session.js";
+import type { Region } from "../codec/region-record.js";
+import { type ClosedEntry, closedName } from "../conflicts/closed-conflicts.js";
+import type { ClosedConflict, Conflict } from "../conflicts/conflict.js";
+import { CONFLICT_MARKS, findConflict, openConflictsOf } from "../conflicts/open-conflicts.js";
+import { REGION_LIMITS } from "../limits.js";
+import { formatHlc } from "../merge/hlc.js";
+import type { Dot } from "../merge/version-vector.js";
+import { RegionContent, regionShape } from "./region-content.js";
+import { SqliteRegionStore } from "./sqlite-regions.js";
+
+export interface ConflictPage<C extends Conflict = Conflict> {
+  readonly conflicts: readonly C[];
+  /** The cursor for the next page; undefined on the last page. */
+  readonly next: string | undefined;
+}
+
+/** A closed conflict and the write that closed it. */
+export interface EndedConflict extends ClosedConflict {
+  readonly endedBy: Dot & { readonly clock: string };
+}
+
+/** Adds reads of conflicts and region metadata to the graph reader. */
+export class RegionFileReader extends SqliteReader {
+  readonly #connection: Connection;
+  readonly #options: RegionalOptions;
+
+  constructor(connection: Connection, rememberedRequestsMax: number, options: RegionalOptions) {
+    super(connection, rememberedRequestsMax);
+    this.#connection = connection;
+    this.#options = options;
+  }
+
+  /** undefined before bootstrap. */
+  region(): Region | undefined {
+    const { rules } = this.#options;
+    const notes = [...this.#store().notes()].map((note) => [note.id, note] as const);
+    return regionOfNotes(new Map(notes), rules);
+  }
+
+  /**
+   * Open conflicts in key order. `limit` counts entities, and an entity's conflicts stay on one
+   * page.
+   */
+  conflicts(after: string, limit: number): ConflictPage {
+    checkLimit(limit);
+    return this.#inTransaction(() => {
+      const store = this.#store();
+      const region = this.region();
+      if (region === undefined) return { conflicts: [], next: undefined };
+      const session = openSession(store, region, this.#options);
+      const keys = store.markedKeys(CONFLICT_MARKS, after, limit);
+      const conflicts: Conflict[] = [];
+      let chars = 0;
+      for (const key of keys) {
+        const found = openConflictsOf(key, session);
+        conflicts.push(...found);
+        chars += found.length === 0 ? 0 : JSON.stringify(found).length;
+        if (chars > REGION_LIMITS.pageCharsMax) return { conflicts, next: key };
+      }
+      return { conflicts, next: keys.length < limit ? undefined : keys.at(-1) };
+    });
+  }
+
+  conflict(id: string): Conflict | undefined {
+    return this.#inTransaction(() => {
+      const region = this.region();
+      if (region === undefined) return undefined;
+      return findConflict(id, openSession(this.#store(), region, this.#options));
+    });
+  }
+
+  /** The retained closed conflicts, latest first. */
+  endedConflicts(after: string, limit: number): ConflictPage<EndedConflict> {
+    checkLimit(limit);
+    const entries = this.#inTransaction(() => this.region())?.meta.closed ?? [];
+    const start = after === "" ? 0 : entries.findIndex((entry) => closedName(entry) === after) + 1;
+    const page = entries.slice(start, start + limit);
+    const isLast = start + page.length >= entries.length;
+    const last = isLast ? undefined : page.at(-1);
+    return { conflicts: page.map(toEnded), next: last && closedName(last) };
+  }
+
+  /** Hashes every stored record, including the CRDT metadata. */
+  override recomputeShards(read?: Int32Array): readonly number[] {
+    return this.#inTransaction(() => {
+      const totals = new ContentTotals();
+      for (const slice of new RegionContent(this.#connection).records()) {
+        for (const record of slice)
+          totals.add(regionShape.keyOf(record), regionShape.hashOf(record));
+        if (read !== undefined) Atomics.add(read, 0, slice.length);
+      }
+      return totals.result().sums;
+    });
+  }
+
+  #store(): SqliteRegionStore {
+    return new SqliteRegionStore(this.#connection);
+  }
+
+  #inTransaction<T>(body: () => T): T {
+    return this.#connection.transaction(body)();
+  }
+}
+
+function toEnded({ by, conflict }: ClosedEntry): EndedConflict {
+  const { origin, seq } = by;
+  return { ...conflict, endedBy: { origin, seq, clock: formatHlc(by) } };
+}

@@ -1,0 +1,93 @@
+import { contentHash } from "../../canonical.js";
+import type { GraphStore } from "../../graph/graph-rules.js";
+import type { IndexRecord } from "../../graph/records.js";
+
+/** A row of encoded CRDT metadata, with the hash that the digest includes. */
+export interface TextRecord {
+  readonly id: string;
+  readonly text: string;
+  /** Index of the entry that wrote it. */
+  readonly version: number;
+  readonly hash: number;
+}
+
+/**
+ * Flags by which entities are indexed. They are derived from the entities and may be set
+ * spuriously, but are never missing.
+ */
+export const Mark = {
+  /** Contains a tombstone, so it is a candidate for GC. */
+  hasTombstone: 1,
+  /** Has conflicting versions. */
+  conflicted: 2,
+  /** A live edge that is invisible because an endpoint is deleted. */
+  hidden: 4,
+  /** A node that violates a constraint. */
+  violating: 8,
+} as const;
+
+export interface EntityIndexing {
+  /** A bit mask of `Mark` values. */
+  readonly marks: number;
+  /** For an edge: the nodes that its versions newly reference. */
+  readonly addedEndpoints: readonly string[];
+  /** For an edge: the nodes that no version references any longer. */
+  readonly removedEndpoints: readonly string[];
+}
+
+/** Consecutive encoded changes of one region. */
+export interface ChangeRun {
+  readonly origin: string;
+  readonly firstSeq: number;
+  readonly texts: readonly string[];
+}
+
+/**
+ * Stores the materialized graph, the CRDT metadata of its entities, the region's own metadata and
+ * the changes that other regions may still need.
+ */
+export interface RegionStore extends GraphStore {
+  /** Named and unnamed indexes and constraints, in no particular order. */
+  allIndexes(): Iterable<IndexRecord>;
+  entity(key: string): TextRecord | undefined;
+  changeEntity(
+    before: TextRecord | undefined,
+    after: TextRecord | undefined,
+    place: EntityIndexing,
+  ): void;
+  /** Runs `body`, which changes each entity once at most, reads none and changes no index. */
+  batchInserts?(body: () => void): void;
+  markEntity(key: string, marks: number): void;
+  /**
+   * Keys of the edges, including deleted and hidden ones, with a version that references the node.
+   */
+  edgeKeysAt(nodeId: string): readonly string[];
+  /** Keys greater than `after` that have any of the marks, ascending. */
+  markedKeys(marks: number, after: string, limit: number): readonly string[];
+  notes(): Iterable<TextRecord>;
+  changeNote(before: TextRecord | undefined, after: TextRecord | undefined): void;
+  appendChanges(run: ChangeRun): void;
+  /** Allows changes up to `upTo` to be dropped. */
+  dropChanges(origin: string, upTo: number): void;
+}
+
+/** The key of an entity's CRDT metadata in the digest and in replica comparisons. */
+export function entityDigestKey(key: string): string {
+  return `r:${key}`;
+}
+
+export function noteDigestKey(id: string): string {
+  return `s:${id}`;
+}
+
+export function textHash(digestKey: string, text: string, version: number): number {
+  return contentHash(`${digestKey}\0${text}\0${version}`);
+}
+
+export function entityRecord(key: string, text: string, version: number): TextRecord {
+  return { id: key, text, version, hash: textHash(entityDigestKey(key), text, version) };
+}
+
+export function noteRecord(id: string, text: string, version: number): TextRecord {
+  return { id, text, version, hash: textHash(noteDigestKey(id), text, version) };
+}
