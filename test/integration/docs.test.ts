@@ -148,8 +148,8 @@ describe("docs/architecture/limits.md", () => {
     ["SQL", SQL_LIMITS],
     ["Replication", DEFAULT_LIMITS],
     ["Raft", { ...DEFAULT_RAFT_LIMITS, ...WIRE_LIMITS }],
-    ["Copies between nodes", SNAPSHOT_LIMITS],
-    ["Comparison of replicas", VERIFY_LIMITS],
+    ["Snapshot transfer", SNAPSHOT_LIMITS],
+    ["Replica verification", VERIFY_LIMITS],
     ["Connections between nodes", TRANSPORT_LIMITS],
     ["Arbiters", ARBITER_LIMITS],
     ["Stored graph (part of the format)", STORAGE_LIMITS],
@@ -178,8 +178,8 @@ describe("docs/architecture/limits.md", () => {
   });
 });
 
-describe("docs/architecture/failure-cases.md", () => {
-  const page = "docs/architecture/failure-cases.md";
+describe("failure cases in docs/architecture/testing.md", () => {
+  const page = "docs/architecture/testing.md";
   const CASES = 193;
   const tested = new Map<string, Set<string>>();
   for (const folder of ["pkg", "cmd", "test"]) {

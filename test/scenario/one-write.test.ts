@@ -11,7 +11,7 @@ import { ScenarioContext } from "./context.js";
 const WRITES = 40;
 const CALLS_MAX = 25;
 const MEMBERS = ["n1", "n2", "n3"];
-const overview = new URL("../../docs/architecture/overview.md", import.meta.url);
+const chapter = new URL("../../docs/architecture/life-of-a-query.md", import.meta.url);
 
 const context = new ScenarioContext();
 beforeAll(async () => {
@@ -24,9 +24,9 @@ beforeAll(async () => {
 });
 afterAll(() => context.close());
 
-/** The write path in the overview's table, as `file function` strings. */
+/** The write path in the chapter's table, as `file function` strings. */
 function documentedPath(): readonly string[] {
-  const page = readFileSync(overview, "utf8");
+  const page = readFileSync(chapter, "utf8");
   const [, part = ""] = page.split("### In a cluster, by function\n");
   const [table = ""] = part.split("\n## ");
   return [...table.matchAll(/^\| `(\S+)` \| `(\S+)` \|/gm)].map(
@@ -48,7 +48,7 @@ function countCalls(scripts: readonly Profiler.ScriptCoverage[]): ReadonlyMap<st
   return calls;
 }
 
-it("a write calls every function of the overview's write path, and that path is short", async () => {
+it("a write calls every function of the chapter's write path, and that path is short", async () => {
   const writePath = documentedPath();
   expect(writePath.length).toBeGreaterThan(0);
   expect(writePath.length).toBeLessThanOrEqual(CALLS_MAX);

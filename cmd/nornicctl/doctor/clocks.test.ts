@@ -3,7 +3,7 @@ import { clockFindings } from "./clocks.js";
 
 const roundTrip = { sentMs: 100_000, receivedMs: 103_000 };
 
-it("NC-51 reports clock skew, and does not mistake a slow response for it", () => {
+it("NC-54 reports clock skew, and does not mistake a slow response for it", () => {
   const members = { n1: { at: 100_000 }, n2: { at: 102_900 }, n3: { at: 103_900 } };
   expect(clockFindings(members, roundTrip)).toEqual([
     { name: "clocks", status: "ok", detail: "in sync on n1, n2, n3" },
@@ -15,6 +15,6 @@ it("NC-51 reports clock skew, and does not mistake a slow response for it", () =
   ]);
 });
 
-it("NC-51 skips members that are unreachable or too old to report their time", () => {
+it("NC-54 skips members that are unreachable or too old to report their time", () => {
   expect(clockFindings({ n1: { silent: "no answer" }, n2: { health: {} } }, roundTrip)).toEqual([]);
 });

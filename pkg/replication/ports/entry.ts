@@ -15,7 +15,7 @@ export const NAMED_KINDS: readonly EntryKind[] = ["noop", "config", "marker", "l
 
 /**
  * An immutable log entry. For a command, `payload` is its UTF-8 JSON in wire format
- * (`{"Type":…,"Data":…,"Timestamp":…,"RequestID":…}`, see `docs/architecture/wire-protocols.md`),
+ * (`{"Type":…,"Data":…,"Timestamp":…,"RequestID":…}`, see `docs/architecture/formats.md`),
  * encoded once by the node that received it. It is empty for a `noop`.
  */
 export interface Entry {

@@ -63,7 +63,7 @@ const has = async (at: string, id: string) =>
   (await httpRequest(`${cluster.node(at).url}/nodes/${id}?consistency=ONE`)).status === 200;
 
 describe("a cluster of three", () => {
-  it("NC-51 doctor compares the clocks of a running node's peers", async () => {
+  it("NC-54 doctor compares the clocks of a running node's peers", async () => {
     const { host } = new URL(cluster.node("n1").url);
     const settings = { ...cluster.environment("n1", FOUNDERS), NORNICDB_HTTP_ADDR: host };
     const { out } = await runNode([NORNICCTL, "doctor"], settings);
