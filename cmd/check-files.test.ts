@@ -38,7 +38,7 @@ const tokens = (at: string) => check({ NORNICDB_AUTH_TOKENS_FILE: at });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 describe("configured files", () => {
-  it("CF-22 reads a tokens file as startup does, in any common encoding", () => {
+  it("reads a tokens file as startup does, in any common encoding", () => {
     const text = "# rights\r\nread prometheus 0123456789abcdef\r\n";
     for (const [at, bytes] of [
       Buffer.from(text),
@@ -54,7 +54,7 @@ describe("configured files", () => {
     expect(tokens(wrong).problems).toContain(`${prefix}${wrong}: tokens file, line 1: the role`);
   });
 
-  it("CF-22 reports a missing or too short secret file", () => {
+  it("reports a missing or too short secret file", () => {
     const secret = (at: string) => check({ ...CLUSTER, NORNICDB_CLUSTER_SECRET_FILE: at }).problems;
     expect(secret("/not/there")).toContain(
       "NORNICDB_CLUSTER_SECRET_FILE: /not/there cannot be read",
@@ -80,7 +80,7 @@ describe("configured files", () => {
         ...more,
       });
 
-    it("CF-22 rejects an expired, not yet valid, mismatched or missing certificate, naming its setting", async () => {
+    it("rejects an expired, not yet valid, mismatched or missing certificate, naming its setting", async () => {
       expect(tls(good.cert, good.private)).toEqual({ problems: "", warnings: "" });
       const cases: [string, string, string][] = [];
       const old = await certificate(-9, -2);
@@ -94,7 +94,7 @@ describe("configured files", () => {
       for (const [cert, key, said] of cases) expect(tls(cert, key).problems).toContain(said);
     });
 
-    it("CF-22 checks the client-facing certificate too, but only warns about its dates", async () => {
+    it("checks the client-facing certificate too, but only warns about its dates", async () => {
       const pair = (cert: string, key: string) =>
         check({
           NORNICDB_TLS_ENABLED: "true",
@@ -109,7 +109,7 @@ describe("configured files", () => {
       expect(pair(short.cert, short.private).problems).toContain("cannot be used for TLS");
     });
 
-    it("CF-22 warns about a certificate that expires soon", async () => {
+    it("warns about a certificate that expires soon", async () => {
       const soon = await certificate(-9, 9);
       expect(tls(soon.cert, soon.private).warnings).toContain("renew it before");
     });

@@ -52,7 +52,7 @@ const HEALTHY = {
 } as const;
 
 describe("untrusted responses", () => {
-  it("NC-20 escapes terminal control sequences and line breaks", async () => {
+  it("escapes terminal control sequences and line breaks", async () => {
     const evil = "n1\u001b[2J\nhealthy yes\u202e\u009b";
     const own = { ...HEALTH.replication, node_id: evil };
     const url = await serve(
@@ -68,7 +68,7 @@ describe("untrusted responses", () => {
     );
   });
 
-  it("NC-20 rejects an endless response without buffering it", async () => {
+  it("rejects an endless response without buffering it", async () => {
     const chunk = new Uint8Array(1024 * 1024);
     let chunks = 0;
     const endless = new ReadableStream({
@@ -86,11 +86,11 @@ describe("untrusted responses", () => {
 });
 
 describe("usage", () => {
-  it("NC-1 lists the available subcommands", async () => {
+  it("lists the available subcommands", async () => {
     expect((await run(["wal"])).err).toContain("missing subcommand: info or verify");
   });
 
-  it("NC-1 exits 64 for an invalid command line, with cause and next step, in text and JSON", async () => {
+  it("exits 64 for an invalid command line, with cause and next step, in text and JSON", async () => {
     for (const args of [
       ["nope"],
       ["wal"],
@@ -117,7 +117,7 @@ describe("usage", () => {
     expect((await run(["--help"])).exit).toBe(0);
   });
 
-  it("NC-1 rejects an invalid endpoint URL, and one with a password without echoing it", async () => {
+  it("rejects an invalid endpoint URL, and one with a password without echoing it", async () => {
     for (const endpoint of ["ftp://h", "http://", "http://user:hidden@h", ",", "http://a,"]) {
       const { exit, err } = await run(["status", "--endpoint", endpoint]);
       expect(exit, endpoint).toBe(64);
@@ -127,7 +127,7 @@ describe("usage", () => {
 });
 
 describe("online subcommands", () => {
-  it("NC-5 status prints an aligned table and exits 2 for an unhealthy node", async () => {
+  it("status prints an aligned table and exits 2 for an unhealthy node", async () => {
     const url = await serve(node(HEALTHY));
     const good = await run(["status", "--endpoint", url]);
     expect(good.exit).toBe(0);
@@ -139,7 +139,7 @@ describe("online subcommands", () => {
     expect(JSON.parse(bad.out)).toMatchObject({ healthy: false, cluster: { cluster_id: "c" } });
   });
 
-  it("NC-5 verify exits 2 on a mismatch, and lag above its limit (FC-124)", async () => {
+  it("verify exits 2 on a mismatch, and lag above its limit (FC-124)", async () => {
     const report = { equal: false, position: { index: 5 }, shards: 1024, differing: [3] };
     const lagging = { lag_entries: 0, lag_ms: 0, peers: [{ id: "n2", lag_entries: 11 }] };
     const url = await serve(
@@ -175,7 +175,7 @@ describe("online subcommands", () => {
     expect((await run(["lag", "--endpoint", url, "--max", "10"])).exit).toBe(2);
   });
 
-  it("NC-5 history shows the last events, oldest first", async () => {
+  it("history shows the last events, oldest first", async () => {
     const events = [1, 2, 3].map((sequence) => ({ sequence, kind: "role", role: "leader", at: 0 }));
     const url = await serve(node({ "/admin/history": [200, { events }] }));
     const { out } = await run(["history", "--limit", "2", "--endpoint", url]);
@@ -183,7 +183,7 @@ describe("online subcommands", () => {
     expect(out).toContain("1970-01-01T00:00:00.000Z  role  this node is leader\n");
   });
 
-  it("NC-5 history includes a pair's role changes from before the last startup", async () => {
+  it("history includes a pair's role changes from before the last startup", async () => {
     const lost = { at: 0, event: "salvaged", epoch: 3, cause: "not in b's log", entries: 7 };
     const failovers = [{ at: 0, event: "became_primary", epoch: 2, cause: "x" }, lost];
     const url = await serve(node({ "/admin/history": [200, { failovers, events: [] }] }));
@@ -196,7 +196,7 @@ describe("online subcommands", () => {
     expect(JSON.parse(json.out)).toMatchObject({ failovers, events: [] });
   });
 
-  it("NC-2 uses the first endpoint that responds, and exits 3 if none does", async () => {
+  it("uses the first endpoint that responds, and exits 3 if none does", async () => {
     const [gone, url] = [await closedAddress(), await serve(node(HEALTHY))];
     const { exit, out } = await run(["status", "--json", "--endpoint", `${gone}, ${url}/`]);
     expect(exit).toBe(0);
@@ -224,7 +224,7 @@ describe("online subcommands", () => {
     expect((await run(args, env)).exit).toBe(1);
   });
 
-  it("NC-2 exits 75 for a transient error, even if another endpoint is down", async () => {
+  it("exits 75 for a transient error, even if another endpoint is down", async () => {
     const problem = (code: string, more = {}) =>
       [503, { code, detail: "not now", ...more }] as const;
     for (const code of ["OVERLOADED", "SHUTTING_DOWN", "NO_LEADER", "NO_QUORUM"]) {
@@ -242,7 +242,7 @@ describe("online subcommands", () => {
     expect((await run(["verify", "--endpoint", follower])).err).toContain("--endpoint http://h:1");
   });
 
-  it("NC-31 verifies an https endpoint against the given CA", async () => {
+  it("verifies an https endpoint against the given CA", async () => {
     const { cert, private: key } = await generate([{ name: "commonName", value: "127.0.0.1" }], {
       keyType: "ec",
       extensions: [{ name: "subjectAltName", altNames: [{ type: 7, ip: "127.0.0.1" }] }],
@@ -267,7 +267,7 @@ describe("online subcommands", () => {
     expect(secure.err).toContain("try --endpoint with http://");
   });
 
-  it("NC-3 reports a server that is not a nornicd node", async () => {
+  it("reports a server that is not a nornicd node", async () => {
     const strange = ["<html>", "[]", "null", "7", "{}", '{"equal":"yes"}'];
     for (const body of strange) {
       const url = await serve(node({ "/admin/verify": [200, body] }));
@@ -285,7 +285,7 @@ describe("online subcommands", () => {
     expect((await run(["verify", "--endpoint", moved])).exit).toBe(3);
   });
 
-  it("NC-3 times out on a missing or incomplete response", async () => {
+  it("times out on a missing or incomplete response", async () => {
     const silent = await serve(() => {});
     const endless = await serve((_request, reply) => {
       reply.writeHead(200).write('{"equal":');
@@ -300,7 +300,7 @@ describe("online subcommands", () => {
     }
   });
 
-  it("NC-4 sends credentials with the right scheme and never prints them (FC-172)", async () => {
+  it("sends credentials with the right scheme and never prints them (FC-172)", async () => {
     const seen: (string | undefined)[] = [];
     const url = await serve((request, reply) => {
       seen.push(request.headers.authorization);
@@ -320,7 +320,7 @@ describe("online subcommands", () => {
 });
 
 describe("cluster admin commands", () => {
-  it("NC-13 sends the arguments and reports the outcome", async () => {
+  it("sends the arguments and reports the outcome", async () => {
     const requests: [string, unknown][] = [];
     const url = await serve(async (request, reply) => {
       let body = "";
@@ -355,7 +355,7 @@ describe("cluster admin commands", () => {
     ]);
   });
 
-  it("NC-13 exits 1 and suggests member list if the outcome is unknown, and 75 without a leader", async () => {
+  it("exits 1 and suggests member list if the outcome is unknown, and 75 without a leader", async () => {
     const unknown = [504, { code: "COMMIT_UNKNOWN", detail: "no answer" }] as const;
     const lost = await serve(node({ "/admin/cluster/remove": unknown }));
     const { exit, err } = await run(["member", "remove", "n4", "--endpoint", lost]);
@@ -366,7 +366,7 @@ describe("cluster admin commands", () => {
     expect((await run(["step-down", "--endpoint", electing])).exit).toBe(75);
   });
 
-  it("NC-13 a transfer to the current leader succeeds, and other conflicts still fail", async () => {
+  it("a transfer to the current leader succeeds, and other conflicts still fail", async () => {
     const conflict = [409, { code: "CONFLICT", detail: "not now" }] as const;
     const status = [200, { leader: { id: "n2" }, members: [] }] as const;
     const orders = { "/admin/cluster/transfer-leadership": conflict, "/cluster/status": status };
@@ -377,7 +377,7 @@ describe("cluster admin commands", () => {
     expect((await run(["transfer-leader", ...endpoint])).exit).toBe(1);
   });
 
-  it("NC-13 lists members by id, with a dash for unknown values", async () => {
+  it("lists members by id, with a dash for unknown values", async () => {
     const members = [
       { id: "n2", address: "h:2", role: "follower", healthy: false, match_index: null, lag: null },
       { id: "n1", address: "h:1", role: "leader", healthy: true, match_index: 9, lag: 0 },
@@ -396,7 +396,7 @@ describe("cluster admin commands", () => {
 });
 
 describe("settings", () => {
-  it("NC-1 config show and check read file and environment, and exit 78 listing every problem", async () => {
+  it("config show and check read file and environment, and exit 78 listing every problem", async () => {
     const file = join(folder, "n.yaml");
     writeFileSync(file, "log: {level: debug}\n");
     const shown = await run(["config", "show", "--origin", "--config", file]);

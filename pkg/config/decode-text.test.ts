@@ -12,7 +12,7 @@ describe("text file decoding", () => {
     ["lines that end as on old Macs", Buffer.from(TEXT.replaceAll("\n", "\r"))],
     ["UTF-16", utf16(TEXT)],
     ["UTF-16, the other way round", utf16(TEXT).swap16()],
-  ])("CF-17 decodes %s", (_form, bytes) => {
+  ])("decodes %s", (_form, bytes) => {
     expect(decodeText(bytes)).toBe(TEXT);
   });
 
@@ -20,7 +20,7 @@ describe("text file decoding", () => {
     ["Latin-1", Buffer.from(TEXT, "latin1"), "is not valid UTF-8; save it as UTF-8 text"],
     ["UTF-16 without a mark", Buffer.from(TEXT, "utf16le"), "without a byte-order mark"],
     ["UTF-32", Buffer.from([0xff, 0xfe, 0, 0, 65, 0, 0, 0]), "UTF-32"],
-  ])("CF-17 rejects %s with a hint", (_form, bytes, reason) => {
+  ])("rejects %s with a hint", (_form, bytes, reason) => {
     expect(() => decodeText(bytes)).toThrow(reason);
   });
 });

@@ -14,14 +14,14 @@ function between(page: string): { before: string; inside: string; after: string 
 }
 
 describe("generated files", () => {
-  it("CF-14 the reference page matches the settings table", () => {
+  it("the reference page matches the settings table", () => {
     const { before, inside, after } = between(readFileSync(PAGE, "utf8"));
     const table = `\n\n${renderReference()}\n\nReads by default: ${readLevelDefaults()}.\n\n`;
     if (process.env.UPDATE === "1") writeFileSync(PAGE, `${before}${table}${after}`);
     else expect(inside).toBe(table);
   });
 
-  it("CF-14 the JSON schema matches the settings table", () => {
+  it("the JSON schema matches the settings table", () => {
     const schema = renderSchema();
     if (process.env.UPDATE === "1") writeFileSync(SCHEMA, `${JSON.stringify(schema, null, 2)}\n`);
     else expect(JSON.parse(readFileSync(SCHEMA, "utf8"))).toEqual(schema);

@@ -4,7 +4,7 @@ import { loadConfig, renderProblems } from "./index.js";
 const NAME = "NORNICDB_CLUSTER_NODE_ID";
 
 it.each(["\n@", " @", "@ ", "\t\r\n@", "\uFEFF@", "\n# a comment\n@", "\nexport @"])(
-  "CF-30 a variable named like %j is read, with a warning",
+  "a variable named like %j is read, with a warning",
   (form) => {
     const { config, warnings } = loadConfig({ env: { [form.replace("@", NAME)]: "seven" } });
     expect(config.nodeId).toBe("seven");
@@ -12,7 +12,7 @@ it.each(["\n@", " @", "@ ", "\t\r\n@", "\uFEFF@", "\n# a comment\n@", "\nexport 
   },
 );
 
-it("CF-30 the exact name wins, and a variable that is commented out is not read", () => {
+it("the exact name wins, and a variable that is commented out is not read", () => {
   const both = loadConfig({ env: { [NAME]: "exact", [`\n${NAME}`]: "padded" } });
   expect(both.config.nodeId).toBe("exact");
   expect(renderProblems(both.warnings)).toMatch(/is ignored/);

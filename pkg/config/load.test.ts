@@ -77,7 +77,7 @@ const TLS_FILES: Readonly<Record<string, readonly string[]>> = {
   "cluster.tls": ["cluster.tls.cert_file", "cluster.tls.key_file", "cluster.tls.ca_file"],
   tls: ["tls.cert_file", "tls.key_file"],
 };
-/** These change the constraints on other settings; CF-10, CF-11 and CF-16 cover them. */
+/** These change the constraints on other settings; the tests of TLS, pairs and witnesses cover them. */
 const SWITCHES: readonly string[] = [
   "cluster.mode",
   "cluster.tls.enabled",
@@ -106,7 +106,7 @@ describe.each(SETTING_NAMES.map((name) => ({ name })))("$name", ({ name }) => {
   const { good, bad } = examplesOf(name);
 
   if (!SWITCHES.includes(name)) {
-    it("CF-1 applies default, file, environment, flag and option in rising precedence", () => {
+    it("applies default, file, environment, flag and option in rising precedence", () => {
       const setting = settingOf(name);
       const preset = setting.default === null ? null : parsed(name, setting.default);
       if (!Object.values(TLS_FILES).flat().includes(name)) expect(read(name, {})).toEqual(preset);
@@ -119,7 +119,7 @@ describe.each(SETTING_NAMES.map((name) => ({ name })))("$name", ({ name }) => {
     });
   }
 
-  it("CF-2 rejects invalid values, naming the variable (FC-159)", () => {
+  it("rejects invalid values, naming the variable (FC-159)", () => {
     for (const text of bad) {
       const [problem] = problemsOf({ env: { [env]: text } });
       expect(problem?.setting, JSON.stringify(text)).toBe(env);
@@ -129,7 +129,7 @@ describe.each(SETTING_NAMES.map((name) => ({ name })))("$name", ({ name }) => {
 });
 
 describe("loadConfig", () => {
-  it("CF-1 a flag overrides the environment, and an option overrides a flag (FC-162)", () => {
+  it("a flag overrides the environment, and an option overrides a flag (FC-162)", () => {
     const env = { NORNICDB_DATA_DIR: "/env" };
     const loaded = loadConfig({ env, flags: { "data-dir": "/flag" } });
     expect(loaded.config.dataDir).toBe("/flag");
@@ -142,7 +142,7 @@ describe("loadConfig", () => {
     );
   });
 
-  it("CF-3 reports ten mistakes as ten problems", () => {
+  it("reports ten mistakes as ten problems", () => {
     const problems = problemsOf({
       env: {
         ...CLUSTER,
@@ -160,7 +160,7 @@ describe("loadConfig", () => {
     expect(problems).toHaveLength(10);
   });
 
-  it("CF-4 suggests the closest name for an unknown cluster variable or file key (FC-160)", () => {
+  it("suggests the closest name for an unknown cluster variable or file key (FC-160)", () => {
     const [variable] = problemsOf({ env: { NORNICDB_CLUSTER_RAFT_PEER: "" } });
     expect(variable?.nearest).toBe("NORNICDB_CLUSTER_RAFT_PEERS");
     const [key] = problemsOf({ file: { path: "n.yaml", text: "cluster:\n  raft:\n    peer: a" } });
@@ -169,7 +169,7 @@ describe("loadConfig", () => {
     expect(problemsOf({ flags: { nodeid: "x" } })[0]?.nearest).toBe("node-id");
   });
 
-  it("CF-5 rejects another NORNICDB_ variable if it looks like a typo, and warns otherwise", () => {
+  it("rejects another NORNICDB_ variable if it looks like a typo, and warns otherwise", () => {
     expect(problemsOf({ env: { NORNICDB_HTTP_ADRR: "x" } })).toHaveLength(1);
     const { warnings } = loadConfig({ env: { NORNICDB_EMBEDDING_MODEL: "x" } });
     expect(warnings.map((warning) => warning.setting)).toEqual(["NORNICDB_EMBEDDING_MODEL"]);
@@ -196,7 +196,7 @@ describe("loadConfig", () => {
     expect(pair).toContain("NORNICDB_CLUSTER_HA_LEASE_TTL: must be at least three times");
   });
 
-  it("CF-7 rejects duplicate peers and the own address, and warns about an even number of voters (FC-158)", () => {
+  it("rejects duplicate peers and the own address, and warns about an even number of voters (FC-158)", () => {
     const env = { ...CLUSTER, NORNICDB_CLUSTER_RAFT_PEERS: "n2:a:1,n2:b:1,n3:127.0.0.1:7688" };
     // A node that does not bootstrap may keep a peer list with its former name.
     expect(sentences(env)).not.toContain("own address");
@@ -207,7 +207,7 @@ describe("loadConfig", () => {
     expect(loadConfig({ env: even }).warnings[0]?.sentence).toContain("2 voters");
   });
 
-  it("CF-8 replaces an advertised wildcard only if the machine has exactly one address", () => {
+  it("replaces an advertised wildcard only if the machine has exactly one address", () => {
     const env = {
       ...CLUSTER,
       NORNICDB_CLUSTER_BIND_ADDR: "0.0.0.0:7688",
@@ -229,13 +229,13 @@ describe("loadConfig", () => {
     expect(sentences({ ...env, NORNICDB_CLUSTER_SECRET: "0123456789abcdef" })).toBe("");
   });
 
-  it("CF-18 warns about an empty file", () => {
+  it("warns about an empty file", () => {
     const { warnings } = loadConfig({ file: { text: "\n", path: "n.yaml" } });
     expect(renderProblems(warnings)).toContain("n.yaml: is empty");
     expect(loadConfig({ file: { text: "# nothing yet\n", path: "n.yaml" } }).warnings).toEqual([]);
   });
 
-  it("CF-23 accepts NornicDB's aliases for variables and values, with a warning", () => {
+  it("accepts NornicDB's aliases for variables and values, with a warning", () => {
     const secret = "0123456789abcdef0123456789abcdef";
     const env = {
       ...CLUSTER,
@@ -258,7 +258,7 @@ describe("loadConfig", () => {
     expect(both(`${secret}!`)).not.toContain(secret);
   });
 
-  it("CF-10 an incomplete TLS configuration never falls back to plaintext (FC-165)", () => {
+  it("an incomplete TLS configuration never falls back to plaintext (FC-165)", () => {
     const text = sentences({ ...CLUSTER, NORNICDB_CLUSTER_TLS_ENABLED: "true" });
     for (const file of ["CERT", "KEY", "CA"])
       expect(text).toContain(`TLS_${file}_FILE: is missing`);
@@ -272,7 +272,7 @@ describe("loadConfig", () => {
     expect(warnings.map(({ setting }) => setting)).toEqual(["NORNICDB_BOLT_TLS_LEVEL"]);
   });
 
-  it("CF-11 a standby pair needs role, peer, and the address of its arbiter", () => {
+  it("a standby pair needs role, peer, and the address of its arbiter", () => {
     const env = { ...CLUSTER, NORNICDB_CLUSTER_MODE: "ha_standby" };
     const text = sentences({ ...env, NORNICDB_CLUSTER_HA_ARBITER: "witness" });
     expect(text.split("\n").map((line) => line.split(":")[0])).toEqual([
@@ -292,7 +292,7 @@ describe("loadConfig", () => {
     );
   });
 
-  it("CF-16 a witness has no mode, and its port needs authentication like a node's", () => {
+  it("a witness has no mode, and its port needs authentication like a node's", () => {
     const open = problemsOf({ flags: { witness: "true" } });
     expect(open.map(({ setting }) => setting)).toEqual(["NORNICDB_CLUSTER_BIND_ADDR"]);
     const env = { NORNICDB_WITNESS: "true", NORNICDB_CLUSTER_BIND_ADDR: "127.0.0.1:0" };
@@ -319,7 +319,7 @@ describe("loadConfig", () => {
     expect(bad).toHaveLength(1);
   });
 
-  it("CF-18 rejects a setting without a value in any source, and allows an empty section", () => {
+  it("rejects a setting without a value in any source, and allows an empty section", () => {
     const saidOf = (text: string) => renderProblems(problemsOf({ file: { path: "n.yaml", text } }));
     for (const name of SETTING_NAMES) {
       const steps = name.split(".");
@@ -332,7 +332,7 @@ describe("loadConfig", () => {
     expect(sentences({ NORNICDB_AUTH: '"u:p"' })).toContain("without quotes around it");
   });
 
-  it("CF-19 rejects a short secret, and warns about a secret without TLS", () => {
+  it("rejects a short secret, and warns about a secret without TLS", () => {
     const env = { ...CLUSTER, NORNICDB_CLUSTER_SECRET: "short" };
     expect(sentences(env)).toBe("NORNICDB_CLUSTER_SECRET: has 5 bytes; at least 16 are needed");
     const secret = { NORNICDB_CLUSTER_SECRET: "0123456789abcdef" };
@@ -345,7 +345,7 @@ describe("loadConfig", () => {
     expect(warningsOf({})).toBe("");
   });
 
-  it("CF-20 a tokens file counts as authentication, and makes a password ineffective", () => {
+  it("a tokens file counts as authentication, and makes a password ineffective", () => {
     const env = { NORNICDB_HTTP_ADDR: "0.0.0.0:7474", NORNICDB_AUTH_TOKENS_FILE: "/t" };
     const warningsOf = (more: Record<string, string>) =>
       renderProblems(loadConfig({ env: { ...env, ...more } }).warnings);
@@ -367,11 +367,11 @@ describe("loadConfig", () => {
       "the address of NORNICDB_CLUSTER_BIND_ADDR",
     ],
     ["HTTP and Bolt", { NORNICDB_BOLT_ADDR: "0.0.0.0:7474" }, "the address of NORNICDB_HTTP_ADDR"],
-  ])("CF-21 rejects a shared address for %s", (_whom, env, said) => {
+  ])("rejects a shared address for %s", (_whom, env, said) => {
     expect(sentences({ ...CLUSTER, ...env })).toContain(said);
   });
 
-  it("CF-13 a hostile file pollutes no prototype, expands no alias and is parsed quickly (FC-175)", () => {
+  it("a hostile file pollutes no prototype, expands no alias and is parsed quickly (FC-175)", () => {
     const keys = "__proto__: {polluted: 1}\nconstructor: {prototype: {polluted: 1}}";
     expect(problemsOf({ file: { path: "n.yaml", text: keys } })).toHaveLength(2);
     expect(({} as Record<string, unknown>).polluted).toBeUndefined();
@@ -384,7 +384,7 @@ describe("loadConfig", () => {
     expect(problemsOf({ file: { path: "n.yaml", text: "cluster: {mode: raft" } })).toHaveLength(1);
   });
 
-  it("CF-15 the rendered configuration round-trips and shows each value's origin", () => {
+  it("the rendered configuration round-trips and shows each value's origin", () => {
     const file = { path: "n.yaml", text: "cluster:\n  raft:\n    peers: [a:h:1, b:h:2]\n" };
     const loaded = loadConfig({ env: CLUSTER, file });
     const shown = renderConfig(loaded, { origins: true });
@@ -411,7 +411,7 @@ describe("loadConfig", () => {
     expect(changedSettings({ started, last }, started).needsRestart).toEqual([]);
   });
 
-  it("CF-25 a previous secret requires the new one, the minimum length and a single source", () => {
+  it("a previous secret requires the new one, the minimum length and a single source", () => {
     const previous = { NORNICDB_CLUSTER_PREVIOUS_SECRET: "0123456789abcdef" };
     expect(sentences(previous)).toContain("set NORNICDB_CLUSTER_SECRET_FILE too");
     const both = { ...previous, NORNICDB_CLUSTER_SECRET: "fedcba9876543210" };

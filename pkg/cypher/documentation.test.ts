@@ -13,12 +13,12 @@ describe("docs/reference/cypher.md", () => {
        (ann)-[:KNOWS]->(:Person {name: 'Cy'})`,
   );
 
-  it("CY-34 shows a plan as the engine renders it", () => {
+  it("shows a plan as the engine renders it", () => {
     const query = /^PROFILE .*$/m.exec(page)?.[0] ?? "";
     expect(page).toContain(renderPlan(session.run(query).execution.plan));
   });
 
-  it("CY-20 shows an error as the engine formats it", () => {
+  it("shows an error as the engine formats it", () => {
     const query = /^"(MATCH .*)"$/m.exec(page)?.[1] ?? "";
     expect(() => session.run(query)).toThrow(CypherError);
     expect(() => session.run(query)).toThrow(/^Variable/);
@@ -31,7 +31,7 @@ describe("docs/reference/cypher.md", () => {
 
   it.each(
     [...page.matchAll(/`(-[^`]*[->+]|\(+[^`]*\)(?:\{2\})?)`/g)].map(([, pattern]) => pattern),
-  )("CY-4 the pattern %s can be matched", (pattern = "") => {
+  )("the pattern %s can be matched", (pattern = "") => {
     const whole = pattern.startsWith("-") ? `()${pattern}()` : pattern;
     expect(() => session.run(`MATCH ${whole} RETURN 1`)).not.toThrow();
   });

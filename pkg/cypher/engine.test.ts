@@ -94,7 +94,7 @@ describe("execution", () => {
     expect(pauses("MATCH (h:Hub)-[:R]->(p) WHERE p.k = 1500 RETURN p.k")).toBeGreaterThan(0);
   });
 
-  it("CY-32 batches are committed by the caller, and a refused one is undone", () => {
+  it("batches are committed by the caller, and a refused one is undone", () => {
     const session = new Session(engine);
     const query = engine.prepare(
       `UNWIND [1, 2, 3, 4, 5] AS x
@@ -119,7 +119,7 @@ describe("execution", () => {
     expect(text(session.run("MATCH (n:N) RETURN n.x").rows)).toEqual(["1", "2", "5"]);
   });
 
-  it("CY-32 ON ERROR BREAK skips the remaining batches", () => {
+  it("ON ERROR BREAK skips the remaining batches", () => {
     const session = new Session(engine);
     const run = (onError: string) =>
       session.run(
@@ -132,7 +132,7 @@ describe("execution", () => {
     expect(() => run("")).toThrow("division by zero");
   });
 
-  it("CY-33 returns schema commands to the caller", () => {
+  it("returns schema commands to the caller", () => {
     const command = (query: string) => engine.prepare(query).command;
     expect(command("CREATE INDEX people IF NOT EXISTS FOR (p:Person) ON (p.name, p.age)")).toEqual({
       kind: "create-index",
@@ -164,7 +164,7 @@ describe("execution", () => {
     expect(() => command("CREATE INDEX FOR (p:Person) ON (q.name)")).toThrow("`q` is not defined");
   });
 
-  it("CY-34 EXPLAIN shows the plan and runs nothing; PROFILE counts rows", () => {
+  it("EXPLAIN shows the plan and runs nothing; PROFILE counts rows", () => {
     const session = new Session(engine);
     session.run("CREATE (:A {v: 1})-[:R]->(:B), (:A {v: 2})");
     const { execution } = session.run("EXPLAIN MATCH (a:A) CREATE (b:C) RETURN b");
@@ -196,7 +196,7 @@ describe("execution", () => {
     expect(twice).toEqual(["true | false"]);
   });
 
-  it("CY-36 procedures take typed arguments", () => {
+  it("procedures take typed arguments", () => {
     const add: Procedure = {
       name: "math.add",
       arguments: [

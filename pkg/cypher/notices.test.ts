@@ -29,12 +29,12 @@ describe("notifications", () => {
     ],
     ["UNWIND [{k: 1}] AS m MATCH (a:A) WITH a.name AS a, m RETURN a.k, m.k", []],
     ["MATCH (a:B) WHERE a.name = 1 SET a.new = 1 RETURN a.new", []],
-  ])("CY-37 %s: %s", (query, notices) => {
+  ])("%s: %s", (query, notices) => {
     expect(noticed(query)).toEqual(notices);
   });
 });
 
-it("CY-39 a notification has the name's position and suggests a similar name", () => {
+it("a notification has the name's position and suggests a similar name", () => {
   const query = session.engine.prepare("MATCH (a:A)\nWHERE a.nmae = 1 RETURN a");
   expect(query.notices(new WriteSet(session.graph))).toEqual([
     {
@@ -51,7 +51,7 @@ it.each([
   ["iso_offset_date_time", "2026-05-01T10:00:00+02:00"],
   ["iso_local_date_time", "2026-05-01T10:00:00"],
   ["iso_local_date", "2026-05-01"],
-])("CY-38 formats a datetime as %s", (format, text) => {
+])("formats a datetime as %s", (format, text) => {
   const moment = "toString(datetime('2026-05-01T10:00+02:00[Europe/Paris]'))";
   const convert = (to: string) =>
     session.run(`RETURN apoc.date.convertFormat(${moment}, 'iso_date_time', '${to}')`).rows;

@@ -47,14 +47,14 @@ describe("reading", () => {
     expect(rows(session, "MATCH (m:M) RETURN count(m)")).toEqual(["4"]);
   });
 
-  it("CY-2 a relationship is used once in a MATCH, and again in the next", () => {
+  it("a relationship is used once in a MATCH, and again in the next", () => {
     const session = having("CREATE (:X)-[:R]->(:Y)");
     expect(rows(session, "MATCH (a)-[]-(b)-[]-(c) RETURN a")).toEqual([]);
     expect(rows(session, "MATCH (a)-[]-(b) MATCH (b)-[]-(c) RETURN count(*)")).toEqual(["2"]);
     expect(rows(session, "MATCH (a)-[*]-(b) RETURN count(*)")).toEqual(["2"]);
   });
 
-  it("CY-2 a null matches nothing", () => {
+  it("a null matches nothing", () => {
     const session = having("CREATE (:X)-[:R]->(:Y)");
     for (const pattern of ["(n)", "(n)-->()", "p = (n)"]) {
       expect(rows(session, `OPTIONAL MATCH (n:Nope) MATCH ${pattern} RETURN n`)).toEqual([]);
@@ -71,7 +71,7 @@ describe("reading", () => {
     expect(ids).toHaveLength(300);
   });
 
-  it("CY-4 variable-length relationships", () => {
+  it("variable-length relationships", () => {
     const session = having(CHAIN);
     const names = (pattern: string) =>
       rows(session, `MATCH (:A)${pattern}(x) RETURN x.name`).join(" ");
@@ -90,7 +90,7 @@ describe("reading", () => {
     ).toEqual(['"c"']);
   });
 
-  it("CY-4 a quantified path pattern repeats as a whole", () => {
+  it("a quantified path pattern repeats as a whole", () => {
     const session = having(CHAIN);
     const query = (pattern: string) =>
       rows(session, `MATCH ${pattern} RETURN e.name, [n IN x | n.name], [q IN r | q.w]`);
@@ -108,7 +108,7 @@ describe("reading", () => {
     ]);
   });
 
-  it("CY-5 shortest paths, also with predicates", () => {
+  it("shortest paths, also with predicates", () => {
     const session = having(CHAIN);
     const way = (query: string) => rows(session, `${query} RETURN [n IN nodes(p) | n.name]`);
     expect(way("MATCH p = shortestPath((:A)-[:T*]->(:C))")).toEqual(['["a", "b", "c"]']);
@@ -125,7 +125,7 @@ describe("reading", () => {
     ]);
   });
 
-  it("CY-6 label expressions and conditions inside patterns", () => {
+  it("label expressions and conditions inside patterns", () => {
     const session = having("CREATE (:A {v: 1}), (:B {v: 2}), (:A:B {v: 3}), ({v: 4})");
     const values = (pattern: string) =>
       rows(session, `MATCH (n${pattern}) RETURN n.v ORDER BY n.v`).join();
@@ -141,7 +141,7 @@ describe("reading", () => {
     ).toEqual(["[1, 3]"]);
   });
 
-  it("CY-44 a label or type can come from the row", () => {
+  it("a label or type can come from the row", () => {
     const session = having(
       "UNWIND ['Cat', 'Dog'] AS kind CREATE (:$(kind):Animal {v: kind})",
       "MATCH (a:Cat), (b:Dog) CREATE (a)-[:$('MET')]->(b)",
@@ -166,7 +166,7 @@ describe("reading", () => {
     );
   });
 
-  it("CY-45 USE accepts only the single database", () => {
+  it("USE accepts only the single database", () => {
     const session = having("CREATE (:A)");
     expect(rows(session, "USE neo4j MATCH (n) RETURN count(*)")).toEqual(["1"]);
     expect(refusal(session, "USE other MATCH (n) RETURN n").code).toBe(
@@ -175,7 +175,7 @@ describe("reading", () => {
     expect(refusal(session, "CREATE DATABASE other").message).toContain("one database, neo4j");
   });
 
-  it("CY-7 subqueries in expressions see the outer row", () => {
+  it("subqueries in expressions see the outer row", () => {
     const session = having(CHAIN);
     expect(rows(session, "MATCH (n) WHERE EXISTS { (n)-[:U]->() } RETURN n.name")).toEqual(['"a"']);
     expect(rows(session, "MATCH (n) RETURN COUNT { (n)-->(m) WHERE m.name > 'a' }")).toEqual([
@@ -191,7 +191,7 @@ describe("reading", () => {
     );
   });
 
-  it("CY-13 the non-aggregate items form the grouping key", () => {
+  it("the non-aggregate items form the grouping key", () => {
     const session = having("UNWIND [1, 1, 2] AS k CREATE (:N {k: k, v: k * 10})");
     expect(
       rows(session, "MATCH (n:N) RETURN n.k AS k, n.k + sum(n.v) AS s ORDER BY n.k + sum(n.v)"),
@@ -204,7 +204,7 @@ describe("reading", () => {
     );
   });
 
-  it("CY-14 map projections", () => {
+  it("map projections", () => {
     const session = having("CREATE (:N {a: 1, b: 2})");
     expect(rows(session, "WITH 5 AS x MATCH (n:N) RETURN n {.a, x, c: n.b + 1, .nope}")).toEqual([
       "{a: 1, c: 3, nope: null, x: 5}",
@@ -217,7 +217,7 @@ describe("reading", () => {
 });
 
 describe("short forms", () => {
-  it("CY-17 FILTER, LET and trim", () => {
+  it("FILTER, LET and trim", () => {
     const session = having();
     expect(
       rows(session, "UNWIND [1, 2, 3] AS x LET y = x * 2, z = 1 FILTER y > 2 RETURN x, y, z"),
@@ -227,7 +227,7 @@ describe("short forms", () => {
     ).toEqual(['"a" | "a " | "b"']);
   });
 
-  it("CY-17 `all` is a variable where it cannot be a keyword", () => {
+  it("`all` is a variable where it cannot be a keyword", () => {
     const session = having();
     const name = "UNWIND [1, 1, 2] AS n WITH collect(n) AS all RETURN size(all), size(all[0..1])";
     expect(rows(session, name)).toEqual(["3 | 1"]);
@@ -237,7 +237,7 @@ describe("short forms", () => {
 });
 
 describe("writing", () => {
-  it("CY-8 a subquery runs for each row", () => {
+  it("a subquery runs for each row", () => {
     const session = having(CHAIN);
     expect(
       rows(
@@ -259,7 +259,7 @@ describe("writing", () => {
     ).toEqual(["1 | null", "2 | null"]);
   });
 
-  it("CY-9 FOREACH writes and keeps the rows", () => {
+  it("FOREACH writes and keeps the rows", () => {
     const session = having("CREATE (:N {v: 1}), (:N {v: 2})");
     expect(
       rows(
@@ -303,7 +303,7 @@ describe("writing", () => {
     expect(ids()).toEqual(ids());
   });
 
-  it("CY-11 a node with relationships can be deleted only together with them", () => {
+  it("a node with relationships can be deleted only together with them", () => {
     const session = having("CREATE (:A)-[:R]->(:B)");
     expect(refusal(session, "MATCH (a:A) DELETE a").detail).toBe("DeleteConnectedNode");
     session.run("MATCH (a:A) DELETE a WITH a MATCH (:B)<-[r]-() DELETE r");
@@ -313,7 +313,7 @@ describe("writing", () => {
     expect(rows(session, "MATCH (n) RETURN n")).toEqual([]);
   });
 
-  it("CY-12 properties", () => {
+  it("properties", () => {
     const session = having("CREATE (:N {a: 1, b: null, l: [1, 2]})");
     expect(rows(session, "MATCH (n:N) SET n += {a: null, c: 3} RETURN n")).toEqual([
       "(:N {c: 3, l: [1, 2]})",
@@ -330,7 +330,7 @@ describe("writing", () => {
     ).toMatchObject({ propertiesSet: 2, labelsAdded: 1, nodesCreated: 0 });
   });
 
-  it("CY-15 LOAD CSV through the caller's reader", () => {
+  it("LOAD CSV through the caller's reader", () => {
     const readCsv = (url: string, { headers, separator }: CsvOptions) => [
       headers ? new Map([["a", url]]) : [url, separator ?? null],
     ];
@@ -345,7 +345,7 @@ describe("writing", () => {
     );
   });
 
-  it("CY-16 SHOW with YIELD and WHERE", () => {
+  it("SHOW with YIELD and WHERE", () => {
     const session = having();
     session.graph.addIndex("Person", "name");
     expect(rows(session, "SHOW INDEXES YIELD labelsOrTypes, properties")).toEqual([
@@ -370,7 +370,7 @@ describe("writing", () => {
 });
 
 describe("errors", () => {
-  it("CY-20 an error shows its position and has Neo4j's code", () => {
+  it("an error shows its position and has Neo4j's code", () => {
     const error = refusal(having(), "MATCH (n:Person)\nWHERE m.age > 5\nRETURN n");
     expect(error.code).toBe("Neo.ClientError.Statement.SyntaxError");
     expect(error.position).toEqual({ offset: 23, line: 2, column: 7 });
@@ -391,11 +391,11 @@ describe("errors", () => {
     ["MATCH (person) RETURN persn", "person"],
     ["RETURN toUper('a')", "toUpper"],
     ["RETURN 1 LIMTI 1", "LIMIT"],
-  ])("CY-21 %s: did you mean %s?", (query, meant) => {
+  ])("%s: did you mean %s?", (query, meant) => {
     expect(refusal(having(), query).message).toContain(`did you mean ${meant}?`);
   });
 
-  it("CY-22 type mismatches are refused at compile time", () => {
+  it("type mismatches are refused at compile time", () => {
     for (const query of [
       "RETURN 1 AND true",
       "RETURN size(5)",

@@ -19,7 +19,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-it("LI-1 writes are visible to reads and the change stream, also after reopening", async () => {
+it("writes are visible to reads and the change stream, also after reopening", async () => {
   await graph.put("ada", { labels: ["Person"], properties: { name: "Ada", born: 1815 } });
   await graph.put("charles", { labels: ["Person"], properties: { name: "Charles" } });
   await graph.putEdge("wrote", { from: "ada", to: "charles", type: "WROTE_TO" });
@@ -40,7 +40,7 @@ it("LI-1 writes are visible to reads and the change stream, also after reopening
   expect(indexes).toHaveLength(3);
 });
 
-it("LI-6 finds nodes by range and by ids, sorts and counts them", async () => {
+it("finds nodes by range and by ids, sorts and counts them", async () => {
   interface Ship {
     readonly name: string;
     readonly tons: number;
@@ -76,7 +76,7 @@ it("LI-6 finds nodes by range and by ids, sorts and counts them", async () => {
   await expect(both).rejects.toThrow("where: tons needs either value, or some of gt");
 });
 
-it("LI-2 records are plain objects whose values keep their types", async () => {
+it("records are plain objects whose values keep their types", async () => {
   const { columns, records, summary } = await graph.query(
     `CREATE (n:Event {list: [1, 'a']})
      RETURN date('2026-02-03') AS day, 9007199254740993 AS count, n.list AS list, n AS node,
@@ -94,7 +94,7 @@ it("LI-2 records are plain objects whose values keep their types", async () => {
   expect(names).toEqual(["a", "b"]);
 });
 
-it("LI-2 round-trips arbitrary documents and dates", async () => {
+it("round-trips arbitrary documents and dates", async () => {
   const document = {
     $ref: "#/a",
     $date: "x",
@@ -107,7 +107,7 @@ it("LI-2 round-trips arbitrary documents and dates", async () => {
   expect(String(stored?.properties.at)).toBe("2026-01-02T03:04:05Z");
 });
 
-it("LI-3 a transaction is atomic, and is retried after a write conflict", async () => {
+it("a transaction is atomic, and is retried after a write conflict", async () => {
   await graph.query(
     "CREATE (:Account {name: 'a', balance: 100}), (:Account {name: 'b', balance: 0})",
   );
@@ -136,7 +136,7 @@ it("LI-3 a transaction is atomic, and is retried after a write conflict", async 
   ]);
 });
 
-it("LI-3 a query with a request id is idempotent", async () => {
+it("a query with a request id is idempotent", async () => {
   const create = () => graph.query("CREATE (:Order {n: 1})", {}, { requestId: "order-1" });
   await create();
   await create();
@@ -144,7 +144,7 @@ it("LI-3 a query with a request id is idempotent", async () => {
   expect(records).toEqual([{ count: 1 }]);
 });
 
-it("LI-4 a temporary graph leaves no files behind", async () => {
+it("a temporary graph leaves no files behind", async () => {
   const tempRoot = mkdtempSync(join(folder, "temporary-"));
   vi.stubEnv("TMPDIR", tempRoot);
   const temporary = await openGraph({ settings }).finally(() => vi.unstubAllEnvs());
@@ -154,7 +154,7 @@ it("LI-4 a temporary graph leaves no files behind", async () => {
   expect(readdirSync(tempRoot)).toEqual([]);
 });
 
-it("LI-5 Neo4j drivers see the same graph and need the configured password", async () => {
+it("Neo4j drivers see the same graph and need the configured password", async () => {
   const served = await openGraph({
     bolt: "127.0.0.1:0",
     settings: { ...settings, auth: "ada:secret" },

@@ -6,7 +6,7 @@ import { PayloadPacker, toTimestamp, unpackPayloads } from "./payload.js";
 const decode = (bytes: Uint8Array) => JSON.parse(Buffer.from(bytes).toString("utf8"));
 
 describe("payload packer", () => {
-  it("CL-3 encodes a command in its wire JSON format", () => {
+  it("encodes a command in its wire JSON format", () => {
     const packer = new PayloadPacker();
     packer.add(7, new Uint8Array([1, 2, 255]), "2026-01-02T03:04:05.678Z", "r-1" as RequestId);
     const [payload] = unpackPayloads(packer.take());
@@ -15,7 +15,7 @@ describe("payload packer", () => {
     );
   });
 
-  it("CL-6 passes a requested durability alongside the payload, for that batch only", () => {
+  it("passes a requested durability alongside the payload, for that batch only", () => {
     const packer = new PayloadPacker();
     const add = (durability?: "received") =>
       packer.add(7, new Uint8Array(), "t", "r" as RequestId, durability);
@@ -27,7 +27,7 @@ describe("payload packer", () => {
     expect(packer.take()).not.toHaveProperty("wants");
   });
 
-  it("CL-3 round-trips batches of arbitrary data and printable request ids", () => {
+  it("round-trips batches of arbitrary data and printable request ids", () => {
     const id = fc
       .string({ minLength: 1, maxLength: 40 })
       .filter((text) => parseRequestId(text) !== undefined) as fc.Arbitrary<RequestId>;
@@ -50,23 +50,20 @@ describe("payload packer", () => {
     expect(packer.count).toBe(0);
   });
 
-  it.each([49_152, 49_153, 200_000])(
-    "CL-3 encodes %d bytes of data as one base64 string",
-    (length) => {
-      const data = Uint8Array.from({ length }, (_, at) => at % 251);
-      const packer = new PayloadPacker();
-      packer.add(7, data, "t", "r" as RequestId);
-      expect(decode(packer.take().bytes).Data).toBe(Buffer.from(data).toString("base64"));
-    },
-  );
+  it.each([49_152, 49_153, 200_000])("encodes %d bytes of data as one base64 string", (length) => {
+    const data = Uint8Array.from({ length }, (_, at) => at % 251);
+    const packer = new PayloadPacker();
+    packer.add(7, data, "t", "r" as RequestId);
+    expect(decode(packer.take().bytes).Data).toBe(Buffer.from(data).toString("base64"));
+  });
 
-  it("CL-3 formats timestamps as frames do, so that entries are identical on every node", () => {
+  it("formats timestamps as frames do, so that entries are identical on every node", () => {
     const from = Date.UTC(2026, 0, 2, 3, 4);
     const stamps = [0, 1, 20, 300, 10_000, 10_500].map((ms) => toTimestamp(from + ms).slice(17));
     expect(stamps).toEqual(["00Z", "00.001Z", "00.02Z", "00.3Z", "10Z", "10.5Z"]);
   });
 
-  it("CL-3 a taken batch is not overwritten by the next one", () => {
+  it("a taken batch is not overwritten by the next one", () => {
     const packer = new PayloadPacker();
     packer.add(1, Buffer.from("first"), "t", "a" as RequestId);
     const first = packer.take();

@@ -10,7 +10,7 @@ function withClock() {
 }
 
 describe("createRequestIds", () => {
-  test("RT-6 ids are UUIDs of version 7 that carry the wall clock", () => {
+  test("ids are UUIDs of version 7 that carry the wall clock", () => {
     const { next, nowMs } = withClock();
     const id = next();
     expect(id).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);

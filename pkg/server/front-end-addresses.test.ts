@@ -17,7 +17,7 @@ async function started(response: { now: Record<string, JsonValue> }) {
 }
 
 describe("client addresses of members", () => {
-  it("HT-8 refreshes an address, and drops it 30 s after its member last responded (FC-151)", async () => {
+  it("refreshes an address, and drops it 30 s after its member last responded (FC-151)", async () => {
     const response = { now: { n2: { http: "http://n2:1" } } as Record<string, JsonValue> };
     const { time, addresses } = await started(response);
     expect(addresses.of("n2")).toBe("http://n2:1");
@@ -32,7 +32,7 @@ describe("client addresses of members", () => {
     addresses.close();
   });
 
-  it("HT-8 does not redirect to a member that has disabled HTTP", async () => {
+  it("does not redirect to a member that has disabled HTTP", async () => {
     const response = { now: { n2: { http: "http://n2:1" } } as Record<string, JsonValue> };
     const { time, addresses } = await started(response);
     response.now = { n2: {} };
@@ -41,7 +41,7 @@ describe("client addresses of members", () => {
     addresses.close();
   });
 
-  it("HT-8 refreshes on a lookup of an unknown member, but not of one without HTTP", async () => {
+  it("refreshes on a lookup of an unknown member, but not of one without HTTP", async () => {
     const response = { now: { n2: {}, n3: { http: null } } as Record<string, JsonValue> };
     const { addresses } = await started(response);
     expect(addresses.of("n2")).toBeUndefined();
@@ -51,7 +51,7 @@ describe("client addresses of members", () => {
     addresses.close();
   });
 
-  it("HT-8 refreshes after every leader change, because the leader may have restarted on another port", async () => {
+  it("refreshes after every leader change, because the leader may have restarted on another port", async () => {
     let tell: (event: ReplicatorEvent) => void = () => {};
     let now: JsonValue = { n2: { http: "http://n2:1" } };
     const onEvent = (listener: (event: ReplicatorEvent) => void) => {
@@ -67,7 +67,7 @@ describe("client addresses of members", () => {
     addresses.close();
   });
 
-  it("HT-8 retries with backoff while a new leader is still starting", async () => {
+  it("retries with backoff while a new leader is still starting", async () => {
     const time = new VirtualTime();
     let tell: (event: ReplicatorEvent) => void = () => {};
     let now: JsonValue = {};
@@ -96,7 +96,7 @@ describe("client addresses of members", () => {
     addresses.close();
   });
 
-  it("HT-8 a lookup waits only briefly for an unresponsive member", async () => {
+  it("a lookup waits only briefly for an unresponsive member", async () => {
     const time = new VirtualTime();
     const order = () => new Promise<JsonValue>(() => {});
     const addresses = new FrontEndAddresses({ onEvent: () => () => {}, order }, time);
@@ -107,7 +107,7 @@ describe("client addresses of members", () => {
     addresses.close();
   });
 
-  it("HT-8 a lookup during a refresh triggers another refresh", async () => {
+  it("a lookup during a refresh triggers another refresh", async () => {
     const resolvers: ((response: JsonValue) => void)[] = [];
     const order = () => new Promise<JsonValue>((settle) => void resolvers.push(settle));
     const addresses = new FrontEndAddresses({ onEvent: () => () => {}, order }, new VirtualTime());

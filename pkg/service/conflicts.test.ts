@@ -48,7 +48,7 @@ async function setUp() {
   return { service, time, metrics, writeConcurrently };
 }
 
-it("SV-15 a listener receives each new conflict once, and no earlier ones", async () => {
+it("a listener receives each new conflict once, and no earlier ones", async () => {
   const { service, time, writeConcurrently } = await setUp();
   await writeConcurrently("before");
   const events: ServiceEvent[] = [];
@@ -68,7 +68,7 @@ it("SV-15 a listener receives each new conflict once, and no earlier ones", asyn
   expect(conflicts).toMatchObject([{ conflict: "value", key: "n:a", field: "property:x" }]);
 });
 
-it("SV-15 conflicts are counted by strategy, each once", async () => {
+it("conflicts are counted by strategy, each once", async () => {
   const { service, metrics, writeConcurrently } = await setUp();
   const counted = async () => {
     await service.refreshMetrics();

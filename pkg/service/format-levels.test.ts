@@ -32,16 +32,16 @@ async function checkAt(entries: number, raisedMs: number) {
 describe("a feature that needs a newer format level", () => {
   const hint = `nornicctl upgrade finish raises it to ${LEVEL_NEWEST}`;
 
-  it("SV-17 waits in a new cluster, which raises its level automatically", async () => {
+  it("waits in a new cluster, which raises its level automatically", async () => {
     expect(await checkAt(3, 2_000)).toBe("allowed");
     expect(await checkAt(3, 9_000)).toBe(hint);
   });
 
-  it("SV-17 is refused immediately in a cluster that needs a manual upgrade", async () => {
+  it("is refused immediately in a cluster that needs a manual upgrade", async () => {
     expect(await checkAt(5_000, 2_000)).toBe(hint);
   });
 
-  it("SV-17 a store below the newest level keeps its features without asking the leader", async () => {
+  it("a store below the newest level keeps its features without asking the leader", async () => {
     const storage = {
       format: async () => ({ level: 2, newest: LEVEL_NEWEST }),
       getWALPosition: async () => ({ index: toLogIndex(5_000), term: toTerm(1) }),
@@ -53,7 +53,7 @@ describe("a feature that needs a newer format level", () => {
     await levels.check([SCHEMA], 2);
   });
 
-  it("SV-17 SQL tables are refused with a clear error while a member may run an older version", async () => {
+  it("SQL tables are refused with a clear error while a member may run an older version", async () => {
     const storage = {
       format: async () => ({ level: LEVEL_FIRST, newest: LEVEL_NEWEST }),
       getWALPosition: async () => ({ index: toLogIndex(5_000), term: toTerm(1) }),

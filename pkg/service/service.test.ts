@@ -70,7 +70,7 @@ describe("writes and reads", () => {
     }
   });
 
-  it("SV-3 timeouts are positive, bounded Go durations", () => {
+  it("timeouts are positive, bounded Go durations", () => {
     const limits = { field: "timeout", maxMs: 120_000 };
     expect(parseTimeoutMs("1m1.5s", limits)).toBe(61_500);
     expect(parseTimeoutMs(".5s", limits)).toBe(500);
@@ -95,7 +95,7 @@ describe("writes and reads", () => {
 });
 
 describe("large writes", () => {
-  it("SV-16 queue in order, let small writes pass, and are refused at their timeout", async () => {
+  it("queue in order, let small writes pass, and are refused at their timeout", async () => {
     const limits = { largeCommandBytes: 1000, largeCommandsBytesMax: 2500 };
     const { service, replicator } = setUp({ limits });
     const large = (id: string) => [{ op: "put_node", id, properties: { x: "x".repeat(1000) } }];
@@ -217,7 +217,7 @@ describe("authentication", () => {
 });
 
 describe("operators", () => {
-  it("SV-8 each health check gives its reason, also on a timeout", async () => {
+  it("each health check gives its reason, also on a timeout", async () => {
     const { service, replicator } = setUp({ freeBytes: () => 1 });
     replicator.healthOverride = { leaderId: null };
     const failed = (await service.checks()).filter(({ ok }) => !ok).map(({ name }) => name);
@@ -230,7 +230,7 @@ describe("operators", () => {
     ]);
   });
 
-  it("SV-9 history keeps the newest events, and listeners get each one", async () => {
+  it("history keeps the newest events, and listeners get each one", async () => {
     const { service, replicator } = setUp({ limits: { historyEventsMax: 2 } });
     const received: unknown[] = [];
     const stop = service.onEvent((event) => received.push(event));
@@ -242,7 +242,7 @@ describe("operators", () => {
     expect(received).toHaveLength(3);
   });
 
-  it("SV-10 verify matches the incremental digest against the rows; commands of other modes are refused", async () => {
+  it("verify matches the incremental digest against the rows; commands of other modes are refused", async () => {
     const { service, replicator } = setUp();
     await service.write(put("a"));
     expect(await service.verify()).toMatchObject({ equal: true, differing: [] });
@@ -275,7 +275,7 @@ describe("operators", () => {
     });
   });
 
-  it("SV-10 a running verification reports progress, and concurrent callers share its report", async () => {
+  it("a running verification reports progress, and concurrent callers share its report", async () => {
     const { service: writer, replicator } = setUp();
     await writer.write(put("a"));
     const { storage } = replicator;
@@ -299,7 +299,7 @@ describe("operators", () => {
     expect(await service.verification()).toEqual({ running: false, report });
   });
 
-  it("SV-10 verify gives no verdict if writes interrupt every attempt (FC-123, FC-124)", async () => {
+  it("verify gives no verdict if writes interrupt every attempt (FC-123, FC-124)", async () => {
     const { service, replicator } = setUp();
     await service.write(put("a"));
     const { storage } = replicator;
@@ -318,7 +318,7 @@ describe("operators", () => {
     expect(writes).toBe(5);
   });
 
-  it("SV-11 counts writes by outcome, and records the latency of acknowledged ones", async () => {
+  it("counts writes by outcome, and records the latency of acknowledged ones", async () => {
     const metrics = prometheusMetrics();
     const { service, replicator } = setUp({ metrics });
     await service.write(put("a"), { requestId: "r" });
@@ -336,7 +336,7 @@ describe("operators", () => {
     }
   });
 
-  it("SV-12 metrics follow the node's state; a node with a full disk does not count as writable (FC-100)", async () => {
+  it("metrics follow the node's state; a node with a full disk does not count as writable (FC-100)", async () => {
     const metrics = prometheusMetrics();
     const { service, replicator } = setUp({ metrics });
     const peer = {
@@ -371,7 +371,7 @@ describe("operators", () => {
     expect(await metrics.text()).not.toContain('peer="n2"');
   });
 
-  it("SV-12 metrics promptly report an unresponsive store or node, and keep the last known values", async () => {
+  it("metrics promptly report an unresponsive store or node, and keep the last known values", async () => {
     const metrics = prometheusMetrics();
     const { service, replicator } = setUp({ metrics });
     replicator.healthOverride = { term: toTerm(4) };
@@ -393,7 +393,7 @@ describe("operators", () => {
     expect(later).toContain("nornicdb_raft_term 4\n");
   });
 
-  it("SV-13 counts a leader change once per leader and term", async () => {
+  it("counts a leader change once per leader and term", async () => {
     const metrics = prometheusMetrics();
     const { replicator } = setUp({ metrics });
     const tell = (leaderId: string | null, term: number) =>
@@ -416,7 +416,7 @@ describe("operators", () => {
     expect(await metrics.text()).toContain("nornicdb_cluster_leader_changes_total 3\n");
   });
 
-  it("SV-14 cluster health comes from the leader, or from this node if the leader does not respond", async () => {
+  it("cluster health comes from the leader, or from this node if the leader does not respond", async () => {
     let silent = false;
     const { service, replicator } = setUp({
       leaderHealth: async () => {
@@ -434,7 +434,7 @@ describe("operators", () => {
     expect((await service.clusterHealth()).nodeId).toBe("n1");
   });
 
-  it("SV-9 listeners receive lag changes; a listener beyond the limit gets OVERLOADED", async () => {
+  it("listeners receive lag changes; a listener beyond the limit gets OVERLOADED", async () => {
     const { service, replicator } = setUp({ limits: { eventListenersMax: 1, lagPollMs: 10 } });
     const lags: number[] = [];
     const stop = service.onEvent((event) => {

@@ -84,7 +84,7 @@ async function planOf(text: string): Promise<string> {
   return `${summary?.plan?.map(({ operator, details }) => `${operator} ${details}`)}`;
 }
 
-it("QU-28 uses an index for comparisons, prefixes, disjunctions, top-N queries and parts of a composite key", async () => {
+it("uses an index for comparisons, prefixes, disjunctions, top-N queries and parts of a composite key", async () => {
   await room.rows("UNWIND range(1, 2000) AS i CREATE (:P {a: i, b: i % 10, c: -i, s: 'n' + i})");
   for (const on of ["n.a", "n.b, n.c", "n.s"]) await room.rows(`CREATE INDEX FOR (n:P) ON (${on})`);
   const range = "NodeIndexSeekByRange n:P";
@@ -110,7 +110,7 @@ it("QU-28 uses an index for comparisons, prefixes, disjunctions, top-N queries a
   expect(summary?.plan?.[0]?.rows).toBeLessThan(10);
 });
 
-it("QU-29 a statement can wait for index backfill", async () => {
+it("a statement can wait for index backfill", async () => {
   await room.close();
   room = await openQueryFixture({ timers: systemTimers });
   await room.rows("UNWIND range(1, 3000) AS i CREATE (:P {a: i})");

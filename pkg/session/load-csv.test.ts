@@ -51,11 +51,11 @@ describe("CSV files", () => {
     ["with semicolons", 'name;city\nÅsa;"Gävle, Sweden"\nBo;\n', "FIELDTERMINATOR ';'"],
     ["with tabs", 'name\tcity\nÅsa\t"Gävle, Sweden"\nBo\t\n', "FIELDTERMINATOR '\\t'"],
     ["with Excel's hint", 'sep=;\r\nname;city\r\nÅsa;"Gävle, Sweden"\r\nBo;\r\n'],
-  ])("QU-22 %s", async (_name, content, more) => {
+  ])("%s", async (_name, content, more) => {
     expect(await load(content, more)).toEqual(READ);
   });
 
-  it("QU-22 decodes quotes, quoted line endings and empty fields", async () => {
+  it("decodes quotes, quoted line endings and empty fields", async () => {
     expect(await load('a,"5"" pipe"\n"two\r\nlines",""\n5" pipe,C:\\x\n', "", "")).toEqual([
       [["a", '5" pipe']],
       [["two\r\nlines", ""]],
@@ -64,7 +64,7 @@ describe("CSV files", () => {
     expect(await load("")).toEqual([]);
   });
 
-  it("QU-22 decodes records that span several chunks", async () => {
+  it("decodes records that span several chunks", async () => {
     const long = 'é""\r\n,'.repeat(50_000);
     const rows = Array.from({ length: 20 }, (_, at) => `"${at}${long}",€\r\n`);
     const found = (await load(rows.join(""), "", "")) as string[][][];
@@ -118,7 +118,7 @@ describe("the import folder", () => {
     await other.close();
   });
 
-  it("QU-25 IN TRANSACTIONS commits while the file is read", async () => {
+  it("IN TRANSACTIONS commits while the file is read", async () => {
     const lines = Array.from({ length: 2_500 }, (_, at) => `${at}\n`).join("");
     writeFileSync(join(folder, "import", "many.csv"), `id\n${lines}"`);
     const run = room.rows(

@@ -125,7 +125,7 @@ describe("concurrency", () => {
 });
 
 describe("client features", () => {
-  it("QU-7 CALL IN TRANSACTIONS commits in batches, and requires autocommit", async () => {
+  it("CALL IN TRANSACTIONS commits in batches, and requires autocommit", async () => {
     await room.rows(
       "UNWIND range(1, 10) AS n CALL (n) { CREATE (:Thing {n: n}) } IN TRANSACTIONS OF 4 ROWS",
     );
@@ -136,7 +136,7 @@ describe("client features", () => {
     await mine.rollback();
   });
 
-  it("QU-8 procedures describe the graph and the server", async () => {
+  it("procedures describe the graph and the server", async () => {
     await room.rows(
       "CREATE (:Person {name: 'Ada', tags: ['a']})-[:KNOWS {since: 1840}]->(:Person {name: 'B'})",
     );
@@ -161,7 +161,7 @@ describe("client features", () => {
   });
 });
 
-it("QU-9 stores values without a JSON equivalent with their types", async () => {
+it("stores values without a JSON equivalent with their types", async () => {
   await room.rows(`CREATE (:Event {day: date('2026-02-03'), whole: 2.0, large: 9007199254740993,
     place: point({latitude: 46.9, longitude: 7.4}), lasts: duration('PT1H')})`);
   const types = ["day", "whole", "large", "place", "lasts"].map((name) => `e.${name} IS :: `);
@@ -211,7 +211,7 @@ describe("indexes and constraints", () => {
     expect(await room.rows("SHOW CONSTRAINTS YIELD name")).toEqual([]);
   });
 
-  it("QU-26 builds a constraint over many nodes concurrently with writes, and reports violations", async () => {
+  it("builds a constraint over many nodes concurrently with writes, and reports violations", async () => {
     await room.rows("UNWIND range(1, 2500) AS n CREATE (:Part {n: n, m: n % 1250})");
     const entries = room.entries.length;
     await room.rows("CREATE CONSTRAINT n FOR (p:Part) REQUIRE p.n IS NODE KEY");
@@ -230,7 +230,7 @@ describe("indexes and constraints", () => {
     expect(await room.rows("SHOW INDEXES YIELD name")).toEqual([["n"]]);
   });
 
-  it("QU-11 indexes are named, serve single-property lookups, and change no result", async () => {
+  it("indexes are named, serve single-property lookups, and change no result", async () => {
     await room.rows("UNWIND range(1, 20) AS n CREATE (:Thing {n: n, m: n % 3})");
     await room.rows("CREATE INDEX by_n IF NOT EXISTS FOR (t:Thing) ON (t.n)");
     await room.rows("CREATE INDEX FOR (t:Thing) ON (t.m)");

@@ -85,7 +85,7 @@ describe("transaction life cycle", () => {
   });
 });
 
-it("QU-15 MERGE finds the node that a concurrent transaction created with the same unique value", async () => {
+it("MERGE finds the node that a concurrent transaction created with the same unique value", async () => {
   await room.rows("CREATE CONSTRAINT FOR (p:Person) REQUIRE p.mail IS UNIQUE");
   const mine = await room.queries.begin();
   const merge = "MERGE (p:Person {mail: 'a@b.example'}) SET p.seen = true";
@@ -96,7 +96,7 @@ it("QU-15 MERGE finds the node that a concurrent transaction created with the sa
   expect(await room.rows("MATCH (p:Person) RETURN p.name, p.seen")).toEqual([["Ada", true]]);
 });
 
-it("QU-16 setting and then removing a property serializes two writers", async () => {
+it("setting and then removing a property serializes two writers", async () => {
   await room.rows("CREATE (:Room {seats: 1})");
   const book = async () => {
     const mine = await room.queries.begin();
@@ -149,7 +149,7 @@ it("closing the query engine releases the database file and leaves no auxiliary 
   rmSync(folder, { recursive: true });
 });
 
-it("QU-19 reads without a consistency level use the node's default", async () => {
+it("reads without a consistency level use the node's default", async () => {
   const levels: string[] = [];
   const read = async (level: string) => {
     levels.push(level);

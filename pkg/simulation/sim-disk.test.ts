@@ -205,7 +205,7 @@ describe("SimDisk", () => {
     expect(disk.snapshotFiles().get("/d/log")?.[4]).toBe(129);
   });
 
-  test("RT-23 a killed process's handles and locks are invalid, and its successor's work (FC-041)", async () => {
+  test("a killed process's handles and locks are invalid, and its successor's work (FC-041)", async () => {
     const { disk } = newDisk(1);
     const file = await syncedFile(disk, "/d/log", bytes(10, 1));
     const lock = disk.lock("/d/lock");

@@ -33,7 +33,7 @@ function record(stream: Stream) {
 }
 
 describe("SimNetwork", () => {
-  test("RT-33 bytes arrive complete and in order, in random chunks, only after start (FC-131)", async () => {
+  test("bytes arrive complete and in order, in random chunks, only after start (FC-131)", async () => {
     const { time, client, server } = await pair();
     const text = Array.from({ length: 1000 }, (_, i) => String.fromCharCode(97 + (i % 26))).join(
       "",
@@ -48,7 +48,7 @@ describe("SimNetwork", () => {
     expect(client.pendingBytes).toBe(0);
   });
 
-  test("RT-33 a one-way partition delays data in that direction until it heals (FC-135)", async () => {
+  test("a one-way partition delays data in that direction until it heals (FC-135)", async () => {
     const { time, network, dial, client, server } = await pair();
     const atServer = record(server);
     const atClient = record(client);
@@ -63,7 +63,7 @@ describe("SimNetwork", () => {
     expect(atServer.text).toBe("late");
   });
 
-  test("RT-34 a paused reader causes backpressure, and resuming drains it (FC-136)", async () => {
+  test("a paused reader causes backpressure, and resuming drains it (FC-136)", async () => {
     const { time, client, server } = await pair();
     const atClient = record(client);
     const atServer = record(server);
@@ -79,7 +79,7 @@ describe("SimNetwork", () => {
     expect(atServer.text).toHaveLength(400_000);
   });
 
-  test("RT-34 bandwidth delays by size", async () => {
+  test("bandwidth delays by size", async () => {
     const { time, network, client, server } = await pair();
     const seen = record(server);
     network.setLink("a", "b", { bytesPerMs: 100 });
@@ -90,7 +90,7 @@ describe("SimNetwork", () => {
     expect(seen.text).toHaveLength(5000);
   });
 
-  test("RT-35 each end gets one close event after a close, a reset or a host kill (FC-182)", async () => {
+  test("each end gets one close event after a close, a reset or a host kill (FC-182)", async () => {
     for (const how of ["destroy", "reset", "kill"] as const) {
       const { time, network, dial, client, server } = await pair();
       const atClient = record(client);
@@ -112,7 +112,7 @@ describe("SimNetwork", () => {
     }
   });
 
-  test("RT-35 a host's power failure leaves its peer half-open (FC-135)", async () => {
+  test("a host's power failure leaves its peer half-open (FC-135)", async () => {
     const { time, network, client, server } = await pair();
     const atClient = record(client);
     record(server);

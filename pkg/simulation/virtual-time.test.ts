@@ -63,7 +63,7 @@ describe("VirtualTime", () => {
     expect(await time.run(work, { ticksMax: 2 })).toBe(7_200_000);
   });
 
-  test("RT-27 runUntil fails at its limit and when no event is left", async () => {
+  test("runUntil fails at its limit and when no event is left", async () => {
     const time = new VirtualTime();
     const again = () => void time.after(1, again);
     again();
@@ -100,7 +100,7 @@ describe("VirtualTime", () => {
     expect(clock.monotonicMs()).toBe(0);
   });
 
-  test("RT-29 a paused node does overdue work at resume, a halted one never again (FC-179)", async () => {
+  test("a paused node does overdue work at resume, a halted one never again (FC-179)", async () => {
     const time = new VirtualTime();
     const node = time.clock();
     const seen: string[] = [];

@@ -31,14 +31,14 @@ beforeEach(async () => {
 });
 afterEach(() => room.close());
 
-it("SQ-11 reports unknown relation sizes as NULL, not 0", () => {
+it("reports unknown relation sizes as NULL, not 0", () => {
   const size = "select pg_size_pretty(pg_total_relation_size('nodes'::regclass))";
   expect(room.show(size)).toBe("NULL");
   expect(room.show("select pg_database_size(current_database())")).toBe("NULL");
 });
 
 describe("views", () => {
-  it("SQ-2 nodes, edges and each label are views, with properties as typed columns", () => {
+  it("nodes, edges and each label are views, with properties as typed columns", () => {
     expect(room.show('select _id, name, age, "isOwner" from "Person" order by age')).toBe(
       "2|Bob|31|t\n1|Ann|40|NULL",
     );
@@ -50,7 +50,7 @@ describe("views", () => {
     expect(room.show(joined)).toBe("Ann|KNOWS|NULL\nAnn|LIVES_IN|Lund");
   });
 
-  it("SQ-2 values without a JSON type keep their types", () => {
+  it("values without a JSON type keep their types", () => {
     const values = "born, seen, big, score, tags, place, worked";
     expect(room.show(`select ${values} from person where age = 40`)).toBe(
       '1984-02-03|2024-01-02 01:04:05.5+00|9007199254740993|2|{a,b}|{"x": 12.5, "y": 55.1, "crs": "wgs-84"}|1 mon 2 days 03:00:00',
@@ -60,7 +60,7 @@ describe("views", () => {
     );
   });
 
-  it("SQ-3 a column with values of several types shows all of them", async () => {
+  it("a column with values of several types shows all of them", async () => {
     expect(room.show("select age from person order by _id")).toBe("40\n31");
     await room.write(node("4", ["Person"], { age: "old", name: "Cid" }));
     expect(room.show("select age from person order by _id")).toBe("40\n31\nold");
@@ -68,7 +68,7 @@ describe("views", () => {
     expect(room.show("select age, name from person where _id > '3'")).toBe("old|Cid\nNaN|5");
   });
 
-  it("SQ-4 a rare property becomes a column when a statement names it", async () => {
+  it("a rare property becomes a column when a statement names it", async () => {
     room.show("select * from person");
     await room.write(node("4", ["Person"], { rare: 7 }));
     expect(room.show("select rare from person where rare is not null")).toBe("7");
@@ -150,7 +150,7 @@ describe("read-only access to the graph", () => {
 });
 
 describe("execution", () => {
-  it("SQ-11 tolerates new labels while the catalogs are being read", async () => {
+  it("tolerates new labels while the catalogs are being read", async () => {
     const { monotonicMs } = systemClock;
     let passedMs = 0;
     // Advance the clock on every reading, so that the columns are sampled again each time.

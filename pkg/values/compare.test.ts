@@ -47,7 +47,7 @@ describe("numbers", () => {
 });
 
 describe("comparison", () => {
-  it("VL-2 a null makes equality unknown unless another element differs", () => {
+  it("a null makes equality unknown unless another element differs", () => {
     expect(equals([1, null], [1, 2])).toBeNull();
     expect(equals([1, null], [2, null])).toBe(false);
     expect(equals(map({ a: null }), map({ a: 1 }))).toBeNull();
@@ -65,7 +65,7 @@ describe("comparison", () => {
     [Number.NaN, 1, false],
     [Number.NaN, "a", null],
     [1, "1", null],
-  ])("VL-3 %j >= %j is %j", (a, b, expected) => {
+  ])("%j >= %j is %j", (a, b, expected) => {
     const sign = compare(a, b);
     expect(sign === null ? null : sign >= 0).toBe(expected);
   });

@@ -11,7 +11,7 @@ describe("points", () => {
     [{ longitude: 190, latitude: 2 }, "point({x: -170.0, y: 2.0, crs: 'wgs-84'})"],
     [{ x: 1, y: 2, srid: 4326 }, "point({x: 1.0, y: 2.0, crs: 'wgs-84'})"],
     [{ x: 1, y: 2, z: 0, crs: "WGS-84-3D" }, "point({x: 1.0, y: 2.0, z: 0.0, crs: 'wgs-84-3d'})"],
-  ])("VL-12 of %j is %s", (fields, expected) => {
+  ])("of %j is %s", (fields, expected) => {
     expect(String(point(fields))).toBe(expected);
   });
 
@@ -22,11 +22,11 @@ describe("points", () => {
     [{ longitude: 1, latitude: 91 }, "latitude 91"],
     [{ x: "1", y: 2 }, "x must be a number"],
     [{ x: 1, y: 2, hight: 3 }, "no field 'hight'"],
-  ])("VL-12 of %j is refused", (fields, message) => {
+  ])("of %j is refused", (fields, message) => {
     expect(() => point(fields)).toThrow(message);
   });
 
-  it("VL-13 geographic distances are in metres, and null across reference systems", () => {
+  it("geographic distances are in metres, and null across reference systems", () => {
     const london = point({ longitude: -0.1276, latitude: 51.5072 });
     const paris = point({ longitude: 2.3522, latitude: 48.8566 });
     expect(Number(pointDistance(london, paris)) / 1000).toBeCloseTo(343.9, 0);
@@ -35,7 +35,7 @@ describe("points", () => {
     expect(pointComponent(paris as never, "latitude")).toBe(48.8566);
   });
 
-  it("VL-13 a geographic box may cross longitude 180", () => {
+  it("a geographic box may cross longitude 180", () => {
     const [from, to] = [170, -170].map((longitude, at) => point({ longitude, latitude: at * 10 }));
     const inside = (longitude: number) =>
       isWithinBox(point({ longitude, latitude: 5 }), from as Value, to as Value);

@@ -77,7 +77,7 @@ describe("every value", () => {
 });
 
 describe("JSON", () => {
-  it("VL-9 keeps every type with tags", () => {
+  it("keeps every type with tags", () => {
     fc.assert(
       fc.property(anyStorable, (value) => {
         const sent = JSON.parse(JSON.stringify(toJson(value, "exact"))) as JsonValue;
@@ -86,7 +86,7 @@ describe("JSON", () => {
     );
   });
 
-  it("VL-10 is plain data without tags, and a value written back unchanged keeps its type", () => {
+  it("is plain data without tags, and a value written back unchanged keeps its type", () => {
     const before = new Map<string, Value>([
       ["born", new DateValue(0)],
       ["$ref", new Float(1)],
@@ -103,7 +103,7 @@ describe("JSON", () => {
 });
 
 describe("JavaScript", () => {
-  it("VL-11 objects round-trip as maps, and errors name an unsupported value", () => {
+  it("objects round-trip as maps, and errors name an unsupported value", () => {
     const given = { a: [1, 2.5, { b: null }], big: 2n ** 60n, at: new DateValue(3) };
     expect(toPlain(fromPlain(given))).toEqual(given);
     expect(String(fromPlain(new Date(1500)))).toBe("1970-01-01T00:00:01.5Z");

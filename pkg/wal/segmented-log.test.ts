@@ -216,7 +216,7 @@ describe("segments", () => {
     return { fixture, log };
   }
 
-  test("LG-10 LG-14 dropping a prefix keeps entries that share a segment with later ones", async () => {
+  test("LG-10 dropping a prefix keeps entries that share a segment with later ones", async () => {
     const { log } = await filled();
     const before = log.sizeBytes;
     await log.truncatePrefix(at(40));
@@ -229,7 +229,7 @@ describe("segments", () => {
     );
   });
 
-  test("LG-14 reading from disk equals reading from memory, and stops at the byte limit", async () => {
+  test("reading from disk equals reading from memory, and stops at the byte limit", async () => {
     const { fixture, log } = await filled();
     const inMemory = all(log);
     await log.close();
@@ -242,7 +242,7 @@ describe("segments", () => {
     expect(again.read(at(58), at(62), 1e9).map((e) => e.index)).toEqual([58, 59, 60, 61, 62]);
   });
 
-  test("LG-14 the entry cache is bounded, and older entries are read from disk", async () => {
+  test("the entry cache is bounded, and older entries are read from disk", async () => {
     const log = await openLog(newLogFixture(1), { segmentBytesMax: 64 * 1024 * 1024 });
     const bytes = LOG_LIMITS.tailBytesMax / 4;
     const large = (index: number) => entry(index, 1, `${index}`.padEnd(bytes, "x"));
@@ -264,7 +264,7 @@ describe("segments", () => {
     ]);
   });
 
-  test("LG-19 the outline lists term starts and config entries, also after reopening", async () => {
+  test("the outline lists term starts and config entries, also after reopening", async () => {
     const { fixture, log } = await filled();
     const start = log.last;
     const entry = (offset: number, term: number, kind: Entry["kind"]): Entry => ({
@@ -409,7 +409,7 @@ const ops: fc.Arbitrary<Op> = fc.oneof(
   },
 );
 
-test("LG-7 LG-9 LG-14 any sequence of operations matches an array model", async () => {
+test("LG-7 LG-9 any sequence of operations matches an array model", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(ops, { maxLength: 40 }), async (steps) => {
       const fixture = newLogFixture("model");

@@ -88,7 +88,7 @@ describe("a snapshot transfer", () => {
     },
   );
 
-  it("SX-6 resends a chunk that was corrupted in transit (FC-126)", async () => {
+  it("resends a chunk that was corrupted in transit (FC-126)", async () => {
     const w = await world();
     let corruptions = 0;
     w.fault = (message) => {
@@ -101,7 +101,7 @@ describe("a snapshot transfer", () => {
     expect(corruptions).toBe(3);
   });
 
-  it("SX-6 SX-14 fails without installing if the link corrupts every chunk", async () => {
+  it("SX-14 fails without installing if the link corrupts every chunk", async () => {
     const w = await world();
     const before = w.target.digest();
     w.fault = corrupted;
@@ -215,7 +215,7 @@ describe("a complete snapshot", () => {
     expect([w.received.length, w.receiver?.progress()]).toEqual([2, null]);
   });
 
-  it("SX-10 makes another offer wait until it is installed", async () => {
+  it("makes another offer wait until it is installed", async () => {
     const w = await received();
     await w.fill(2);
     const second = w.send();
@@ -286,7 +286,7 @@ describe("a faulty sender", () => {
     expect(w.stagedFiles()).toEqual([]);
   });
 
-  it("SX-6 a chunk of the wrong length is rejected", async () => {
+  it("a chunk of the wrong length is rejected", async () => {
     const { chunk } = await offered();
     for (const bytes of [content.subarray(0, 3), content.subarray(0, 5), new Uint8Array(0)]) {
       expect(await chunk(0, { bytes })).toMatchObject({ kind: "resend", reason: "corrupt" });
@@ -363,7 +363,7 @@ describe("a faulty disk", () => {
     w.expectEqual();
   });
 
-  it("SX-15 an offer is refused at once if there is not enough free space", async () => {
+  it("an offer is refused at once if there is not enough free space", async () => {
     const w = await world();
     const { sizeBytes } = await w.source.snapshot();
     w.disk.capacityBytes = sizeBytes * 2 - 1;

@@ -89,7 +89,7 @@ class PipelinedMachine implements StateMachine {
 }
 
 describe("driver and node", () => {
-  it("DR-1 CL-1 logs the writes of one turn in call order, then acknowledges them", async () => {
+  it("DR-1 logs the writes of one turn in call order, then acknowledges them", async () => {
     const { time, node } = await open({ syncDelayMs: 2 });
     const writes = Promise.all(["a", "b", "c"].map((id) => node.write(put(id))));
     const receipts = await time.run(writes, LIMIT);
@@ -111,7 +111,7 @@ describe("driver and node", () => {
     expect(answers).toEqual(["ok"]);
   });
 
-  it("DR-2 writes that arrive during a sync share the next one", async () => {
+  it("writes that arrive during a sync share the next one", async () => {
     const { time, node } = await open({ syncDelayMs: 10 });
     const writes: Promise<unknown>[] = [];
     for (let write = 0; write < 50; write += 1) {
@@ -182,7 +182,7 @@ describe("driver and node", () => {
     await expect(time.run(node.write(missing, long), LIMIT)).rejects.toMatchObject(remembered);
   });
 
-  it("DR-5 writes beyond the pending limit fail with OVERLOADED and have no effect", async () => {
+  it("writes beyond the pending limit fail with OVERLOADED and have no effect", async () => {
     const limits = { pendingProposalsMax: 3 };
     const { time, disk, node } = await open({ limits });
     disk.stall();
@@ -196,7 +196,7 @@ describe("driver and node", () => {
     expect(await outcomeOf(time.run(node.write(put("f")), LIMIT))).toBe("ok");
   });
 
-  it("DR-5 an oversized command fails with TOO_LARGE", async () => {
+  it("an oversized command fails with TOO_LARGE", async () => {
     const { time, node } = await open({ limits: { commandBytesMax: 500 } });
     const large = node.write([{ op: "put_node", id: "a", properties: { text: "x".repeat(900) } }]);
     expect(await outcomeOf(time.run(large, LIMIT))).toBe("TOO_LARGE");
@@ -222,7 +222,7 @@ describe("driver and node", () => {
     expect(await outcomeOf(time.run(node.write([last]), LIMIT))).toBe("ok");
   });
 
-  it("DR-5 a full disk refuses writes cleanly, serves reads, and recovers (FC-036)", async () => {
+  it("a full disk refuses writes cleanly, serves reads, and recovers (FC-036)", async () => {
     const { time, disk, node } = await open();
     await time.run(node.write(put("before")), LIMIT);
     disk.capacityBytes = 0;
@@ -276,7 +276,7 @@ describe("driver and node", () => {
     expect(await node.node("g")).toMatchObject({ version: 7 });
   });
 
-  it("SA-10 detects a state machine rollback and replays the log", async () => {
+  it("detects a state machine rollback and replays the log", async () => {
     const { time, node } = await open();
     await time.run(Promise.all(["a", "b", "c"].map((id) => node.write(put(id)))), LIMIT);
     const copy = node.storage;
@@ -322,7 +322,7 @@ describe("driver and node", () => {
     await expect(node.start()).rejects.toMatchObject({ code: "STORAGE_FAILED" });
   });
 
-  it("DR-8 shutdown drains in-flight writes, refuses new ones, and is idempotent (FC-156, FC-190)", async () => {
+  it("shutdown drains in-flight writes, refuses new ones, and is idempotent (FC-156, FC-190)", async () => {
     const { time, node } = await open({ syncDelayMs: 20 });
     const inFlight = outcomeOf(node.write(put("a")));
     const closing = node.client.shutdown();
@@ -334,7 +334,7 @@ describe("driver and node", () => {
     expect(await outcomeOf(node.write(put("c")))).toBe("CLOSED");
   });
 
-  it("DR-8 a hung disk does not block shutdown forever", async () => {
+  it("a hung disk does not block shutdown forever", async () => {
     const limits = { drainTimeoutMs: 1_000 };
     const { time, disk, node } = await open({ limits });
     disk.stall();

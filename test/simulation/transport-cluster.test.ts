@@ -15,7 +15,7 @@ afterEach(async () => {
 });
 
 describe("calls", () => {
-  it("TR-20 1,000 calls answered in random order each reach their caller (FC-131)", async () => {
+  it("1,000 calls answered in random order each reach their caller (FC-131)", async () => {
     const b = sim.node("b");
     await sim.run(
       b.listen(async (from, message) => {
@@ -32,7 +32,7 @@ describe("calls", () => {
     expect(responses.map((a) => a.payload)).toEqual(calls.map((_, n) => n));
   });
 
-  it("TR-21 a failing handler produces an error response with its code", async () => {
+  it("a failing handler produces an error response with its code", async () => {
     const b = sim.node("b");
     await sim.run(
       b.listen(async () => {
@@ -64,7 +64,7 @@ describe("calls", () => {
     expect(a.pendingCalls()).toBe(0);
   });
 
-  it("TR-23 beyond the limit of calls or bytes a call is refused, not queued", async () => {
+  it("beyond the limit of calls or bytes a call is refused, not queued", async () => {
     const limits = { callsMax: 2, queueBytesMax: 1000 };
     const peer = sim.node("a", { limits }).connect({ address: "b:7688" });
     const big = codeOf(peer.call(request("x".repeat(1000)), { timeoutMs: 100 }));
@@ -74,7 +74,7 @@ describe("calls", () => {
     await sim.run(Promise.all(queued));
   });
 
-  it("TR-23 a peer at its handler limit responds immediately with backpressure", async () => {
+  it("a peer at its handler limit responds immediately with backpressure", async () => {
     const b = sim.node("b", { limits: { inboundCallsMax: 1 } });
     await sim.run(b.listen(() => new Promise(() => {})));
     const peer = sim.node("a").connect({ address: "b:7688" });
@@ -185,7 +185,7 @@ describe("handshake", () => {
     expect((await sim.run(link.call(request(1), { timeoutMs: 900 }))).payload).toBe(1);
   });
 
-  it("TR-47 a multi-cluster transport passes the cluster id to the handler, and rejects another cluster's certificate", async () => {
+  it("a multi-cluster transport passes the cluster id to the handler, and rejects another cluster's certificate", async () => {
     const received: string[] = [];
     const w = sim.node("w", { clusterId: "own", everyCluster: true });
     await sim.run(
@@ -206,7 +206,7 @@ describe("handshake", () => {
     );
   });
 
-  it("TR-31 running without a secret or verified TLS requires insecure (FC-165)", () => {
+  it("running without a secret or verified TLS requires insecure (FC-165)", () => {
     expect(() => sim.node("a", { secret: undefined })).toThrow(/insecure: true/);
     expect(() => sim.node("a", { secret: new Uint8Array(3) })).toThrow(/16 bytes/);
     expect(() => sim.node("a", { legacyPeers: true })).toThrow(/legacyPeers/);
@@ -229,7 +229,7 @@ describe("handshake", () => {
     expect(sim.rejected).toEqual(["b protocol"]);
   });
 
-  it("TR-33 enforces the handshake timeout and the per-address connection limit (FC-139)", async () => {
+  it("enforces the handshake timeout and the per-address connection limit (FC-139)", async () => {
     const b = sim.node("b", { limits: { connectionsPerAddressMax: 3 } });
     await sim.run(b.listen(echo));
     const raws = [];
@@ -271,7 +271,7 @@ describe("handshake", () => {
     expect(sum).toBeGreaterThan(timeouts() * 0.7);
   });
 
-  it("TR-34 temporarily blocks an address after too many authentication failures (FC-171)", async () => {
+  it("temporarily blocks an address after too many authentication failures (FC-171)", async () => {
     const b = sim.node("b", { limits: { authFailuresMax: 3 } });
     await sim.run(b.listen(echo));
     sim.node("a", { secret: new Uint8Array(20) }).connect({ address: "b:7688" });
@@ -297,7 +297,7 @@ describe("handshake", () => {
 });
 
 describe("links", () => {
-  it("TR-40 reconnect backoff grows, is capped and has jitter (FC-141, FC-142)", async () => {
+  it("reconnect backoff grows, is capped and has jitter (FC-141, FC-142)", async () => {
     const limits = { backoffMinMs: 100, backoffMaxMs: 1600 };
     sim.node("a", { limits }).connect({ address: "nowhere:7688" });
     await sim.time.advance(30_000);
@@ -332,7 +332,7 @@ describe("links", () => {
     expect(await cut).toBe(false);
   });
 
-  it("TR-41 detects a vanished peer within 3 ping intervals (FC-135)", async () => {
+  it("detects a vanished peer within 3 ping intervals (FC-135)", async () => {
     const b = sim.node("b");
     await sim.run(b.listen(() => new Promise(() => {})));
     const peer = sim.node("a").connect({ address: "b:7688" });
@@ -347,7 +347,7 @@ describe("links", () => {
     expect(sim.network.hits.vanished).toBeGreaterThan(0);
   });
 
-  it("TR-42 an idle link stays up, and reconnects after a reset (FC-182)", async () => {
+  it("an idle link stays up, and reconnects after a reset (FC-182)", async () => {
     const b = sim.node("b");
     await sim.run(b.listen(echo));
     const peer = sim.node("a").connect({ address: "b:7688" });
@@ -359,7 +359,7 @@ describe("links", () => {
     expect((await sim.run(peer.call(request(5), { timeoutMs: 1000 }))).payload).toBe(5);
   });
 
-  it("TR-43 keeps a peer's newest connection and closes the older (FC-134)", async () => {
+  it("keeps a peer's newest connection and closes the older (FC-134)", async () => {
     const b = sim.node("b");
     await sim.run(b.listen(echo));
     const old = sim.node("a");
@@ -376,7 +376,7 @@ describe("links", () => {
 describe("NornicDB peers", () => {
   const open = { secret: undefined, insecure: true, legacyPeers: true };
 
-  it("TR-50 a peer without handshake is answered in order, without correlation id", async () => {
+  it("a peer without handshake is answered in order, without correlation id", async () => {
     const b = sim.node("b", open);
     await sim.run(
       b.listen(async (_, m) => {
@@ -396,7 +396,7 @@ describe("NornicDB peers", () => {
     );
   });
 
-  it("TR-44 disconnects a peer that does not read its responses when the queue is full (FC-136)", async () => {
+  it("disconnects a peer that does not read its responses when the queue is full (FC-136)", async () => {
     const b = sim.node("b", { ...open, limits: { queueBytesMax: 200_000 } });
     await sim.run(
       b.listen(async () => ({ type: 12, payload: { Ready: true, x: "x".repeat(50_000) } })),

@@ -104,7 +104,7 @@ describe("mixed versions", () => {
     expect((await sim.run(call)).type).toBe(MessageType.forwardResponse);
   });
 
-  it("TR-21 answers an unknown message type with an error and keeps the link (FC-137)", async () => {
+  it("answers an unknown message type with an error and keeps the link (FC-137)", async () => {
     const b = sim.node("b");
     await sim.run(
       b.listen(async (from, message) => {
@@ -140,7 +140,7 @@ describe("mixed versions", () => {
   });
 
   it.each([undefined, null, "text"])(
-    "TR-21 a handler that fails with %s produces an error response",
+    "a handler that fails with %s produces an error response",
     async (reason) => {
       const b = sim.node("b");
       await sim.run(b.listen(() => Promise.reject(reason)));
@@ -153,7 +153,7 @@ describe("mixed versions", () => {
 });
 
 describe("limits", () => {
-  it("TR-10 rejects a request or response larger than a frame, with the reason (FC-178)", async () => {
+  it("rejects a request or response larger than a frame, with the reason (FC-178)", async () => {
     const b = sim.node("b");
     const huge = "x".repeat(FRAME_BYTES_MAX);
     await sim.run(b.listen(async () => ({ type: 37, payload: huge })));
@@ -165,13 +165,13 @@ describe("limits", () => {
     expect(await sim.run(codeOf(peer.call(request(1), { timeoutMs: 900 })))).toBe("REMOTE INVALID");
   });
 
-  it("TR-10 rejects a non-JSON payload before sending", async () => {
+  it("rejects a non-JSON payload before sending", async () => {
     const peer = sim.node("a").connect({ address: "b:7688" });
     const payload = (() => {}) as unknown as PeerMessage["payload"];
     expect(await sim.run(codeOf(peer.call(request(payload), { timeoutMs: 900 })))).toBe("INVALID");
   });
 
-  it("TR-45 requests in the handler are limited by their bytes; a single one always fits", async () => {
+  it("requests in the handler are limited by their bytes; a single one always fits", async () => {
     const b = sim.node("b", { limits: { inboundBytesMax: 1000 } });
     await sim.run(
       b.listen(async (from, message) => {
@@ -192,7 +192,7 @@ describe("limits", () => {
 });
 
 describe("dialling", () => {
-  it("TR-40 resolves the address at each dial, so a moved node is found again (FC-141)", async () => {
+  it("resolves the address at each dial, so a moved node is found again (FC-141)", async () => {
     let addressOf = "b1";
     const host = sim.network.host("a");
     const network = {
@@ -214,7 +214,7 @@ describe("dialling", () => {
     expect((await sim.run(peer.call(request(2), { timeoutMs: 900 }))).payload).toBe(2);
   });
 
-  it("TR-40 backs off from a peer that accepts and immediately closes", async () => {
+  it("backs off from a peer that accepts and immediately closes", async () => {
     const greet = withHandshake(() => {});
     await sim.rawListener("c", (message, write) => {
       greet(message, write);
@@ -226,7 +226,7 @@ describe("dialling", () => {
     expect(sim.rejected.filter((r) => r === "a bad_frame").length).toBeGreaterThan(10);
   });
 
-  it("TR-14 an undecodable response closes the link and fails its calls (FC-140)", async () => {
+  it("an undecodable response closes the link and fails its calls (FC-140)", async () => {
     const garbage = frame(MessageType.voteResponse, null).fill(0x7b, 4);
     await sim.rawListener(
       "b",
@@ -237,7 +237,7 @@ describe("dialling", () => {
     expect(sim.rejected).toContain("a bad_frame");
   });
 
-  it("TR-33 reports a handshake timeout for a peer that never answers the hello (FC-139)", async () => {
+  it("reports a handshake timeout for a peer that never answers the hello (FC-139)", async () => {
     await sim.rawListener("b", () => {});
     const peer = sim.node("a").connect({ address: "b:7688" });
     const call = codeOf(peer.call(request(1), { timeoutMs: 60_000 }));
@@ -245,7 +245,7 @@ describe("dialling", () => {
     expect(sim.rejected).toContain("a handshake_timeout");
   });
 
-  it("TR-46 closing a transport at any point leaks nothing (FC-185)", async () => {
+  it("closing a transport at any point leaks nothing (FC-185)", async () => {
     const early = sim.node("early");
     const listening = codeOf(early.listen(echo));
     await sim.run(early.close());
@@ -268,7 +268,7 @@ describe("dialling", () => {
     }
   });
 
-  it("TR-38 serializes certificate updates, and applies none after close (FC-185)", async () => {
+  it("serializes certificate updates, and applies none after close (FC-185)", async () => {
     const tls = { certificate: "", key: "", authority: "", verifyPeer: true } as const;
     const options = { ...tls, minVersion: "TLSv1.3" } as const;
     const b = sim.node("b", { tls: options });
@@ -286,7 +286,7 @@ describe("dialling", () => {
     expect(await sim.run(next.listen(echo))).toEqual({ host: "b", port: 7688 });
   });
 
-  it("TR-46 connecting twice returns one link, and closing it allows a new one", async () => {
+  it("connecting twice returns one link, and closing it allows a new one", async () => {
     const b = sim.node("b");
     await sim.run(b.listen(echo));
     await expect(b.listen(echo)).rejects.toMatchObject({ code: "INVALID" });

@@ -42,7 +42,7 @@ describe("outbound connections to NornicDB peers", () => {
       { timeoutMs },
     );
 
-  it("TR-51 a peer that ignores the hello gets one call at a time, each matched to its response", async () => {
+  it("a peer that ignores the hello gets one call at a time, each matched to its response", async () => {
     const { seen } = await nornicdb((term) => 100 - term * 10);
     const peer = sim.node("a", legacy).connect({ address: "n:7688" });
     await sim.time.advance(6000);
@@ -53,7 +53,7 @@ describe("outbound connections to NornicDB peers", () => {
     expect(seen.openMax).toBe(1);
   });
 
-  it("TR-51 an unsupported call fails immediately and blocks no other", async () => {
+  it("an unsupported call fails immediately and blocks no other", async () => {
     await nornicdb(() => 10);
     const peer = sim.node("a", legacy).connect({ address: "n:7688" });
     const order = { type: MessageType.order, payload: { action: "format", args: {} } };
@@ -67,7 +67,7 @@ describe("outbound connections to NornicDB peers", () => {
     expect(sim.time.monotonicMs() - startMs).toBeLessThan(1000);
   });
 
-  it("TR-51 a timed-out response closes the connection, so no later call receives it", async () => {
+  it("a timed-out response closes the connection, so no later call receives it", async () => {
     const { connections } = await nornicdb((term) => (term === 1 ? 300 : 10));
     const peer = sim.node("a", legacy).connect({ address: "n:7688" });
     await sim.time.advance(6000);
@@ -120,7 +120,7 @@ describe("typed calls with NornicDB's codes", () => {
     [11, (p) => sendPromote(p, { Reason: "r" }, options)],
   ];
 
-  it.each(calls)("TR-52 code %i accepts only its own response type", async (type, send) => {
+  it.each(calls)("code %i accepts only its own response type", async (type, send) => {
     let response = responses.get(type) as PeerMessage;
     const b = sim.node("b");
     await sim.run(

@@ -223,7 +223,7 @@ test("VF-2 concurrent writes, delays and lost messages cause no false alarm (FC-
   }
 });
 
-test("VF-13 rounds that exceed the interval do not run back to back (FC-128)", async () => {
+test("rounds that exceed the interval do not run back to back (FC-128)", async () => {
   const [intervalMs, answerMs, ms] = [1_000, 3_000, 40_000];
   const simulation = await VerificationSimulation.make({ seed: 21, nodes: 3, intervalMs });
   let under = 0;

@@ -13,7 +13,7 @@ function setUp(defaults: Partial<MessageLink> = {}, seed = 1) {
 }
 
 describe("SimMessages", () => {
-  test("RT-30 a healthy link delivers all in order, as copies", async () => {
+  test("a healthy link delivers all in order, as copies", async () => {
     const { time, messages, got } = setUp();
     const message = { n: [1, 2] };
     messages.send("a", "b", message);
@@ -23,7 +23,7 @@ describe("SimMessages", () => {
     expect(got[0]).not.toBe(message);
   });
 
-  test("RT-31 injects and counts loss, duplication, reordering and spikes at their rates", async () => {
+  test("injects and counts loss, duplication, reordering and spikes at their rates", async () => {
     const { time, messages, got } = setUp({
       drop: [1, 5],
       duplicate: [1, 4],
@@ -47,7 +47,7 @@ describe("SimMessages", () => {
     expect(got).toHaveLength(2000 - hits.dropped + hits.duplicated);
   });
 
-  test("RT-32 a cut blocks one direction, including messages in flight, until it is healed", async () => {
+  test("a cut blocks one direction, including messages in flight, until it is healed", async () => {
     const { time, messages, got } = setUp({ delayMsMin: 5, delayMsMax: 5 });
     const back: JsonValue[] = [];
     messages.attach("a", (_from, message) => back.push(message));

@@ -11,7 +11,7 @@ const CONFLICT = {
   losers: [{ origin: "eu", seq: 1, clock: "1.eu" }],
 };
 
-it("NC-1 lists conflicts with their versions and the next page", async () => {
+it("lists conflicts with their versions and the next page", async () => {
   const { requests, ctl } = await node({ conflicts: [CONFLICT], after: "n:a/b" });
   const { exit, out } = await ctl("conflicts", "list", "--limit", "1", "--after", "n:a");
   expect(exit).toBe(0);
@@ -26,7 +26,7 @@ it("NC-1 lists conflicts with their versions and the next page", async () => {
   expect((await none.ctl("conflicts", "list")).out).toBe("no conflicts\n");
 });
 
-it("NC-1 shows a conflict with every version and its resolution", async () => {
+it("shows a conflict with every version and its resolution", async () => {
   const ended = { ...CONFLICT, how: "resolved", endedBy: { origin: "eu", seq: 7 } };
   const { requests, ctl } = await node(ended);
   const { out } = await ctl("conflicts", "show", ID);
@@ -36,7 +36,7 @@ it("NC-1 shows a conflict with every version and its resolution", async () => {
   expect(out).toMatch(/loser +eu:1 +1\.eu +deleted\n/);
 });
 
-it("NC-15 resolve sends exactly one choice", async () => {
+it("resolve sends exactly one choice", async () => {
   const { requests, ctl } = await node({ id: ID, outcome: "resolved", receipt: { index: 9 } });
   const { out } = await ctl("conflicts", "resolve", ID, "--keep", "winner");
   expect(out).toBe("resolved at index 9\n");
@@ -49,7 +49,7 @@ it("NC-15 resolve sends exactly one choice", async () => {
   ]);
 });
 
-it("NC-15 rejects an invalid choice before sending a request", async () => {
+it("rejects an invalid choice before sending a request", async () => {
   const { requests, ctl } = await node({});
   for (const choice of [
     [],

@@ -38,7 +38,7 @@ const damage = async (...args: readonly string[]) => {
   return { exit, ...JSON.parse(out) };
 };
 
-test("NC-30 lists corrupt records and repairs the recoverable ones", async () => {
+test("lists corrupt records and repairs the recoverable ones", async () => {
   expect(await damage("list")).toMatchObject({ exit: 0, sound: true, things: 3 });
   change(`UPDATE nodes SET properties = '{"v":"wrong"}' WHERE id = 'b'`);
   expect(await damage("list")).toMatchObject({ exit: 2, damaged: ['node "b"'] });
@@ -46,7 +46,7 @@ test("NC-30 lists corrupt records and repairs the recoverable ones", async () =>
   expect(await damage("list")).toMatchObject({ exit: 0, sound: true });
 });
 
-test("NC-30 drops unrecoverable records and their edges only with --accept-loss", async () => {
+test("drops unrecoverable records and their edges only with --accept-loss", async () => {
   change(`UPDATE nodes SET properties = '{"v":"wrong"}' WHERE id = 'b'`, "DELETE FROM applied");
   expect(await damage("repair")).toMatchObject({ exit: 2, damaged: ['node "b"'], lost: [] });
   const { exit, sound, lost, things } = await damage("repair", "--accept-loss");
@@ -55,7 +55,7 @@ test("NC-30 drops unrecoverable records and their edges only with --accept-loss"
   expect([...lost].sort()).toEqual(['edge "ab"', 'node "b"', remembered]);
 });
 
-test("NC-30 moves the store aside for a rebuild if the log is complete", async () => {
+test("moves the store aside for a rebuild if the log is complete", async () => {
   const log = join(dataDir, "replication", "wal");
   mkdirSync(log, { recursive: true });
   writeFileSync(join(log, FIRST_SEGMENT), "");

@@ -281,7 +281,7 @@ function failingAfter(steps: number) {
 }
 
 describe("snapshot save", () => {
-  it("NC-7 replaces the file only with a complete snapshot; NC-12 uses the path as given (FC-127)", async () => {
+  it("NC-7 replaces the file only with a complete snapshot, and uses the path as given (FC-127)", async () => {
     const good = await container(await makeNode(["a"]));
     let body = good;
     const server = createHttpServer((_request, reply) => {
@@ -338,7 +338,7 @@ describe("a corrupt log with a valid store", () => {
 });
 
 describe("wal", () => {
-  it("NC-5 exits 2 with the offset of the corruption, and the log is valid after truncating there", async () => {
+  it("exits 2 with the offset of the corruption, and the log is valid after truncating there", async () => {
     const target = await makeNode(["x"]);
     const verify = ["wal", "verify", "--json", "--data-dir", target];
     const good = JSON.parse((await run(verify)).out);
@@ -393,7 +393,7 @@ describe("doctor", () => {
     return { exit, findings, of: (name: string) => findings.find((one) => one.name === name) };
   }
 
-  it("NC-11 gives a next step for every warning and failure; only a failure exits 2", async () => {
+  it("gives a next step for every warning and failure; only a failure exits 2", async () => {
     const target = await makeNode(["x"]);
     const well = await examine(["--data-dir", target], FREE);
     expect(well.of("sqlite")?.status).toBe("ok");
@@ -408,7 +408,7 @@ describe("doctor", () => {
     expect(text.out.split("\n")[0]).toMatch(/^ok +configuration +mode standalone$/);
   });
 
-  it("NC-11 detects invalid settings, a corrupt log and a port in use", async () => {
+  it("detects invalid settings, a corrupt log and a port in use", async () => {
     const wrong = await examine([], { NORNICDB_LOG_LEVEL: "loud" });
     expect(wrong.exit).toBe(2);
     expect(wrong.of("configuration")?.detail).toContain("NORNICDB_LOG_LEVEL");
@@ -429,7 +429,7 @@ describe("doctor", () => {
     expect(after.of("bolt port")?.detail).toBe(`${taken} is free`);
   });
 
-  it("NC-11 accepts a port held by a running node", async () => {
+  it("accepts a port held by a running node", async () => {
     const server = createHttpServer((_request, reply) => {
       reply.end(JSON.stringify({ status: "ok", replication: { node_id: "n1" } }));
     });
@@ -445,7 +445,7 @@ describe("doctor", () => {
     await new Promise((resolve) => server.close(resolve));
   });
 
-  it("NC-11 detects an old Node version, a low open file limit and a clock that went back", async () => {
+  it("detects an old Node version, a low open file limit and a clock that went back", async () => {
     expect(checkNodeVersion("20.18.9").status).toBe("fail");
     expect(checkNodeVersion("20.19.0").status).toBe("ok");
     expect(checkNodeVersion("22.0.0").status).toBe("ok");

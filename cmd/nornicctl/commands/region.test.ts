@@ -15,7 +15,7 @@ const US = {
 };
 const EU = { region: "eu", strategy: "manual", promoted: "eu", obstacle: null, regions: [US] };
 
-it("NC-16 prints region status as a table, and exits 0 while all regions receive writes", async () => {
+it("prints region status as a table, and exits 0 while all regions receive writes", async () => {
   const { requests, ctl } = await node(EU);
   const { exit, out } = await ctl("region", "status");
   expect(exit).toBe(0);
@@ -24,7 +24,7 @@ it("NC-16 prints region status as a table, and exits 0 while all regions receive
   expect(requests).toEqual([["GET", "/admin/region", ""]]);
 });
 
-it("NC-16 exits 2 with the reason for a region that receives nothing or refuses writes", async () => {
+it("exits 2 with the reason for a region that receives nothing or refuses writes", async () => {
   const refused = { ...US, state: "refused", reason: "it has another strategy" };
   const first = await (await node({ ...EU, regions: [refused] })).ctl("region", "status");
   expect([first.exit, first.out.endsWith("us: it has another strategy\n")]).toEqual([2, true]);
@@ -38,7 +38,7 @@ it("NC-16 exits 2 with the reason for a region that receives nothing or refuses 
   expect(late.out).toContain("60 s ahead");
 });
 
-it("NC-16 sends region admin commands with their arguments", async () => {
+it("sends region admin commands with their arguments", async () => {
   const missing = [{ region: "us", missing: 2 }];
   const { requests, ctl } = await node({
     promoted: "eu",

@@ -24,7 +24,7 @@ function allIds(read: (after: string | undefined) => ReturnType<WriteSet["nodes"
 }
 
 describe("a write set", () => {
-  it("CY-40 merges its writes into every page", () => {
+  it("merges its writes into every page", () => {
     const writeSet = new WriteSet(graphOf(20));
     writeSet.createNode("n05", ["N"], map({ v: 3 }));
     writeSet.createNode("zz", ["M"], map({}));
@@ -44,7 +44,7 @@ describe("a write set", () => {
     }
   });
 
-  it("CY-40 queries return the same rows for committed and uncommitted data", () => {
+  it("queries return the same rows for committed and uncommitted data", () => {
     const engine = new CypherEngine();
     const setup = [
       "UNWIND range(1, 30) AS i CREATE (:P {i: i, k: i % 3})",
@@ -79,7 +79,7 @@ describe("a write set", () => {
     }
   });
 
-  it("CY-41 lists net changes only", () => {
+  it("lists net changes only", () => {
     const writeSet = new WriteSet(graphOf(5));
     const node = (id: string) => writeSet.node(id) as NodeValue;
     writeSet.patchNode(node("n0"), map({ v: 9, x: 1 }), new Map([["M", true]]));

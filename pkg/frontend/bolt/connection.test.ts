@@ -24,7 +24,7 @@ async function connectAuthenticated(limits: Partial<BoltLimits> = {}) {
 }
 
 describe("handshake and framing", () => {
-  it("BO-12 accepts input one byte at a time", async () => {
+  it("accepts input one byte at a time", async () => {
     const { stream, received } = openConnection();
     const all = Buffer.concat([
       HANDSHAKE,
@@ -46,13 +46,13 @@ describe("handshake and framing", () => {
     ["00020205 00020404 00000104 00000003", "00000205"],
     ["000001ff 00080805 00020404 00000003", "000001ff0300020805000404050000040400"],
     ["00000001 00000003 00000006 00000000", "00000000"],
-  ])("BO-13 for the proposals %s it negotiates %s", (proposals, response) => {
+  ])("for the proposals %s it negotiates %s", (proposals, response) => {
     expect(
       negotiateVersion(Buffer.from(proposals.replaceAll(" ", ""), "hex")).response.toString("hex"),
     ).toBe(response);
   });
 
-  it("BO-13 closes a connection that does not speak Bolt", async () => {
+  it("closes a connection that does not speak Bolt", async () => {
     const { stream, connection } = openConnection();
     stream.push(Buffer.from("hello there"));
     await settle();
@@ -67,7 +67,7 @@ describe("requests", () => {
     expect(await exchange("reset", "run", "discard")).toBe("SUCCESS SUCCESS SUCCESS");
   });
 
-  it("BO-15 RESET cancels the request in flight, and queued requests are ignored", async () => {
+  it("RESET cancels the request in flight, and queued requests are ignored", async () => {
     const { exchange, session } = await connectAuthenticated();
     expect(await exchange("begin", "endless")).toBe("SUCCESS");
     expect(await exchange("pull", "commit")).toBe("");
@@ -77,7 +77,7 @@ describe("requests", () => {
     expect(session.resets).toBeGreaterThan(0);
   });
 
-  it("BO-15 pulling a result that RESET discarded succeeds with no rows", async () => {
+  it("pulling a result that RESET discarded succeeds with no rows", async () => {
     const { exchange } = await connectAuthenticated();
     await exchange("run");
     expect(await exchange("reset", "pull", "begin", "run", "pull")).toBe(
@@ -97,12 +97,12 @@ describe("requests", () => {
     ["begin logoff", "SUCCESS FAILURE"],
     ["logoff logon run", "SUCCESS SUCCESS SUCCESS"],
     ["route run discard route", "SUCCESS SUCCESS SUCCESS SUCCESS"],
-  ])("BO-16 the requests %s get the responses %s", async (steps, answers) => {
+  ])("the requests %s get the responses %s", async (steps, answers) => {
     const { exchange } = await connectAuthenticated();
     expect(await exchange(...(steps.split(" ") as Step[]))).toBe(answers);
   });
 
-  it("BO-16 a request before authentication fails and closes the connection", async () => {
+  it("a request before authentication fails and closes the connection", async () => {
     const { stream, received } = openConnection();
     stream.push(Buffer.concat([HANDSHAKE, MANIFEST_CHOICE, bytesOf("hello", "run", "logon")]));
     await settle();
@@ -112,13 +112,13 @@ describe("requests", () => {
 });
 
 describe("limits", () => {
-  it("BO-17 drops an oversized message and keeps the connection open", async () => {
+  it("drops an oversized message and keeps the connection open", async () => {
     const { exchange } = await connectAuthenticated({ messageBytesMax: 4096 });
     expect(await exchange("large")).toBe("FAILURE");
     expect(await exchange("reset", "run")).toBe("SUCCESS SUCCESS");
   });
 
-  it("BO-18 stops reading while the request queue is full", async () => {
+  it("stops reading while the request queue is full", async () => {
     const { exchange, stream, session } = await connectAuthenticated({ waitingMessagesMax: 4 });
     await exchange("begin", "endless", "pull", "pull", "pull", "pull");
     expect(stream.isPaused()).toBe(true);
@@ -129,7 +129,7 @@ describe("limits", () => {
     expect(await exchange("run")).toBe("FAILURE IGNORED IGNORED IGNORED IGNORED SUCCESS SUCCESS");
   });
 
-  it("BO-19 enforces the authentication, idle and send timeouts", async () => {
+  it("enforces the authentication, idle and send timeouts", async () => {
     const late = openConnection({ authTimeoutMs: 10 });
     late.connection.check(10);
     expect(late.connection.isClosed).toBe(false);
@@ -151,7 +151,7 @@ describe("limits", () => {
     expect(stuck.connection.isClosed).toBe(true);
   });
 
-  it("BO-21 sends keep-alives during a long request", async () => {
+  it("sends keep-alives during a long request", async () => {
     const { exchange, connection, received, clock, session } = await connectAuthenticated({
       keepAliveMs: 10,
     });

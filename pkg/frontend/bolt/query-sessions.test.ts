@@ -79,7 +79,7 @@ async function droppingProxy(port: number) {
 }
 
 describe("Bolt over real transactions", () => {
-  it("BO-22 commits, rolls back, and reads at a bookmark", async () => {
+  it("commits, rolls back, and reads at a bookmark", async () => {
     const { fixture, connect } = await serve();
     const driver = connect();
     const { records, summary } = await driver.executeQuery(
@@ -100,7 +100,7 @@ describe("Bolt over real transactions", () => {
     expect((plan || undefined)?.operatorType.length).toBeGreaterThan(0);
   });
 
-  it("BO-23 concurrent increments add up despite write conflicts", async () => {
+  it("concurrent increments add up despite write conflicts", async () => {
     const { fixture, connect } = await serve();
     const driver = connect();
     await driver.executeQuery("CREATE (:Counter {n: 0})");
@@ -117,7 +117,7 @@ describe("Bolt over real transactions", () => {
     expect(records[0]?.get("n")).toBe(20);
   });
 
-  it("BO-23 a conflict that reaches the driver leaves its connection usable (FC-148)", async () => {
+  it("a conflict that reaches the driver leaves its connection usable (FC-148)", async () => {
     const { fixture, connect } = await serve();
     const session = connect().session();
     await session.run("CREATE (:Job {owner: 'nobody'})");
@@ -132,7 +132,7 @@ describe("Bolt over real transactions", () => {
     expect(records[0]?.toObject()).toEqual({ o: "ada", s: null });
   });
 
-  it("BO-34 a write conflict on a former leader redirects the driver to the new leader", async () => {
+  it("a write conflict on a former leader redirects the driver to the new leader", async () => {
     const fixture = await openQueryFixture();
     opened.push(() => fixture.close());
     let leader = "a";
@@ -230,7 +230,7 @@ describe("Bolt over real transactions", () => {
     expect((await session.run("RETURN 1 AS a")).records[0]?.get("a")).toBe(1);
   });
 
-  it("BO-25 a transaction fails with a timeout error at its timeout", async () => {
+  it("a transaction fails with a timeout error at its timeout", async () => {
     const { connect } = await serve();
     const session = connect().session();
     const endless =
@@ -247,7 +247,7 @@ describe("queries of object mappers", () => {
   const rowsOf = async (driver: Driver, query: string, parameters = {}) =>
     (await driver.executeQuery(query, parameters)).records.map((record) => record.toObject());
 
-  it("BO-32 answers the server version query in a read transaction", async () => {
+  it("answers the server version query in a read transaction", async () => {
     const { connect } = await serve();
     const session = connect().session({ defaultAccessMode: neo4j.session.READ });
     const { records } = await session.executeRead((tx) =>
@@ -258,7 +258,7 @@ describe("queries of object mappers", () => {
     expect(records[0]?.get("version")).toMatch(/^5\./);
   });
 
-  it("BO-32 lists indexes and constraints, and creates missing ones", async () => {
+  it("lists indexes and constraints, and creates missing ones", async () => {
     const { connect } = await serve();
     const driver = connect();
     const create = "CREATE CONSTRAINT Genre_name FOR (n:Genre) REQUIRE n.name IS UNIQUE";
@@ -279,7 +279,7 @@ describe("queries of object mappers", () => {
     expect(await rowsOf(driver, text)).toEqual([constraint]);
   });
 
-  it("BO-32 converts datetime formats and reports property types", async () => {
+  it("converts datetime formats and reports property types", async () => {
     const { connect } = await serve();
     const driver = connect();
     await driver.executeQuery(
@@ -297,7 +297,7 @@ describe("queries of object mappers", () => {
     ]);
   });
 
-  it("BO-32 supports graph builders that merge with dynamic labels and read the schema", async () => {
+  it("supports graph builders that merge with dynamic labels and read the schema", async () => {
     const { connect } = await serve();
     const driver = connect();
     const nodes = `UNWIND $data AS row
@@ -334,7 +334,7 @@ describe("queries of object mappers", () => {
     ]);
   });
 
-  it("BO-32 a failed APOC validation has the message that mappers match on", async () => {
+  it("a failed APOC validation has the message that mappers match on", async () => {
     const { connect } = await serve();
     const driver = connect();
     await driver.executeQuery("CREATE (:Post {author: 'ada', likes: 1})");
@@ -358,7 +358,7 @@ describe("queries of object mappers", () => {
   });
 });
 
-it("BO-31 notifications report likely mistakes in a query", async () => {
+it("notifications report likely mistakes in a query", async () => {
   const { connect } = await serve();
   const driver = connect();
   await driver.executeQuery("CREATE (:Person)");

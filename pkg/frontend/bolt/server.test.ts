@@ -77,7 +77,7 @@ async function offering(port: number, major: number, minor: number): Promise<num
 }
 
 describe("the official driver", () => {
-  it("BO-1 runs explicit and autocommit transactions, with counters and bookmarks", async () => {
+  it("runs explicit and autocommit transactions, with counters and bookmarks", async () => {
     const { port, runner } = await serve();
     const session = driverFor(port).session();
     const created = await session.run("CREATE (a:Person {name: $name})-[:KNOWS]->(b) RETURN a", {
@@ -111,7 +111,7 @@ describe("the official driver", () => {
     [5, 1],
     [5, 0],
     [4, 4],
-  ])("BO-2 speaks Bolt %i.%i", async (major, minor) => {
+  ])("speaks Bolt %i.%i", async (major, minor) => {
     const { port, runner } = await serve({ policy: "ada:secret" });
     const driver = driverFor(await offering(port, major, minor));
     const info = await driver.getServerInfo();
@@ -139,7 +139,7 @@ describe("the official driver", () => {
     expect(runner.clients[0]?.principal.name).toBe("ada");
   });
 
-  it("BO-3 fetches results in batches, with several open in one transaction", async () => {
+  it("fetches results in batches, with several open in one transaction", async () => {
     const { port } = await serve();
     const session = driverFor(port, { fetchSize: 7 }).session();
     const tx = await session.beginTransaction();
@@ -152,7 +152,7 @@ describe("the official driver", () => {
     expect(await one(session, "RETURN $large", { large })).toBe(large);
   });
 
-  it("BO-4 uses the routing table, in which a standalone node has every role", async () => {
+  it("uses the routing table, in which a standalone node has every role", async () => {
     const { port, runner } = await serve();
     const session = driverFor(port, { scheme: "neo4j" }).session();
     expect(await session.executeWrite((tx) => one(tx as never, "CREATE (n) RETURN 1"))).toBe(1);
@@ -177,7 +177,7 @@ describe("transports", () => {
     return { cert, key };
   };
 
-  it("BO-5 one port speaks TCP, TLS and WebSocket", async () => {
+  it("one port speaks TCP, TLS and WebSocket", async () => {
     const { port } = await serve({ tls: await certificate(), tlsLevel: "optional" });
     for (const scheme of ["bolt", "bolt+ssc", "neo4j+ssc"])
       expect(await one(driverFor(port, { scheme }).session(), "RETURN 1")).toBe(1);
@@ -185,7 +185,7 @@ describe("transports", () => {
     expect([page.status, await page.text()]).toEqual([426, expect.stringContaining("Bolt")]);
   });
 
-  it("BO-30 refuses a plaintext client before authentication if TLS is required", async () => {
+  it("refuses a plaintext client before authentication if TLS is required", async () => {
     const lines: string[] = [];
     const logger = { ...silentLogger, log: (_level: string, event: string) => lines.push(event) };
     const { port, server } = await serve({ tls: await certificate(), logger });
@@ -206,7 +206,7 @@ describe("transports", () => {
     expect(await one(session, "RETURN 3"), "a connection that broke harms no other").toBe(3);
   });
 
-  it("BO-6 the browser driver connects over WebSocket", async () => {
+  it("the browser driver connects over WebSocket", async () => {
     const { port } = await serve();
     const file = createRequire(import.meta.url).resolve("neo4j-driver/lib/browser/neo4j-web.js");
     const scope = { WebSocket, window: { document: {} }, location: { protocol: "http:" } };
@@ -223,7 +223,7 @@ describe("transports", () => {
 });
 
 describe("failures", () => {
-  it("BO-7 refuses a wrong password, as HTTP does", async () => {
+  it("refuses a wrong password, as HTTP does", async () => {
     const { port, runner } = await serve({ policy: "ada:secret" });
     const wrong = driverFor(port, { password: "guess" }).session();
     await expect(wrong.run("RETURN 1")).rejects.toMatchObject({
@@ -238,7 +238,7 @@ describe("failures", () => {
     });
   });
 
-  it("BO-19 closes connections beyond the limit immediately", async () => {
+  it("closes connections beyond the limit immediately", async () => {
     const { port } = await serve({ limits: { connectionsMax: 1 } });
     const session = driverFor(port).session();
     expect(await one(session, "RETURN 1")).toBe(1);
@@ -266,7 +266,7 @@ describe("failures", () => {
     expect(tries).toBe(3);
   });
 
-  it("BO-9 accepts only the database name neo4j", async () => {
+  it("accepts only the database name neo4j", async () => {
     const { port } = await serve();
     const driver = driverFor(port);
     expect(await one(driver.session({ database: "neo4j" }), "RETURN 1")).toBe(1);
@@ -276,7 +276,7 @@ describe("failures", () => {
     });
   });
 
-  it("BO-10 refuses an invalid bookmark", async () => {
+  it("refuses an invalid bookmark", async () => {
     const { port } = await serve();
     const session = driverFor(port).session({ bookmarks: ["FB:nonsense"] });
     await expect(session.run("RETURN 1")).rejects.toMatchObject({
@@ -284,7 +284,7 @@ describe("failures", () => {
     });
   });
 
-  it("BO-11 shutdown rolls back open transactions and closes idle connections immediately", async () => {
+  it("shutdown rolls back open transactions and closes idle connections immediately", async () => {
     const { port, runner, server } = await serve({ limits: { drainMs: 50 } });
     const idle = driverFor(port).session();
     await idle.run("RETURN 1");

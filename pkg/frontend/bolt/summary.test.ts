@@ -5,7 +5,7 @@ import { summaryFields } from "./summary.js";
 const place = { offset: 7, line: 1, column: 8 };
 const notices = [{ kind: "UnknownLabel", subject: "Persn", place }] as const;
 
-it("BO-31 encodes notifications in the format of each Bolt version", () => {
+it("encodes notifications in the format of each Bolt version", () => {
   const fieldsIn = (minor: number) =>
     summaryFields(
       { type: "r", counters: {}, notices },

@@ -73,7 +73,7 @@ async function shownName(): Promise<string> {
   return String(subject.CN);
 }
 
-it("HT-17 new connections use reloaded certificates, open ones continue, and plaintext is refused", async () => {
+it("new connections use reloaded certificates, open ones continue, and plaintext is refused", async () => {
   await serve({ tls: await certificate("before") });
   const kept: TLSSocket = connectTls({ port, host: "127.0.0.1", rejectUnauthorized: false });
   await once(kept, "secureConnect");
@@ -90,7 +90,7 @@ it("HT-17 new connections use reloaded certificates, open ones continue, and pla
   expect(await rest(unreadable), "over TLS the response is encrypted").toMatch(/^HTTP\/1.1 400 /);
 });
 
-it("HT-17 refuses a client without a certificate if one is required", async () => {
+it("refuses a client without a certificate if one is required", async () => {
   const [own, client] = await Promise.all([certificate("server"), certificate("client")]);
   await serve({ tls: { ...own, ca: client.cert } });
   const status = (identity: { cert?: string; key?: string }) =>
@@ -108,7 +108,7 @@ it("HT-17 refuses a client without a certificate if one is required", async () =
   expect(await status(await certificate("client"))).toBe("refused");
 });
 
-it("HT-18 closes connections beyond the limit and keeps the existing ones (FC-188)", async () => {
+it("closes connections beyond the limit and keeps the existing ones (FC-188)", async () => {
   await serve({ limits: { connectionsMax: 2 } });
   const kept = [await open(), await open()];
   const refused = await open();
@@ -122,7 +122,7 @@ it("HT-18 closes connections beyond the limit and keeps the existing ones (FC-18
   expect(await rest(later)).toMatch(/^HTTP\/1.1 200 /);
 });
 
-it("HT-18 incomplete headers or bodies time out with a response and a disconnect", async () => {
+it("incomplete headers or bodies time out with a response and a disconnect", async () => {
   await serve({ limits: { headersTimeoutMs: 50, requestTimeoutMs: 100 } });
   const headers = await open();
   headers.write("GET /livez HTTP/1.1\r\nhost:");
@@ -135,7 +135,7 @@ it("HT-18 incomplete headers or bodies time out with a response and a disconnect
   }
 });
 
-it("HT-10 disconnects a stalled listener at eventBytesMax without affecting others", async () => {
+it("disconnects a stalled listener at eventBytesMax without affecting others", async () => {
   await serve({ limits: { eventBytesMax: 64 * 1024 } });
   const url = `ws://127.0.0.1:${port}/events`;
   const [slow, quick] = [new WebSocket(url), new WebSocket(url)];
@@ -160,7 +160,7 @@ it("HT-10 disconnects a stalled listener at eventBytesMax without affecting othe
   quick.close();
 });
 
-it("HT-7 a client that disconnects during a write causes no server error", async () => {
+it("a client that disconnects during a write causes no server error", async () => {
   await serve({});
   const ended = deferred();
   const write: Service["write"] = (_, { signal } = {}) =>
@@ -179,7 +179,7 @@ it("HT-7 a client that disconnects during a write causes no server error", async
   expect(lines).toEqual([]);
 });
 
-it("HT-9 streaming from a compacted position gives 410 COMPACTED with a hint (FC-157)", async () => {
+it("streaming from a compacted position gives 410 COMPACTED with a hint (FC-157)", async () => {
   await serve({}, { rememberedRequestsMax: 2 });
   const base = `http://127.0.0.1:${port}`;
   const put = { method: "PUT", body: "{}", headers: { "content-type": "application/json" } };
@@ -214,7 +214,7 @@ it("HT-15 a stalled TLS handshake is closed at the end of the drain", async () =
   expect(await ended).toBe("");
 });
 
-it("HT-6 a client that keeps sending an oversized body still gets the response (FC-164)", async () => {
+it("a client that keeps sending an oversized body still gets the response (FC-164)", async () => {
   await serve({ limits: { bodyBytesMax: 1000 } });
   const socket = await open();
   const bytes = 32 * 1024 * 1024;

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { ERROR_CODES, ReplicationError } from "../../service/index.js";
 import { PROBLEMS, toProblem } from "./problem.js";
 
-it("HT-16 docs/reference/errors.md lists exactly the codes there are, with status and outcome", () => {
+it("docs/reference/errors.md lists exactly the codes there are, with status and outcome", () => {
   const page = readFileSync(new URL("../../../docs/reference/errors.md", import.meta.url), "utf8");
   const rows = page
     .split("\n")
@@ -21,7 +21,7 @@ it("HT-16 docs/reference/errors.md lists exactly the codes there are, with statu
   expect(listed).toEqual(wanted);
 });
 
-it("HT-16 availability errors suggest a diagnostic command unless they have their own hint", () => {
+it("availability errors suggest a diagnostic command unless they have their own hint", () => {
   const hintOf = (error: ReplicationError) => toProblem(error, () => undefined).hint;
   expect(hintOf(new ReplicationError("NO_LEADER", ""))).toContain("nornicctl explain leader");
   expect(hintOf(new ReplicationError("LAGGING", "", { hint: "closer" }))).toBe("closer");

@@ -5,7 +5,7 @@ import { expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
 import { ResponseStream } from "./response-stream.js";
 
-it("HT-9 disconnects a client that stalls for streamStallMs, and buffers little for it", async () => {
+it("disconnects a client that stalls for streamStallMs, and buffers little for it", async () => {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const client = connect((server.address() as AddressInfo).port, "127.0.0.1").pause();

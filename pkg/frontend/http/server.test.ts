@@ -91,7 +91,7 @@ beforeEach(() => serve());
 afterEach(() => server.close());
 
 describe("nodes and edges", () => {
-  it("HT-1 PUT returns 201, then 200, with a receipt, ETag and bookmark", async () => {
+  it("PUT returns 201, then 200, with a receipt, ETag and bookmark", async () => {
     const node = { labels: ["P"], properties: { age: 1 } };
     const first = await httpRequest("PUT", "/nodes/a", node);
     expect(first.status).toBe(201);
@@ -111,7 +111,7 @@ describe("nodes and edges", () => {
     expect(read.body).toEqual({ id: "a", ...node, version: 1 });
   });
 
-  it("HT-1 PATCH merges, null deletes, DELETE refuses while there are edges", async () => {
+  it("PATCH merges, null deletes, DELETE refuses while there are edges", async () => {
     await httpRequest("PUT", "/nodes/a", { properties: { x: 1, y: 2 } });
     await httpRequest("PUT", "/nodes/b", {});
     await httpRequest("PATCH", "/nodes/a", { properties: { x: null, z: 3 } });
@@ -129,7 +129,7 @@ describe("nodes and edges", () => {
     expect((await httpRequest("GET", "/nodes/a")).status).toBe(404);
   });
 
-  it("HT-21 POST increment adds and returns the new value", async () => {
+  it("POST increment adds and returns the new value", async () => {
     await httpRequest("PUT", "/nodes/a", { properties: { n: 1 } });
     await httpRequest("PUT", "/edges/e", { from: "a", to: "a", type: "T" });
     const add = (path: string, body: unknown, headers = {}) =>
@@ -172,7 +172,7 @@ describe("nodes and edges", () => {
     ).toBe(304);
   });
 
-  it("HT-3 ids of any characters work when percent-encoded", async () => {
+  it("ids of any characters work when percent-encoded", async () => {
     for (const id of ["a/b", "ü ñ", "%", "?#&", "日本", "..", "a".repeat(400)]) {
       const path = `/nodes/${id === ".." ? "%2E%2E%2F" : encodeURIComponent(id)}`;
       expect((await httpRequest("PUT", path, {})).status).toBe(201);
@@ -184,7 +184,7 @@ describe("nodes and edges", () => {
     });
   });
 
-  it("HT-4 finds nodes by label and properties, and paginates with a cursor", async () => {
+  it("finds nodes by label and properties, and paginates with a cursor", async () => {
     const commands = [1, 2, 3, 4].map((n) => ({
       op: "put_node",
       id: `n${n}`,
@@ -221,7 +221,7 @@ describe("nodes and edges", () => {
     expect((await httpRequest("GET", "/counts")).body).toEqual({ nodes: 4, edges: 0 });
   });
 
-  it("HT-4 finds a string that looks like a number or a JSON literal", async () => {
+  it("finds a string that looks like a number or a JSON literal", async () => {
     const texts = ["12345", "true", "null", "-5", "1.10", "12e4567", "01234"];
     for (const zip of texts) await httpRequest("PUT", `/nodes/${zip}`, { properties: { zip } });
     const found = async () =>
@@ -261,7 +261,7 @@ describe("nodes and edges", () => {
 });
 
 describe("bad requests", () => {
-  it("HT-6 invalid input returns 400 with the field, and the server stays up (FC-164, FC-175, FC-189)", async () => {
+  it("invalid input returns 400 with the field, and the server stays up (FC-164, FC-175, FC-189)", async () => {
     const deep = `{"properties":{"x":${"[".repeat(200_000)}${"]".repeat(200_000)}}}`;
     const cases: [string, string, unknown, string][] = [
       ["PUT", "/nodes/a", "{", "body"],
@@ -298,13 +298,13 @@ describe("bad requests", () => {
     expect((await httpRequest("GET", "/livez")).status).toBe(200);
   });
 
-  it("HT-6 a body over the limit is 413 (FC-164)", async () => {
+  it("a body over the limit is 413 (FC-164)", async () => {
     await serve({ http: { bodyBytesMax: 1000 } });
     const response = await httpRequest("PUT", "/nodes/a", { properties: { x: "y".repeat(2000) } });
     expect(response).toMatchObject({ status: 413, body: { code: "TOO_LARGE" } });
   });
 
-  it("HT-7 survives connection resets and non-HTTP input (FC-182)", async () => {
+  it("survives connection resets and non-HTTP input (FC-182)", async () => {
     const broken = connect(port, "127.0.0.1");
     broken.end("nonsense\r\n\r\n");
     const [response] = (await once(broken, "data")) as [Buffer];
@@ -321,7 +321,7 @@ describe("bad requests", () => {
     expect((await httpRequest("GET", "/livez")).status).toBe(200);
   });
 
-  it("HT-8 errors carry the code, outcome, retry delay and leader; a redirect is 307 (FC-154)", async () => {
+  it("errors carry the code, outcome, retry delay and leader; a redirect is 307 (FC-154)", async () => {
     replicator.refuse = new ReplicationError("NOT_LEADER", "n2 leads", {
       leader: { id: "n2" as never, address: "n2:7688" },
       retryAfterMs: 1500,
@@ -351,7 +351,7 @@ describe("bad requests", () => {
     expect(unknown).toMatchObject({ status: 504, body: { outcome: "unknown" } });
   });
 
-  it("HT-8 redirects at most once, and never to the node itself (FC-151)", async () => {
+  it("redirects at most once, and never to the node itself (FC-151)", async () => {
     replicator.healthOverride = { isLeader: false, leaderId: "n2" as never };
     const { status, headers } = await httpRequest(
       "PUT",
@@ -369,7 +369,7 @@ describe("bad requests", () => {
 });
 
 describe("ordinary clients and proxies", () => {
-  it("HT-22 HEAD is GET without a body; OPTIONS and 405 list the allowed methods", async () => {
+  it("HEAD is GET without a body; OPTIONS and 405 list the allowed methods", async () => {
     await httpRequest("PUT", "/nodes/a", {});
     for (const path of ["/readyz", "/health", "/metrics", "/nodes/a", "/nodes", "/changes"]) {
       const head = await httpRequest("HEAD", path);
@@ -384,7 +384,7 @@ describe("ordinary clients and proxies", () => {
     expect(wrong.headers.get("allow")).toContain("PATCH");
   });
 
-  it("HT-23 allows CORS requests only from the configured origins", async () => {
+  it("allows CORS requests only from the configured origins", async () => {
     const origin = "https://app.example";
     expect(
       (await httpRequest("GET", "/counts", undefined, { origin })).headers.get("vary"),
@@ -424,7 +424,7 @@ describe("ordinary clients and proxies", () => {
     expect((await write('"of others"')).status).toBe(412);
   });
 
-  it("HT-24 accepts compressed bodies and a byte order mark, and refuses other encodings", async () => {
+  it("accepts compressed bodies and a byte order mark, and refuses other encodings", async () => {
     const text = JSON.stringify({ properties: { n: "Müller" } });
     const put = async (id: string, body: Buffer, headers: Record<string, string> = {}) => {
       const response = await fetch(`${base}/nodes/${id}`, {
@@ -460,7 +460,7 @@ describe("ordinary clients and proxies", () => {
     expect((await put("l", bomb, coding("gzip")))[0]).toBe(413);
   });
 
-  it("HT-3, HT-4 refuses a query string that is not UTF-8", async () => {
+  it("refuses a query string that is not UTF-8", async () => {
     const latin = await httpRequest("GET", "/nodes?where.name=M%FCller");
     expect(latin).toMatchObject({ status: 400, body: { field: "query" } });
     expect((await httpRequest("GET", "/nodes?where.name=100%")).status).toBe(200);
@@ -470,7 +470,7 @@ describe("ordinary clients and proxies", () => {
     expect(response.toString()).toContain("percent-encode");
   });
 
-  it("HT-25 an entity can be written back as it was read, and null fields count as omitted", async () => {
+  it("an entity can be written back as it was read, and null fields count as omitted", async () => {
     await httpRequest("PUT", "/nodes/a", { labels: ["L"], properties: { n: 1 } });
     await httpRequest("PUT", "/edges/e", { from: "a", to: "a", type: "T", properties: null });
     for (const path of ["/nodes/a", "/edges/e"]) {
@@ -487,7 +487,7 @@ describe("ordinary clients and proxies", () => {
     );
   });
 
-  it("HT-27 any JSON document round-trips", async () => {
+  it("any JSON document round-trips", async () => {
     const documents = [
       { $schema: "x", $defs: { a: { $ref: "#/$defs/b" } }, $date: 1 },
       { $date: "2026-01-01" },
@@ -520,7 +520,7 @@ describe("ordinary clients and proxies", () => {
     });
   });
 
-  it("HT-28 non-JSON values are returned in readable or exact form, and keep their types", async () => {
+  it("non-JSON values are returned in readable or exact form, and keep their types", async () => {
     const typed = {
       born: { $date: "1815-12-10" },
       score: { $float: 1 },
@@ -573,7 +573,7 @@ describe("ordinary clients and proxies", () => {
     expect((await httpRequest("GET", "/nodes/a?types=all")).body.field).toBe("types");
   });
 
-  it("HT-26 caches must revalidate responses", async () => {
+  it("caches must revalidate responses", async () => {
     await httpRequest("PUT", "/nodes/a", {});
     for (const path of ["/nodes/a", "/nodes/none", "/nodes", "/counts"]) {
       expect((await httpRequest("GET", path)).headers.get("cache-control")).toBe("no-cache");
@@ -601,7 +601,7 @@ describe("keys and positions", () => {
     expect((await write('"k"')).body).toMatchObject({ receipt: { replayed: true } });
   });
 
-  it("HT-9, SV-5 changes resume from a bookmark; a position beyond the end of the log is refused", async () => {
+  it("SV-5 changes resume from a bookmark; a position beyond the end of the log is refused", async () => {
     for (const id of ["a", "b"]) await httpRequest("PUT", `/nodes/${id}`, {});
     const bookmark = (await httpRequest("GET", "/nodes/a")).headers.get("nornic-bookmark");
     await httpRequest("PUT", "/nodes/c", {});
@@ -618,7 +618,7 @@ describe("keys and positions", () => {
 });
 
 describe("streams", () => {
-  it("HT-9 streams changes once and in order in both formats, and resumes (FC-157)", async () => {
+  it("streams changes once and in order in both formats, and resumes (FC-157)", async () => {
     for (const id of ["a", "b", "c"]) await httpRequest("PUT", `/nodes/${id}`, {});
     const lines = (await httpRequest("GET", "/changes?after=1&follow=false")).body.text as string;
     const indexes = lines
@@ -632,7 +632,7 @@ describe("streams", () => {
     expect(events).toMatch(/^id: 3\nevent: change\ndata: \{.*\}\n\n$/);
   });
 
-  it("HT-9 a waiting stream receives new changes, and ends at shutdown", async () => {
+  it("a waiting stream receives new changes, and ends at shutdown", async () => {
     const response = await fetch(`${base}/changes`);
     const reader = response.body!.getReader();
     await httpRequest("PUT", "/nodes/a", {});
@@ -643,7 +643,7 @@ describe("streams", () => {
     await closed;
   });
 
-  it("HT-10 /events sends the state, then each event; other origins are refused", async () => {
+  it("/events sends the state, then each event; other origins are refused", async () => {
     const client = new WebSocket(`ws://127.0.0.1:${port}/events`);
     const [hello] = (await once(client, "message")) as [Buffer];
     expect(JSON.parse(hello.toString())).toMatchObject({ kind: "state_now" });
@@ -668,7 +668,7 @@ describe("streams", () => {
 });
 
 describe("health and operations", () => {
-  it("HT-11 health, probes and balancer routes follow the node's state", async () => {
+  it("health, probes and balancer routes follow the node's state", async () => {
     const statuses = async (...paths: string[]) =>
       Promise.all(paths.map(async (path) => (await httpRequest("GET", path)).status));
     const all = ["/health", "/livez", "/readyz", "/startupz", "/primary", "/leader", "/read-only"];
@@ -692,7 +692,7 @@ describe("health and operations", () => {
     expect(await statuses("/replica", "/read-only", "/readyz/leader")).toEqual([503, 200, 503]);
   });
 
-  it("HT-12 lists members with their log positions, and null where unknown", async () => {
+  it("lists members with their log positions, and null where unknown", async () => {
     const follower = { healthy: true, state: "replicate", lastContactMs: 5 };
     const peers = [
       { ...follower, id: "n2", address: "h:2", role: "follower", lag: 0 },
@@ -724,7 +724,7 @@ describe("health and operations", () => {
     });
   });
 
-  it("HT-12 serves admin reads; a command that the mode lacks returns CONFLICT", async () => {
+  it("serves admin reads; a command that the mode lacks returns CONFLICT", async () => {
     await httpRequest("PUT", "/nodes/a", {});
     for (const path of [
       "/cluster/status",
@@ -759,7 +759,7 @@ describe("health and operations", () => {
     expect((await snapshot.arrayBuffer()).byteLength).toBeGreaterThan(0);
   });
 
-  it("HT-13 the API describes itself as OpenAPI 3.1, every route with its parameters", async () => {
+  it("the API describes itself as OpenAPI 3.1, every route with its parameters", async () => {
     const { body } = await httpRequest("GET", "/openapi.json");
     expect(body.openapi).toBe("3.1.0");
     const paths = body.paths as Record<string, Record<string, { parameters?: { name: string }[] }>>;

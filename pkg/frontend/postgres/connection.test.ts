@@ -31,7 +31,7 @@ async function connectAuthenticated(limits: Partial<PostgresLimits> = {}) {
 const three = "select n from generate_series(1, 3) n";
 
 describe("startup and framing", () => {
-  it("PW-2 accepts input one byte at a time", async () => {
+  it("accepts input one byte at a time", async () => {
     const { stream, letters } = openBareConnection(fixture);
     for (const byte of Buffer.concat([STARTUP, requests.query("select 1")]))
       stream.push(Buffer.of(byte));
@@ -39,7 +39,7 @@ describe("startup and framing", () => {
     expect(letters()).toMatch(/K ZI T D C ZI$/);
   });
 
-  it("PW-11 a message above the limit ends the connection with an error", async () => {
+  it("a message above the limit ends the connection with an error", async () => {
     const { exchange, connection } = await connectAuthenticated({ messageBytesMax: 100 });
     expect(await exchange(requests.query("select 1"))).toBe("T D C ZI");
     expect(await exchange(requests.query(`select '${"x".repeat(100)}'`))).toBe("E08P01");
@@ -52,7 +52,7 @@ describe("startup and framing", () => {
     expect(readFirstPacket(Buffer.concat([question, STARTUP]))).toEqual({ kind: "invalid" });
   });
 
-  it("PW-12 negotiates the protocol version with a newer client", async () => {
+  it("negotiates the protocol version with a newer client", async () => {
     const { stream, letters } = openBareConnection(fixture);
     stream.push(messageOf("", 196_610, "user", "ann", "_pq_.new", "1", ""));
     await settle();
@@ -74,7 +74,7 @@ describe("statements", () => {
     expect(await exchange(requests.sync(), requests.query("select 1"))).toBe("ZI T D C ZI");
   });
 
-  it("PW-4 an aborted transaction accepts only its end or a rollback to an earlier savepoint", async () => {
+  it("an aborted transaction accepts only its end or a rollback to an earlier savepoint", async () => {
     const { exchange } = await connectAuthenticated();
     expect(await exchange(requests.query("begin; savepoint a"))).toBe("C C ZT");
     expect(await exchange(requests.query("select nosuch"))).toBe("E42703 ZE");
@@ -84,7 +84,7 @@ describe("statements", () => {
     expect(await exchange(requests.query("commit"))).toBe("C ZI");
   });
 
-  it("PW-9 a portal returns the requested number of rows, until its transaction ends", async () => {
+  it("a portal returns the requested number of rows, until its transaction ends", async () => {
     const { exchange } = await connectAuthenticated();
     const begun = [
       requests.parse(three),
@@ -109,7 +109,7 @@ describe("statements", () => {
     ).toBe("D D C ZT C ZI");
   });
 
-  it("PW-9 a cursor returns the requested number of rows", async () => {
+  it("a cursor returns the requested number of rows", async () => {
     const { exchange } = await connectAuthenticated();
     expect(await exchange(requests.query(`declare c cursor for ${three}`))).toBe("E25P01 ZI");
     expect(await exchange(requests.query(`begin; declare c cursor for ${three}`))).toBe("C C ZT");
@@ -138,7 +138,7 @@ describe("statements", () => {
     expect(await exchange(requests.query("rollback; select 1"))).toBe("C T D C ZI");
   });
 
-  it("PW-16 COPY sends rows as lines", async () => {
+  it("COPY sends rows as lines", async () => {
     const { stream, received } = await connectAuthenticated();
     const values = "values (1, 'a,b'), (2, null), (3, 'x\ty')";
     stream.push(requests.query(`copy (${values}) to stdout with (format csv, header)`));
@@ -148,7 +148,7 @@ describe("statements", () => {
     expect(lines.join("")).toBe('column1,column2\n1,"a,b"\n2,\n3,x\ty\n1\ta,b\n2\t\\N\n3\tx\\ty\n');
   });
 
-  it("PW-13 refuses an unsupported setting, and a rollback undoes SET", async () => {
+  it("refuses an unsupported setting, and a rollback undoes SET", async () => {
     const { exchange, received, stream } = await connectAuthenticated();
     expect(await exchange(requests.query("set timezone = 'Europe/Berlin'"))).toBe("E0A000 ZI");
     expect(await exchange(requests.query("set nosuch = 1"))).toBe("E42704 ZI");
@@ -162,7 +162,7 @@ describe("statements", () => {
 });
 
 describe("slow and disconnected clients", () => {
-  it("PW-15 disconnects a client that stops reading", async () => {
+  it("disconnects a client that stops reading", async () => {
     const { connection, clock, stopReading, stream } = await connectAuthenticated({
       sendBytes: 1_000,
     });
@@ -177,7 +177,7 @@ describe("slow and disconnected clients", () => {
     expect(connection.isClosed).toBe(true);
   });
 
-  it("PW-15 stops reading while the input buffer is full", async () => {
+  it("stops reading while the input buffer is full", async () => {
     const { stream, stopReading } = await connectAuthenticated({
       sendBytes: 1_000,
       waitingBytesMax: 2_000,
@@ -190,7 +190,7 @@ describe("slow and disconnected clients", () => {
     expect(stream.isPaused()).toBe(true);
   });
 
-  it("PW-17 a disconnect cancels the statement and releases its snapshot", async () => {
+  it("a disconnect cancels the statement and releases its snapshot", async () => {
     const { connection, stopReading, stream } = await connectAuthenticated({ sendBytes: 1_000 });
     stopReading();
     stream.push(requests.query("select repeat('x', 1000) from generate_series(1, 1000) n"));
@@ -202,7 +202,7 @@ describe("slow and disconnected clients", () => {
     expect(fixture.host.next(cursor, 1)).toMatchObject({ failed: { code: "34000" } });
   });
 
-  it("PW-14 an idle client receives an error at shutdown", async () => {
+  it("an idle client receives an error at shutdown", async () => {
     const { connection, letters } = await connectAuthenticated();
     expect(connection.isIdle).toBe(true);
     connection.stop();

@@ -49,7 +49,7 @@ describe("a transaction", () => {
     expect(state()).toBe("2|20");
   });
 
-  it("PW-21 rolls back to a savepoint, including table definitions", async () => {
+  it("rolls back to a savepoint, including table definitions", async () => {
     const { exchange } = await connectAuthenticated();
     await exchange("begin; update acc set n = 11 where id = 1; savepoint a");
     expect(await exchange("create table more (a int); insert into more values (1)")).toBe("C C ZT");
@@ -202,7 +202,7 @@ describe("COPY … FROM STDIN", () => {
   });
 });
 
-it("PW-20 a follower refuses writes unless the session enables forwarding", async () => {
+it("a follower refuses writes unless the session enables forwarding", async () => {
   const { exchange } = await connectAuthenticated({ isLeader: false });
   expect(await exchange("delete from acc", "show transaction_read_only")).toBe(
     "E25006 ZI T D C ZI",
@@ -221,7 +221,7 @@ it("SQ-16 multi-region mode refuses CREATE TABLE and gives the reason", async ()
   expect(`${received[0]?.content}`).toContain("not supported with several regions");
 });
 
-it("PW-20 enforces a read-only transaction", async () => {
+it("enforces a read-only transaction", async () => {
   const { exchange } = await connectAuthenticated();
   expect(await exchange("begin read only", "delete from acc", "rollback")).toBe(
     "C ZT E25006 ZE C ZI",

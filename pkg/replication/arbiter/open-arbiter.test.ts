@@ -13,7 +13,7 @@ const deps: ArbiterDeps = {
 const settings = { clusterId: "c", addresses: [], leaseTtlMs: 3_000 } as const;
 
 describe("openArbiter", () => {
-  it("AR-40 the peer arbiter fails every call and holds no resources", async () => {
+  it("the peer arbiter fails every call and holds no resources", async () => {
     const peer = openArbiter({ ...settings, kind: "peer" }, deps);
     const claim = { holder: A, epoch: toTerm(1) };
     for (const call of [

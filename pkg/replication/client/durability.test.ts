@@ -3,7 +3,7 @@ import { DURABILITIES, MODES } from "../replicator.js";
 import { durabilityRefusal } from "./durability.js";
 
 describe("requested durability", () => {
-  it("CL-6 is rejected with INVALID if the mode cannot provide it", () => {
+  it("is rejected with INVALID if the mode cannot provide it", () => {
     const given = MODES.map((mode) => [
       mode,
       DURABILITIES.filter((durability) => durabilityRefusal(mode, durability) === undefined),
@@ -23,7 +23,7 @@ describe("requested durability", () => {
     });
   });
 
-  it("CL-6 is rejected if it is not a known level", () => {
+  it("is rejected if it is not a known level", () => {
     expect(durabilityRefusal("raft", "everywhere" as never)).toMatchObject({ code: "INVALID" });
   });
 });

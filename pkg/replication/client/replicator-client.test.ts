@@ -55,7 +55,7 @@ describe("replicator client in a cluster", () => {
     expect(open.requests()[0]?.maxLagEntries).toBeNull();
   });
 
-  it("CL-7 requests wait for a starting node, up to their timeout", async () => {
+  it("requests wait for a starting node, up to their timeout", async () => {
     const time = new VirtualTime();
     const clock = time.clock();
     let deliver: (message: FromNode) => void = () => {};
@@ -120,7 +120,7 @@ describe("replicator client in a cluster", () => {
     };
   }
 
-  it("CL-9 flushes the batch before a read and before a stop", async () => {
+  it("flushes the batch before a read and before a stop", async () => {
     const requests = await busy();
     void requests.client.read("LEADER").catch(() => {});
     expect(requests.sent.slice(2)).toMatchObject([

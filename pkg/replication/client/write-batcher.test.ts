@@ -31,13 +31,13 @@ function open(limits = TWO_IN_FLIGHT) {
 }
 
 describe("WriteBatcher", () => {
-  it("CL-1 sends the writes of one event loop turn in one message", async () => {
+  it("sends the writes of one event loop turn in one message", async () => {
     const { sent, write } = open();
     await write(3);
     expect(sent).toEqual([[1, 2, 3]]);
   });
 
-  it("CL-9 batches writes while two messages are in flight, until the next response", async () => {
+  it("batches writes while two messages are in flight, until the next response", async () => {
     const { time, sent, writes, write } = open();
     await write();
     await write();
@@ -50,7 +50,7 @@ describe("WriteBatcher", () => {
     expect(time.pending()).toBe(0);
   });
 
-  it("CL-9 adds writes triggered by a response to the waiting batch", async () => {
+  it("adds writes triggered by a response to the waiting batch", async () => {
     const { sent, writes, write } = open();
     await write();
     await write();
@@ -60,7 +60,7 @@ describe("WriteBatcher", () => {
     expect(sent).toEqual([[1], [2], [3, 4, 5]]);
   });
 
-  it("CL-9 never delays a sequential client", async () => {
+  it("never delays a sequential client", async () => {
     const { time, sent, writes, write } = open();
     for (let round = 1; round <= 10; round += 1) {
       await write();
@@ -70,7 +70,7 @@ describe("WriteBatcher", () => {
     expect(time.monotonicMs()).toBe(0);
   });
 
-  it("CL-9 without a response, sends a batch 5 ms after its first write", async () => {
+  it("without a response, sends a batch 5 ms after its first write", async () => {
     const { time, sent, write } = open();
     await write();
     await write();
@@ -88,7 +88,7 @@ describe("WriteBatcher", () => {
     expect(sent.at(-1)).toEqual([5]);
   });
 
-  it("CL-9 sends a batch immediately at the count or byte limit", async () => {
+  it("sends a batch immediately at the count or byte limit", async () => {
     const { sent, write } = open({ ...TWO_IN_FLIGHT, gatheredWritesMax: 4 });
     await write();
     await write();
@@ -105,7 +105,7 @@ describe("WriteBatcher", () => {
     expect(large.sent.at(-1)).toEqual([3, 4]);
   });
 
-  it("CL-9 flush and discard cancel the timer", async () => {
+  it("flush and discard cancel the timer", async () => {
     const { time, sent, writes, write } = open();
     await write();
     await write();

@@ -72,7 +72,7 @@ async function start() {
 }
 
 describe("a full log", () => {
-  test("DR-5 refuses entries without failing when the commit index cannot be saved either (FC-036)", async () => {
+  test("refuses entries without failing when the commit index cannot be saved either (FC-036)", async () => {
     const { disk, log, seen, persist } = await start();
     persist(1, 0);
     await settle();
@@ -87,7 +87,7 @@ describe("a full log", () => {
     expect(log.hardState).toEqual(hard(1, 0));
   });
 
-  test("DR-5 fails the node when a new term cannot be saved", async () => {
+  test("fails the node when a new term cannot be saved", async () => {
     const { disk, log, seen, persist } = await start();
     persist(1, 0);
     await settle();

@@ -16,7 +16,7 @@ function make() {
   return { delay: new SendLatency({ metrics: { ...noMetrics, histogram }, clock }), seen, elapse };
 }
 
-test("HB-50 measures a batch once, from the append of its oldest entry", () => {
+test("measures a batch once, from the append of its oldest entry", () => {
   const { delay, seen, elapse } = make();
   delay.appended(at(3));
   elapse(2_000);
@@ -28,7 +28,7 @@ test("HB-50 measures a batch once, from the append of its oldest entry", () => {
   expect(seen).toEqual([5, 4]);
 });
 
-test("HB-50 measures only the send time of entries sent in the step that appended them", () => {
+test("measures only the send time of entries sent in the step that appended them", () => {
   const { delay, seen, elapse } = make();
   delay.sending(2, () => elapse(1_000));
   delay.appended(at(2));
@@ -36,7 +36,7 @@ test("HB-50 measures only the send time of entries sent in the step that appende
   expect(seen).toEqual([1]);
 });
 
-test("HB-50 does not measure entries appended while there was no standby", () => {
+test("does not measure entries appended while there was no standby", () => {
   const { delay, seen, elapse } = make();
   delay.appended(at(5));
   delay.skip(at(7));

@@ -71,7 +71,7 @@ test("MR-44 a redirect is followed even to an unconfigured address", async () =>
   expect(links.addressOf(US)).toBe("b:1");
 });
 
-test("MR-51 a probe retries for the region's leader until its timeout", async () => {
+test("a probe retries for the region's leader until its timeout", async () => {
   const asked: string[] = [];
   const { links, time } = open(async (address) => {
     asked.push(address);

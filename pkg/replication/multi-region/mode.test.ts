@@ -164,7 +164,7 @@ test("MR-50 a promotion is part of every region's state, and late writes of anot
   expect(await eu?.order("promote region")).toMatchObject({ epoch: 2, was: "us" });
 });
 
-test("MR-51 a given-up region receives nothing until it is readmitted", async () => {
+test("a given-up region receives nothing until it is readmitted", async () => {
   const world = await started([EU, US], 1);
   const [eu, us] = world.nodes;
   await eu?.write([put("a")]);
@@ -181,7 +181,7 @@ test("MR-51 a given-up region receives nothing until it is readmitted", async ()
   expect(await eu?.has("c")).toBe(false);
 });
 
-test("MR-51 a region that was given up and comes back is readmitted, and lacks nothing", async () => {
+test("a region that was given up and comes back is readmitted, and lacks nothing", async () => {
   const world = await started([EU, US], 1);
   const [eu, us] = world.nodes;
   await eu?.write([put("a")]);
@@ -201,7 +201,7 @@ test("MR-51 a region that was given up and comes back is readmitted, and lacks n
   await world.everywhere("c");
 });
 
-test("MR-43 MR-51 a restored snapshot refuses writes until adopted, then catches up (FC-120)", async () => {
+test("MR-43 a restored snapshot refuses writes until adopted, then catches up (FC-120)", async () => {
   lab = new RegionsLab([EU, US], 1);
   const world = lab;
   const [eu, us] = world.nodes;
@@ -222,7 +222,7 @@ test("MR-43 MR-51 a restored snapshot refuses writes until adopted, then catches
   await eu?.awaitRegionHealth(US, { state: "streaming", lagEntries: 0 });
 });
 
-test("MR-52 the leader measures the lag and clock drift of other regions", async () => {
+test("the leader measures the lag and clock drift of other regions", async () => {
   const metrics = prometheusMetrics();
   const world = await started([EU, US], 1, { us: { skewMs: 3_600_000 } }, metrics);
   const [eu, us] = world.nodes;
@@ -251,7 +251,7 @@ test("MR-46 clock drift is logged once while it persists", async () => {
   expect(eu?.countLogged("region_clock_back")).toBe(0);
 });
 
-test("MR-51 region admin commands check their preconditions", async () => {
+test("region admin commands check their preconditions", async () => {
   const world = await started([EU, US, AP], 1);
   const [eu] = world.nodes;
   await eu?.write([put("a")]);
@@ -299,7 +299,7 @@ test("MR-53 a member in another mode is named", async () => {
   expect(await checkMemberModes(raft)).toBeUndefined();
 });
 
-test("MR-52 a stopped region is not reported as streaming, even when idle", async () => {
+test("a stopped region is not reported as streaming, even when idle", async () => {
   const world = await started([EU, US], 1);
   const [eu, us] = world.nodes;
   await eu?.write([put("a")]);

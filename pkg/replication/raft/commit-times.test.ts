@@ -5,7 +5,7 @@ import { CommitTimes } from "./commit-times.js";
 const at = (index: number) => index as LogIndex;
 
 describe("CommitTimes", () => {
-  it("RB-10 reports the age of the first commit after an index", () => {
+  it("reports the age of the first commit after an index", () => {
     const times = new CommitTimes();
     expect(times.behindMs(at(0), 50)).toBe(0);
     times.record(at(10), 100);
@@ -17,7 +17,7 @@ describe("CommitTimes", () => {
     expect(times.behindMs(at(9), 1_000)).toBe(900);
   });
 
-  it("RB-10 covers an hour of commits in bounded memory, recent ones precisely", () => {
+  it("covers an hour of commits in bounded memory, recent ones precisely", () => {
     const times = new CommitTimes();
     const last = 3_600 * 50;
     for (let index = 1; index <= last; index += 1) times.record(at(index), index * 20);

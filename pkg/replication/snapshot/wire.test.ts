@@ -93,7 +93,7 @@ const replyOf = (payload: Payload) =>
   replyFromPeer({ type: MessageType.installSnapshotResponse, payload });
 
 describe("snapshot transfer messages", () => {
-  it("SX-16 round-trip through the wire format", () => {
+  it("round-trip through the wire format", () => {
     fc.assert(
       fc.property(request, (value) => {
         expect(plain(requestFromPeer(cross(requestToPeer(value))))).toEqual(plain(value));
@@ -108,7 +108,7 @@ describe("snapshot transfer messages", () => {
     );
   });
 
-  it("SX-16 are refused with the name of any missing or invalid field (FC-138)", () => {
+  it("are refused with the name of any missing or invalid field (FC-138)", () => {
     const wrongs = [undefined, {}, [], "", "x\n", -1, 1.5, 2 ** 53, new Uint8Array(0)];
     const check = (payload: PeerPayload, read: (payload: Payload) => unknown) => {
       for (const name of Object.keys(payload as Payload)) {
@@ -131,7 +131,7 @@ describe("snapshot transfer messages", () => {
     }
   });
 
-  it("SX-16 are refused if the type, position, length or checksum is invalid", () => {
+  it("are refused if the type, position, length or checksum is invalid", () => {
     const [offer] = fc.sample(request, { seed: 1, numRuns: 40 }).filter(isOffer);
     const good = requestToPeer(offer as SnapshotRequest).payload as Payload;
     const field = (more: Payload) => refusedField(() => requestOf({ ...good, ...more }));

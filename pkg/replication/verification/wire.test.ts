@@ -77,8 +77,8 @@ const answer = fc.oneof(
   ),
 );
 
-describe("VF-12 verification messages", () => {
-  test("VF-12 queries round-trip", () => {
+describe("verification messages", () => {
+  test("queries round-trip", () => {
     fc.assert(
       fc.property(fc.nat().map(toLogIndex), query, (index, asked) => {
         const message = cross(requestToPeer({ index, query: asked }));
@@ -89,7 +89,7 @@ describe("VF-12 verification messages", () => {
     );
   });
 
-  test("VF-12 responses round-trip", () => {
+  test("responses round-trip", () => {
     fc.assert(
       fc.property(answer, fc.boolean(), ([kind, result], quarantined) => {
         const reply = {
@@ -131,7 +131,7 @@ describe("VF-12 verification messages", () => {
       { kind: "digest", sample: { kind: "sample", shards: [], keysMax: 1 } },
       "verify.query.sample.seed",
     ],
-  ])("VF-12 a query with %s is refused with the field's name", (_what, asked, field) => {
+  ])("a query with %s is refused with the field's name", (_what, asked, field) => {
     expect(ask(asked)).toBe(field);
   });
 
@@ -149,11 +149,11 @@ describe("VF-12 verification messages", () => {
     ["progress", "well", "verifyResponse.result"],
     ["commands", [5], "verifyResponse.result"],
     ["keys", [{ key: "n:a", hash: -1, version: 1 }], "verifyResponse.result.hash"],
-  ])("VF-12 an invalid response to %s is refused", (kind, result, field) => {
+  ])("an invalid response to %s is refused", (kind, result, field) => {
     expect(responseError(kind, result)).toBe(field);
   });
 
-  test("VF-12 markers round-trip, and an unknown marker is ignored", () => {
+  test("markers round-trip, and an unknown marker is ignored", () => {
     const node = "n1" as NodeId;
     const markers: Marker[] = [
       { id: "m", action: "compare" },

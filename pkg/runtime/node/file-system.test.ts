@@ -22,7 +22,7 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true }));
 
 describe("nodeFileSystem", () => {
-  test("RT-4 positional writes are visible through other handles", async () => {
+  test("positional writes are visible through other handles", async () => {
     const path = join(folder, "a/b/log");
     await fs.makeDirectory(join(folder, "a/b"));
     await fs.makeDirectory(join(folder, "a/b"));
@@ -47,7 +47,7 @@ describe("nodeFileSystem", () => {
     file.close();
   });
 
-  test("RT-4 close lets an in-flight sync finish, and later calls fail", async () => {
+  test("close lets an in-flight sync finish, and later calls fail", async () => {
     const file = fs.open(join(folder, "log"), "create");
     file.write(new Uint8Array(4096), 0);
     const syncing = file.sync();
@@ -61,7 +61,7 @@ describe("nodeFileSystem", () => {
 });
 
 describe("makeDirectory", () => {
-  test("RT-45 names the file or link that blocks the path", async () => {
+  test("names the file or link that blocks the path", async () => {
     symlinkSync("/nowhere/volume", join(folder, "link"));
     writeFileSync(join(folder, "file"), "");
     const make = (path: string) => fs.makeDirectory(join(folder, path));
@@ -71,7 +71,7 @@ describe("makeDirectory", () => {
     await expect(fs.makeDirectory("/proc/data/a")).rejects.toThrow("mkdir '/proc/data'");
   });
 
-  test("RT-45 tolerates a file system without directory fsync", async () => {
+  test("tolerates a file system without directory fsync", async () => {
     await fs.syncDirectory("/proc");
   });
 });

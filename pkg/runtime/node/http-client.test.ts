@@ -24,7 +24,7 @@ async function serve(result: RequestListener): Promise<HttpRequest> {
 }
 
 describe("send", () => {
-  it("RT-40 returns status and body, and reuses connections", async () => {
+  it("returns status and body, and reuses connections", async () => {
     const sockets = new Set<unknown>();
     const request = await serve(async (incoming, response) => {
       sockets.add(incoming.socket);
@@ -39,7 +39,7 @@ describe("send", () => {
     expect(sockets.size).toBe(1);
   });
 
-  it("RT-40 fails on a timeout, a broken connection and an abort", async () => {
+  it("fails on a timeout, a broken connection and an abort", async () => {
     const silent = await serve((_incoming, response) => response.write("half"));
     await expect(client.send({ ...silent, timeoutMs: 20 })).rejects.toThrow();
     const stop = new AbortController();
@@ -55,7 +55,7 @@ describe("send", () => {
     await expect(client.send(refused)).rejects.toMatchObject({ code: "ECONNREFUSED" });
   });
 
-  it("RT-40 fails on a response over the size limit", async () => {
+  it("fails on a response over the size limit", async () => {
     const request = await serve((_incoming, response) => response.end("x".repeat(1_001)));
     await expect(client.send(request)).rejects.toThrow(/longer than 1000 bytes/);
     expect((await client.send({ ...request, responseBytesMax: 1_001 })).text).toHaveLength(1_001);
@@ -63,7 +63,7 @@ describe("send", () => {
 });
 
 describe("follow", () => {
-  it("RT-41 delivers lines across chunk boundaries until the server ends the response", async () => {
+  it("delivers lines across chunk boundaries until the server ends the response", async () => {
     const request = await serve(async (_incoming, response) => {
       for (const piece of ["on", "e\ntw", "o\n", "thr\u00e9", "e"]) {
         await new Promise<void>((resolve) => response.write(piece, () => resolve()));
@@ -75,7 +75,7 @@ describe("follow", () => {
     expect(lines).toEqual(["one", "two", "thrée"]);
   });
 
-  it("RT-41 fails on a broken stream, an error status, an overlong line and an abort", async () => {
+  it("fails on a broken stream, an error status, an overlong line and an abort", async () => {
     const refused = await serve((_incoming, response) => response.writeHead(503).end("no"));
     await expect(client.follow(refused, () => {})).rejects.toThrow("HTTP 503");
     const cut = await serve((_incoming, response) => {

@@ -52,7 +52,7 @@ function collect(stream: Stream) {
 }
 
 describe("nodeNetwork", () => {
-  test("RT-8 bytes written before the other side starts arrive in order, then a clean close", async () => {
+  test("bytes written before the other side starts arrive in order, then a clean close", async () => {
     const { listener, accepted } = await listen();
     const client = await open(listener);
     client.write(Buffer.from("one "));
@@ -72,7 +72,7 @@ describe("nodeNetwork", () => {
     expect(client.write(Buffer.from("late"))).toBe(false);
   });
 
-  test("RT-9 a reset before or after start calls onClose once and does not crash the process (FC-182)", async () => {
+  test("a reset before or after start calls onClose once and does not crash the process (FC-182)", async () => {
     const { listener, accepted } = await listen();
     const raw = connect(listener.address.port, listener.address.host);
     const server = await accepted;
@@ -83,7 +83,7 @@ describe("nodeNetwork", () => {
     expect((error as { code?: string } | undefined)?.code).toBe("ECONNRESET");
   });
 
-  test("RT-10 with a slow reader write returns false, pendingBytes grows and onDrain follows (FC-136)", async () => {
+  test("with a slow reader write returns false, pendingBytes grows and onDrain follows (FC-136)", async () => {
     const { listener, accepted } = await listen();
     const client = await open(listener);
     const drained = deferred();
@@ -99,7 +99,7 @@ describe("nodeNetwork", () => {
     expect(client.pendingBytes).toBe(0);
   });
 
-  test("RT-11 reports a refused connection and a port in use with their codes (FC-163)", async () => {
+  test("reports a refused connection and a port in use with their codes (FC-163)", async () => {
     const { listener } = await listen();
     await expect(
       network.listen(listener.address, { handshakeTimeoutMs: 1000 }, () => {}),
@@ -147,7 +147,7 @@ describe("a lost SYN", () => {
 
   const sockets = () => process.getActiveResourcesInfo().filter((name) => /^TCP/.test(name)).length;
 
-  test("RT-42 starts parallel attempts and uses the first that connects", async () => {
+  test("starts parallel attempts and uses the first that connects", async () => {
     const { address, hear } = await stalledServer();
     const before = sockets();
     const dialled = network.connect(address, { timeoutMs: 30_000 });
@@ -159,7 +159,7 @@ describe("a lost SYN", () => {
     await expect.poll(sockets, waiting).toBeLessThanOrEqual(before);
   });
 
-  test("RT-14 RT-42 times out and leaves no socket behind", async () => {
+  test("times out and leaves no socket behind", async () => {
     const { address } = await stalledServer();
     const before = sockets();
     const dialled = network.connect(address, { timeoutMs: 700 });
@@ -168,7 +168,7 @@ describe("a lost SYN", () => {
     await expect.poll(sockets, waiting).toBeLessThanOrEqual(before);
   });
 
-  test("RT-42 starts no new attempt during a DNS lookup", async () => {
+  test("starts no new attempt during a DNS lookup", async () => {
     const lookUp = vi.spyOn(dns, "lookup").mockImplementation((() => {}) as never);
     ended.push(() => lookUp.mockRestore());
     const named = { host: "far.example", port: 7688 };
@@ -207,7 +207,7 @@ describe("TLS", () => {
     foreign = await make("stranger");
   });
 
-  test("RT-12 both sides verify and see each other's names (FC-170)", async () => {
+  test("both sides verify and see each other's names (FC-170)", async () => {
     const { listener, accepted } = await listen(own);
     const client = await open(listener, own);
     expect(client.peerNames).toEqual(["node-1", "node-1.test"]);
@@ -225,7 +225,7 @@ describe("TLS", () => {
     expect((await received).text).toBe("secret");
   });
 
-  test("RT-13 either side rejects a certificate from another CA (FC-168)", async () => {
+  test("either side rejects a certificate from another CA (FC-168)", async () => {
     const { listener, refused } = await listen(own);
     await expect(open(listener, foreign)).rejects.toThrow("cannot connect");
     const intruder = await open(listener, { ...foreign, authority: own.authority });
@@ -233,7 +233,7 @@ describe("TLS", () => {
     expect(await refused).not.toBe("");
   });
 
-  test("RT-13 a server whose certificate lacks the expected name is refused (FC-170)", async () => {
+  test("a server whose certificate lacks the expected name is refused (FC-170)", async () => {
     const { listener } = await listen(own);
     await expect(open(listener, { ...own, serverName: "node-2.test" })).rejects.toMatchObject({
       code: "ERR_TLS_CERT_ALTNAME_INVALID",
@@ -241,7 +241,7 @@ describe("TLS", () => {
     expect((await open(listener, { ...own, serverName: "node-1.test" })).peerNames).toHaveLength(2);
   });
 
-  test("RT-14 a stalled handshake times out on both sides (FC-139)", async () => {
+  test("a stalled handshake times out on both sides (FC-139)", async () => {
     const { listener, refused } = await listen(own, 50);
     const mute = connect(listener.address.port, listener.address.host);
     mute.on("error", () => {});
@@ -253,7 +253,7 @@ describe("TLS", () => {
     ).rejects.toMatchObject({ code: "ETIMEDOUT" });
   });
 
-  test("RT-12 a quoted subject alternative name cannot inject another name", () => {
+  test("a quoted subject alternative name cannot inject another name", () => {
     expect(alternativeNames('DNS:a, IP Address:1.2.3.4, URI:x://y/z, DNS:"b, DNS:evil"')).toEqual([
       "a",
       "x://y/z",

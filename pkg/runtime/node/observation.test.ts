@@ -10,7 +10,7 @@ function capture(format?: (line: string) => string) {
 }
 
 describe("pinoLogger", () => {
-  test("RT-15 a line is ts, level, event, msg, then fields", () => {
+  test("a line is ts, level, event, msg, then fields", () => {
     const { lines, logger } = capture();
     logger.child({ mode: "raft" }).log("warn", "wal_tail_cut", "The tail was cut", { index: 7 });
     const line = JSON.parse(lines[0] ?? "");
@@ -19,7 +19,7 @@ describe("pinoLogger", () => {
     expect(Number.isNaN(Date.parse(line.ts))).toBe(false);
   });
 
-  test("RT-15 the level changes at run time, for children too", () => {
+  test("the level changes at run time, for children too", () => {
     const { lines, logger, setLevel } = capture();
     const child = logger.child({});
     child.log("debug", "a", "a");
@@ -37,7 +37,7 @@ describe("pinoLogger", () => {
     expect(JSON.parse(lines[0] ?? "")).toMatchObject({ auth_token: "[redacted]", ts_: 1 });
   });
 
-  test("RT-15 the pretty format includes the message and the fields", async () => {
+  test("the pretty format includes the message and the fields", async () => {
     const { lines, logger } = capture(await prettyFormat({ colors: false }));
     logger.log("error", "e", "Disk is full", { index: 7 });
     expect(lines.join("")).toMatch(/ERROR.*Disk is full[\s\S]*index: 7/);
@@ -45,7 +45,7 @@ describe("pinoLogger", () => {
 });
 
 describe("prometheusMetrics", () => {
-  test("RT-17 a name maps to one metric per registry, and reusing it for another kind fails", async () => {
+  test("a name maps to one metric per registry, and reusing it for another kind fails", async () => {
     const [one, two] = [prometheusMetrics(), prometheusMetrics()];
     one.counter("c_total", "help").add(2);
     one.counter("c_total", "help").add(3);
@@ -55,7 +55,7 @@ describe("prometheusMetrics", () => {
     expect(() => one.gauge("c_total", "help")).toThrow("c_total");
   });
 
-  test("RT-18 merging threads sums counters and histograms, and keeps a gauge set by one thread", async () => {
+  test("merging threads sums counters and histograms, and keeps a gauge set by one thread", async () => {
     const [one, two] = [prometheusMetrics(), prometheusMetrics()];
     for (const metrics of [one, two]) {
       metrics.counter("c_total", "help", ["kind"]).add(2, { kind: "a" });
@@ -72,7 +72,7 @@ describe("prometheusMetrics", () => {
 });
 
 describe("eventLoopDelay", () => {
-  test("RT-19 measures a blocked loop, and reset clears it", async () => {
+  test("measures a blocked loop, and reset clears it", async () => {
     const delay = eventLoopDelay({ resolutionMs: 1 });
     const turn = () => new Promise<void>((resolve) => void setTimeout(resolve, 5));
     await turn();

@@ -13,7 +13,7 @@ describe("systemTimers", () => {
     await new Promise<void>((resolve) => void systemTimers.soon(resolve));
   });
 
-  test("RT-2 a delay above 2^31-1 ms is chained, not truncated to 1 ms (FC-184)", () => {
+  test("a delay above 2^31-1 ms is chained, not truncated to 1 ms (FC-184)", () => {
     vi.useFakeTimers();
     try {
       let fired = 0;
@@ -33,7 +33,7 @@ describe("systemTimers", () => {
 });
 
 describe("systemRandom", () => {
-  test("RT-3 below stays in its bound and reaches every value", () => {
+  test("below stays in its bound and reaches every value", () => {
     const seen = new Set<number>();
     for (let i = 0; i < 2000; i += 1) seen.add(systemRandom.below(7));
     expect([...seen].sort()).toEqual([0, 1, 2, 3, 4, 5, 6]);

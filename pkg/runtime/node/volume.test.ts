@@ -11,7 +11,7 @@ const MOUNTS = `22 1 8:1 / / rw,relatime shared:1 - ext4 /dev/sda1 rw
 34 22 0:44 / /gluster rw - fuse.glusterfs host:/vol rw`;
 
 describe("volumes", () => {
-  test("RT-43 space is counted in the unit that df uses", () => {
+  test("space is counted in the unit that df uses", () => {
     const folder = tmpdir();
     const [, size, , available] = execFileSync("df", ["-kP", folder], { encoding: "utf8" })
       .split("\n")[1]!
@@ -30,7 +30,7 @@ describe("volumes", () => {
     ["/mnt/my files/a", "fuse.sshfs"],
     ["/mnt/my files/disk/a", undefined],
     ["/gluster/a", undefined],
-  ])("RT-44 derives from the mount whether other machines see a lock in %s", (path, obstacle) => {
+  ])("derives from the mount whether other machines see a lock in %s", (path, obstacle) => {
     expect(obstacleAmong(MOUNTS, path)).toBe(obstacle);
   });
 });

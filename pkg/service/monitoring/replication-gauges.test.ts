@@ -3,7 +3,7 @@ import type { Health, PeerHealth } from "../../replication/index.js";
 import type { Metrics } from "../../runtime/index.js";
 import { ReplicationGauges } from "./replication-gauges.js";
 
-it("RB-10 a raft node publishes each member's lag in bytes only while it leads", () => {
+it("a raft node publishes each member's lag in bytes only while it leads", () => {
   const shown = new Map<string | undefined, number>();
   const gauge: Metrics["gauge"] = (name) => {
     const values = name === "nornicdb_replication_lag_bytes" ? shown : new Map();

@@ -92,7 +92,7 @@ describe("READ COMMITTED", () => {
     expect(state()).toBe("1|0 2|0 3|60");
   });
 
-  it("PW-21 a savepoint rolls back writes made under several snapshots", async () => {
+  it("a savepoint rolls back writes made under several snapshots", async () => {
     const [one, other] = await both();
     await one.say("begin", "update acc set n = 11 where id = 1", "savepoint a");
     await other.say("update acc set n = 21 where id = 2");
@@ -112,7 +112,7 @@ describe("READ COMMITTED", () => {
     expect(state()).toBe("1|11 2|21 3|30 4|40");
   });
 
-  it("PW-21 writes after a released savepoint belong to the enclosing savepoint", async () => {
+  it("writes after a released savepoint belong to the enclosing savepoint", async () => {
     const { say } = await signedIn();
     await say("begin", "savepoint a", "update acc set n = 11 where id = 1", "savepoint b");
     await say("update acc set n = 12 where id = 1", "delete from acc where id = 2", "release b");
@@ -121,7 +121,7 @@ describe("READ COMMITTED", () => {
     expect(state()).toBe("1|10 2|20 3|30");
   });
 
-  it("PW-9 a cursor keeps its rows while later statements see newer ones", async () => {
+  it("a cursor keeps its rows while later statements see newer ones", async () => {
     const [one, other] = await both();
     await one.say("begin", "update acc set n = 11 where id = 1", "savepoint a");
     await one.say(

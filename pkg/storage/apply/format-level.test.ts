@@ -40,7 +40,7 @@ describe.each(STORES)("in %s", (_name, open) => {
     (await storage.applyBatch([log.command(operations)]))[0] as ApplyResult;
   const raise = () => storage.applyBatch([log.level(2)]);
 
-  it("ST-60 ST-62 a command refused at level 1 is applied once an entry raises the level", async () => {
+  it("ST-60 a command refused at level 1 is applied once an entry raises the level", async () => {
     const batch = [log.command([tagged]), log.level(2), log.command([tagged]), log.level(1)];
     const results = await storage.applyBatch(batch);
     expect(results).toMatchObject([
@@ -64,7 +64,7 @@ describe.each(STORES)("in %s", (_name, open) => {
     });
   });
 
-  it("ST-63 a touch advances the version, so a write guarded by the old version is refused", async () => {
+  it("a touch advances the version, so a write guarded by the old version is refused", async () => {
     await raise();
     await apply(
       { op: "put_node", id: "a", properties: { n: 1 } },

@@ -280,7 +280,7 @@ test("MR-14 changes that every region has are dropped, and reading them is COMPA
   expect(eu.storage.regions.changes(EU, 3, MANY).texts).toHaveLength(1);
 });
 
-test("MR-25 the region log includes uncommitted changes, also through a message port", async () => {
+test("the region log includes uncommitted changes, also through a message port", async () => {
   const node = await Node.bootstrapped(settingsOf(EU), new VirtualTime());
   const { port1, port2 } = new MessageChannel();
   serveStateMachine(port1, node.storage);
@@ -312,7 +312,7 @@ test("MR-25 the region log includes uncommitted changes, also through a message 
   port1.close();
 });
 
-test("MR-25 a plain graph, or a region before bootstrap, has no region log entries", async () => {
+test("a plain graph, or a region before bootstrap, has no region log entries", async () => {
   const { storage } = await Node.open();
   expect(storage.regions.facts()).toBeUndefined();
   expect(storage.regions.changes(EU, 0, MANY).texts).toEqual([]);
@@ -324,7 +324,7 @@ test("MR-25 a plain graph, or a region before bootstrap, has no region log entri
   port1.close();
 });
 
-test("MR-21 closed conflicts are listed latest first, with the closing write", async () => {
+test("closed conflicts are listed latest first, with the closing write", async () => {
   const [eu, us] = await pair();
   for (const id of ["a", "b", "c"]) {
     await eu.write([put(id, { x: "eu" })]);
@@ -353,7 +353,7 @@ test("MR-23 a resolver combined with worker threads is refused before the file i
   });
 });
 
-test("MR-21 each node reports a new conflict once, and not again on later writes", async () => {
+test("each node reports a new conflict once, and not again on later writes", async () => {
   const [eu, us] = await pair("manual");
   const notifications = (node: Node, after: number) => {
     const { total, notices } = node.storage.conflictNews(after);

@@ -17,7 +17,7 @@ function refusal(input: unknown): string {
 const node = (more: object) => [{ op: "put_node", id: "a", ...more }];
 const nested = (depth: number) => JSON.parse(`${"[".repeat(depth)}1${"]".repeat(depth)}`);
 
-describe("ST-25 a validation error names the field (FC-164, FC-175, FC-189)", () => {
+describe("a validation error names the field (FC-164, FC-175, FC-189)", () => {
   test.each<[string, unknown, string]>([
     ["no list", {}, "INVALID ops"],
     ["empty list", [], "INVALID ops"],
@@ -80,23 +80,23 @@ describe("ST-25 a validation error names the field (FC-164, FC-175, FC-189)", ()
       node({ properties: { x: "x".repeat(STORAGE_LIMITS.commandBytesMax) } }),
       "TOO_LARGE ops[0].properties.x",
     ],
-  ])("ST-25 %s", (_name, input, expected) => {
+  ])("%s", (_name, input, expected) => {
     expect(refusal(input)).toBe(expected);
   });
 });
 
-test("ST-25 refuses a command with too many operations", () => {
+test("refuses a command with too many operations", () => {
   const operation = { op: "put_node", id: "a" };
   expect(refusal(Array(STORAGE_LIMITS.operationsMax).fill(operation))).toBe("accepted");
   expect(refusal(Array(STORAGE_LIMITS.operationsMax + 1).fill(operation))).toBe("TOO_LARGE ops");
 });
 
-test("ST-25 refuses a command whose encoding is too large", () => {
+test("refuses a command whose encoding is too large", () => {
   const properties = { x: "\u0001".repeat(STORAGE_LIMITS.commandBytesMax / 4) };
   expect(() => encodeOperations([{ op: "put_node", id: "a", properties }])).toThrow("16777216");
 });
 
-test("ST-25 refuses NaN and infinities unless they are tagged floats", () => {
+test("refuses NaN and infinities unless they are tagged floats", () => {
   const encode = (x: unknown) => () =>
     encodeOperations([
       { op: "put_node", id: "a", properties: { none: null, list: [{ x }] } as never },

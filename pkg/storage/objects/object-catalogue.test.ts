@@ -82,7 +82,7 @@ test("OC-2 put_end and put_revoke need the matching put; revoking frees the key 
   expect(await usedOf()).toEqual({ s1: 100 });
 });
 
-test("OC-3 refuses a put of a key that exists or has a put in flight", async () => {
+test("refuses a put of a key that exists or has a put in flight", async () => {
   await apply(mount("s1"), start("a", on("s1")), start("b", on("s1")), end("b", 3));
   expect(codes(await apply(start("a", on("s1")), start("b", on("s1"))))).toEqual([
     "CONFLICT",
@@ -106,7 +106,7 @@ test("OC-4 replicas need mounted segments with free space, and a refused put all
   expect(await usedOf()).toEqual({ s1: 200, s2: 50 });
 });
 
-test("OC-5 remove deletes a readable object if its version matches", async () => {
+test("remove deletes a readable object if its version matches", async () => {
   await apply(mount("s1"), start("a", on("s1")), end("a", 2), start("b", on("s1")));
   const remove = (key: string, version?: number): ObjectOperation =>
     version === undefined ? { op: "remove", key } : { op: "remove", key, version };
@@ -116,7 +116,7 @@ test("OC-5 remove deletes a readable object if its version matches", async () =>
   expect(await usedOf()).toEqual({ s1: 100 });
 });
 
-test("OC-6 mounting is idempotent, and a conflicting mount is refused", async () => {
+test("mounting is idempotent, and a conflicting mount is refused", async () => {
   const results = await apply(mount("s1"), mount("s1"), mount("s1", 5), {
     op: "unmount_segment",
     segment: "s2",
@@ -174,7 +174,7 @@ test("OC-8 eviction removes exactly the listed versions, also on replay", async 
   await replica.close();
 });
 
-test("OC-9 each of the seven operations is one command and entry, and errors name the field", async () => {
+test("each of the seven operations is one command and entry, and errors name the field", async () => {
   const seven: readonly ObjectOperation[] = [
     mount("s1"),
     start("a", on("s1")),
@@ -211,7 +211,7 @@ test("OC-9 each of the seven operations is one command and entry, and errors nam
   }
 });
 
-test("OC-13 pages are ordered, resume after their cursor, and respect the prefix", async () => {
+test("pages are ordered, resume after their cursor, and respect the prefix", async () => {
   await apply(mount("s1"));
   for (const key of ["b/1", "a/2", "a/1", "a/3", "b/2"]) await apply(start(key, on("s1")));
   const puts = (await catalogue.pendingPuts({ limit: 100 }, await at())).items;
@@ -240,7 +240,7 @@ test("OC-13 pages are ordered, resume after their cursor, and respect the prefix
   await expect(catalogue.segments({ ...late })).rejects.toMatchObject({ code: "LAGGING" });
 });
 
-test("OC-14 the change stream reports the effects of each command", async () => {
+test("the change stream reports the effects of each command", async () => {
   await apply(mount("s1"), start("a", on("s1")), end("a", 2), { op: "remove", key: "a" });
   await apply(start("b", on("s1")), { op: "put_revoke", key: "b", put: 5 });
   await apply({ op: "unmount_segment", segment: "s1" });
@@ -256,7 +256,7 @@ test("OC-14 the change stream reports the effects of each command", async () => 
   ]);
 });
 
-test("OC-16 the catalogue and the graph refuse each other's files", async () => {
+test("the catalogue and the graph refuse each other's files", async () => {
   const path = join(folder, "graph.db");
   await (await openSqliteStorage({ path, threads: "single" })).close();
   await expect(openObjectCatalogue({ path })).rejects.toMatchObject({

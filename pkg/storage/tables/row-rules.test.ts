@@ -103,7 +103,7 @@ describe.each(STORES)("table rows: %s", (_name, open) => {
     await storage.close();
   });
 
-  test("ST-77 notifications appear in the change stream and are not stored", async () => {
+  test("notifications appear in the change stream and are not stored", async () => {
     const storage = await open();
     const log = new Entries();
     await storage.applyBatch([log.level(2)]);
@@ -192,7 +192,7 @@ test("ST-75 a corrupt row is detected, repaired, and can be overwritten", async 
   }
 });
 
-test("ST-76 a store with table rows cannot be converted to a region store", async () => {
+test("a store with table rows cannot be converted to a region store", async () => {
   const log = new Entries();
   const storage = await openSqlite();
   await storage.applyBatch([log.level(2)]);

@@ -30,7 +30,7 @@ async function* broken(chunk: Uint8Array): AsyncIterable<Uint8Array> {
 }
 
 describe("a state machine behind a port", () => {
-  test("ST-30 entries arrive unchanged, whatever their kind, term and length", () => {
+  test("entries arrive unchanged, whatever their kind, term and length", () => {
     const log = new Entries(41);
     const entries = [put(log, "a"), log.other("noop"), log.bytes("{}"), log.other("marker")];
     expect(
@@ -39,7 +39,7 @@ describe("a state machine behind a port", () => {
     expect(unpackEntries(packEntries([]))).toEqual([]);
   });
 
-  test("ST-30 results, positions and digests are those of the storage", async () => {
+  test("results, positions and digests are those of the storage", async () => {
     const log = new Entries();
     const results = await remote.applyBatch([
       put(log, "a"),
@@ -53,7 +53,7 @@ describe("a state machine behind a port", () => {
     expect(await remote.durablePosition()).toEqual(NO_POSITION);
   });
 
-  test("ST-15 ST-30 a snapshot and restore through the port preserve the state", async () => {
+  test("ST-15 a snapshot and restore through the port preserve the state", async () => {
     const log = new Entries();
     await remote.applyBatch([put(log, "a"), put(log, "b")]);
     const digest = await remote.digest();

@@ -25,7 +25,7 @@ function refusal(text: string): string {
 const loosely = (body: Uint8Array) => Buffer.concat([Buffer.from(" "), body]);
 
 describe("binary data field", () => {
-  it("TR-13 round-trips the data and the other fields through the fast and the slow path", () => {
+  it("round-trips the data and the other fields through the fast and the slow path", () => {
     const fields = fc.dictionary(
       fc.string().filter((key) => key !== "data" && key !== "__proto__"),
       fc.oneof(
@@ -49,20 +49,20 @@ describe("binary data field", () => {
     );
   });
 
-  it("TR-13 the frame is JSON, with the data as base64 in its last field", () => {
+  it("the frame is JSON, with the data as base64 in its last field", () => {
     expect(bodyOf({ data: Buffer.from("abcd"), n: 1 }).toString()).toBe(
       '{"t":28,"i":3,"p":{"n":1,"data":"YWJjZA=="}}',
     );
     expect(bodyOf({ data: new Uint8Array(0) }).toString()).toBe('{"t":28,"i":3,"p":{"data":""}}');
   });
 
-  it("TR-13 messages of the same code without data are plain JSON", () => {
+  it("messages of the same code without data are plain JSON", () => {
     for (const payload of [null, 7, [1], { n: "data" }, { n: { data: "YQ==" } }]) {
       expect(decodeEnvelope(bodyOf(payload)).payload).toEqual(payload);
     }
   });
 
-  it("TR-14 rejects invalid base64, naming the field, whatever else the frame contains", () => {
+  it("rejects invalid base64, naming the field, whatever else the frame contains", () => {
     for (const data of ['"a"', '"ab=c"', '"a\\u0062cd="', "7", "null", '"YQ=\\n="']) {
       expect(refusal(`{"t":28,"p":{"n":1,"data":${data}}}`), data).toBe("WRONG_SHAPE");
     }
@@ -78,7 +78,7 @@ describe("binary data field", () => {
     expect(refusal('{"t":28,"p":{"__proto__":1,"data":"YWJj"}}')).toBe("FORBIDDEN_KEY");
   });
 
-  it("TR-14 a corrupt frame is rejected or decodes to one complete message", () => {
+  it("a corrupt frame is rejected or decodes to one complete message", () => {
     const body = bodyOf({ id: "a-b", index: 12, data: Buffer.from("some bytes") });
     for (let at = 0; at < body.length; at += 1) {
       for (const byte of [0x00, 0x22, 0x2c, 0x5c, 0x7d, 0x41]) {
@@ -114,7 +114,7 @@ describe("entries with a kind", () => {
     expect(both(entry('"kind":"marker","command":[1]')).entries[0]?.kind).toBe("marker");
   });
 
-  it("TR-5 TR-14 both paths reject invalid contents", () => {
+  it("TR-5 both paths reject invalid contents", () => {
     const wrong: readonly (readonly [string, string])[] = [
       ['"kind":"config","command":{"n":9007199254740993}', "UNSAFE_INTEGER"],
       ['"kind":"config","command":{"__proto__":1}', "FORBIDDEN_KEY"],

@@ -39,7 +39,7 @@ function command(size: number, type = 1) {
 }
 
 describe("codec against captured frames", () => {
-  it.each(VECTORS)("TR-4 %s round-trips to the same bytes", (_, hex) => {
+  it.each(VECTORS)("%s round-trips to the same bytes", (_, hex) => {
     const body = Buffer.from(hex, "hex").subarray(FRAME_HEADER_BYTES);
     expect(frameOf(decodeEnvelope(body, "exact"))).toBe(hex);
   });
@@ -59,9 +59,9 @@ describe("codec against captured frames", () => {
     },
   );
 
-  it("TR-4 there are 56 captured frames", () => expect(VECTORS).toHaveLength(56));
+  it("there are 56 captured frames", () => expect(VECTORS).toHaveLength(56));
 
-  it("TR-6 a non-canonical encoding of a captured frame decodes to the same message", () => {
+  it("a non-canonical encoding of a captured frame decodes to the same message", () => {
     for (const [name, hex] of VECTORS) {
       const body = Buffer.from(hex, "hex").subarray(FRAME_HEADER_BYTES);
       const loose = Buffer.concat([json(" "), body.subarray(0, -1), json(' ,"zz":[1]}\n')]);
@@ -71,7 +71,7 @@ describe("codec against captured frames", () => {
 });
 
 describe("lenient parsing of codes 1-18", () => {
-  it("TR-6 keys are case-insensitive, unknown keys are skipped and the last duplicate wins", () => {
+  it("keys are case-insensitive, unknown keys are skipped and the last duplicate wins", () => {
     const text = '{"P":{"VOTER_ID":"a","zz":{"k":[]},"term":1,"Term":2,"voter_id":"b"},"T":2}';
     expect(decode(text)).toEqual({
       type: 2,
@@ -79,7 +79,7 @@ describe("lenient parsing of codes 1-18", () => {
     });
   });
 
-  it("TR-6 null and missing fields are zero, and nil and empty lists stay distinct", () => {
+  it("null and missing fields are zero, and nil and empty lists stay distinct", () => {
     expect(decode('{"t":1,"p":{"term":null}}').payload).toEqual({
       term: 0,
       candidate_id: "",
@@ -92,7 +92,7 @@ describe("lenient parsing of codes 1-18", () => {
     expect(decode("{}")).toEqual({ type: 0 });
   });
 
-  it("TR-6 invalid UTF-8 and lone surrogates become U+FFFD", () => {
+  it("invalid UTF-8 and lone surrogates become U+FFFD", () => {
     const body = Buffer.concat([
       json('{"t":11,"p":{"Reason":"a'),
       Buffer.of(0xff),
@@ -101,7 +101,7 @@ describe("lenient parsing of codes 1-18", () => {
     expect(decodeEnvelope(body).payload).toEqual({ Reason: "a\ufffdb\ufffd" });
   });
 
-  it("TR-6 canonicalizes data given as numbers or with line breaks, and a padded timestamp", () => {
+  it("canonicalizes data given as numbers or with line breaks, and a padded timestamp", () => {
     const text =
       '{"t":5,"p":[{"Position":1,"Timestamp":2,"Command":{"RequestID":"r","Data":[1,2],' +
       '"Type":1,"Timestamp":"2025-01-02T03:04:05.1200Z"}}]}';
@@ -127,13 +127,13 @@ describe("lenient parsing of codes 1-18", () => {
     ["a time without offset", '{"t":5,"p":[{"Command":{"Timestamp":"2025-01-02T03:04:05"}}]}'],
     ["the 30th of February", '{"t":5,"p":[{"Command":{"Timestamp":"2025-02-30T03:04:05Z"}}]}'],
     ["a command type beyond a byte", '{"t":5,"p":[{"Command":{"Type":256}}]}'],
-  ])("TR-7 %s is refused (FC-140)", (_, text) => {
+  ])("%s is refused (FC-140)", (_, text) => {
     expect(["MALFORMED", "WRONG_SHAPE"]).toContain(refusal(text).code);
   });
 });
 
 describe("nanoseconds", () => {
-  it("TR-8 round-trips every 64-bit timestamp (FC-138)", () => {
+  it("round-trips every 64-bit timestamp (FC-138)", () => {
     fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (ns) => {
         const heartbeat = { NodeID: "a", Role: "primary", WALPosition: 1, Timestamp: String(ns) };
@@ -147,7 +147,7 @@ describe("nanoseconds", () => {
     );
   });
 
-  it("TR-8 a number beyond 64 bits is refused", () => {
+  it("a number beyond 64 bits is refused", () => {
     expect(refusal('{"t":7,"p":{"Timestamp":9223372036854775808}}').field).toBe(
       "heartbeat.Timestamp",
     );
@@ -178,7 +178,7 @@ describe("canonical messages", () => {
     );
   });
 
-  it("TR-7 with a corrupt byte, decode or fail the same on the fast and the slow path", () => {
+  it("with a corrupt byte, decode or fail the same on the fast and the slow path", () => {
     const outcome = (body: Uint8Array) => {
       try {
         return decodeEnvelope(body);
@@ -238,7 +238,7 @@ describe("commands as bytes", () => {
     }
   });
 
-  it("TR-10 rejects an unencodable message before sending, naming the field", () => {
+  it("rejects an unencodable message before sending, naming the field", () => {
     const bad = message([{ index: 2 ** 53, term: 1, command: null }]);
     expect(() => encodeFrame({ type: 3, payload: bad })).toThrow(/appendEntries.entries.index/);
     expect(() => encodeFrame({ type: 7, payload: { NodeID: "a" } })).toThrow(/heartbeat.Role/);
@@ -266,14 +266,11 @@ describe("commands as bytes", () => {
 describe("hostile payloads of any code", () => {
   const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
 
-  it.each([1, 3, 5, 13, 36])(
-    "TR-11 100,000 levels are refused, type %i (FC-164, FC-189)",
-    (type) => {
-      expect(refusal(`{"t":${type},"p":${nested(100_000)}}`).code).toBe("TOO_DEEP");
-      expect(refusal(nested(100_000)).code).toBe("TOO_DEEP");
-      expect(refusal(`{"t":${type},"p":${'{"a":'.repeat(100_000)}`).code).toBe("TOO_DEEP");
-    },
-  );
+  it.each([1, 3, 5, 13, 36])("100,000 levels are refused, type %i (FC-164, FC-189)", (type) => {
+    expect(refusal(`{"t":${type},"p":${nested(100_000)}}`).code).toBe("TOO_DEEP");
+    expect(refusal(nested(100_000)).code).toBe("TOO_DEEP");
+    expect(refusal(`{"t":${type},"p":${'{"a":'.repeat(100_000)}`).code).toBe("TOO_DEEP");
+  });
 
   it("TR-12 rejects __proto__ in any spelling, and treats other keys as plain data (FC-175)", () => {
     for (const key of ["__proto__", "\\u005f_proto__"]) {
@@ -296,7 +293,7 @@ describe("hostile payloads of any code", () => {
     );
   });
 
-  it("TR-13 round-trips arbitrary JSON", () => {
+  it("round-trips arbitrary JSON", () => {
     fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 5 }), fc.nat(), (value, id) => {
         const text = JSON.stringify(value);
@@ -308,7 +305,7 @@ describe("hostile payloads of any code", () => {
     );
   });
 
-  it("TR-14 a frame with flipped bytes is rejected or decodes to a complete message (FC-140)", () => {
+  it("a frame with flipped bytes is rejected or decodes to a complete message (FC-140)", () => {
     const entries = [1, 2, 3].map((index) => ({ index, term: 1, command: command(30) }));
     const bodies = [
       ...VECTORS.map(([, hex]) => Buffer.from(hex, "hex").subarray(4)),

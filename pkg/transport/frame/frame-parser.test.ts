@@ -22,7 +22,7 @@ function parse(stream: Uint8Array, cuts: readonly number[]): string[] {
 }
 
 describe("frame parser", () => {
-  it("TR-1 emits the same frames for any chunk boundaries (FC-131)", () => {
+  it("emits the same frames for any chunk boundaries (FC-131)", () => {
     const bodies = fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 12 });
     fc.assert(
       fc.property(bodies, fc.array(fc.nat(), { maxLength: 40 }), (list, cuts) => {
@@ -32,14 +32,14 @@ describe("frame parser", () => {
     );
   });
 
-  it("TR-1 a stream fed a byte at a time gives the same frames (FC-131)", () => {
+  it("a stream fed a byte at a time gives the same frames (FC-131)", () => {
     const list = [Buffer.from("é中😀"), Buffer.from("b"), Buffer.alloc(70_000, 7)];
     const stream = Buffer.concat(list.map(frame));
     const every = Array.from({ length: stream.length }, (_, i) => i);
     expect(parse(stream, every)).toEqual(list.map((b) => b.toString("hex")));
   });
 
-  it("TR-1 reassembles a character split between chunks (FC-133)", () => {
+  it("reassembles a character split between chunks (FC-133)", () => {
     const parser = new FrameParser();
     const stream = frame(Buffer.from('{"k":"😀"}'));
     const seen: string[] = [];
@@ -91,7 +91,7 @@ describe("frame parser", () => {
     expect(bytes).toBe(FRAME_BYTES_MAX);
   });
 
-  it("TR-3 allocates for the bytes received, not the declared length (FC-132)", () => {
+  it("allocates for the bytes received, not the declared length (FC-132)", () => {
     const parser = new FrameParser();
     const header = new Uint8Array(4);
     writeFrameHeader(header, FRAME_BYTES_MAX);
@@ -100,7 +100,7 @@ describe("frame parser", () => {
     expect(parser.heldBytes).toBeLessThan(300_000);
   });
 
-  it("TR-3 a stopped parser emits no more frames from its chunk", () => {
+  it("a stopped parser emits no more frames from its chunk", () => {
     const parser = new FrameParser();
     const seen: number[] = [];
     parser.push(Buffer.concat([frame(Buffer.from("a")), frame(Buffer.from("b"))]), (body) => {

@@ -21,7 +21,7 @@ function claim(instance: string, lane: LaneName = "normal", cluster = "c"): Omit
 }
 
 describe("connection slots", () => {
-  it("TR-43 keeps the newest link per peer and lane, and closes the older (FC-134)", () => {
+  it("keeps the newest link per peer and lane, and closes the older (FC-134)", () => {
     const slots = new ConnectionSlots();
     const [first, second, urgent] = [link(), link(), link()];
     expect(slots.claim(claim("1"), first)).toBe(true);
@@ -42,7 +42,7 @@ describe("connection slots", () => {
     expect(slots.claim(claim("new"), link())).toBe(true);
   });
 
-  it("TR-47 nodes with the same id in different clusters do not displace each other", () => {
+  it("nodes with the same id in different clusters do not displace each other", () => {
     const slots = new ConnectionSlots();
     const [first, second] = [link(), link()];
     expect(slots.claim(claim("1", "normal", "x"), first)).toBe(true);

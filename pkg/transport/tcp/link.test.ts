@@ -115,7 +115,7 @@ describe("link", () => {
   });
 
   it.each([macs, () => undefined])(
-    "TR-44 queues and counts frames under backpressure, and sends them in order (FC-136)",
+    "queues and counts frames under backpressure, and sends them in order (FC-136)",
     async (keys) => {
       const { link, pipe } = make();
       link.open({ onBody: () => {} }, keys());
@@ -175,7 +175,7 @@ describe("link", () => {
     expect(pipe.destroyed).toBe(true);
   });
 
-  it("TR-3 delivers no frames after one that closes the link, whatever record carries them", () => {
+  it("delivers no frames after one that closes the link, whatever record carries them", () => {
     for (const keys of [macs(), undefined]) {
       const { link, pipe } = make();
       const ids: unknown[] = [];
@@ -209,7 +209,7 @@ describe("link", () => {
     expect(many.rejected).toEqual(["protocol"]);
   });
 
-  it("TR-41 a link is alive while its full socket drains, and is closed when that stops", () => {
+  it("a link is alive while its full socket drains, and is closed when that stops", () => {
     const { link, pipe, timers } = make();
     link.open({ onBody: () => {} }, undefined);
     pipe.pendingBytes = 10_000;
@@ -224,7 +224,7 @@ describe("link", () => {
     expect(timers).toEqual([]);
   });
 
-  it("TR-41 closes a link that receives nothing, even if its socket accepts writes", () => {
+  it("closes a link that receives nothing, even if its socket accepts writes", () => {
     const { link, timers } = make();
     link.open({ onBody: () => {} }, undefined);
     for (let n = 0; n < 3; n++) {
@@ -235,7 +235,7 @@ describe("link", () => {
     expect(link.closedBy).toBe("the peer stopped responding");
   });
 
-  it("TR-41 needs no ping in an interval with traffic in both directions", () => {
+  it("needs no ping in an interval with traffic in both directions", () => {
     const { link, pipe, timers } = make();
     const quiet: boolean[] = [];
     const padded = message(2, "x");

@@ -45,7 +45,7 @@ function throughDriver(bytes: Buffer): Buffer {
 }
 
 describe("PackStream", () => {
-  it("PS-1 every value round-trips in each version's format", () => {
+  it("every value round-trips in each version's format", () => {
     fc.assert(
       fc.property(anyStorable, fc.boolean(), (value, utc) => {
         const unpacker = new Unpacker(pack(value, { elementIds: true, utc }));
@@ -55,7 +55,7 @@ describe("PackStream", () => {
     );
   });
 
-  it("PS-2 the official driver decodes every value, and encodes it to the same length", () => {
+  it("the official driver decodes every value, and encodes it to the same length", () => {
     const isSafeInObjects = (value: Value) => !storedText(value).includes("__proto__");
     fc.assert(
       fc.property(anyStorable.filter(isSafeInObjects), (value) => {
@@ -67,7 +67,7 @@ describe("PackStream", () => {
     );
   });
 
-  it("PS-3 uses the shortest size header, up to long strings", () => {
+  it("uses the shortest size header, up to long strings", () => {
     for (const size of [0, 15, 16, 24, 25, 255, 256, 65_535, 65_536]) {
       const values = [...["a", "é", "😀"].map((unit) => unit.repeat(size)), new Uint8Array(size)];
       const bytes = pack(values);
@@ -78,7 +78,7 @@ describe("PackStream", () => {
     }
   });
 
-  it("PS-4 a path lists each entity once, with the direction of each step", () => {
+  it("a path lists each entity once, with the direction of each step", () => {
     const [a, b] = ["a", "b"].map((id) => new NodeValue(id, ["L"], new Map()));
     const edge = new EdgeValue("e", "T", "a", "b", new Map());
     const path = new PathValue([a, b, a] as NodeValue[], [edge, edge]);
@@ -100,7 +100,7 @@ describe("PackStream", () => {
 });
 
 describe("untrusted input", () => {
-  it("PS-5 refuses arbitrary malformed bytes", () => {
+  it("refuses arbitrary malformed bytes", () => {
     const flips = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 });
     fc.assert(
       fc.property(anyStorable, flips, fc.nat(), (value, changes, cut) => {
@@ -128,7 +128,7 @@ describe("untrusted input", () => {
     expect(() => new Unpacker(nested(UNPACK_DEPTH_MAX + 1)).unpack()).toThrow("nested deeper");
   });
 
-  it("PS-7 refuses duplicate keys, and nodes as parameters", () => {
+  it("refuses duplicate keys, and nodes as parameters", () => {
     expect(() => new Unpacker(Buffer.from("a2816101816102", "hex")).unpack()).toThrow("twice");
     const node = pack(new NodeValue("1", [], new Map()));
     expect(() => new Unpacker(node).unpack()).toThrow("pass its id");

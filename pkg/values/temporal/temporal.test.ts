@@ -37,7 +37,7 @@ const make = (kind: Temporal["kind"], from: Value | Fields) =>
 const text = (value: unknown) => String(value);
 
 describe("the calendar", () => {
-  it("TE-1 counts days like Date does, and weeks like ISO 8601", () => {
+  it("counts days like Date does, and weeks like ISO 8601", () => {
     fc.assert(
       fc.property(fc.integer({ min: -90_000_000, max: 90_000_000 }), (days) => {
         const date = new Date(days * 86_400_000);
@@ -86,7 +86,7 @@ describe("parsing", () => {
     ["duration", "P1.3D", "P1DT7H12M"],
     ["duration", "-P1Y2M", "P-1Y-2M"],
     ["duration", "P2012-02-02T14:37:21.545", "P2012Y2M2DT14H37M21.545S"],
-  ] as const)("TE-3 %s('%s') is %s", (kind, from, expected) => {
+  ] as const)("%s('%s') is %s", (kind, from, expected) => {
     expect(text(make(kind, from))).toBe(expected);
   });
 
@@ -101,7 +101,7 @@ describe("parsing", () => {
     ["duration", "P"],
     ["duration", "PT"],
     ["duration", "P1DT"],
-  ] as const)("TE-4 %s('%s') is refused", (kind, from) => {
+  ] as const)("%s('%s') is refused", (kind, from) => {
     expect(() => make(kind, from)).toThrow(
       /not a valid (date|local time|time|datetime|duration)|zone/,
     );
@@ -131,7 +131,7 @@ describe("fields", () => {
     ["datetime", { timezone: "+01:00" }, "2020-09-13T13:26:40+01:00"],
     ["duration", { months: float(0.75) }, "P22DT19H51M49.5S"],
     ["duration", { days: 1, milliseconds: -1 }, "P1DT-0.001S"],
-  ])("TE-5 %s(%j) is %s", (kind, fields, expected) => {
+  ])("%s(%j) is %s", (kind, fields, expected) => {
     expect(text(make(kind, fields))).toBe(expected);
   });
 
@@ -145,11 +145,11 @@ describe("fields", () => {
     ["localtime", { minute: 2 }, "minute needs hour"],
     ["datetime", { year: 2020, timezone: "Nowhere" }, "unknown time zone 'Nowhere'"],
     ["duration", { day: 1 }, "duration has no 'day'"],
-  ])("TE-6 %s(%j) fails with a specific error", (kind, fields, message) => {
+  ])("%s(%j) fails with a specific error", (kind, fields, message) => {
     expect(() => make(kind, fields)).toThrow(message);
   });
 
-  it("TE-7 null gives null, also as a field", () => {
+  it("null gives null, also as a field", () => {
     expect(make("date", null)).toBeNull();
     expect(make("date", { year: 2020, month: null })).toBeNull();
     expect(durationBetween("between", null, base)).toBeNull();
@@ -165,7 +165,7 @@ describe("fields", () => {
     ["timezone", "Europe/Stockholm"],
     ["offsetSeconds", 3600],
     ["epochMillis", 469020674645],
-  ])("TE-8 the component %s is %j", (name, expected) => {
+  ])("the component %s is %j", (name, expected) => {
     expect(temporalComponent(base as Temporal, name)).toBe(expected);
   });
 
@@ -174,7 +174,7 @@ describe("fields", () => {
     ["weekYear", {}, "1984-01-02T00:00+01:00[Europe/Stockholm]"],
     ["quarter", { timezone: "+05:00" }, "1984-10-01T00:00+05:00"],
     ["millisecond", { nanosecond: 2 }, "1984-11-11T12:31:14.645000002+01:00[Europe/Stockholm]"],
-  ])("TE-9 truncated to %s with %j it is %s", (unit, fields, expected) => {
+  ])("truncated to %s with %j it is %s", (unit, fields, expected) => {
     expect(text(truncateTemporal("datetime", unit, base, map(fields)))).toBe(expected);
   });
 });
@@ -195,17 +195,17 @@ describe("arithmetic", () => {
     [make("time", "12:31:14+01:00"), "04:44:24+01:00 20:18:04+01:00"],
     [make("localdatetime", "1984-10-11T12:31:14"), "1997-03-26T04:44:24 1972-04-26T20:18:04"],
     [long, "P24Y10M28DT32H26M20S PT0S"],
-  ])("TE-10 %s and 12 years, 5 months, 14 days, 16:13:10 hours", (value, expected) => {
+  ])("%s and 12 years, 5 months, 14 days, 16:13:10 hours", (value, expected) => {
     expect(`${add(value, long)} ${subtract(value, long)}`).toBe(expected);
   });
 
-  it("TE-11 a fractional month becomes days, at the average month length", () => {
+  it("a fractional month becomes days, at the average month length", () => {
     expect(text(multiply(long, float(0.5)))).toBe("P6Y2M22DT13H21M8S");
     expect(text(divide(long, 2))).toBe("P6Y2M22DT13H21M8S");
     expect(text(multiply(3, make("duration", "P1DT0.1S") as Value))).toBe("P3DT0.3S");
   });
 
-  it("TE-12 across a daylight saving change, adding days keeps the local time and adding hours does not", () => {
+  it("across a daylight saving change, adding days keeps the local time and adding hours does not", () => {
     const saturday = make("datetime", "2017-10-28T12:00[Europe/Stockholm]") as Value;
     const plus = (duration: string) => text(add(saturday, make("duration", duration)));
     expect(plus("P1D")).toBe("2017-10-29T12:00+01:00[Europe/Stockholm]");
@@ -216,7 +216,7 @@ describe("arithmetic", () => {
     );
   });
 
-  it("TE-13 a + duration.between(a, b) equals b", () => {
+  it("a + duration.between(a, b) equals b", () => {
     fc.assert(
       fc.property(anyLocalDateTime, anyLocalDateTime, (from, to) => {
         for (const unit of ["between", "inSeconds"] as const)
@@ -235,12 +235,12 @@ describe("arithmetic", () => {
       "2017-10-30T00:00[Europe/Stockholm]",
       "PT25H",
     ],
-  ])("TE-14 duration.%s(%s, %s) is %s", (unit, from, to, expected) => {
+  ])("duration.%s(%s, %s) is %s", (unit, from, to, expected) => {
     const result = durationBetween(unit, make("datetime", from), make("datetime", to));
     expect(text(result)).toBe(expected);
   });
 
-  it("TE-15 one instant at two offsets is two values, and durations are not comparable", () => {
+  it("one instant at two offsets is two values, and durations are not comparable", () => {
     const [west, east] = ["2020-01-01T00:00-01:00", "2020-01-01T02:00+01:00"].map((from) =>
       make("datetime", from),
     ) as [Value, Value];
@@ -252,7 +252,7 @@ describe("arithmetic", () => {
 });
 
 describe("zones", () => {
-  it("TE-16 have rules for years outside the range of Date", () => {
+  it("have rules for years outside the range of Date", () => {
     const july = (year: number) => daysOf(year, 7, 1) * 86_400;
     expect(zoneOffsetAt("Europe/Stockholm", july(400_000))).toBe(7200);
     expect(zoneOffsetAt("Europe/Stockholm", july(-400_000))).toBe(3208);

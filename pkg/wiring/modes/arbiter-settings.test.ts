@@ -12,7 +12,7 @@ const PAIR = {
 const settingsOf = (more: Readonly<Record<string, string>>) =>
   arbiterSettings(loadConfig({ env: { ...PAIR, ...more } }).config, "c");
 
-it("WI-6 a pair uses the configured arbiter", () => {
+it("a pair uses the configured arbiter", () => {
   expect(settingsOf({})).toMatchObject({ kind: "peer", addresses: [], leaseTtlMs: 3_000 });
   const witness = {
     NORNICDB_CLUSTER_HA_ARBITER: "witness",

@@ -3,7 +3,7 @@ import type { NodeId } from "../../base/index.js";
 import { loadConfig } from "../../config/index.js";
 import { toNodeSetup } from "./node-setup.js";
 
-it("WI-8 a storage with a resolver sets the region's strategy to resolver", () => {
+it("a storage with a resolver sets the region's strategy to resolver", () => {
   const { config } = loadConfig({
     env: {
       NORNICDB_CLUSTER_MODE: "multi_region",

@@ -48,7 +48,7 @@ const urls = (out: string) =>
 const pidOf = (id: string, out: string) =>
   Number(new RegExp(`^${id} process (\\d+)$`, "m").exec(out)?.[1]);
 
-it("BO-33 the local cluster and a driver seeded with its leader survive a kill of that leader; it exits with 0 and restarts on its data", async () => {
+it("the local cluster and a driver seeded with its leader survive a kill of that leader; it exits with 0 and restarts on its data", async () => {
   const ports = (await freePorts(3)).join(",");
   const args = ["--data-dir", folder, ...FREE, "--cluster-port", ports];
   const cluster = launch(args);

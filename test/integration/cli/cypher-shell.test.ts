@@ -63,7 +63,7 @@ const UP = "\u001b[A";
 const CTRL_C = "\u0003";
 const CTRL_D = "\u0004";
 
-it("NC-44 runs an interactive session on a terminal", requires("script"), async () => {
+it("runs an interactive session on a terminal", requires("script"), async () => {
   const first = new ShellTerminal();
   await first.sees("nornic> ");
   first.types("CREATE (:Person\r");

@@ -54,7 +54,7 @@ async function get(url: string, path: string): Promise<Record<string, unknown>> 
 }
 
 describe("nornicctl with a real node", () => {
-  it("NC-5 status, lag, history and verify report on a running node", async () => {
+  it("status, lag, history and verify report on a running node", async () => {
     const node = await start(join(folder, "ask"));
     await put(node.url, "a");
     const env = { NORNICDB_ENDPOINT: node.url };
@@ -68,7 +68,7 @@ describe("nornicctl with a real node", () => {
     expect((await ctl(["status"], env)).exit).toBe(3);
   });
 
-  it("NC-4 requires a password, and reads it from the environment", async () => {
+  it("requires a password, and reads it from the environment", async () => {
     const node = await start(join(folder, "auth"), { NORNICDB_AUTH: "user:password" });
     const args = ["verify", "--endpoint", node.url];
     const refused = await ctl(args);
@@ -143,7 +143,7 @@ describe("nornicctl with a real node", () => {
     await stop(source);
   });
 
-  it("NC-11 doctor recognizes a running node and its locked log", async () => {
+  it("doctor recognizes a running node and its locked log", async () => {
     const dataDir = join(folder, "doctor");
     const node = await start(dataDir);
     const env = { NORNICDB_HTTP_ADDR: new URL(node.url).host, NORNICDB_BOLT_ENABLED: "false" };

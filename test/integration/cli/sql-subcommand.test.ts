@@ -34,7 +34,7 @@ const sql = (args: readonly string[], input?: string | Buffer, token = "ada:0123
 const ROWS = `SELECT n, n = 1 AS first, nullif('a b', 'a b' || repeat('c', n - 1)) AS text, n * 1.5 AS x
   FROM generate_series(1, 2) n`;
 
-it("NC-61 prints a result as a table, JSON, CSV and plain values", async () => {
+it("prints a result as a table, JSON, CSV and plain values", async () => {
   expect((await sql([ROWS])).out).toBe(
     `+---+-------+------+-----+
 | n | first | text | x   |
@@ -60,7 +60,7 @@ it("NC-61 prints a result as a table, JSON, CSV and plain values", async () => {
   expect((await sql(["COPY (SELECT 1, 'a') TO STDOUT"])).out).toBe("1\ta\n");
 });
 
-it("NC-60 stops a script at the first failed statement, and reports its line and column", async () => {
+it("stops a script at the first failed statement, and reports its line and column", async () => {
   const script =
     "CREATE TABLE steps (n int);\nINSERT INTO steps\n VALUES (1);\n\nSELECT\n  nosuch;\nDELETE FROM steps;";
   const { exit, out, err } = await sql([], script);
@@ -72,14 +72,14 @@ it("NC-60 stops a script at the first failed statement, and reports its line and
   expect(wrong.error).toMatchObject({ code: "42601", exit: 1 });
 });
 
-it("NC-62 rolls back a transaction that is open at the end, and reports it", async () => {
+it("rolls back a transaction that is open at the end, and reports it", async () => {
   const begun = "CREATE TABLE IF NOT EXISTS o (n int);\nBEGIN;\nINSERT INTO o VALUES (1);\n";
   const ended = await sql([], begun);
   expect([ended.exit, ended.err]).toEqual([1, expect.stringContaining("ROLLED_BACK: ")]);
   expect((await sql([], `${begun}COMMIT;\nSELECT count(*) FROM o`)).out).toContain("| 1     |");
 });
 
-it("NC-62 uses the first reachable address, and reports the errors of the others", async () => {
+it("uses the first reachable address, and reports the errors of the others", async () => {
   const two = ["--endpoint", `postgresql://127.0.0.1:1,${place}`, "--format", "plain"];
   expect((await sql(["SELECT current_user", ...two])).out).toBe("ada\n");
   const gone = await sql(["SELECT 1", "--endpoint", "postgresql://127.0.0.1:1"]);

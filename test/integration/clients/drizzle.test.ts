@@ -117,7 +117,7 @@ it("SQ-12 inserts, upserts, updates and reads every type", async () => {
   expect(await changed).toEqual([{ sold: 1n, tags: ["new"] }]);
 });
 
-it("SQ-2 joins, counts and paginates tables and the graph", async () => {
+it("joins, counts and paginates tables and the graph", async () => {
   const totals = db
     .select({ name: writers.name, texts: count(texts.id), price: sum(texts.price) })
     .from(writers)
@@ -167,7 +167,7 @@ it("SQ-1 reads rows with their relations", async () => {
   expect(text?.writer).toMatchObject({ name: "Ada", details: { town: "London" } });
 });
 
-it("SQ-13 SQ-14 PW-21 rolls back transactions and savepoints", async () => {
+it("SQ-13 SQ-14 rolls back transactions and savepoints", async () => {
   const twice = db.insert(writers).values({ name: "Ada" });
   const constraint = "writers_name_unique";
   await expect(twice).rejects.toMatchObject(failure({ code: "23505", constraint }));
@@ -194,7 +194,7 @@ it("SQ-13 SQ-14 PW-21 rolls back transactions and savepoints", async () => {
   expect(names.map(({ name }) => name)).toEqual(["Ada", "Bob", "inner", "outer"]);
 });
 
-it("PW-18 reads on a follower", async () => {
+it("reads on a follower", async () => {
   const other = new pg.Pool({ connectionString: database.followerUrl });
   const follower = drizzle(other, { schema });
   await replicated(async () => (await follower.$count(writers)) === 4);

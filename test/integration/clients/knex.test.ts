@@ -96,7 +96,7 @@ it("SQ-1 migrates, rolls back, and migrates again", async () => {
   await db.migrate.latest();
 });
 
-it("SQ-11 reports column information", async () => {
+it("reports column information", async () => {
   expect(await db.schema.hasTable("orders")).toBe(true);
   expect(await db.schema.hasColumn("orders", "nosuch")).toBe(false);
   const columns = await db("orders").columnInfo();
@@ -165,7 +165,7 @@ it("SQ-12 inserts in batches, updates, upserts and reads", async () => {
   });
 });
 
-it("SQ-2 joins, groups and ranks tables and the graph", async () => {
+it("joins, groups and ranks tables and the graph", async () => {
   const totals = await db("shops as s")
     .leftJoin("orders as o", "o.shop_id", "s.id")
     .select("s.name", db.raw("count(o.id)::int as orders"))
@@ -193,7 +193,7 @@ it("SQ-2 joins, groups and ranks tables and the graph", async () => {
   expect((await union).length).toBe(3);
 });
 
-it("SQ-13 SQ-14 PW-21 rolls back transactions and savepoints", async () => {
+it("SQ-13 SQ-14 rolls back transactions and savepoints", async () => {
   await expect(db("shops").insert({ name: "Ada" })).rejects.toMatchObject({
     code: "23505",
     constraint: "shops_name_unique",
@@ -247,7 +247,7 @@ it("SQ-1 alters tables that have rows", async () => {
   await db.schema.dropView("york");
 });
 
-it("SQ-10 streams rows, and reads on a follower", async () => {
+it("streams rows, and reads on a follower", async () => {
   const rows = db("stores").select("id").orderBy("id").stream({ highWaterMark: 5 });
   const ids: number[] = [];
   for await (const { id } of rows) ids.push(id);

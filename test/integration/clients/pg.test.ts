@@ -35,7 +35,7 @@ async function transaction<T>(run: (client: pg.PoolClient) => Promise<T>): Promi
 const rows = async (text: string, values: readonly unknown[] = []) =>
   (await pool.query(text, [...values])).rows;
 
-it("PW-1 SQ-1 creates a schema and round-trips every type", async () => {
+it("SQ-1 creates a schema and round-trips every type", async () => {
   await pool.query(`
     CREATE TABLE authors (id serial PRIMARY KEY, name text NOT NULL UNIQUE, born int);
     CREATE TABLE books (
@@ -91,7 +91,7 @@ it("PW-1 SQ-1 creates a schema and round-trips every type", async () => {
   expect(await rows(found, [[book.id], { nested: { ok: true } }])).toEqual([{ title: "Notes" }]);
 });
 
-it("PW-1 SQ-12 inserts in bulk, updates, upserts and paginates", async () => {
+it("SQ-12 inserts in bulk, updates, upserts and paginates", async () => {
   const names = Array.from({ length: 50 }, (_, at) => `author ${at + 1}`);
   const insert = "INSERT INTO authors (name, born) SELECT name, 1900 + n FROM";
   const { rowCount } = await pool.query(
@@ -122,7 +122,7 @@ it("PW-1 SQ-12 inserts in bulk, updates, upserts and paginates", async () => {
   expect((await pool.query("DELETE FROM authors WHERE name LIKE 'author%'")).rowCount).toBe(50);
 });
 
-it("SQ-2 joins and counts tables and the graph", async () => {
+it("joins and counts tables and the graph", async () => {
   const text = `SELECT a.name, count(b.id) AS books, sum(b.price) AS price, p.born
     FROM authors a LEFT JOIN books b ON b.author_id = a.id JOIN "Person" p ON p.name = a.name
     GROUP BY a.name, p.born HAVING count(*) > 0 ORDER BY a.name`;
@@ -132,7 +132,7 @@ it("SQ-2 joins and counts tables and the graph", async () => {
   ]);
 });
 
-it("SQ-13 PW-21 names the violated constraint, and rolls back transactions and savepoints", async () => {
+it("SQ-13 names the violated constraint, and rolls back transactions and savepoints", async () => {
   await expect(pool.query("INSERT INTO authors (name) VALUES ('Ada')")).rejects.toMatchObject({
     code: "23505",
     constraint: "authors_name_key",
@@ -168,7 +168,7 @@ it("SQ-13 PW-21 names the violated constraint, and rolls back transactions and s
   ]);
 });
 
-it("PW-9 SQ-10 reads with cursors and streams", async () => {
+it("reads with cursors and streams", async () => {
   const client = await pool.connect();
   const text = "SELECT n, repeat('x', 100) AS x FROM generate_series(1, $1::int) n";
   const cursor = client.query(new Cursor<{ n: number }>(text, [10]));
@@ -188,7 +188,7 @@ it("PW-9 SQ-10 reads with cursors and streams", async () => {
   client.release();
 });
 
-it("PW-18 PW-20 reads the leader's writes on a follower", async () => {
+it("reads the leader's writes on a follower", async () => {
   const follower = new pg.Client(database.followerUrl);
   await follower.connect();
   const text = "SELECT count(*)::int AS n FROM authors WHERE name LIKE 'kept%'";

@@ -19,7 +19,7 @@ afterAll(async () => {
   await database.close();
 });
 
-it("PW-1 SQ-1 creates a schema and round-trips every type", async () => {
+it("SQ-1 creates a schema and round-trips every type", async () => {
   await sql.begin(async (tx) => {
     await tx`CREATE SCHEMA IF NOT EXISTS lab`;
     await tx`
@@ -99,7 +99,7 @@ it("SQ-12 inserts in bulk, updates, upserts and runs concurrent queries", async 
   expect([...page]).toEqual([["place 199"], ["place 198"]]);
 });
 
-it("SQ-2 joins and counts tables and the graph", async () => {
+it("joins and counts tables and the graph", async () => {
   await sql`INSERT INTO lab.results (probe, value) SELECT id, length(place) FROM lab.probes WHERE depth < 3`;
   const found = await sql`
     SELECT p.place, sum(r.value)::int AS value FROM lab.probes p JOIN lab.results r ON r.probe = p.id
@@ -110,7 +110,7 @@ it("SQ-2 joins and counts tables and the graph", async () => {
   expect([...people]).toEqual([{ name: "Ada", born: 1815n }]);
 });
 
-it("SQ-13 SQ-14 PW-21 rolls back transactions and savepoints", async () => {
+it("SQ-13 SQ-14 rolls back transactions and savepoints", async () => {
   const day = new Date("2024-05-06");
   await expect(sql`INSERT INTO lab.probes ${sql({ place: "Bath", day })}`).rejects.toMatchObject({
     code: "23505",
@@ -140,7 +140,7 @@ it("SQ-13 SQ-14 PW-21 rolls back transactions and savepoints", async () => {
   expect(all.map(([row]) => row?.n)).toEqual([1, 2, 3]);
 });
 
-it("PW-9 PW-16 PW-23 reads with cursors, and copies in and out", async () => {
+it("PW-23 reads with cursors, and copies in and out", async () => {
   const sizes: number[] = [];
   for await (const rows of sql`SELECT n FROM generate_series(1, 25) n`.cursor(10))
     sizes.push(rows.length);
@@ -159,7 +159,7 @@ it("PW-9 PW-16 PW-23 reads with cursors, and copies in and out", async () => {
   expect(Buffer.concat(parts).toString()).toBe(lines.join(""));
 });
 
-it("PW-18 PW-20 reads on a follower", async () => {
+it("reads on a follower", async () => {
   const follower = open(database.followerUrl);
   await replicated(
     async () => (await follower`SELECT count(*)::int AS n FROM copied`)[0]?.n === 1_000,

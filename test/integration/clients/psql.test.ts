@@ -51,7 +51,7 @@ afterAll(async () => {
 });
 
 describe("psql", requires("psql"), () => {
-  it("SQ-11 describes tables with keys, checks, indexes and references", async () => {
+  it("describes tables with keys, checks, indexes and references", async () => {
     expect(await psql("\\d books")).toMatchInlineSnapshot(`
       "Table "public.books"
         Column   |     Type      | Collation | Nullable |           Default
@@ -86,7 +86,7 @@ describe("psql", requires("psql"), () => {
     `);
   });
 
-  it("SQ-11 lists database objects", async () => {
+  it("lists database objects", async () => {
     const commands = ["\\dt books", "\\di books*", "\\dv old", "\\ds *_seq", "\\d books_year"];
     const shown = await psql(commands.join("\n"));
     expect(shown).toMatchInlineSnapshot(`
@@ -136,7 +136,7 @@ describe("psql", requires("psql"), () => {
     expect(copied).toBe('cyd\t{a,"b c"}\ndee\t\\N\n');
   });
 
-  it("PW-1 stores results in variables, and pivots them into tables", async () => {
+  it("stores results in variables, and pivots them into tables", async () => {
     const script = `SELECT max(year) AS last, count(*) AS n FROM books \\gset book_
       \\echo :book_last :book_n
       SELECT a.name, b.year, count(*) FROM books b JOIN authors a ON a.id = author_id GROUP BY 1, 2 ORDER BY 1, 2 \\crosstabview
@@ -169,7 +169,7 @@ describe("psql", requires("psql"), () => {
     expect(await psql("\\timing\nSELECT 1")).toMatch(/Time: \d+[.,]\d+ ms/);
   });
 
-  it("PW-1 watches a statement until it fails", async () => {
+  it("watches a statement until it fails", async () => {
     const script = `CREATE TABLE ticks (id serial);
       INSERT INTO ticks DEFAULT VALUES RETURNING 6 / (3 - id) AS left \\watch 0.01`;
     const shown = await psql(script);
@@ -177,7 +177,7 @@ describe("psql", requires("psql"), () => {
     expect(shown).toContain("ERROR:  division by zero");
   });
 
-  it("PW-21 continues after an error inside a transaction", async () => {
+  it("continues after an error inside a transaction", async () => {
     const script = `\\set ON_ERROR_ROLLBACK on
       BEGIN;
       INSERT INTO authors (name) VALUES ('eve');
@@ -191,7 +191,7 @@ describe("psql", requires("psql"), () => {
     `);
   });
 
-  it("PW-18 reads on a follower", async () => {
+  it("reads on a follower", async () => {
     const ask = () =>
       psql(`SELECT title FROM old ORDER BY 1 \\g (format=csv)`, database.followerUrl);
     expect(await replicated(async () => (await ask()) === "title\nMore\nNotes\nOwn")).toBe(true);

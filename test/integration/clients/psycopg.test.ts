@@ -126,7 +126,7 @@ with psycopg.connect(sys.argv[2], autocommit=True) as other:
 `;
 
 describe("psycopg", requires("psycopg"), () => {
-  it("PW-1 version 2 writes, copies and reads", async () => {
+  it("version 2 writes, copies and reads", async () => {
     expect(await python(OLD)).toEqual([
       "('ada', datetime.date(1815, 12, 10), Decimal('4.50')) True {'a': [1, None]} True True True True",
       "[(2,), (3,), (4,), (5,), (6,)]",
@@ -139,7 +139,7 @@ describe("psycopg", requires("psycopg"), () => {
     ]);
   });
 
-  it("PW-1 version 3 writes, copies, reads and uses pipeline mode", async () => {
+  it("version 3 writes, copies, reads and uses pipeline mode", async () => {
     expect(await python(NEW)).toEqual([
       "('ada False', datetime.date(1815, 12, 10), Decimal('4.50')) True {'a': [1, None]} True True True True",
       "('ada True', datetime.date(1815, 12, 10), Decimal('4.50')) True {'a': [1, None]} True True True True",

@@ -60,7 +60,7 @@ const ADA = {
 };
 
 describe("sequelize", () => {
-  it("PW-1 creates tables, and alters them to match the models", async () => {
+  it("creates tables, and alters them to match the models", async () => {
     await db.sync();
     await db.sync({ alter: true });
     models = define(db, 60);
@@ -70,13 +70,13 @@ describe("sequelize", () => {
     expect(id).toMatchObject({ type: "INTEGER", primaryKey: true });
   });
 
-  it("PW-1 writes and reads each type", async () => {
+  it("writes and reads each type", async () => {
     const made = await models.Author.create(ADA);
     const read = (await models.Author.findOne({ where: { name: "ada" } }))?.toJSON();
     expect(read).toMatchObject({ ...ADA, rating: "4.50", active: true, id: made.get("id") });
   });
 
-  it("PW-1 upserts, filters, pages, includes and aggregates", async () => {
+  it("upserts, filters, pages, includes and aggregates", async () => {
     const { Author, Book } = models;
     const bob = { name: "bob", rating: 1.25 };
     await Author.bulkCreate([bob, { name: "cyd" }], { returning: true });
@@ -118,13 +118,13 @@ describe("sequelize", () => {
     expect([await Book.max("year"), await Book.count()]).toEqual([1999, 3]);
   });
 
-  it("PW-1 joins tables with the graph", async () => {
+  it("joins tables with the graph", async () => {
     const text = `SELECT p.name, a.rating FROM "Person" p JOIN authors a ON a.name = p._id WHERE p.born > :born`;
     const options = { replacements: { born: 1900 }, type: QueryTypes.SELECT } as const;
     expect(await db.query(text, options)).toEqual([{ name: "Bob", rating: "9.75" }]);
   });
 
-  it("PW-1 distinguishes unique violations from foreign key violations", async () => {
+  it("distinguishes unique violations from foreign key violations", async () => {
     const { Author, Book } = models;
     await expect(Author.create({ name: "ada" })).rejects.toMatchObject({
       name: "SequelizeUniqueConstraintError",
@@ -138,7 +138,7 @@ describe("sequelize", () => {
     });
   });
 
-  it("PW-21 rolls back transactions and nested transactions", async () => {
+  it("rolls back transactions and nested transactions", async () => {
     const { Author } = models;
     const failing = db.transaction(async (transaction) => {
       await Author.create({ name: "nobody" }, { transaction });
@@ -157,7 +157,7 @@ describe("sequelize", () => {
     expect(names.map((one) => one.get("name"))).toEqual(["outer"]);
   });
 
-  it("PW-1 migrates step by step", async () => {
+  it("migrates step by step", async () => {
     const tables = db.getQueryInterface();
     const id = { type: DataTypes.INTEGER, primaryKey: true, autoIncrement: true };
     const references = { model: "authors", key: "id" };
@@ -191,7 +191,7 @@ describe("sequelize", () => {
     await tables.dropTable("stuff");
   });
 
-  it("PW-18 reads on a follower", async () => {
+  it("reads on a follower", async () => {
     const other = new Sequelize(database.followerUrl, { logging: false });
     const { Author } = define(other, 60);
     const found = await replicated(() =>

@@ -137,12 +137,12 @@ afterAll(async () => {
 });
 
 describe("typeorm", () => {
-  it("PW-1 creates tables that need no further migration", async () => {
+  it("creates tables that need no further migration", async () => {
     await db.synchronize();
     expect(await difference(db)).toEqual([]);
   });
 
-  it("PW-1 writes and reads each type", async () => {
+  it("writes and reads each type", async () => {
     const all = db.getRepository("Author");
     const ada = {
       name: "ada",
@@ -164,7 +164,7 @@ describe("typeorm", () => {
     expect(read?.token).toMatch(/^[0-9a-f-]{36}$/);
   });
 
-  it("PW-1 upserts, filters, pages, reads relations and aggregates", async () => {
+  it("upserts, filters, pages, reads relations and aggregates", async () => {
     const [people, books] = [db.getRepository(authors()), db.getRepository(Books)];
     await people.insert([{ name: "bob", rating: "1.25" }, { name: "cyd" }]);
     await people.upsert([{ name: "bob", rating: "9.75" }], ["name"]);
@@ -187,12 +187,12 @@ describe("typeorm", () => {
     expect(await books.maximum("year", {})).toBe(1850);
   });
 
-  it("PW-1 joins tables with the graph", async () => {
+  it("joins tables with the graph", async () => {
     const text = `SELECT p.name, a.rating FROM "Person" p JOIN authors a ON a.name = p._id WHERE p.born > $1`;
     expect(await db.query(text, [1900])).toEqual([{ name: "Bob", rating: "9.75" }]);
   });
 
-  it("PW-1 distinguishes unique violations from foreign key violations", async () => {
+  it("distinguishes unique violations from foreign key violations", async () => {
     await expect(db.getRepository("Author").insert({ name: "ada" })).rejects.toMatchObject({
       code: "23505",
       driverError: { table: "authors", detail: "Key (name)=(ada) already exists." },
@@ -206,7 +206,7 @@ describe("typeorm", () => {
     });
   });
 
-  it("PW-21 rolls back transactions and nested transactions", async () => {
+  it("rolls back transactions and nested transactions", async () => {
     const failing = db.transaction(async (manager) => {
       await manager.insert("Author", { name: "nobody" });
       throw new Error("no");
@@ -226,7 +226,7 @@ describe("typeorm", () => {
     expect(names).toMatchObject([{ name: "outer" }]);
   });
 
-  it("PW-1 migrates, and generates the migration for a changed entity", async () => {
+  it("migrates, and generates the migration for a changed entity", async () => {
     await db.runMigrations();
     const runner = db.createQueryRunner();
     const table = await runner.getTable("things");
@@ -250,7 +250,7 @@ describe("typeorm", () => {
     await next.destroy();
   });
 
-  it("PW-18 reads on a follower", async () => {
+  it("reads on a follower", async () => {
     const other = await open(database.followerUrl, [authors(), Books]);
     const all = other.getRepository("Author");
     expect(await replicated(() => all.existsBy({ name: "outer" }))).toBe(true);
@@ -259,7 +259,7 @@ describe("typeorm", () => {
     await other.destroy();
   });
 
-  it("PW-1 drops all tables, and leaves the graph intact", async ({ skip }) => {
+  it("drops all tables, and leaves the graph intact", async ({ skip }) => {
     skip(!database.isOurs, "PostgreSQL has no graph");
     await db.dropDatabase();
     expect(await db.query(`SELECT count(*)::int AS people FROM "Person"`)).toEqual([{ people: 2 }]);

@@ -43,7 +43,7 @@ describe("later clauses see all batches", () => {
     expect(await rows(`${add} MATCH (b:Acc) RETURN b.sum`)).toEqual([[11], [11]]);
   });
 
-  it("QU-31 a LIMIT stops no batch", async () => {
+  it("a LIMIT stops no batch", async () => {
     const found = await rows(
       "UNWIND range(1, 2500) AS i CALL (i) { CREATE (:L) } IN TRANSACTIONS RETURN i LIMIT 1",
     );

@@ -13,7 +13,7 @@ const names = async (what: string) => (await rows(`SHOW ${what} YIELD name`)).fl
 const VIOLATED = { code: "Neo.ClientError.Schema.ConstraintValidationFailed" };
 const unique = (name: string) => `CREATE CONSTRAINT ${name} FOR (u:U) REQUIRE u.mail IS UNIQUE`;
 
-describe("QU-33 schema statements distinguish indexes from constraints", () => {
+describe("schema statements distinguish indexes from constraints", () => {
   it.each(["DROP INDEX mail", "DROP INDEX mail IF EXISTS", "DROP INDEX ON :U(mail)"])(
     "%s keeps the constraint",
     async (drop) => {
@@ -62,7 +62,7 @@ describe("QU-33 schema statements distinguish indexes from constraints", () => {
   });
 });
 
-describe.each(["$id", "$$id"])("QU-34 a property called %s", (name) => {
+describe.each(["$id", "$$id"])("a property called %s", (name) => {
   const key = `\`${name}\``;
 
   it.each([`FOR (n:D) ON (n.${key})`, `named FOR (n:D) ON (n.${key}, n.other)`])(

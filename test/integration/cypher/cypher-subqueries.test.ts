@@ -11,7 +11,7 @@ beforeEach(async () => {
 
 const sorted = async (text: string) => (await rows(text)).map((row) => row.join()).sort();
 
-describe("CY-46 imported variables outlive a WITH", () => {
+describe("imported variables outlive a WITH", () => {
   it("in a delete", async () => {
     await rows(`MATCH (u:U {n: 'a'})
       CALL (u) { WITH 0 AS least MATCH (u)-[:OWNS]->(d) WHERE d.k > least DETACH DELETE d }`);

@@ -7,7 +7,7 @@ import { startNornicd } from "../../harness/nornicd.js";
 const dataDir = mkdtempSync(`${tmpdir()}/queries-`);
 afterAll(() => rmSync(dataDir, { recursive: true }));
 
-it("QU-21 a query that exceeds the memory limit fails, and the node keeps running", async () => {
+it("a query that exceeds the memory limit fails, and the node keeps running", async () => {
   const environment = { NODE_OPTIONS: "--max-old-space-size=100" };
   const node = await startNornicd({ dataDir, environment });
   const query = (statement: string) => httpRequest(`${node.url}/query`, "POST", { statement });

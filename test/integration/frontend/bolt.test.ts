@@ -33,7 +33,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-it("BO-1 committed writes and driver sessions survive a kill of the node", async () => {
+it("committed writes and driver sessions survive a kill of the node", async () => {
   const [port] = await freePorts(1);
   const environment = { ...BOLT, NORNICDB_BOLT_ADDR: `127.0.0.1:${port}` };
   const options = { dataDir: path.join(folder, "one"), environment };
@@ -51,7 +51,7 @@ it("BO-1 committed writes and driver sessions survive a kill of the node", async
   expect((await second.kill("SIGTERM")).code).toBe(0);
 });
 
-it("BO-30 HTTP and Bolt serve renewed certificates after SIGHUP, and keep the old ones if the new are invalid", async () => {
+it("HTTP and Bolt serve renewed certificates after SIGHUP, and keep the old ones if the new are invalid", async () => {
   const authority = await makeAuthority("authority");
   const [cert, key] = [path.join(folder, "cert.pem"), path.join(folder, "key.pem")];
   const issue = async (name: string) => {
@@ -101,7 +101,7 @@ it("BO-30 HTTP and Bolt serve renewed certificates after SIGHUP, and keep the ol
   await node.kill("SIGTERM");
 });
 
-it("BO-18 streams a million rows without buffering them in the server", async () => {
+it("streams a million rows without buffering them in the server", async () => {
   const node = await startNornicd({ dataDir: path.join(folder, "rows"), environment: BOLT });
   const session = (await driverOf(node)).session({ fetchSize: -1 });
   const memory = () => {
@@ -127,7 +127,7 @@ it("BO-18 streams a million rows without buffering them in the server", async ()
   await node.kill("SIGTERM");
 });
 
-it("BO-29 a node starts without Bolt if the default port is in use", async () => {
+it("a node starts without Bolt if the default port is in use", async () => {
   const other = createServer().on("error", () => {}); // The port may already be in use, which serves as well.
   await new Promise((resolve) => {
     other.once("error", resolve).listen(7687, "127.0.0.1", () => resolve(undefined));

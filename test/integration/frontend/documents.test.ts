@@ -62,7 +62,7 @@ async function changed(read: (id: string) => Promise<unknown>): Promise<readonly
 const overHttp = (url: string) => async (id: string) =>
   (await httpRequest(`${url}/nodes/${id}?consistency=ONE`)).body.properties?.document;
 
-it("HT-27 documents round-trip over HTTP, through a backup and through the library", async () => {
+it("documents round-trip over HTTP, through a backup and through the library", async () => {
   const node = await startNornicd({ dataDir: path.join(folder, "node") });
   onTestFinished(async () => void (await node.kill("SIGKILL")));
   await writeAll(node.url);
@@ -83,7 +83,7 @@ it("HT-27 documents round-trip over HTTP, through a backup and through the libra
   await graph.close();
 });
 
-it("HT-27 documents replicate unchanged to another region", async () => {
+it("documents replicate unchanged to another region", async () => {
   const regions = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 } });
   try {
     await regions.startAll();

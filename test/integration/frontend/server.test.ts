@@ -34,7 +34,7 @@ describe("a server", () => {
     ({ url } = server);
   });
 
-  it("HT-1 creates, reads, patches and deletes nodes and edges", async () => {
+  it("creates, reads, patches and deletes nodes and edges", async () => {
     const node = { labels: ["Person"], properties: { name: "Ada" } };
     const created = await httpRequest(`${url}/nodes/ada`, "PUT", node);
     expect(created.status).toBe(201);
@@ -66,7 +66,7 @@ describe("a server", () => {
     expect(exists.body).toMatchObject({ code: "VERSION_MISMATCH", outcome: "not_applied" });
   });
 
-  it("HT-6 HT-8 every kind of bad request gets a named problem response, and the process keeps running (FC-164, FC-175, FC-189)", async () => {
+  it("every kind of bad request gets a named problem response, and the process keeps running (FC-164, FC-175, FC-189)", async () => {
     const deep = `{"properties":{"x":${"[".repeat(200_000)}${"]".repeat(200_000)}}}`;
     const huge = `{"properties":{"x":"${"y".repeat(17 * 1024 * 1024)}"}}`;
     const id = "a".repeat(5000);
@@ -191,7 +191,7 @@ describe("a server", () => {
     expect(seen.size).toBeGreaterThan(1);
   });
 
-  it("HT-13 /openapi.json is OpenAPI 3.1 whose references resolve, and has every documented route", async () => {
+  it("/openapi.json is OpenAPI 3.1 whose references resolve, and has every documented route", async () => {
     const { body } = await httpRequest(`${url}/openapi.json`);
     expect(body.openapi).toBe("3.1.0");
     expect(body.info).toMatchObject({ title: expect.any(String), version: expect.any(String) });

@@ -42,7 +42,7 @@ async function withGraph(
 const put = (id: string) => storage.encodeOperations([{ op: "put_node", id }]);
 
 describe("openReplicator", () => {
-  it("WI-12 locks the data directory until it is closed, and keeps its identity", async () => {
+  it("locks the data directory until it is closed, and keeps its identity", async () => {
     const first = await openReplicator({ dataDir: folder });
     await first.replicator.apply(put("a"));
     await expect(openReplicator({ dataDir: folder })).rejects.toMatchObject({ code: "ELOCKED" });
@@ -53,7 +53,7 @@ describe("openReplicator", () => {
     await second[Symbol.asyncDispose]();
   });
 
-  it("WI-12 releases the directory and the storage after a failed start", async () => {
+  it("releases the directory and the storage after a failed start", async () => {
     const limits = { commitTimeoutMs: -1 };
     await expect(openReplicator({ dataDir: folder }, { limits })).rejects.toThrow(
       /commitTimeoutMs/,
@@ -86,7 +86,7 @@ describe("openReplicator", () => {
   });
 
   it.each(["raft", "ha_standby"] as const)(
-    "WI-13 %s replicates over an application's network with the default threads",
+    "%s replicates over an application's network with the default threads",
     async (mode) => {
       const example = path.join(ROOT, "examples/front-end/unix-network.mjs");
       const { unixNetwork: network }: { unixNetwork: Network } = await import(example);
@@ -115,7 +115,7 @@ describe("openReplicator", () => {
 });
 
 describe("openGraph", () => {
-  it("LI-7 takes its mode and data directory from env", async () => {
+  it("takes its mode and data directory from env", async () => {
     const environments = await clusterEnvironments("raft");
     const graphs = await Promise.all(environments.map((env) => openGraph({ env })));
     onTestFinished(async () => void (await Promise.all(graphs.map((graph) => graph.close()))));
@@ -125,7 +125,7 @@ describe("openGraph", () => {
     expect(graphs[0]).toMatchObject({ boltUrl: null, httpUrl: null, sqlUrl: null });
   });
 
-  it("LI-7 takes the password from the file that NORNICDB_CONFIG names; options override env", async () => {
+  it("takes the password from the file that NORNICDB_CONFIG names; options override env", async () => {
     const file = path.join(folder, "nornicd.yaml");
     writeFileSync(file, "auth: ann:secret-word\n");
     const env = { NORNICDB_CONFIG: file, NORNICDB_DATA_DIR: path.join(folder, "overridden") };
@@ -140,7 +140,7 @@ describe("openGraph", () => {
     expect(existsSync(env.NORNICDB_DATA_DIR)).toBe(false);
   });
 
-  it("LI-7 without env, names the variables that it does not read, but not their values", async () => {
+  it("without env, names the variables that it does not read, but not their values", async () => {
     vi.stubEnv("NORNICDB_CLUSTER_MODE", "raft");
     vi.stubEnv("NORNICDB_AUTH", "ann:secret-word");
     vi.stubEnv("NORNICDB_TOKEN", "of-a-client");
@@ -152,7 +152,7 @@ describe("openGraph", () => {
     ]);
   });
 
-  it("LI-7 prints configuration warnings without a logger; an env file's blank line loses nothing", async () => {
+  it("prints configuration warnings without a logger; an env file's blank line loses nothing", async () => {
     const file = path.join(folder, "env");
     writeFileSync(file, `NORNICDB_DATA_DIR=${folder}\n  \nNORNICDB_CLUSTER_NODE_ID=seven\n`);
     const program = `
@@ -171,7 +171,7 @@ describe("openGraph", () => {
     expect(err).toMatch(/NornicWarning: cluster.ha.sync_mode: has no effect in mode standalone/);
   });
 
-  it("LI-8 serves HTTP and SQL when its settings say so, with authentication", async () => {
+  it("serves HTTP and SQL when its settings say so, with authentication", async () => {
     const settings = {
       "http.enabled": true,
       "http.addr": "127.0.0.1:0",
@@ -196,7 +196,7 @@ describe("openGraph", () => {
     await expect(fetch(url)).rejects.toThrow();
   });
 
-  it("LI-8 an address enables its listener, unless the listener is disabled", async () => {
+  it("an address enables its listener, unless the listener is disabled", async () => {
     const env = {
       NORNICDB_BOLT_ADDR: "127.0.0.1:0",
       NORNICDB_HTTP_ADDR: "127.0.0.1:0",

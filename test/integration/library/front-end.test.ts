@@ -10,7 +10,7 @@ const { tryFrontEnd }: { tryFrontEnd(mode: string, options: object): Promise<voi
 );
 
 it.each(MODES)(
-  "WI-12 the example front end keeps every acknowledged write when its leader is killed: %s",
+  "the example front end keeps every acknowledged write when its leader is killed: %s",
   async (mode) => {
     const folder = mkdtempSync(path.join(tmpdir(), "front-end-"));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));

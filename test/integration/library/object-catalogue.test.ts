@@ -48,7 +48,7 @@ const keysOf = async ({ catalogue, replicator }: Member) => {
 const MOUNT = { op: "mount_segment", segment: "s1", bytes: 1_000, address: "s1:9000" } as const;
 
 describe.each(["worker", "single"])("standalone, replication thread: %s", (threads) => {
-  it("OC-17 writes and reads a catalogue, which survives a restart", async () => {
+  it("writes and reads a catalogue, which survives a restart", async () => {
     const environment = { NORNICDB_CLUSTER_THREADS: threads };
     for (const round of [1, 2]) {
       const one = await start(`alone-${threads}`, environment);
@@ -68,7 +68,7 @@ describe.each(["worker", "single"])("standalone, replication thread: %s", (threa
 });
 
 describe("a cluster of three", () => {
-  it("OC-17 replicates a catalogue to three nodes, and survives the loss of the leader", async () => {
+  it("replicates a catalogue to three nodes, and survives the loss of the leader", async () => {
     const ids = ["o1", "o2", "o3"];
     const addresses = await loopbackAddresses(ids);
     const address = (id: string) => addresses.get(id) as string;
@@ -121,7 +121,7 @@ describe("a cluster of three", () => {
 });
 
 describe("examples/objects", () => {
-  it("OC-17 prints the expected output", async () => {
+  it("prints the expected output", async () => {
     const program = path.join(ROOT, "dist/examples/objects/main.js");
     const { code, out, err } = await runNode([program, "--folder", path.join(home, "example")]);
     expect({ code, err }).toEqual({ code: 0, err: "" });

@@ -45,7 +45,7 @@ describe("the replication thread", () => {
   });
 });
 
-it("WI-9 replication on the application's thread is not blocked by a long command in the SQLite writer (FC-060)", async () => {
+it("replication on the application's thread is not blocked by a long command in the SQLite writer (FC-060)", async () => {
   const { longestMs, loopDelay } = await run("writer", "storage");
   expect(longestMs).toBeGreaterThanOrEqual(BUSY_MS);
   expect(loopDelay.maxMs).toBeLessThan(STALL_MS);

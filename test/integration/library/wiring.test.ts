@@ -24,7 +24,7 @@ const STORAGES = {
 };
 
 describe.each(["worker", "storage", "single"])("replication thread: %s", (threads) => {
-  it.each(Object.keys(STORAGES) as (keyof typeof STORAGES)[])("WI-4 %s", async (kind) => {
+  it.each(Object.keys(STORAGES) as (keyof typeof STORAGES)[])("%s", async (kind) => {
     const directory = path.join(home, `${threads}-${kind.replaceAll(" ", "-")}`);
     const config = configOf(directory, threads);
     for (const round of [1, 2]) {
@@ -49,7 +49,7 @@ describe.each(["worker", "storage", "single"])("replication thread: %s", (thread
     }
   });
 
-  it("WI-4 a second replicator on the same directory is refused (FC-041)", async () => {
+  it("a second replicator on the same directory is refused (FC-041)", async () => {
     const directory = path.join(home, `${threads}-twice`);
     const config = configOf(directory, threads);
     await using first = createReplicator(config, createMemoryStorage());

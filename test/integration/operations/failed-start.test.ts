@@ -65,7 +65,7 @@ afterAll(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-describe("WI-11 an application", () => {
+describe("an application", () => {
   it.each([
     ["from standard input", ["--input-type=module"], {}],
     ["with --eval", ["--input-type", "module", "--max-old-space-size=512", "--eval", APP], {}],

@@ -67,7 +67,7 @@ describe("the data directory", () => {
   });
 
   it(
-    "RT-45 reports a dangling symbolic link and a read-only volume, with the setting",
+    "reports a dangling symbolic link and a read-only volume, with the setting",
     requires("namespaces"),
     async () => {
       const start = (dataDir: string) =>

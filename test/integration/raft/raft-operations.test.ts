@@ -75,7 +75,7 @@ describe("a cluster of three", () => {
     expect([code, err]).toEqual([1, expect.stringContaining("next: to keep the leader off")]);
   });
 
-  it("HT-12 leader and followers list the same members, each with its progress", async () => {
+  it("leader and followers list the same members, each with its progress", async () => {
     await write("n1", "first");
     const [leader, follower] = [await cluster.leader(), await cluster.follower()];
     for (const at of [leader, follower]) {
@@ -107,7 +107,7 @@ describe("a cluster of three", () => {
     expect(text).toMatch(/nornicdb_raft_term [1-9]/);
   });
 
-  it("HT-8 a follower forwards a write, or redirects it with 307 to the leader's HTTP address (FC-154)", async () => {
+  it("a follower forwards a write, or redirects it with 307 to the leader's HTTP address (FC-154)", async () => {
     const [leader, follower] = [await cluster.leader(), await cluster.follower()];
     await write(follower, "forwarded");
     const url = `${cluster.node(follower).url}/nodes/redirected?redirect=true`;
@@ -120,7 +120,7 @@ describe("a cluster of three", () => {
     expect([200, 201]).toContain((await httpRequest(location, "PUT", {})).status);
   });
 
-  it("NC-13 transfers leadership by a command sent to any node", async () => {
+  it("transfers leadership by a command sent to any node", async () => {
     const [leader, follower] = [await cluster.leader(), await cluster.follower()];
     await ok(follower, "transfer-leader", follower);
     await until("it leads", async () => (await cluster.leader()) === follower);
@@ -132,7 +132,7 @@ describe("a cluster of three", () => {
     await write(leader, "after-handover");
   });
 
-  it("NC-13 adds a node that catches up and removes another, without losing a write", async () => {
+  it("adds a node that catches up and removes another, without losing a write", async () => {
     await cluster.start("n4", []);
     const at = await cluster.follower();
     const taken = await nornicctl(at, "member", "add", "n4", cluster.address("n1"));
@@ -175,7 +175,7 @@ describe("a cluster of three", () => {
     cluster.wipe(gone);
   });
 
-  it("NC-13 reseeds a member that lost its disk, under the same id (FC-050)", async () => {
+  it("reseeds a member that lost its disk, under the same id (FC-050)", async () => {
     const wiped = await cluster.follower();
     await cluster.kill(wiped, "SIGKILL");
     cluster.wipe(wiped);
@@ -192,7 +192,7 @@ describe("a cluster of three", () => {
     await write(wiped, "after-wipe");
   });
 
-  it("NC-13 a member that restarts at a new address announces it to its peers", async () => {
+  it("a member that restarts at a new address announces it to its peers", async () => {
     const moved = await cluster.follower();
     expect(await cluster.kill(moved, "SIGTERM")).toBe(0);
     await write(await cluster.leader(), "while-away");
@@ -207,7 +207,7 @@ describe("a cluster of three", () => {
     await write(moved, "after-move");
   });
 
-  it("NC-13 snapshots and verifies a running node, and shows its lag and history", async () => {
+  it("snapshots and verifies a running node, and shows its lag and history", async () => {
     const at = await cluster.follower();
     const file = path.join(folder, "copy.snap");
     expect((await ok(at, "snapshot", "save", file)).out).toContain("valid    yes");

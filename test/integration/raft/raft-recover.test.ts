@@ -127,7 +127,7 @@ it("NC-14 a standalone node, or one restored from a snapshot, becomes a cluster 
   }
 });
 
-it("NC-50 bootstraps a cluster from a snapshot under a new cluster id, and optionally a new node id", async () => {
+it("bootstraps a cluster from a snapshot under a new cluster id, and optionally a new node id", async () => {
   const old = await RaftCluster.make(path.join(folder, "old"), ["a"]);
   const copy = await RaftCluster.make(path.join(folder, "copy"), ["x", "y"], {
     NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "copy",

@@ -95,7 +95,7 @@ describe("two regions of one node", () => {
     await expectIdle();
   });
 
-  it("MR-5, MR-16, MR-21 last_write_wins: both list the loser, and either can resolve the conflict for both (FC-109, FC-119)", async () => {
+  it("MR-5, MR-16 last_write_wins: both list the loser, and either can resolve the conflict for both (FC-109, FC-119)", async () => {
     const conflict = await createConflict("c");
     expect(conflict).toMatchObject({ key: "n:c", field: "property:v", kind: "value" });
     expect(conflict.winner).toMatchObject({ origin: "us", value: 2 });
@@ -124,7 +124,7 @@ describe("two regions of one node", () => {
     expect(await regions.conflicts("us1")).toEqual([]);
   });
 
-  it("MR-39, MR-52 reports the lag of a remote region in changes, bytes and time", async () => {
+  it("MR-39 reports the lag of a remote region in changes, bytes and time", async () => {
     await put("eu1", "l");
     // The lag is also 0 before the change is sent, and the acknowledgement may still be in flight
     // once the change is readable there.

@@ -66,7 +66,7 @@ async function connected(options: pg.ClientConfig = account()): Promise<pg.Clien
 }
 
 describe("pg", () => {
-  it("PW-1 reads with parameters, named statements and types", async () => {
+  it("reads with parameters, named statements and types", async () => {
     const client = await connected();
     const text = "select n, n * 1.5 as x, $1::text as t from generate_series(1, $2) n";
     const first = await client.query({ name: "rows", text, values: ["a", 2] });
@@ -81,7 +81,7 @@ describe("pg", () => {
     await client.end();
   });
 
-  it("PW-5 authenticates by SCRAM with a token and its name, as over HTTP", async () => {
+  it("authenticates by SCRAM with a token and its name, as over HTTP", async () => {
     const client = await connected(account("app", "fedcba9876543210"));
     expect((await client.query("select current_user")).rows).toEqual([{ current_user: "app" }]);
     await client.end();
@@ -117,7 +117,7 @@ describe("pg", () => {
     await expect(connected({ ...account(), ssl: false })).rejects.toMatchObject({ code: "28000" });
   });
 
-  it("PW-7 PW-8 cancels a statement on timeout, and on a cancel request with the session's key", async () => {
+  it("PW-7 cancels a statement on timeout, and on a cancel request with the session's key", async () => {
     const endless = "select count(*) from generate_series(1, 1000000000000) n";
     const client = await connected({ ...account(), statement_timeout: 200 });
     await expect(client.query(endless)).rejects.toMatchObject({ code: "57014" });
@@ -136,7 +136,7 @@ describe("pg", () => {
     await Promise.all([client.end(), other.end()]);
   });
 
-  it("SQ-10 streams a million rows without buffering them in the server", async () => {
+  it("streams a million rows without buffering them in the server", async () => {
     const client = await connected();
     const memory = () => {
       const status = readFileSync(`/proc/${server.process.pid}/status`, "utf8");
@@ -180,7 +180,7 @@ const environment = () => ({
 });
 
 describe("a cluster", () => {
-  it("PW-18 a follower serves reads from its applied state, and reports its role", async () => {
+  it("a follower serves reads from its applied state, and reports its role", async () => {
     const cluster = await RaftCluster.make(path.join(folder, "cluster"), ["n1", "n2", "n3"], {
       NORNICDB_SQL_ENABLED: "true",
       NORNICDB_SQL_ADDR: "127.0.0.1:0",
@@ -218,7 +218,7 @@ describe("a cluster", () => {
 });
 
 describe("PostgreSQL clients", () => {
-  it("SQ-11 psql describes database objects", requires("psql"), async () => {
+  it("psql describes database objects", requires("psql"), async () => {
     const commands = [
       "\\d",
       "\\d nodes",
@@ -236,7 +236,7 @@ describe("PostgreSQL clients", () => {
     expect(stdout).toMatch(/properties \| jsonb/);
   });
 
-  it("PW-1 psycopg reads, copies and uses pipeline mode", requires("psycopg"), async () => {
+  it("psycopg reads, copies and uses pipeline mode", requires("psycopg"), async () => {
     const program = `
 import psycopg, psycopg2
 old = psycopg2.connect("").cursor()

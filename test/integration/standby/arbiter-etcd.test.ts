@@ -87,7 +87,7 @@ describe("arbiter contract: etcd", requires("etcd"), () => {
 });
 
 describe("three members of etcd", requires("etcd"), () => {
-  it("AR-30 tolerates any one dead or frozen member", async () => {
+  it("tolerates any one dead or frozen member", async () => {
     const etcd = await EtcdProcess.start(3);
     try {
       const arbiter = etcdArbiter("three", etcd.addresses);
@@ -122,7 +122,7 @@ describe("three members of etcd", requires("etcd"), () => {
 });
 
 describe("etcd with authentication", requires("etcd"), () => {
-  it("AR-31 requests a token, and a new one after a restart; a wrong password is refused", async () => {
+  it("requests a token, and a new one after a restart; a wrong password is refused", async () => {
     const etcd = await EtcdProcess.start();
     try {
       await enableLogin(etcd.addresses[0] as string);
@@ -171,7 +171,7 @@ describe("etcd over https", requires("etcd"), () => {
 });
 
 describe("etcd over https with authentication", requires("etcd"), () => {
-  it("AR-34 explains why a certificate with a CommonName fails, and accepts one without", async () => {
+  it("explains why a certificate with a CommonName fails, and accepts one without", async () => {
     const authority = await makeAuthority("authority of etcd and nodes");
     const etcd = await EtcdProcess.start(1, await issueCertificate(authority, "etcd"));
     try {
@@ -197,7 +197,7 @@ describe("etcd over https with authentication", requires("etcd"), () => {
 });
 
 describe("etcd with signed tokens", requires("etcd"), () => {
-  it("AR-31 requests a new token after any change to the users", async () => {
+  it("requests a new token after any change to the users", async () => {
     const etcd = await EtcdProcess.start(1, undefined, "jwt");
     try {
       const address = etcd.addresses[0] as string;
@@ -290,7 +290,7 @@ describe("version-specific responses of etcd members", () => {
     ["that is behind, in a stream (3.6)", 200, STREAMED, true],
     ["that has no gateway", 404, "404 page not found\n", true],
     ["without space (3.6)", 429, FULL, false],
-  ])("AR-30 a member %s: %i %s", async (_what, status, text, goesOn) => {
+  ])("a member %s: %i %s", async (_what, status, text, goesOn) => {
     const good = answerWith(GOOD);
     const servers = await Promise.all([
       serve((response) => response.writeHead(status).end(text)),
@@ -312,7 +312,7 @@ describe("version-specific responses of etcd members", () => {
   it.each([
     ["the gateway is off", "404 page not found", 404, "enable-grpc-gateway: true"],
     ["a reason in plain text", "go away\u001b[31m\nnow", 400, "HTTP 400 go away [31m now"],
-  ])("AR-34 %s: reports the cause", async (_what, text, status, said) => {
+  ])("%s: reports the cause", async (_what, text, status, said) => {
     const server = await serve((response) => response.writeHead(status).end(text));
     try {
       await expect(etcdArbiter("c", [server.address]).read()).rejects.toThrow(said);
@@ -321,7 +321,7 @@ describe("version-specific responses of etcd members", () => {
     }
   });
 
-  it("AR-34 names the setting when an address serves only gRPC", async () => {
+  it("names the setting when an address serves only gRPC", async () => {
     const server = createTcpServer((socket) => {
       socket.on("error", () => {});
       socket.write(Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]));

@@ -103,7 +103,7 @@ describe("a pair of processes", () => {
     ["by name", true],
     ["by address alone", false],
   ])(
-    "HB-1, HB-21 with the peer known %s: assigns roles and routes writes to the primary",
+    "HB-21 with the peer known %s: assigns roles and routes writes to the primary",
     async (_, named) => {
       await running({ named });
       expect((await pair.write("a", "x")).body.receipt.durability).toMatch(/received|persisted/);
@@ -244,7 +244,7 @@ describe("a pair of processes", () => {
     for (const at of ["a", "b"]) expect(await writers.differing(at)).toEqual([]);
   });
 
-  it("HA-30, CL-6, HT-19 a write on either node may request more durability than the sync mode, if a standby can provide it", async () => {
+  it("HA-30 a write on either node may request more durability than the sync mode, if a standby can provide it", async () => {
     await running({ witness: true, environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" } });
     const write = (at: string, id: string, durability: string) =>
       httpRequest(`${pair.node(at).url}/nodes/${id}?durability=${durability}`, "PUT", {});

@@ -64,7 +64,7 @@ describe("nornicd --witness", () => {
     }
   });
 
-  it("AR-25 serves health probes and Prometheus metrics", async () => {
+  it("serves health probes and Prometheus metrics", async () => {
     await realTime.until(async () =>
       witness
         .node("told", "a")
@@ -86,7 +86,7 @@ describe("nornicd --witness", () => {
     expect((await httpRequest(`${url}/health`, "POST", {})).status).toBe(404);
   });
 
-  it("AR-25 requires configured credentials, except for health checks", async () => {
+  it("requires configured credentials, except for health checks", async () => {
     const guarded = await WitnessProcess.start({ NORNICDB_AUTH: "u:a password" });
     try {
       const { url } = guarded.server;
@@ -104,7 +104,7 @@ describe("nornicd --witness", () => {
     }
   });
 
-  it("AR-25 refuses a second process on the same data, and exits with 0 on SIGTERM", async () => {
+  it("refuses a second process on the same data, and exits with 0 on SIGTERM", async () => {
     const server = witness.server;
     const args = ["--witness", "--data-dir", witness.folder];
     const environment = {
@@ -118,7 +118,7 @@ describe("nornicd --witness", () => {
     await witness.start();
   });
 
-  it("AR-25 requires authentication on a port that accepts remote connections", async () => {
+  it("requires authentication on a port that accepts remote connections", async () => {
     const open = { NORNICDB_CLUSTER_BIND_ADDR: "0.0.0.0:0" };
     const { code, err } = await runNornicd(["--witness", "--data-dir", witness.folder], open);
     expect(code).toBe(78);

@@ -62,7 +62,7 @@ test("DG-6 a write succeeds despite corrupt secondary indexes, and the node keep
   }
 });
 
-test("DG-1 NC-30 a standalone node that cannot apply a write reports the corruption and the repair command at each start", async () => {
+test("DG-1 a standalone node that cannot apply a write reports the corruption and the repair command at each start", async () => {
   const wrong = `UPDATE nodes SET properties = '{"i":"wrong"}' WHERE id = 'k1'`;
   const dataDir = corruptCopy(`${wrong}; DELETE FROM applied`);
   try {

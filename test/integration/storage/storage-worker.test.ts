@@ -64,7 +64,7 @@ describe.each([
   );
 });
 
-test("MR-21 MR-25 a region store on worker threads exports changes, lists conflicts, reopens and snapshots like an in-process one", async () => {
+test("a region store on worker threads exports changes, lists conflicts, reopens and snapshots like an in-process one", async () => {
   const [eu, us] = (["eu", "us"] as const).map((name) => parseRegionId(name) as RegionId) as [
     RegionId,
     RegionId,
@@ -120,7 +120,7 @@ test("MR-21 MR-25 a region store on worker threads exports changes, lists confli
   await copy.destroy();
 });
 
-test("ST-30 a state machine client on another thread behaves like the storage itself", async () => {
+test("a state machine client on another thread behaves like the storage itself", async () => {
   const { machine: storage, destroy } = await open();
   const source = storage as typeof storage & import("../../../pkg/api/storage.js").WriterPortSource;
   const remote = storagePackage.connectStateMachine(source.writerPort());
@@ -137,7 +137,7 @@ test("ST-30 a state machine client on another thread behaves like the storage it
   await destroy();
 });
 
-test("ST-31 an unusable file fails the start with the cause", async () => {
+test("an unusable file fails the start with the cause", async () => {
   const path = newPath();
   const first = await storagePackage.openSqliteStorage({
     path,
@@ -150,7 +150,7 @@ test("ST-31 an unusable file fails the start with the cause", async () => {
   ).rejects.toMatchObject({ code: "STORAGE_FAILED", message: expect.stringContaining('"one"') });
 });
 
-test("ST-32 a long scan blocks neither writes nor point reads", async () => {
+test("a long scan blocks neither writes nor point reads", async () => {
   const { machine: storage, destroy } = await open();
   const log = new Entries();
   for (let batch = 0; batch < 40; batch += 1) {

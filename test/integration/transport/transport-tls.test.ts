@@ -153,7 +153,7 @@ describe("mutual TLS between two processes", () => {
     expect((await untilRejected(bare, "bad_frame")).handled).toBe(0);
   });
 
-  it("TR-38 reloaded certificates apply to new connections only, and invalid ones are ignored", async () => {
+  it("reloaded certificates apply to new connections only, and invalid ones are ignored", async () => {
     const server = await start({ nodeId: "b", tls: b });
     const client = await start({ nodeId: "a", tls: a });
     await client.connect(server.port, "b");
@@ -175,7 +175,7 @@ describe("mutual TLS between two processes", () => {
 });
 
 describe("a port that speaks another protocol", () => {
-  it("TR-33 a silent socket and an HTTP server each fail with a named reason (FC-139)", async () => {
+  it("a silent socket and an HTTP server each fail with a named reason (FC-139)", async () => {
     const server = await start({ nodeId: "b", secret: Buffer.alloc(32, 5) });
     const mute = connect(server.port, "127.0.0.1");
     mute.on("error", () => {});

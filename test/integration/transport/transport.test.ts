@@ -55,7 +55,7 @@ describe("two processes", () => {
     ["sealed", sealed],
     ["open", open],
   ])(
-    "TR-20 matches out-of-order responses to thousands of in-flight requests: %s",
+    "matches out-of-order responses to thousands of in-flight requests: %s",
     async (_, options) => {
       const { a, b } = await pair(options);
       const burst = { count: 8000, inFlight: 4000, waitMs: 20, timeoutMs: 60_000 };
@@ -65,7 +65,7 @@ describe("two processes", () => {
     },
   );
 
-  it("TR-1 works when data arrives one byte at a time (FC-131)", async () => {
+  it("works when data arrives one byte at a time (FC-131)", async () => {
     const { a, b, proxy } = await pair(sealed);
     proxy.rates = { trickle: 1000 };
     const result = await a.burst({ count: 100, inFlight: 10, size: 500, timeoutMs: 60_000 });
@@ -146,7 +146,7 @@ describe("tampering with authenticated links", () => {
 });
 
 describe("faults on unauthenticated links", () => {
-  it("TR-14 a frame with invalid JSON closes the link and is discarded (FC-140)", async () => {
+  it("a frame with invalid JSON closes the link and is discarded (FC-140)", async () => {
     const { a, b, proxy } = await pair(open);
     proxy.corruptByte = () => 0;
     proxy.rates = { corrupt: 10 };

@@ -38,7 +38,7 @@ function mutate(bytes: Buffer, random: SeededRandom): Buffer {
   return bytes;
 }
 
-it(`BO-20 ${COUNT} corrupted messages each get a response or a closed connection`, async () => {
+it(`${COUNT} corrupted messages each get a response or a closed connection`, async () => {
   const random = seededRandom(SEED);
   const seen = new Map<string, number>();
   for (let mutations = 0; mutations < COUNT; ) {

@@ -86,7 +86,7 @@ describe("simulated primaries and standbys", () => {
     expect(served).toBeGreaterThan(COMMAND_SEEDS);
   }, 600_000);
 
-  it("HA-28 the same seed gives the same trace", () => {
+  it("the same seed gives the same trace", () => {
     const again = (seed: number) => runSeed(seed, 2000).trace;
     for (const seed of [2, 7, 11]) expect(again(seed)).toBe(again(seed));
   });

@@ -113,7 +113,7 @@ async function openBystander(fixture: SqlFixture) {
   };
 }
 
-it(`PW-10 ${COUNT} corrupted messages each get a response or a closed connection`, async () => {
+it(`${COUNT} corrupted messages each get a response or a closed connection`, async () => {
   const random = seededRandom(SEED);
   const seen = new Set<string>();
   for (let mutations = 0; mutations < COUNT; ) {

@@ -21,7 +21,7 @@ beforeAll(async () => {
 
 describe("concurrent transactions under crashes and partitions", () => {
   it.each(MODES)(
-    "QU-4 QU-5 QU-6 QU-16 QU-20 %s: each transaction is applied once, and reported outcomes are true",
+    "QU-4 QU-5 QU-6 QU-20 %s: each transaction is applied once, and reported outcomes are true",
     async (mode) => {
       const problems: string[] = [];
       for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {

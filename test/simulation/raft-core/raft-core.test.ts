@@ -32,7 +32,7 @@ describe("a simulated raft cluster", () => {
     600_000,
   );
 
-  it("RA-30 the same seed gives the same trace", () => {
+  it("the same seed gives the same trace", () => {
     const again = (seed: number) => runSeed(seed, 2000).trace;
     for (const seed of [2, 7, 11]) expect(again(seed)).toBe(again(seed));
   });

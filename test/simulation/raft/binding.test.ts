@@ -120,7 +120,7 @@ describe("reads at level ALL", () => {
 });
 
 describe("replication lag and membership", () => {
-  it("RB-10 a partitioned follower and its leader both report its lag in milliseconds", async () => {
+  it("a partitioned follower and its leader both report its lag in milliseconds", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     const away = followers[0] as Machine;
@@ -170,7 +170,7 @@ describe("replication lag and membership", () => {
     }
   });
 
-  it("RB-13 a membership change waits for the previous one", async () => {
+  it("a membership change waits for the previous one", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     const commands = [leader, ...followers].map((machine, at) =>
@@ -189,7 +189,7 @@ describe("replication lag and membership", () => {
     expect(learners?.map(({ id }) => id).sort()).toEqual(["new0", "new1", "new2"]);
   });
 
-  it("RB-12 `isLeader` is true only on the leader, and followers know its id", async () => {
+  it("`isLeader` is true only on the leader, and followers know its id", async () => {
     const script = new Script();
     const { leader, followers } = await script.start();
     await script.elections(1);

@@ -91,7 +91,7 @@ describe("a follower that catches up", () => {
     expect(await probe(script, follower)).toMatchObject({ ready: true, lagEntries: 0 });
   });
 
-  it("RB-10 the leader reports each member's lag in bytes", async () => {
+  it("the leader reports each member's lag in bytes", async () => {
     const script = new Script(WHOLE_LOG);
     const { leader, followers } = await script.start();
     const [away, present] = followers as [Machine, Machine];

@@ -44,7 +44,7 @@ async function linked(configured: RaftPeersDeps["configured"] = []) {
 }
 
 describe("a removed member", () => {
-  it("RB-1 keeps its connection past the grace period if it is re-added", async () => {
+  it("keeps its connection past the grace period if it is re-added", async () => {
     const { time, peers } = await linked();
     const n2 = { id: "n2" as NodeId, address: addressOf("n2" as NodeId) };
     peers.setMembers([n2]);
@@ -59,7 +59,7 @@ describe("a removed member", () => {
     expect(peers.isConnected(n2.id)).toBe(true);
   });
 
-  it("RB-2 loses its connection after the grace period", async () => {
+  it("loses its connection after the grace period", async () => {
     const { time, peers } = await linked();
     const n2 = { id: "n2" as NodeId, address: addressOf("n2" as NodeId) };
     peers.setMembers([n2]);
@@ -72,7 +72,7 @@ describe("a removed member", () => {
   });
 });
 
-it("RB-14 a moved member is reached at its configured address, and keeps that connection", async () => {
+it("a moved member is reached at its configured address, and keeps that connection", async () => {
   const n2 = { id: "n2" as NodeId, address: addressOf("n2" as NodeId) };
   const { time, peers } = await linked([n2]);
   const before = { id: n2.id, address: "before:7688" };

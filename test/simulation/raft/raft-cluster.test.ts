@@ -66,7 +66,7 @@ describe("a simulated cluster of complete nodes", () => {
     600_000,
   );
 
-  it("RA-30 a run is determined by its seed", async () => {
+  it("a run is determined by its seed", async () => {
     const { trace } = await runSeed(1);
     expect((await runSeed(1)).trace).toBe(trace);
     expect((await runSeed(2)).trace).not.toBe(trace);

@@ -357,7 +357,7 @@ describe("limits and invalid input", () => {
     ["returnedAt must not be before invokedAt", write([2, 1], "a", done())],
     ["version must be a positive integer; omit it", write([1, 2], "a", done(0))],
     ["version must be a positive integer; omit it", cas([1, 2], { version: -1 }, "a", mismatch)],
-  ])("LN-9 %s", (message, operation) => {
+  ])("%s", (message, operation) => {
     expect(() => check(operation)).toThrow(HistoryError);
     expect(() => check(operation)).toThrow(
       `operation 0 (${operation.call} of key "k"): ${message}`,
@@ -372,14 +372,14 @@ describe("size", () => {
     ["new values, no versions", { values: 0, unknownPercent: 2, versionPercent: 0 }],
     ["new values, versions", { values: 0, unknownPercent: 20, versionPercent: 100 }],
     ["three values, no versions", { values: 3, unknownPercent: 20, versionPercent: 0 }],
-  ])("LN-16 200,000 operations: %s", (name, options) => {
+  ])("200,000 operations: %s", (name, options) => {
     const history = randomHistory(seededRandom(name), { ...busy, ...options });
     const report = checkLinearizability(history);
     expect(report.text).toBe("linearizable: 200000 operations on 1000 keys");
     expect(report.steps).toBeLessThan(4_000_000);
   });
 
-  it("LN-16 decides 64 clients on ten keys, with and without violations", () => {
+  it("decides 64 clients on ten keys, with and without violations", () => {
     const random = seededRandom("hot");
     const options = { ...busy, operations: 20_000, keys: 10, values: 0, unknownPercent: 5 };
     let history = randomHistory(random, { ...options, versionPercent: 100 });

@@ -30,7 +30,7 @@ const found = (at: number, value: string) =>
   ({ call: "read", ...step(at, "c2"), outcome: { kind: "value", value } }) as const;
 
 describe("explanations", () => {
-  it("LN-12 formats the explanation of a stale read", () => {
+  it("formats the explanation of a stale read", () => {
     const history = [
       wrote(1, "a", 1),
       found(3, "a"),
@@ -89,13 +89,13 @@ describe("explanations", () => {
       'because the condition of every write of "x" did not hold',
     ],
   ] satisfies [string, Operation[], string][])(
-    "LN-12 gives a hint for an impossible read: %s",
+    "gives a hint for an impossible read: %s",
     (_, history, line) => {
       expect(explained(history)?.text).toContain(line);
     },
   );
 
-  it("LN-11 reports that an explanation may not be minimal after reaching a limit", () => {
+  it("reports that an explanation may not be minimal after reaching a limit", () => {
     const writes = Array.from({ length: 20 }, (_, i) => wrote(10 * i + 1, `v${i}`, i + 1));
     const history = [...writes, found(300, "v3")];
     const small = explained(history);
@@ -106,7 +106,7 @@ describe("explanations", () => {
     expect(large?.text).toContain("(fewer may do: a limit was reached)");
   });
 
-  it("LN-10 LN-11 the prefix and core of random violations are minimal", () => {
+  it("the prefix and core of random violations are minimal", () => {
     let violations = 0;
     for (let seed = 0; violations < 150 && seed < 3000; seed += 1) {
       const random = seededRandom(`explain ${seed}`);

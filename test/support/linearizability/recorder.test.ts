@@ -3,7 +3,7 @@ import { VirtualTime } from "../../../pkg/simulation/virtual-time.js";
 import { checkLinearizability, HistoryRecorder, monotonicTimestamps } from "./index.js";
 
 describe("HistoryRecorder", () => {
-  it("LN-13 records invocations and responses in one order", () => {
+  it("records invocations and responses in one order", () => {
     const recorder = new HistoryRecorder();
     const write = recorder.write("c1", "k", "a");
     const read = recorder.read("c2", "k");
@@ -52,13 +52,13 @@ describe("HistoryRecorder", () => {
     expect(recorder.open).toBe(0);
   });
 
-  it("LN-13 an operation ends once", () => {
+  it("an operation ends once", () => {
     const pending = new HistoryRecorder().write("c1", "k", 1);
     pending.end({ kind: "done" });
     expect(() => pending.end({ kind: "done" })).toThrow("an operation ends once");
   });
 
-  it("LN-14 reports writes in flight as unknown and reads in flight as failed", () => {
+  it("reports writes in flight as unknown and reads in flight as failed", () => {
     const recorder = new HistoryRecorder();
     recorder.write("c1", "k", "a");
     recorder.read("c2", "k");
@@ -77,7 +77,7 @@ describe("HistoryRecorder", () => {
     expect(checkLinearizability(history).verdict).toBe("linearizable");
   });
 
-  it("LN-13 a history round-trips through JSON", () => {
+  it("a history round-trips through JSON", () => {
     const recorder = new HistoryRecorder();
     recorder.write("c1", "k", "a").end({ kind: "unknown", reason: "COMMIT_UNKNOWN" });
     recorder.read("c2", "k").end({ kind: "absent" });
@@ -85,7 +85,7 @@ describe("HistoryRecorder", () => {
     expect(JSON.parse(JSON.stringify(history))).toEqual(history);
   });
 
-  it("LN-13 clients of several processes share the monotonic clock", async () => {
+  it("clients of several processes share the monotonic clock", async () => {
     const time = new VirtualTime();
     const [here, there] = [
       new HistoryRecorder(monotonicTimestamps(time)),

@@ -63,7 +63,7 @@ const explained = async (accounts: object, topic: string) =>
   (await (await stubNode(accounts)).ctl("explain", topic)).out;
 
 describe("nornicctl explain", () => {
-  it("NC-50 reports the leader and reconstructs the last failover from all members' histories", async () => {
+  it("reports the leader and reconstructs the last failover from all members' histories", async () => {
     const { ctl, requests } = await stubNode(DIAGNOSTICS);
     const { exit, out } = await ctl("explain");
     expect([exit, requests]).toEqual([0, [["GET", "/admin/accounts", ""]]]);
@@ -80,7 +80,7 @@ describe("nornicctl explain", () => {
     ]);
   });
 
-  it("NC-50 does not confuse an unreachable leader with its predecessor", async () => {
+  it("does not confuse an unreachable leader with its predecessor", async () => {
     const seen = [event(-12 * MINUTE, "leader_changed", 3, "following n1")];
     const n2 = {
       health: health("n2", { isLeader: true }),
@@ -94,7 +94,7 @@ describe("nornicctl explain", () => {
     expect(out).not.toContain("n3 says");
   });
 
-  it("NC-50 does not report a planned handover as a failover", async () => {
+  it("does not report a planned handover as a failover", async () => {
     const planned = event(-5, "became_leader", 4, "n2 handed over");
     const n1 = {
       ...DIAGNOSTICS.n1,
@@ -107,7 +107,7 @@ describe("nornicctl explain", () => {
     expect(out).toContain("n2 handed over to n1; this was planned, and nothing was lost.");
   });
 
-  it("NC-50 reports a pair's salvaged writes and the command that shows them", async () => {
+  it("reports a pair's salvaged writes and the command that shows them", async () => {
     const pair = { mode: "ha_standby" };
     const lost = { entries: 3, salvage: "5-2-17" };
     const out = await explained(
@@ -131,7 +131,7 @@ describe("nornicctl explain", () => {
     expect(out).toContain("next: nornicctl --endpoint http://127.0.0.1:7474 salvage show 5-2-17\n");
   });
 
-  it("NC-50 without a leader, lists the unreachable members and the way to restore writes", async () => {
+  it("without a leader, lists the unreachable members and the way to restore writes", async () => {
     const silent = { silent: "b did not answer: it is away" };
     const a = { health: health("a", { mode: "ha_standby" }), http: "http://127.0.0.1:7474" };
     const out = await explained({ a, b: silent }, "leader");
@@ -141,7 +141,7 @@ describe("nornicctl explain", () => {
     );
   });
 
-  it("NC-50 explains a node's lag: unreachable, receiving a snapshot, slow disk or still applying", async () => {
+  it("explains a node's lag: unreachable, receiving a snapshot, slow disk or still applying", async () => {
     const peers = [
       { id: "n1", lag: 7, lastContactMs: 0, state: "snapshot" },
       { id: "n3", lag: null, lastContactMs: 4_000 },
@@ -162,7 +162,7 @@ describe("nornicctl explain", () => {
     expect(await lags({ lagEntries: 5, appliedIndex: 4 })).toContain("still applying them");
   });
 
-  it("NC-50 does not report a member of an older version as unreachable, or its cluster as leaderless", async () => {
+  it("does not report a member of an older version as unreachable, or its cluster as leaderless", async () => {
     const older = { older: true };
     const n1 = { health: health("n1", { leaderId: "n2" }), failovers: [], pace: [] };
     const leader = await explained({ n1, n2: older }, "leader");
@@ -171,7 +171,7 @@ describe("nornicctl explain", () => {
     expect(await explained({ n1, n2: older }, "writes")).toContain("no writes in the last 5 min");
   });
 
-  it("NC-50 explains the lag of another region", async () => {
+  it("explains the lag of another region", async () => {
     const us = { region: "us", state: "asking", lagEntries: 3, lagMs: 9_000, reason: null };
     const eu = health("n2", { mode: "multi_region", isLeader: true, regions: [us] });
     const out = await explained({ n2: { health: eu } }, "lag");
@@ -181,7 +181,7 @@ describe("nornicctl explain", () => {
     expect(out).toContain("next: nornicctl region status\n");
   });
 
-  it("NC-50 attributes the slowest writes to a leader change or a slow disk", async () => {
+  it("attributes the slowest writes to a leader change or a slow disk", async () => {
     const paused = await explained(DIAGNOSTICS, "writes");
     expect(paused).toContain("There were no writes in the last 5 min.");
     expect(paused).toMatch(

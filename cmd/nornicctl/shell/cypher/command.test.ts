@@ -22,7 +22,7 @@ const cypher = (args: readonly string[], input?: string | Buffer) =>
 
 const PEOPLE = "MATCH (p:Person) RETURN p.name AS name, p.born AS born ORDER BY name";
 
-it("NC-41 prints a result as table, JSON, CSV and plain values", async () => {
+it("prints a result as table, JSON, CSV and plain values", async () => {
   expect((await cypher([PEOPLE])).out).toBe(
     `+-----------+------+
 | name      | born |
@@ -45,7 +45,7 @@ it("NC-41 prints a result as table, JSON, CSV and plain values", async () => {
   expect((await cypher([PEOPLE, "--format", "plain"])).out).toBe("Ada\t1815\nCharles\t\n");
 });
 
-it("NC-41 JSON shows values as POST /query does", async () => {
+it("JSON shows values as POST /query does", async () => {
   const statement = `MATCH p = (a:Person)-[k:KNOWS]->() RETURN a, k, p, 2.0 AS float, 9007199254740993 AS big,
     date('2026-01-31') AS day, point({x: 1, y: 2}) AS point, {a: [1, null]} AS map`;
   const { columns, rows } = (await (
@@ -60,7 +60,7 @@ it("NC-41 JSON shows values as POST /query does", async () => {
   expect(Object.values(row ?? {})).toEqual(rows[0]);
 });
 
-it("NC-42 preserves parameter types and evaluates expressions", async () => {
+it("preserves parameter types and evaluates expressions", async () => {
   const given = [
     "n=1",
     "f=1.0",
@@ -77,7 +77,7 @@ it("NC-42 preserves parameter types and evaluates expressions", async () => {
   expect([wrong.exit, wrong.err]).toEqual([64, expect.stringContaining("the name is missing")]);
 });
 
-it("NC-40 stops at the first failing statement and reports its position", async () => {
+it("stops at the first failing statement and reports its position", async () => {
   const script = "CREATE (:Step {n: 1});\n\nMATCH (n RETURN n;\nCREATE (:Step {n: 2});\n";
   const { exit, out, err } = await cypher([], script);
   expect(exit).toBe(1);
@@ -89,7 +89,7 @@ it("NC-40 stops at the first failing statement and reports its position", async 
   expect(steps.out).toBe("1\n");
 });
 
-it("NC-43 commits at :commit, and rolls back on an error or at the end of the input", async () => {
+it("commits at :commit, and rolls back on an error or at the end of the input", async () => {
   const count = async () =>
     (await cypher(["MATCH (o:Order) RETURN count(o)", "--format", "plain"])).out;
   const begun = ":begin\nCREATE (:Order);\nMATCH (o:Order) RETURN count(o);\n";
@@ -105,7 +105,7 @@ it("NC-43 commits at :commit, and rolls back on an error or at the end of the in
   expect([alone.exit, alone.err]).toEqual([64, expect.stringContaining("no transaction is open")]);
 });
 
-it("NC-2 discovers Bolt over HTTP or uses the given URL, and reports a node without Bolt", async () => {
+it("discovers Bolt over HTTP or uses the given URL, and reports a node without Bolt", async () => {
   const direct = await run(["cypher", "RETURN 1", "--format", "plain", "--endpoint", server.bolt]);
   expect(direct.out).toBe("1\n");
   const gone = await startTestServer();
@@ -116,7 +116,7 @@ it("NC-2 discovers Bolt over HTTP or uses the given URL, and reports a node with
   }
 });
 
-it("NC-31 verifies Bolt over TLS against the given CA", async () => {
+it("verifies Bolt over TLS against the given CA", async () => {
   const folder = mkdtempSync(path.join(tmpdir(), "cypher-tls-"));
   const { cert, private: key } = await generate([{ name: "commonName", value: "127.0.0.1" }], {
     keyType: "ec",

@@ -20,7 +20,7 @@ it.each([
   ["RETURN $", ["id"]],
   ["RETURN ':P", []],
   ["RETURN 'x' AS x ORD", ["ORDER"]],
-])("NC-44 completes %s with the names valid at that position", (text, expected) => {
+])("completes %s with the names valid at that position", (text, expected) => {
   const [found] = complete(text, names);
   if (expected === undefined) expect(found).toContain("NULL");
   else expect(found).toEqual(expected);

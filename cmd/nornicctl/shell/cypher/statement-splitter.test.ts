@@ -7,7 +7,7 @@ function read(text: string) {
   return [...pieces, ...reader.end()].map(({ text, line }) => [line, text]);
 }
 
-it("NC-40 splits at semicolons outside strings, identifiers and comments", () => {
+it("splits at semicolons outside strings, identifiers and comments", () => {
   expect(
     read(`RETURN ';' AS a; RETURN "\\";" AS \`b;\` ; // ; no
 /* ; */ RETURN 'it''s' /* ; */ AS c;;
@@ -23,7 +23,7 @@ RETURN 1
   ]);
 });
 
-it("NC-44 recalls a multi-line statement as one equivalent line", () => {
+it("recalls a multi-line statement as one equivalent line", () => {
   const reader = new CypherStatementSplitter();
   const lines = ["RETURN 'a", "b' // note", "  AS text; "];
   const [piece] = lines.flatMap((line) => reader.push(line));

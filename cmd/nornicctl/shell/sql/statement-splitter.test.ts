@@ -7,7 +7,7 @@ function cut(input: string): readonly string[] {
   return [...pieces, ...cutter.end()].map(({ text, line }) => `${line}: ${text}`);
 }
 
-it("NC-60 splits at semicolons outside strings, identifiers and comments", () => {
+it("splits at semicolons outside strings, identifiers and comments", () => {
   expect(cut("select 1; select 2\n;\n\nselect 3")).toEqual([
     "1: select 1",
     "1:  select 2",

@@ -90,7 +90,7 @@ async function disagree(id: string): Promise<void> {
 
 const place = (id: string) => `/admin/conflicts/${encodeURIComponent(id)}`;
 
-it("HT-20 MR-21 lists conflicts in pages, shows them, and removes them once resolved", async () => {
+it("lists conflicts in pages, shows them, and removes them once resolved", async () => {
   for (const id of ["a", "b/c?", "d"]) await disagree(id);
   const first = await httpRequest("GET", "/admin/conflicts?limit=2");
   expect(first).toMatchObject({
@@ -119,7 +119,7 @@ it("HT-20 MR-21 lists conflicts in pages, shows them, and removes them once reso
   expect((await httpRequest("GET", place(id))).body).toEqual(ended.body.conflicts[0]);
 });
 
-it("HT-20 resolves a conflict by keeping the winner or with a new value", async () => {
+it("resolves a conflict by keeping the winner or with a new value", async () => {
   for (const id of ["a", "b"]) await disagree(id);
   const { conflicts } = (await httpRequest("GET", "/admin/conflicts")).body;
   const choices = [{ keep: "winner" }, { value: [1, 2] }];
@@ -130,7 +130,7 @@ it("HT-20 resolves a conflict by keeping the winner or with a new value", async 
   expect((await httpRequest("GET", "/nodes/b")).body.properties).toEqual({ x: [1, 2] });
 });
 
-it("HT-20 refuses an invalid resolution, names the field, and writes nothing", async () => {
+it("refuses an invalid resolution, names the field, and writes nothing", async () => {
   await disagree("a");
   const [conflict] = (await httpRequest("GET", "/admin/conflicts")).body.conflicts;
   const id = conflict?.id as string;

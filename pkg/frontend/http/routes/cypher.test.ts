@@ -49,7 +49,7 @@ function httpRequest(path: string, body: unknown, headers: Record<string, string
   });
 }
 
-it("HT-40 a query returns columns, rows, a summary and a bookmark", async () => {
+it("a query returns columns, rows, a summary and a bookmark", async () => {
   const made = await httpRequest("/query", {
     statement: "CREATE (n:Person {name: $name}) RETURN n.name AS name",
     parameters: { name: "Ada" },
@@ -63,7 +63,7 @@ it("HT-40 a query returns columns, rows, a summary and a bookmark", async () => 
   });
 });
 
-it("HT-40 a stream has a line for the columns, for each row, and for the summary", async () => {
+it("a stream has a line for the columns, for each row, and for the summary", async () => {
   const statement = "UNWIND range(1, 3) AS n RETURN n";
   const response = await httpRequest("/query", { statement }, { accept: "application/x-ndjson" });
   const lines = (await response.text()).trim().split("\n");
@@ -103,7 +103,7 @@ it("HT-41 the read role cannot write through a query", async () => {
   expect((await httpRequest("/query", { statement: "RETURN 1" }, reader)).status).toBe(200);
 });
 
-it("HT-42 Neo4j's Query API returns nodes, relationships and paths in Neo4j's format", async () => {
+it("Neo4j's Query API returns nodes, relationships and paths in Neo4j's format", async () => {
   const statement = "CREATE p = (:A {n: 1})-[:TO {w: 2.0}]->(:B) RETURN p, 1.5 AS f";
   const response = await httpRequest("/db/neo4j/query/v2", { statement, includeCounters: true });
   expect(response.status).toBe(202);
@@ -154,7 +154,7 @@ describe("explicit transactions", () => {
     return ((await response.json()) as { readonly rows: unknown }).rows;
   };
 
-  it("HT-44 take effect at commit, and report their node and expiry time", async () => {
+  it("take effect at commit, and report their node and expiry time", async () => {
     const statement = "CREATE (n:A {k: $k}) RETURN n.k AS k";
     const { id, expires, rest, node } = await begin({ statement, parameters: { k: 1 } });
     expect(rest).toEqual({ data: { fields: ["k"], values: [[1]] } });
@@ -174,7 +174,7 @@ describe("explicit transactions", () => {
     expect(await count()).toEqual([[2]]);
   });
 
-  it("HT-44 are rolled back and removed after DELETE or an error", async () => {
+  it("are rolled back and removed after DELETE or an error", async () => {
     const statement = "CREATE (:A)";
     const first = await begin({ statement });
     const authorization = "Bearer writer-token-1234567890";
@@ -199,7 +199,7 @@ describe("explicit transactions", () => {
     expect(await count()).toEqual([[0]]);
   });
 
-  it("HT-45 can be used only by their owner, on the node that holds them", async () => {
+  it("can be used only by their owner, on the node that holds them", async () => {
     const { id } = await begin();
     const reader = { authorization: "Bearer reader-token-1234567890" };
     expect((await httpRequest(`${url}/${id}`, {}, reader)).status).toBe(404);
@@ -213,7 +213,7 @@ describe("explicit transactions", () => {
   });
 });
 
-it("HT-3 a query finds the ids that clients strip from a path", async () => {
+it("a query finds the ids that clients strip from a path", async () => {
   await fixture.write(
     [".", ".."].map((id) => ({ op: "put_node", id, labels: [], properties: {} })),
   );
@@ -225,7 +225,7 @@ it("HT-3 a query finds the ids that clients strip from a path", async () => {
   expect(await response.json()).toMatchObject({ rows: [["."], [".."]] });
 });
 
-it("HT-43 Neo4j's Query API accepts and returns typed JSON", async () => {
+it("Neo4j's Query API accepts and returns typed JSON", async () => {
   const type = "application/vnd.neo4j.query";
   const typed = <T>(name: string, value: T) => ({ $type: name, _value: value });
   const { query } = (await (await fetch(base)).json()) as { readonly query: string };

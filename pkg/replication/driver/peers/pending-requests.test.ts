@@ -17,7 +17,7 @@ function setup() {
 }
 
 describe("PendingPeerRequests", () => {
-  it("RB-1 a response completes the oldest request and acknowledges the others it covers", async () => {
+  it("a response completes the oldest request and acknowledges the others it covers", async () => {
     const { open } = setup();
     const responses = [5, 9, 12].map((upTo) => open.add(n1, "append_response", upTo));
     expect(open.respond(n1, "append_response", message(4), 9)).toBe(true);
@@ -27,7 +27,7 @@ describe("PendingPeerRequests", () => {
     expect(open.respond(n1, "append_response", message(4), 12)).toBe(false);
   });
 
-  it("RB-1 a rejection completes one request, and only of the same kind and peer", async () => {
+  it("a rejection completes one request, and only of the same kind and peer", async () => {
     const { open } = setup();
     const first = open.add(n1, "append_response", 5);
     const second = open.add(n1, "append_response", 9);
@@ -39,7 +39,7 @@ describe("PendingPeerRequests", () => {
     expect(await second).toEqual(message(8));
   });
 
-  it("RB-2 fails requests on timeout and on close", async () => {
+  it("fails requests on timeout and on close", async () => {
     const { open, pass } = setup();
     const old = open.add(n1, "vote_response", 0);
     const oldResult = old.catch((error: { code: string }) => error.code);

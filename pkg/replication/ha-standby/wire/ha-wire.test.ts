@@ -135,7 +135,7 @@ const message: fc.Arbitrary<HaMessage> = fc.oneof(
 );
 
 describe("hot standby messages", () => {
-  it("HW-1 every message round-trips through a frame", () => {
+  it("every message round-trips through a frame", () => {
     fc.assert(
       fc.property(message, (body) => {
         expect(plain(roundTrip(body))).toEqual(plain(body));

@@ -189,7 +189,7 @@ function refusedField(read: () => unknown): string | undefined {
 }
 
 describe("raft message encoding", () => {
-  it("RW-1 RW-3 round-trips every message, with byte-identical payloads", () => {
+  it("round-trips every message, with byte-identical payloads", () => {
     fc.assert(
       fc.property(anyMessage, (body) => {
         expect(plain(roundTrip(body))).toEqual(plain(body));

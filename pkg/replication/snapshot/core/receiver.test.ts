@@ -139,7 +139,7 @@ describe("snapshot receiver", () => {
     expect(receiver.chunk(2).effects[0]).toEqual({ kind: "write", index: 2 });
   });
 
-  it("SX-5 ignores out-of-order chunks", () => {
+  it("ignores out-of-order chunks", () => {
     const receiver = Receiver.at(1);
     expect(receiver.chunk(0).reply()).toEqual(ack(1));
     const late = receiver.chunk(2);
@@ -152,7 +152,7 @@ describe("snapshot receiver", () => {
     expect(receiver.chunk(7, "corrupt").reply()).toMatchObject({ kind: "resend", next: 2 });
   });
 
-  it("SX-5 bounds pending responses under a flood of duplicate chunks", () => {
+  it("bounds pending responses under a flood of duplicate chunks", () => {
     const receiver = new Receiver({ waitingMax: 16 });
     receiver.offer();
     const doubled = Array.from({ length: 40 }, () => receiver.chunk(0));
@@ -160,7 +160,7 @@ describe("snapshot receiver", () => {
     expect(doubled.at(-1)?.reply()).toEqual(ack(0));
   });
 
-  it("SX-6 requests a corrupt chunk again, a limited number of times", () => {
+  it("requests a corrupt chunk again, a limited number of times", () => {
     const receiver = Receiver.at(1, { attemptsMax: 3 });
     const resend = { kind: "resend", id: "a", next: 1, reason: "corrupt" };
     expect(receiver.chunk(1, "corrupt").reply()).toEqual(resend);
@@ -223,7 +223,7 @@ describe("snapshot receiver", () => {
     expect(new Receiver().offer({}, 49).effects[0]?.kind).toBe("begin");
   });
 
-  it("SX-10 SX-11 verifies a snapshot once, then delivers it while other offers wait", () => {
+  it("SX-11 verifies a snapshot once, then delivers it while other offers wait", () => {
     const receiver = Receiver.at(3);
     const first = receiver.finish();
     const second = receiver.finish();
@@ -295,7 +295,7 @@ describe("snapshot receiver", () => {
     expect(silent.chunk(1).reply()).toEqual(refused("unknown"));
   });
 
-  it("SX-15 refuses an offer up front if space is short or its chunks are too large", () => {
+  it("refuses an offer up front if space is short or its chunks are too large", () => {
     const receiver = new Receiver();
     expect(receiver.offer({}, 0, false).reply()).toEqual(refused("no_room"));
     const long = receiver.offer({ chunkBytes: SNAPSHOT_LIMITS.chunkBytesMax + 1 });

@@ -105,7 +105,7 @@ describe("snapshot sender", () => {
     expect(sender.reply("offer", ack(1))).toEqual([{ kind: "send_finish", round: 3 }]);
   });
 
-  it("SX-5 rewinds once per gap, whatever later chunks report", () => {
+  it("rewinds once per gap, whatever later chunks report", () => {
     const sender = new Sender(10);
     sender.reply("offer", ack(0));
     const gap: SnapshotReply = { kind: "resend", id: "a", next: 0, reason: "gap" };
@@ -115,7 +115,7 @@ describe("snapshot sender", () => {
     expect(sender.state.round).toBe(2);
   });
 
-  it("SX-5 never moves backwards on reordered acknowledgements", () => {
+  it("never moves backwards on reordered acknowledgements", () => {
     const sender = new Sender(10);
     sender.reply("offer", ack(0));
     sender.reply("chunk", ack(3));
@@ -123,7 +123,7 @@ describe("snapshot sender", () => {
     expect(sender.state.acked).toBe(3);
   });
 
-  it("SX-6 fails the transfer when a chunk arrives corrupt too often", () => {
+  it("fails the transfer when a chunk arrives corrupt too often", () => {
     const sender = new Sender(3, { attemptsMax: 3 });
     sender.reply("offer", ack(0));
     const corrupt: SnapshotReply = { kind: "resend", id: "a", next: 0, reason: "corrupt" };
@@ -135,7 +135,7 @@ describe("snapshot sender", () => {
     ]);
   });
 
-  it("SX-6 resets the corruption count on progress", () => {
+  it("resets the corruption count on progress", () => {
     const sender = new Sender(10, { attemptsMax: 2 });
     sender.reply("offer", ack(0));
     for (let next = 0; next < 5; next += 1) {
@@ -171,7 +171,7 @@ describe("snapshot sender", () => {
     }
   });
 
-  it("SX-10 polls until the snapshot is installed", () => {
+  it("polls until the snapshot is installed", () => {
     const sender = new Sender(0);
     expect(sender.reply("offer", ack(0))).toEqual([{ kind: "send_finish", round: 1 }]);
     for (let i = 0; i < 200; i += 1) {

@@ -146,7 +146,7 @@ describe("standalone core", () => {
     expect(run([{ kind: "apply_retry" }], ready).effects).toEqual([]);
   });
 
-  it("SA-9 reports low disk space, accepts writes that the node admits, and recovers", () => {
+  it("reports low disk space, accepts writes that the node admits, and recovers", () => {
     const low = run([{ kind: "disk", low: true }], ready);
     expect(low.effects).toMatchObject([{ kind: "note", event: "writes_refused" }]);
     expect(standaloneCore.view(low.state).state).toBe("read_only");

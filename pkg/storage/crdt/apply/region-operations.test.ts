@@ -18,7 +18,7 @@ import {
 
 afterEach(closeAll);
 
-test("MR-21 conflicts can be listed, read and resolved, and the resolution replicates", async () => {
+test("conflicts can be listed, read and resolved, and the resolution replicates", async () => {
   const [eu, us] = await pair("manual");
   await eu.write([put("a/b", { x: 0 })]);
   await exchange(eu, us);
@@ -189,7 +189,7 @@ test("MR-23 a command changes the settings, and a new strategy re-evaluates open
   await eu.isConsistent();
 });
 
-test("MR-17 a malformed operation is INVALID and changes nothing", async () => {
+test("a malformed operation is INVALID and changes nothing", async () => {
   const [eu] = await pair();
   const before = await eu.storage.digest();
   const wrong = [

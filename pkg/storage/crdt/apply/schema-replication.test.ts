@@ -160,7 +160,7 @@ test.each([
   ["an unknown type", '"unique"', '"primary"'],
   ["no properties", '["email"]', "[]"],
   ["no definition", '"shape"', '"other"'],
-])("MR-17 a remote definition with %s is rejected", async (_, from, to) => {
+])("a remote definition with %s is rejected", async (_, from, to) => {
   const [eu, us] = await pairAt(3);
   await eu.write([EMAIL]);
   const texts = eu.storage.regions.changes(EU, 0, MANY).texts.map((text) => text.replace(from, to));

@@ -353,7 +353,7 @@ test("MR-16 a delete conflict is resolved by restoring or deleting; other choice
   }
 });
 
-test("MR-17 a change round-trips through its codec, and a malformed one is INVALID", () => {
+test("a change round-trips through its codec, and a malformed one is INVALID", () => {
   const [eu] = shared();
   eu.write([add("n:a", "x", 2)], 3);
   const writes = [set("n:a", { x: 1, __proto__x: null, y: undefined }), remove("n:b")];

@@ -155,7 +155,7 @@ test("ST-42 a restore waits for other connections to close, which then see the n
   expect(await latest((source) => source.nodes({ limit: 9 }).map(({ id }) => id))).toEqual(["old"]);
 });
 
-test("ST-43 opening an older file creates the edge traversal indexes", async () => {
+test("opening an older file creates the edge traversal indexes", async () => {
   const names = () => {
     const connection = openConnection(storage.path, "write");
     const sql = "SELECT name FROM sqlite_schema WHERE name LIKE 'edges_by_%_type' ORDER BY name";

@@ -46,7 +46,7 @@ async function tamper(sql: string): Promise<void> {
   catalogue = await open();
 }
 
-test("OC-15 detects rows modified in the file, and repairs them", async () => {
+test("detects rows modified in the file, and repairs them", async () => {
   await fill();
   const good = await catalogue.digest();
   await catalogue.content?.fix();

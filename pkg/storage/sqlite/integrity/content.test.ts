@@ -157,7 +157,7 @@ describe.each(STORES)("content: %s", (_name, open) => {
     await good.close();
   });
 
-  test("ST-39 reports a command's effects while they are retained", async () => {
+  test("reports a command's effects while they are retained", async () => {
     const storage = await open();
     const log = await fill(storage, 3);
     await storage.applyBatch([log.command([{ op: "delete_node", id: "n0", detach: true }])]);
@@ -262,7 +262,7 @@ test.each<[string, ContentQuery, number]>([
   ["sums of buckets", { kind: "buckets", shards: [1, 2] }, 1_200 / 256],
   ["keys of places", { kind: "keys", places: [1], keysMax: 10 }, 1_200 / 256],
   ["a sample", { kind: "sample", shards: ALL_SHARDS, keysMax: 100, seed: 1 }, 1_200 / 16],
-])("ST-40 writes keep running during %s (FC-128)", async (_, query, turnsMin) => {
+])("writes keep running during %s (FC-128)", async (_, query, turnsMin) => {
   const time = new CountingTime();
   const storage = await openSqliteStorage({ path, threads: "single", timers: time });
   const log = await fill(storage, 600);
@@ -283,7 +283,7 @@ test.each<[string, ContentQuery, number]>([
   await storage.close();
 });
 
-test("ST-40 slices hold fewer records when the records are large (FC-128)", async () => {
+test("slices hold fewer records when the records are large (FC-128)", async () => {
   const time = new CountingTime();
   const storage = await openSqliteStorage({ path, threads: "single", timers: time });
   const log = new Entries();
