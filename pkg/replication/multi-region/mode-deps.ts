@@ -11,7 +11,7 @@ import type { EncodeRegionOperation, RegionSettings } from "./operations.js";
 export type RegionAdminHandler = (command: AdminCommand) => (() => Promise<JsonValue>) | undefined;
 export type RegionMessageHandler = (from: string, payload: PeerPayload) => Promise<PeerMessage>;
 
-export interface MultiRegionDeps extends Omit<RegionLinksDeps, "remarks" | "formats"> {
+export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "formats"> {
   readonly settings: RegionSettings;
   /**
    * Opens the region's Raft mode, which this mode owns. `work` handles the additional admin

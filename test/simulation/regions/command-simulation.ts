@@ -79,7 +79,7 @@ export class CommandSimulation {
     ]);
     for (const id of this.#names) {
       const machine = new MemoryRegion(this.#rules, options.resolver);
-      const region = { id, machine, entries: new Entries(), told: [], skewMs: 0, isGone: false };
+      const region = { id, machine, entries: new Entries(), changes: [], skewMs: 0, isGone: false };
       this.#regions.push(region);
       this.#configure(region);
       if (options.hasSchema) this.#raise(region, 2);
@@ -184,7 +184,7 @@ export class CommandSimulation {
     const from = this.#random.pick(whole);
     const machine = from.machine.copy();
     const entries = new Entries(machine.applied);
-    const region = { id: NEW, machine, entries, told: [], skewMs: 0, isGone: false };
+    const region = { id: NEW, machine, entries, changes: [], skewMs: 0, isGone: false };
     machine.takeAppended(NEW);
     const result = this.#run(region, { op: "adopt", settings: this.#settingsOf(NEW) });
     if (!result.ok) this.#found.push(`adopting a snapshot of ${from.id} failed: ${result.message}`);

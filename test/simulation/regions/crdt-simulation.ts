@@ -227,7 +227,7 @@ export class CrdtSimulation {
       const shape = state.image(key)?.shape as { from: string; to: string } | undefined;
       return shape !== undefined && (shape.from === id || shape.to === id);
     });
-    return [...edges, `n:${id}`].map((key) => ({ key, life: false }));
+    return [...edges, `n:${id}`].map((key) => ({ key, existence: false }));
   }
 
   #property(before: Image): readonly [string, JsonValue | undefined] {

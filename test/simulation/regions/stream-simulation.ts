@@ -46,7 +46,7 @@ const OPTIONS = {
   backoffTicks: 2,
   backoffTicksMax: 16,
   relayTicks: 12,
-  tellTicks: 4,
+  reportTicks: 4,
   waitsMax: 10,
   keptChangesMax: 0,
 };

@@ -140,7 +140,7 @@ export class EntityWriteSet implements EntityStore {
       before === undefined
         ? baseEntity(this.#store, this.#base, key)
         : decodeEntity(key, before.text);
-    const staged = { key, before, was, thing: was, changed: false, marks: UNKNOWN };
+    const staged = { key, before, was, entity: was, changed: false, marks: UNKNOWN };
     this.#staged.set(key, staged);
     return staged;
   }
