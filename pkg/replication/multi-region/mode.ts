@@ -116,7 +116,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       timeoutMs: deps.waitMs,
       all: deps.semiSync,
       wait: (request, seq) => this.#streamer.input({ kind: "wait", request, seq }),
-      cancel: (request) => this.#streamer.input({ kind: "forsake", request }),
+      cancel: (request) => this.#streamer.input({ kind: "cancel_wait", request }),
     });
     this.#poller = new RegionInfoPoller({
       log: deps.regions,

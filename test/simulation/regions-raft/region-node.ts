@@ -166,7 +166,7 @@ export class RegionNode {
 
   cancelWait(request: RequestId): void {
     this.#waits.delete(request);
-    this.input({ kind: "forsake", request });
+    this.input({ kind: "cancel_wait", request });
   }
 
   #carryOut(effect: RegionEffect): void {

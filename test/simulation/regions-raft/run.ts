@@ -258,7 +258,7 @@ class Run {
       .map((cluster) => {
         const region = cluster.nodes[0]?.region;
         const vectors = [cluster.have, region?.floor ?? []].map((it) => JSON.stringify([...it]));
-        return `${cluster.id} told ${cluster.changes.length}, has ${vectors.join(", dropped ")}, ${
+        return `${cluster.id} wrote ${cluster.changes.length}, has ${vectors.join(", dropped ")}, ${
           cluster.isCaughtUp() ? "even" : "uneven"
         }`;
       })

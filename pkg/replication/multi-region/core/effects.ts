@@ -40,7 +40,7 @@ export type RegionInput =
   /** Holds a client's response until another region has the local change `seq`. */
   | { readonly kind: "wait"; readonly request: RequestId; readonly seq: number }
   /** Cancels a `wait`. */
-  | { readonly kind: "forsake"; readonly request: RequestId };
+  | { readonly kind: "cancel_wait"; readonly request: RequestId };
 
 export type RegionProposal =
   | {

@@ -221,7 +221,7 @@ test("MR-38 a wait ends on remote acknowledgement, or reports an unknown outcome
   expect(node.lead(false)).toEqual([{ kind: "release", request: "c", reached: false }]);
   node.lead();
   node.input(ask("e", 9));
-  node.input({ kind: "forsake", request: "e" as RequestId });
+  node.input({ kind: "cancel_wait", request: "e" as RequestId });
   expect(node.lead(false)).toEqual([]);
 });
 

@@ -75,7 +75,7 @@ function handle(turn: Turn, input: RegionInput): void {
     case "wait":
       onWait(turn, input.request, input.seq);
       return;
-    case "forsake":
+    case "cancel_wait":
       onCancelWait(turn, input.request);
       return;
     default:

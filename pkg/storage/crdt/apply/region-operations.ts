@@ -147,11 +147,11 @@ function receive(operation: Step<"receive">, context: BootstrappedContext): Comm
   const { from, upTo, contains } = operation;
   // First, so that a remote definition under the same name is concurrent with the local one.
   const published = context.publishSchema(session);
-  const {
-    told: encoded,
-    stopped,
-    clockAheadMs,
-  } = receiveChanges(operation, session.state, context.wallMs);
+  const { encoded, stopped, clockAheadMs } = receiveChanges(
+    operation,
+    session.state,
+    context.wallMs,
+  );
   if (!session.state.isLost(from)) session.state.learn(from, upTo, contains);
   const have = vectorPairs(session.state.meta.have);
   const value = { op: "receive", applied: encoded.length, have, stopped, clockAheadMs };
@@ -180,7 +180,7 @@ function receiveChanges(
       stopped = { outcome: received.outcome, origin, seq, missing };
     }
   }
-  return { told: encoded, stopped, clockAheadMs };
+  return { encoded, stopped, clockAheadMs };
 }
 
 function publishSchema(context: BootstrappedContext): CommandResult {

@@ -18,7 +18,7 @@ type RegisterData = readonly [versions: readonly VersionData[], runs?: readonly 
 type NamedData = readonly (readonly [name: string, register: RegisterData])[];
 type EntityData = readonly [
   writes: readonly WriteData[],
-  life: RegisterData,
+  existence: RegisterData,
   shape: RegisterData,
   labels: NamedData,
   properties: NamedData,

@@ -28,44 +28,44 @@ import { ENTITY_COLUMNS, NOTE_COLUMNS, type SqliteRegionStore } from "./sqlite-r
 
 /** A record covered by the digest: a graph record, an entity's CRDT metadata or a region note. */
 export type RegionRecord =
-  | { readonly kind: "graph"; readonly thing: GraphThing }
-  | { readonly kind: "thing" | "note"; readonly row: TextRecord };
+  | { readonly kind: "graph"; readonly graph: GraphThing }
+  | { readonly kind: "entity" | "note"; readonly row: TextRecord };
 
-const DIGEST_KEY = { thing: entityDigestKey, note: noteDigestKey } as const;
-const TABLES = { thing: "region_things", note: "region_notes" } as const;
-const COLUMNS = { thing: ENTITY_COLUMNS, note: NOTE_COLUMNS } as const;
-const ID = { thing: "key", note: "id" } as const;
+const DIGEST_KEY = { entity: entityDigestKey, note: noteDigestKey } as const;
+const TABLES = { entity: "region_things", note: "region_notes" } as const;
+const COLUMNS = { entity: ENTITY_COLUMNS, note: NOTE_COLUMNS } as const;
+const ID = { entity: "key", note: "id" } as const;
 const SLICE_ROWS_MAX = 256;
 const SLICE_KEYS_MAX = 1_024;
 
-type TextKind = "thing" | "note";
+type TextKind = "entity" | "note";
 
 function keyOf(record: RegionRecord): string {
   return record.kind === "graph"
-    ? graphKeyOf(record.thing)
+    ? graphKeyOf(record.graph)
     : DIGEST_KEY[record.kind](record.row.id);
 }
 
 function hashOf(record: RegionRecord): number {
-  if (record.kind === "graph") return graphShape.hashOf(record.thing);
+  if (record.kind === "graph") return graphShape.hashOf(record.graph);
   return textHash(keyOf(record), record.row.text, record.row.version);
 }
 
 export const regionShape: ContentShape<RegionRecord> = {
   keyOf,
   hashOf,
-  storedHashOf: (record) => (record.kind === "graph" ? record.thing.row.hash : record.row.hash),
+  storedHashOf: (record) => (record.kind === "graph" ? record.graph.row.hash : record.row.hash),
   versionOf: (record) =>
-    record.kind === "graph" ? graphShape.versionOf(record.thing) : record.row.version,
+    record.kind === "graph" ? graphShape.versionOf(record.graph) : record.row.version,
   toValue: (record) => {
-    if (record.kind === "graph") return graphShape.toValue(record.thing);
+    if (record.kind === "graph") return graphShape.toValue(record.graph);
     const { text, version } = record.row;
     return { text, version };
   },
 };
 
 function textKindOf(key: string): TextKind | undefined {
-  return key.startsWith("r:") ? "thing" : key.startsWith("s:") ? "note" : undefined;
+  return key.startsWith("r:") ? "entity" : key.startsWith("s:") ? "note" : undefined;
 }
 
 /** Reads the records visible to a connection. No statement is left open when a slice is yielded. */
@@ -81,9 +81,9 @@ export class RegionContent implements ContentSource<RegionRecord> {
 
   *records(): Iterable<readonly RegionRecord[]> {
     for (const slice of this.#graph.records()) {
-      yield slice.map((record) => ({ kind: "graph", thing: record }));
+      yield slice.map((record) => ({ kind: "graph", graph: record }));
     }
-    yield* this.texts("thing");
+    yield* this.texts("entity");
     yield* this.texts("note");
   }
 
@@ -105,7 +105,7 @@ export class RegionContent implements ContentSource<RegionRecord> {
 
   *keys(): Iterable<readonly string[]> {
     yield* this.#graph.keys();
-    for (const kind of ["thing", "note"] as const) {
+    for (const kind of ["entity", "note"] as const) {
       const next = this.#connection
         .prepare(
           `SELECT ${ID[kind]} FROM ${TABLES[kind]} WHERE ${ID[kind]} > ? ORDER BY 1
@@ -124,7 +124,7 @@ export class RegionContent implements ContentSource<RegionRecord> {
     const kind = textKindOf(key);
     if (kind === undefined) {
       const record = this.#graph.record(key);
-      return record === undefined ? undefined : { kind: "graph", thing: record };
+      return record === undefined ? undefined : { kind: "graph", graph: record };
     }
     const row = this.#connection
       .prepare(`SELECT ${COLUMNS[kind]} FROM ${TABLES[kind]} WHERE ${ID[kind]} = ?`)
@@ -133,7 +133,7 @@ export class RegionContent implements ContentSource<RegionRecord> {
   }
 
   isFindable(record: RegionRecord): boolean {
-    return record.kind !== "graph" || this.#graph.isFindable(record.thing);
+    return record.kind !== "graph" || this.#graph.isFindable(record.graph);
   }
 
   orphanedEntries(): Iterable<number> {
@@ -155,13 +155,13 @@ export function repairRegion(
   for (const { key, value } of records) {
     const kind = textKindOf(key);
     const id = key.slice(2);
-    if (kind === "thing") store.replaceEntity(id, toRecord(entityRecord, id, value));
+    if (kind === "entity") store.replaceEntity(id, toRecord(entityRecord, id, value));
     if (kind === "note") store.changeNote({ ...NO_TEXT, id }, toRecord(noteRecord, id, value));
   }
   const repaired = repairStore(connection, store, graph);
   const content = new RegionContent(connection);
   const totals = new ContentTotals();
-  for (const kind of ["thing", "note"] as const) {
+  for (const kind of ["entity", "note"] as const) {
     const set = connection.prepare(`UPDATE ${TABLES[kind]} SET hash = ? WHERE ${ID[kind]} = ?`);
     for (const slice of content.texts(kind)) {
       for (const record of slice) {
