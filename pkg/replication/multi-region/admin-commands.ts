@@ -107,8 +107,8 @@ export class RegionAdminCommands {
       epoch,
       was: info.promotion?.region ?? null,
       missing: info.others.flatMap((region): JsonValue[] => {
-        const told = progressOf(region, info, heard(region));
-        return told.missing > 0 ? [{ region, ...told }] : [];
+        const progress = progressOf(region, info, heard(region));
+        return progress.missing > 0 ? [{ region, ...progress }] : [];
       }),
     };
   }

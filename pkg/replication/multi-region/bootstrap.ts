@@ -142,7 +142,7 @@ export class RegionBootstrap {
 
   #refuse(writes: readonly Write[]): void {
     const refused = this.#obstacle;
-    if (refused !== undefined) for (const { onResult: onAnswer } of writes) onAnswer({ refused });
+    if (refused !== undefined) for (const { onResult } of writes) onResult({ refused });
   }
 
   #flush(): void {

@@ -56,13 +56,13 @@ export class RegionLinks {
   async send(region: RegionId, message: ChangesMessage): Promise<ChangesResponse> {
     const link = this.#links.get(region);
     if (link === undefined) throw new Error(`no address of region ${region} is known`);
-    const { transport, callTimeoutMs, metadata: remarks, formats } = this.#deps;
+    const { transport, callTimeoutMs, metadata, formats } = this.#deps;
     const objection = message.runs.length === 0 ? undefined : formats.objection(region);
     // The sender backs off and probes the region again.
     if (objection !== undefined) return { kind: "failed" };
     link.isTried = true;
     link.connection ??= transport.connect({ address: link.address });
-    const frame = toChangesFrame(message, remarks());
+    const frame = toChangesFrame(message, metadata());
     const options = { timeoutMs: callTimeoutMs, priority: "normal" } as const;
     const { payload } = await link.connection.call(frame, options);
     formats.heard(region, readResponseFormat(payload));
@@ -83,8 +83,8 @@ export class RegionLinks {
     const link = this.#links.get(region);
     const addresses = this.#deps.remotes.get(region) ?? [];
     if (link === undefined) throw new Error(`no address of region ${region} is known`);
-    const { transport, metadata: remarks } = this.#deps;
-    const frame = toChangesFrame(message, { ...remarks(), survey: true });
+    const { transport, metadata } = this.#deps;
+    const frame = toChangesFrame(message, { ...metadata(), survey: true });
     const tries = isStreaming() ? 1 : addresses.length;
     const options = { timeoutMs: timeoutMs / tries, priority: "normal" } as const;
     let reason: unknown;

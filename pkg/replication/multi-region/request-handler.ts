@@ -63,10 +63,10 @@ export class RequestHandler {
       const text = `${from} speaks for region "${message.from}", of which it is no node`;
       throw new ReplicationError("INVALID", text, { field: "region_changes.from" });
     }
-    const remarks = readMetadata(payload);
-    const answer = await this.#respond(message, remarks);
+    const metadata = readMetadata(payload);
+    const answer = await this.#respond(message, metadata);
     const { format, surveyFormat } = this.#deps;
-    return toResponseFrame(answer, remarks.survey ? await surveyFormat() : format());
+    return toResponseFrame(answer, metadata.survey ? await surveyFormat() : format());
   }
 
   async #respond(

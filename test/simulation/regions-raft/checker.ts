@@ -23,11 +23,11 @@ export function findProblems(
   clusters: readonly RegionCluster[],
 ): readonly string[] {
   const left = clusters.filter(({ isGone }) => !isGone);
-  const told = new Map(clusters.map(({ id, changes: texts }) => [id, texts] as const));
+  const changesByRegion = new Map(clusters.map(({ id, changes: texts }) => [id, texts] as const));
   const [first] = left;
   if (first === undefined) return [];
   const strategy = swarm.strategy === "resolver" ? { resolve: LARGEST } : swarm.strategy;
-  const expected = JSON.stringify(pureOutcome(told, first.have, strategy, [COUNTER]));
+  const expected = JSON.stringify(pureOutcome(changesByRegion, first.have, strategy, [COUNTER]));
   const found: string[] = [];
   for (const cluster of left) {
     const digests = cluster.nodes.map(({ machine }) => JSON.stringify(machine.digest()));

@@ -25,8 +25,8 @@ export function onRequest(turn: Turn, call: number, message: ChangesMessage): vo
   } else if (receiver.proposals.length >= turn.options.proposalsMax) {
     respond(turn, call, { kind: "busy", have: contained(turn, receiver) });
   } else {
-    const reached = runs.map(({ origin, firstSeq, texts: told }) => {
-      return [origin, firstSeq + told.length - 1] as const;
+    const reached = runs.map(({ origin, firstSeq, texts: changes }) => {
+      return [origin, firstSeq + changes.length - 1] as const;
     });
     setReceiver(turn, from, { planned: join(planned, new Map(reached)) });
     propose(turn, call, message, texts);

@@ -11,7 +11,7 @@ export interface StreamRules {
   /** MR-34: a receiver reports applied changes only, not those in flight. */
   contained(have: Vector, planned: Vector): Vector;
   /** MR-36: whether the version vector has advanced since it was last reported. */
-  hasAdvanced(contains: Vector, told: Vector): boolean;
+  hasAdvanced(contains: Vector, reported: Vector): boolean;
   /** MR-38: a wait ends once a region has acknowledged the change. */
   isAcknowledged(seq: number, acknowledged: number): boolean;
 }
@@ -19,6 +19,6 @@ export interface StreamRules {
 export const STREAM_RULES: StreamRules = {
   resumeAt: (have) => have,
   contained: (have) => have,
-  hasAdvanced: (contains, told) => !includes(told, contains),
+  hasAdvanced: (contains, reported) => !includes(reported, contains),
   isAcknowledged: (seq, acknowledged) => seq <= acknowledged,
 };

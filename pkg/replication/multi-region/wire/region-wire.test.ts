@@ -68,11 +68,11 @@ test("MR-42 requests and responses round-trip", () => {
 test("MR-42 message metadata round-trips and is optional", () => {
   const eu = parseRegionId("eu") as RegionId;
   const message = { from: eu, contains: new Map(), runs: [] };
-  const remarks = {
+  const metadata = {
     agreement: { strategy: "manual", regions: [eu] },
     promotion: { region: eu, epoch: 3 },
   };
-  expect(readMetadata(crossed(toChangesFrame(message, remarks).payload))).toEqual(remarks);
+  expect(readMetadata(crossed(toChangesFrame(message, metadata).payload))).toEqual(metadata);
   expect(readMetadata(crossed(toChangesFrame(message).payload))).toEqual({});
   const wrong = { from: "eu", contains: [], runs: [], promotion: { region: "eu", epoch: 0 } };
   expect(() => readMetadata(wrong)).toThrow(

@@ -94,8 +94,8 @@ export function readChangesFrame(payload: PeerPayload): ChangesMessage {
 }
 
 export function toResponseFrame(answer: ChangesResponse, format?: FormatInfo): PeerMessage {
-  const told = responsePayload(answer);
-  const payload = format === undefined ? told : { ...told, format: { ...format } };
+  const body = responsePayload(answer);
+  const payload = format === undefined ? body : { ...body, format: { ...format } };
   return { type: MessageType.regionChangesResponse, payload };
 }
 
