@@ -135,8 +135,8 @@ describe("docs/operations/monitoring.md", () => {
   });
 });
 
-describe("docs/architecture/limits.md", () => {
-  const page = "docs/architecture/limits.md";
+describe("internal limits in docs/architecture/overview.md", () => {
+  const page = "docs/architecture/overview.md";
 
   it.each([
     ["HTTP front end", HTTP_LIMITS],
@@ -159,8 +159,8 @@ describe("docs/architecture/limits.md", () => {
     ["Log", LOG_LIMITS],
     ["State machines of applications", MACHINE_LIMITS],
   ])("%s: lists exactly the limits in the code", (title, limits) => {
-    const [, section = ""] = read(page).split(`\n## ${title}\n`);
-    const [own = ""] = section.split("\n## ");
+    const [, section = ""] = read(page).split(`\n### ${title}\n`);
+    const [own = ""] = section.split("\n### ");
     const shown = [...own.matchAll(/^\| `([a-z]\w+)` \| ([\d,]+) \|/gm)];
     const numbers = shown.map(([, name, value]) => [name, Number(value?.replaceAll(",", ""))]);
     expect(Object.fromEntries(numbers)).toEqual({ ...limits });
