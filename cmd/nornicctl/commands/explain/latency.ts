@@ -70,7 +70,7 @@ function regionLags(leader: MemberDiagnostics): readonly Lag[] {
       const since = `the oldest is ${durationText(Number(lagMs))} old`;
       const more = reason ? ` (${show(reason)})` : "";
       return {
-        line: `region ${show(region)} is ${show(lagEntries)} changes behind, ${since}: ${why}${more}.`,
+        line: `region ${show(region)} is ${show(lagEntries)} ${lagEntries === 1 ? "change" : "changes"} behind, ${since}: ${why}${more}.`,
         next: commandAt(leader, "region status"),
       };
     });
