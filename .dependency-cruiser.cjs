@@ -93,7 +93,8 @@ module.exports = {
     {
       name: "cores-are-pure",
       severity: "error",
-      comment: "A pure core imports only base/, ports and other pure modules: no Node module, clock or socket.",
+      comment:
+        "A pure core imports only base/, ports and other pure modules: no Node module, clock or socket.",
       from: { path: "^pkg/replication/(core|[a-z-]+/core)/", pathNot: "\\.test\\.ts$" },
       to: {
         pathNot: [
