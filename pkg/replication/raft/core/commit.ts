@@ -9,7 +9,9 @@ import type { Turn } from "./turn.js";
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 
 /**
- * RA-9: commits what is durable on a quorum. Only entries of the current term commit by counting.
+ * RA-9: advances the commit index to the last entry that is durable on a quorum, if that entry is
+ * of the current term. Entries of earlier terms are committed only indirectly (Raft paper, section
+ * 5.4.2).
  */
 export function advanceCommit(turn: Turn): void {
   const { s, rules } = turn;
@@ -63,7 +65,10 @@ function acknowledgeWrite(
   });
 }
 
-/** RA-16: releases the confirmed reads whose read index has been applied. */
+/**
+ * RA-16: releases the reads for which leadership has been confirmed and whose read index has been
+ * applied.
+ */
 export function releaseReadyReads(turn: Turn): void {
   if (turn.s.readyReads.length > 0) releaseReads(turn, turn.rules.hasReached);
 }

@@ -25,7 +25,8 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   }
   const { electionTicks } = options.ticks;
   s.sinceLeader = isBootstrapLog(s) ? electionTicks : rules.leaderSilenceAtRestart(electionTicks);
-  // After a conversion from HA standby, `votedFor` names the last primary and is not a Raft vote.
+  // // A data directory converted from `ha_standby` has the last primary in `votedFor`; that is not
+  // a Raft vote.
   const hasVoted = s.hard.votedFor !== null && s.hard.epoch < s.hard.term;
   if (!options.bootstrap || s.configs.length > 0 || hasVoted || s.lost) return;
   if (last.index === 0 && s.hard.term <= 1) bootstrapCluster(turn);
@@ -42,7 +43,10 @@ function bootstrapCluster(turn: Turn): void {
   note(turn, "founded", `empty disk: looking for members ${members}`);
 }
 
-/** RA-32: bootstraps a single-node cluster on top of this node's existing log. */
+/**
+ * RA-32: bootstraps a single-node cluster from a standalone node's log, by appending the first
+ * configuration in a new term.
+ */
 function bootstrapOverLog(turn: Turn): void {
   const { s, options } = turn;
   const voters = options.initialVoters.map((member) => ({ ...member, disk: options.disk }));
@@ -56,7 +60,10 @@ function bootstrapOverLog(turn: Turn): void {
   );
 }
 
-/** RA-2, RA-8: hard state and entries up to `seq` are durable, so the held messages can be sent. */
+/**
+ * RA-2, RA-8: the persist request `seq` is durable, so the messages that waited for its hard state
+ * or entries can be sent.
+ */
 export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   const { s } = turn;
   if (!markPersisted(turn, input.seq)) return;
@@ -72,7 +79,10 @@ export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   applyCommitted(turn);
 }
 
-/** RA-28: the log is full. Rolls back the newest entries; the step's term and vote still stand. */
+/**
+ * RA-28: the log had no space for the entries from `from` on, so they are rolled back. A term or
+ * vote in the same persist request is kept.
+ */
 export function onPersistRefused(turn: Turn, { from }: Of<"persist_refused">): void {
   const { s } = turn;
   refuseTail(turn, from);

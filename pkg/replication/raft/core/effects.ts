@@ -35,9 +35,9 @@ export type RaftInput =
       | "stop"
     >
   /**
-   * The state found on disk at startup. `terms` lists the runs of equal term from `base` on.
-   * `configs` holds the newest membership at or below `base` and every later `config` entry, in
-   * ascending order.
+   * The state found on disk at startup. `terms` holds the run-length encoded terms of the entries
+   * after `base`, the last compacted entry. `configs` holds the newest membership at or below
+   * `base` and every later `config` entry, in ascending order.
    */
   | {
       readonly kind: "recovered";
@@ -80,9 +80,12 @@ export type RaftInput =
   | { readonly kind: "compacted"; readonly base: Position }
   | { readonly kind: "read"; readonly ticket: number; readonly level: "LEADER" | "QUORUM" }
   | { readonly kind: "change_members"; readonly ticket: number; readonly change: MemberChange }
-  /** Transfers leadership to `target`, or to the best follower if null. */
+  /**
+   * Transfers leadership to `target`; if null, to the most up-to-date active voter, preferring
+   * those with free disk space.
+   */
   | { readonly kind: "transfer"; readonly ticket: number; readonly target: NodeId | null }
-  /** Steps down by transferring leadership to the best follower. */
+  /** Steps down by transferring leadership, like `transfer` with a null target. */
   | { readonly kind: "step_down"; readonly ticket: number };
 
 export type RaftNote =

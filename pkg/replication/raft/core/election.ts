@@ -29,7 +29,8 @@ export function mayCampaign(turn: Turn): boolean {
   if (s.phase !== "ready" || s.quiet || s.lost || s.installing !== null) return false;
   const oldest = s.persists[0];
   if (oldest !== undefined && s.now - oldest.at >= options.ticks.electionTicks) return false;
-  // A node removed by an uncommitted configuration may be needed as leader to commit it.
+  // // A node that an uncommitted configuration removes may have to become leader to commit that
+  // entry.
   const since = committedConfig(s)?.index ?? 0;
   const activeConfigs = s.configs.filter((config) => config.index >= since);
   if (activeConfigs.some((item) => isVoter(item.membership, options.id, options.disk))) return true;
@@ -133,7 +134,10 @@ export function onVoteRequest(turn: Turn, from: NodeId, request: VoteRequest): v
   sendVoteResponse(turn, from, request, refusal);
 }
 
-/** Returns the rejections that apply regardless of term. In these cases the term is not adopted. */
+/**
+ * Returns the reason to reject a vote request before terms are compared, or null if there is none.
+ * After such a rejection this node does not adopt the candidate's term.
+ */
 function rejectionBeforeTerm(turn: Turn, from: NodeId, request: VoteRequest): VoteRefusal | null {
   const { s, options, rules } = turn;
   const committed = committedConfig(s);

@@ -76,7 +76,10 @@ function mergeEntries(turn: Turn, entries: readonly Entry[], prevIndex: LogIndex
   return true;
 }
 
-/** RA-7, RA-8: marks entries as matched immediately, and acknowledges them once durable. */
+/**
+ * RA-7, RA-8: records that the log matches the leader's up to `upTo`. The acknowledgement is sent
+ * once those entries are durable.
+ */
 function acknowledge(turn: Turn, upTo: LogIndex, commit: LogIndex): void {
   const { s } = turn;
   const isDuplicate = upTo <= s.verified;
@@ -97,7 +100,10 @@ export function followCommit(turn: Turn, leaderCommit: LogIndex): void {
   setCommit(turn, Math.min(s.durable, rules.commitBound(s.receivedCommit, s.verified)) as LogIndex);
 }
 
-/** RA-8: sends the leader the durable match index if it has advanced. */
+/**
+ * RA-8: acknowledges to the leader the highest index that both matches its log and is durable,
+ * unless that index was already acknowledged.
+ */
 export function sendPendingAck(turn: Turn): void {
   const { s, rules, options } = turn;
   if (!s.ackOwed || s.leader === null || s.role !== "follower") return;

@@ -4,7 +4,11 @@ import { isVoter } from "./membership.js";
 import type { Peer, RaftState } from "./state.js";
 import { configIndexOf, membershipOf, type Turn } from "./turn.js";
 
-/** RA-17, RA-18: the highest value reached by a quorum of the current configuration. */
+/**
+ * RA-17, RA-18: returns the highest value, such as a match index, that a quorum of the current
+ * configuration has reached. `own` is the leader's value and `of` returns a peer's. A peer that
+ * lost entries or has the wrong disk id does not count.
+ */
 export function reachedByQuorum(turn: Turn, own: number, of: (peer: Peer) => number): number {
   const { s, options, rules } = turn;
   const { peers } = leadershipOf(turn);

@@ -13,7 +13,10 @@ import { appendMembership, isBootstrapLog, membershipOf, type Turn } from "./tur
 /** RA-24: in-flight entries count as lost after this many heartbeats without progress. */
 const LOSS_ROUNDS = 3;
 
-/** RA-9: appends the term's first entry: a no-op or, at bootstrap, the voters' disk ids. */
+/**
+ * RA-9: makes this node the leader and appends the term's first entry: a no-op or, at bootstrap, a
+ * configuration that records each voter's disk id (the identity of its data directory).
+ */
 export function becomeLeader(turn: Turn): void {
   const { s, options } = turn;
   const bootstrapping = isBootstrapLog(s);
@@ -51,7 +54,7 @@ export function becomeLeader(turn: Turn): void {
   advanceCommit(turn);
 }
 
-/** Describes why this node became leader, for the failover history and the log. */
+/** Describes why this node became leader, for the server log and the list of recent failovers. */
 function electionReason(turn: Turn, bootstrapping: boolean): string {
   const { handedOver, lastLeader, lastLeaderAt, now, hard } = turn.s;
   if (bootstrapping) return "first leader of the cluster";
@@ -100,7 +103,11 @@ export function replicateAll(turn: Turn): void {
   for (const id of leadershipOf(turn).peers.keys()) replicateTo(turn, id);
 }
 
-/** RA-14, RA-15, RA-24: records that the peer still followed this leader in that round. */
+/**
+ * RA-14, RA-15, RA-24: records that the peer still recognized this leader in the heartbeat round
+ * that it answers, which confirms reads and extends the lease. Also updates the peer's replication
+ * progress.
+ */
 export function onHeartbeatResponse(turn: Turn, from: NodeId, response: HeartbeatResponse): void {
   const { s, rules, options } = turn;
   if (response.term > s.hard.term) {

@@ -26,7 +26,8 @@ const RETRY_HINT = "run the command again in a moment";
 const LIST_MEMBERS_HINT = "list the members: nornicctl member list";
 
 /**
- * RA-19: allows one change at a time, through the log, and refuses one that would lose the quorum.
+ * RA-19: starts a membership change by appending a configuration entry. Refuses it if another
+ * change is in progress, or if too few of the resulting voters are responding to form a quorum.
  */
 export function onChangeMembers(turn: Turn, input: Of<"change_members">): void {
   const { s } = turn;
@@ -212,7 +213,11 @@ export function reconcileMembership(turn: Turn): void {
 
 type AutomaticChange = { readonly membership: Membership; readonly reason: string } | undefined;
 
-/** Records the disk id of each initial voter that was absent at bootstrap, so that it counts. */
+/**
+ * Returns a change that records the disk ids of initial voters that were absent at bootstrap, or
+ * undefined if none has responded since. A voter counts toward quorums only once its disk id (the
+ * identity of its data directory) is recorded.
+ */
 function recordDiskIds(turn: Turn, membership: Membership): AutomaticChange {
   const { peers } = leadershipOf(turn);
   const recorded = membership.voters.map((member) =>
@@ -224,7 +229,10 @@ function recordDiskIds(turn: Turn, membership: Membership): AutomaticChange {
     : undefined;
 }
 
-/** Demotes a voter that returned with a new disk id: it has lost its vote and its log. */
+/**
+ * Returns a change that demotes a voter whose disk id has changed, if there is such a voter. Its
+ * data directory was wiped, so it has lost its persisted vote and its log.
+ */
 function demoteWipedVoter(turn: Turn, membership: Membership): AutomaticChange {
   const { s, options } = turn;
   const { peers } = leadershipOf(turn);

@@ -1,9 +1,10 @@
 import { type JsonValue, type LogIndex, type NodeId, parseNodeId } from "../../../base/index.js";
 
 /**
- * A cluster member. Quorums identify it by `id` and `disk` together; the address is not part of its
- * identity. `disk` is null for an initial voter that has not responded yet, and such a member
- * counts only in the bootstrap election.
+ * A cluster member. `disk` is the id of its data directory, which changes when the directory is
+ * wiped. Quorums identify a member by `id` and `disk` together, not by its address. `disk` is null
+ * for an initial voter that has not responded yet, and such a member counts only in the bootstrap
+ * election.
  */
 export interface Member {
   readonly id: NodeId;
@@ -12,7 +13,7 @@ export interface Member {
 }
 
 export interface Learner extends Member {
-  /** The leader promotes it to voter once it has caught up. */
+  /** If true, the leader promotes this learner to voter once it has caught up. */
   readonly promote: boolean;
 }
 

@@ -27,7 +27,11 @@ export function syncPeers(turn: Turn): void {
   setLead(turn, { peers });
 }
 
-/** Records a response of the current term. A changed disk id resets the peer's progress. */
+/**
+ * Records that a peer responded in the current term, and returns its updated state; undefined if it
+ * is not a known peer. A changed disk id means that its data directory was wiped, so its
+ * replication progress is reset.
+ */
 export function recordPeerContact(turn: Turn, from: NodeId, disk: string): Peer | undefined {
   const { s } = turn;
   const peer = leadershipOf(turn).peers.get(from);

@@ -63,7 +63,10 @@ function queueRead(turn: Turn, reader: Reader): void {
   startReadRound(turn);
 }
 
-/** RA-14: runs one round at a time. Reads that arrive during a round share the next one. */
+/**
+ * RA-14: starts a heartbeat round that confirms leadership for the queued reads. Only one such
+ * round runs at a time; reads that arrive during it share the next one.
+ */
 export function startReadRound(turn: Turn): void {
   const { s, rules } = turn;
   const { lead } = s;

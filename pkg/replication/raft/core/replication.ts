@@ -94,7 +94,8 @@ export function onAppendResponse(turn: Turn, from: NodeId, response: AppendRespo
 }
 
 /**
- * RA-7: uses the follower's conflict term to backtrack by whole terms (Raft paper, section 5.3).
+ * RA-7: returns the next index to send after a rejected append. Uses the follower's conflict term
+ * to backtrack by whole terms (Raft paper, section 5.3).
  */
 function retryIndex(turn: Turn, response: Rejection): LogIndex {
   const { log } = turn.s;

@@ -98,7 +98,10 @@ export function failForwardedReads(turn: Turn, reason: string): void {
   s.queuedForwards = [];
 }
 
-/** RA-22: stops campaigning until a leader makes contact, and fails reads that wait for entries. */
+/**
+ * RA-22: handles this node's removal from the cluster. It stops campaigning until a leader makes
+ * contact, and fails the reads that wait for their read index to be applied.
+ */
 export function detach(turn: Turn, reason: string): void {
   const { s } = turn;
   s.quiet = true;

@@ -18,7 +18,9 @@ export interface Rules {
   hasLiveLeader(sinceLeader: number, electionTicks: number): boolean;
   /** RA-5: the ticks since the last leader contact that a restarted node must assume. */
   leaderSilenceAtRestart(electionTicks: number): number;
-  /** RA-2: messages are held while a change of term or vote is not yet durable. */
+  /**
+   * RA-2: true if outgoing messages must wait because a change of term or vote is not yet durable.
+   */
   mustHold(isHardStatePending: boolean): boolean;
   /** RA-8: the match index that a follower acknowledges. */
   acknowledged(verified: LogIndex, durable: LogIndex): number;
@@ -28,7 +30,10 @@ export interface Rules {
   commitsByCounting(entryTerm: Term | undefined, term: Term): boolean;
   /** RA-7: the highest commit index that a follower may adopt. */
   commitBound(leaderCommit: LogIndex, verified: LogIndex): number;
-  /** RA-7: the log consistency check on the entry that precedes the new ones. */
+  /**
+   * RA-7: the log consistency check. True if the local entry that precedes the new ones has the
+   * term that the leader expects.
+   */
   matchesPrevEntry(ownTerm: Term | undefined, prevTerm: Term): boolean;
   /** RA-6: the index from which the log is truncated, or null. */
   cutFrom(firstConflict: LogIndex | null, afterPrev: LogIndex): LogIndex | null;
@@ -38,9 +43,16 @@ export interface Rules {
   isCurrentTermResponse(responseTerm: Term, term: Term): boolean;
   /** RA-17: the voter sets that form quorums. */
   electorate(membership: Membership): Electorate<Member>;
-  /** RA-18: a response counts only if its disk id matches the configuration. */
+  /**
+   * RA-18: true if a response counts toward a quorum: the sender's disk id (the identity of its
+   * data directory) must be the one in the configuration. A member without a recorded disk id
+   * counts only at bootstrap.
+   */
   matchesDisk(member: Member, disk: string | null, bootstrapping: boolean): boolean;
-  /** RA-19: when the membership may change. */
+  /**
+   * RA-19: true if a membership change may start: the previous configuration and the leader's first
+   * entry are committed, and the cluster is not in joint consensus.
+   */
   mayChange(state: {
     readonly configIndex: LogIndex;
     readonly commit: LogIndex;
@@ -51,22 +63,37 @@ export interface Rules {
   keepsConfig(configIndex: LogIndex, cutFrom: LogIndex): boolean;
   /** RA-13: reads wait for the first commit of the term. */
   mayRead(commit: LogIndex, readyIndex: LogIndex): boolean;
-  /** RA-14: only a heartbeat round that started after the read confirms it. */
+  /**
+   * RA-14: true if the acknowledged heartbeat round confirms leadership for a read. The round must
+   * have started after the read arrived.
+   */
   confirms(acknowledgedRound: number, readRound: number): boolean;
-  /** RA-15: the lease is measured from when the heartbeat was sent. */
+  /**
+   * RA-15: true while the leader lease is valid. The lease runs from when the heartbeat was sent,
+   * not from when it was answered.
+   */
   leaseHolds(lease: {
     readonly now: number;
     readonly requestedAt: number;
     readonly leaseTicks: number;
     readonly forfeited: boolean;
   }): boolean;
-  /** RA-15: responses to heartbeats sent before a stall do not grant a lease. */
+  /**
+   * RA-15: returns the earliest send tick of a heartbeat that may grant a lease after an event loop
+   * stall. Heartbeats sent before the stall must not.
+   */
   leaseFloor(now: number, before: number): number;
   /** RA-16: a read is served only after its read index is applied. */
   hasReached(applied: LogIndex, index: LogIndex): boolean;
-  /** RA-11: only committed, locally durable entries are applied. */
+  /**
+   * RA-11: returns the highest index that may be applied. Entries must be committed and locally
+   * durable.
+   */
   mayApply(commit: LogIndex, durable: LogIndex): number;
-  /** RA-12: only committed writes stay pending when leadership is lost. */
+  /**
+   * RA-12: true if a write keeps waiting for its result after leadership is lost, which only a
+   * committed write does.
+   */
   staysPending(index: LogIndex, commit: LogIndex): boolean;
   /** RA-21: only a snapshot beyond the commit index is installed. */
   isNewerSnapshot(snapshot: Position, commit: LogIndex): boolean;

@@ -13,7 +13,8 @@ type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 export function onSnapshotReceived(turn: Turn, input: Of<"snapshot_received">): void {
   const { s, rules } = turn;
   const { position, config } = input;
-  // A staged snapshot can survive a crash that lost the term in which it was sent.
+  // // A crash can lose the update to the sender's term while the received snapshot survives on
+  // disk.
   if (input.term > s.hard.term) {
     becomeFollower(turn, input.term, null, `${input.from} sent a snapshot in a newer term`);
   }

@@ -15,18 +15,27 @@ export interface Vote {
 /** The leader's state for one other member. */
 export interface Peer {
   readonly progress: Progress;
-  /** The disk id in its last response. */
+  /**
+   * The disk id in the peer's last response. It identifies the peer's data directory and changes
+   * when that is wiped.
+   */
   readonly disk: string | null;
-  /** Tick of its last response. */
+  /** Tick of the peer's last response. */
   readonly lastContactAt: number;
-  /** The newest heartbeat round it acknowledged, and the leader's tick when that round was sent. */
+  /**
+   * The newest heartbeat round that the peer acknowledged, and the leader's tick when that round
+   * was sent.
+   */
   readonly round: number;
   readonly requestedAt: number;
-  /** It lost entries that it had acknowledged, and is excluded from quorums. */
+  /** True if the peer lost entries that it had acknowledged. It is then excluded from quorums. */
   readonly lost: boolean;
-  /** Its disk is too full for writes. */
+  /** True if the peer's disk is too full for writes. */
   readonly full: boolean;
-  /** Its connection broke and it has not responded since. It may return with a different disk. */
+  /**
+   * True if the connection to the peer broke and it has not responded since. The peer may return
+   * with a wiped data directory.
+   */
   readonly cutOff: boolean;
 }
 
@@ -65,7 +74,7 @@ export interface Leadership {
   readonly queuedReads: readonly Reader[];
   readonly readRound: ReadRound | null;
   readonly transfer: Transfer | null;
-  /** Ticket of the membership change in progress. */
+  /** Ticket (request number) of the membership change in progress, used to send its response. */
   readonly changeTicket: number | null;
   /** Members removed by the newest configuration. They are notified once it is committed. */
   readonly leaving: readonly NodeId[];
@@ -86,7 +95,10 @@ export interface Installing {
   readonly requested: boolean;
 }
 
-/** `configs` is in ascending order. Its first element, if any, is at or below `commit`. */
+/**
+ * The state of the Raft core. `configs` lists the cluster configurations by ascending log index;
+ * the first, if any, is committed.
+ */
 export interface RaftState extends LogState<RaftMessage> {
   readonly role: Role;
   readonly random: number;
@@ -118,7 +130,10 @@ export interface RaftState extends LogState<RaftMessage> {
    * This node was told that it is not a member. It does not campaign until a leader makes contact.
    */
   readonly quiet: boolean;
-  /** Consecutive lost leaderships and campaigns. Each adds one election timeout of backoff. */
+  /**
+   * Number of consecutive times that this node lost an election or its leadership. Each delays its
+   * next campaign by one election timeout, up to `ELECTION_BACKOFF_MAX`.
+   */
   readonly backoffCount: number;
   readonly round: number;
   readonly lead: Leadership | null;
@@ -163,8 +178,9 @@ export const INITIAL_RAFT_STATE: RaftState = {
 };
 
 /**
- * Copies field by field so that all states share one hidden class. V8 spreads a copy of a copy 20
- * times slower, and later property accesses are slower too.
+ * Copies the state field by field, so that all states share one V8 hidden class. With object
+ * spread, copying an object that was itself made by a spread is 20 times slower, and later property
+ * accesses are slower too.
  */
 export function copyState(s: RaftState): RaftState {
   return {

@@ -151,7 +151,10 @@ type RequestInput = Extract<
   { kind: "read" | "change_members" | "transfer" | "step_down" }
 >;
 
-/** Dispatches client and admin requests. Each has a ticket that gets exactly one response. */
+/**
+ * Dispatches client and admin requests. Each carries a ticket, a number that identifies the
+ * request, and gets exactly one response.
+ */
 function onRequest(turn: Turn, input: RequestInput): void {
   if (input.kind === "read") onRead(turn, input);
   else if (input.kind === "change_members") onChangeMembers(turn, input);

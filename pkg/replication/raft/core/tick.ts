@@ -67,8 +67,8 @@ function followerTick(turn: Turn): void {
 }
 
 /**
- * RA-15: the length of a stall is unknown, so a leader drops its lease and a follower resets its
- * timer.
+ * RA-15: handles an event loop stall. The core cannot tell how much time has passed, so a leader
+ * drops its lease and a follower restarts its election timer.
  */
 export function onStalled(turn: Turn): void {
   const { s, rules } = turn;

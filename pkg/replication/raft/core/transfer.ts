@@ -36,7 +36,10 @@ export function onTransfer(turn: Turn, input: Of<"transfer">): void {
   } else startTransfer(turn, target, ticket);
 }
 
-/** RA-40: stepping down is a transfer, so a leader without a successor stays in place. */
+/**
+ * RA-40: steps down by transferring leadership. If there is no eligible successor, the request is
+ * refused and this node remains the leader.
+ */
 export function onStepDown(turn: Turn, { ticket }: Of<"step_down">): void {
   onTransfer(turn, { kind: "transfer", ticket, target: null });
 }
@@ -56,7 +59,10 @@ function isEligibleSuccessor(turn: Turn, id: NodeId): boolean {
   return member !== undefined && rules.matchesDisk(member, peer.disk, false);
 }
 
-/** Prefers a voter with free disk space, then the one with the highest match index. */
+/**
+ * Returns the active voter best suited to become leader, if any. Prefers a voter with free disk
+ * space, then the highest match index.
+ */
 function bestSuccessor(turn: Turn): NodeId | undefined {
   let best: readonly [NodeId, Peer] | undefined;
   for (const candidate of leadershipOf(turn).peers) {
@@ -76,8 +82,9 @@ function isBetter(candidate: Peer, other: Peer): boolean {
 }
 
 /**
- * RA-33: transfers leadership away from a full disk, so that one node cannot stop all writes. Waits
- * one election timeout first, so that leadership does not flap when several disks fill up together.
+ * RA-33: transfers leadership when the leader's disk is full and another voter has space, so that
+ * one node cannot stop all writes. A new leader waits one election timeout first, so that
+ * leadership does not flap when several disks fill up together.
  */
 export function transferIfDiskFull(turn: Turn): void {
   const { s, options } = turn;

@@ -22,9 +22,9 @@ export interface PeerView {
   readonly phase: "probe" | "replicate" | "snapshot";
   readonly silentTicks: number;
   readonly lost: boolean;
-  /** It has responded in this term. Until then its match index is unknown. */
+  /** True if the peer has responded in this term. Until then its match index is unknown. */
   readonly hasResponded: boolean;
-  /** Its connection broke and it has not responded since. */
+  /** True if the connection to the peer broke and it has not responded since. */
   readonly isDisconnected: boolean;
 }
 
@@ -38,11 +38,13 @@ export interface RaftView extends CoreView {
   readonly membershipIndex: LogIndex;
   readonly membershipCommitted: boolean;
   /**
-   * The voters that count in any next election. A new voter is included once its change is
-   * committed.
+   * The voters of the newest committed configuration, except those known to have a wiped data
+   * directory. A new voter is included only once its promotion is committed.
    */
   readonly committedVoters: readonly NodeId[];
-  /** Reads at level LEADER need no heartbeat round. */
+  /**
+   * True while the leader lease is valid, so that reads at level `LEADER` need no heartbeat round.
+   */
   readonly hasLease: boolean;
   readonly hearsQuorum: boolean;
   /** Ticks since the last quorum contact; 0 on a node that is not the leader. */
@@ -59,7 +61,10 @@ export function viewOf(deps: CoreDeps, s: RaftState): RaftView {
   return new StateView(deps, s);
 }
 
-/** Created after every step, so rarely used properties are computed lazily in getters. */
+/**
+ * A read-only view of the Raft state. One is created after every step, so rarely used properties
+ * are computed lazily in getters.
+ */
 class StateView implements RaftView {
   readonly role: string;
   readonly state: CoreView["state"];
