@@ -11,7 +11,7 @@ export function applyUpTo({ s, effects }: LogTurn, upTo: LogIndex): void {
 }
 
 /**
- * Advances the applied index and completes the writes that waited for it.
+ * Advances the applied index and completes the pending writes up to it.
  * @param end - called once per completed write, whose entry is `batch.first + offset`
  */
 export function markApplied(

@@ -7,7 +7,10 @@ import { setDiskConditions } from "./applying.js";
 import type { PendingBatch } from "./state.js";
 import { type LogTurn, refuse } from "./turn.js";
 
-/** The log state found on disk at startup. `terms` lists the runs of equal term from `base` on. */
+/**
+ * The log state found on disk at startup. `terms` holds the run-length encoded terms of the entries
+ * after `base`, the last compacted entry.
+ */
 export interface RecoveredLog {
   readonly hard: HardState;
   readonly base: Position;

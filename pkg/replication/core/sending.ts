@@ -82,7 +82,8 @@ export function markSent(turn: SendingTurn, input: EntriesSent): boolean {
   const progress = s.lead?.peers.get(input.to)?.progress;
   if (progress === undefined || input.term !== s.hard.term) return false;
   if (input.compacted) {
-    // The log was just compacted. A `compacted` input follows, and the next round resumes from it.
+    // // The entries were just compacted. Pause; sending resumes after the `compacted` input moves
+    // the log base.
     setPeer(turn, input.to, { progress: { ...toProbe(progress), paused: true } });
     return false;
   }

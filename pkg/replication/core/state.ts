@@ -12,7 +12,10 @@ export interface PendingPersist {
   readonly seq: number;
   /** The last log index at the time of the request, lowered by later truncations. */
   readonly last: LogIndex;
-  /** It changes the term or vote, so outgoing messages are held until it is durable. */
+  /**
+   * True if the request changes the term or vote. Outgoing messages are then held until it is
+   * durable.
+   */
   readonly promise: boolean;
   /** Tick of the request. */
   readonly at: number;
@@ -24,7 +27,10 @@ export interface HeldMessage<Message> {
   readonly body: Message;
 }
 
-/** A batch of pending writes in one term. `tickets[i]` waits for entry `first + i`. */
+/**
+ * A batch of pending writes in one term. `tickets[i]` identifies the request that waits for entry
+ * `first + i`.
+ */
 export interface PendingBatch {
   readonly first: LogIndex;
   readonly term: Term;
@@ -35,7 +41,7 @@ export interface PendingBatch {
   readonly wants?: readonly (Durability | null)[] | undefined;
 }
 
-/** A confirmed read that waits for its read index to be applied. */
+/** A read for which leadership is confirmed, and which waits for its read index to be applied. */
 export interface ReadyRead {
   readonly ticket: number;
   readonly index: LogIndex;

@@ -159,7 +159,10 @@ export function setPeer<Peer>(
   turn.s.lead = { ...lead, peers };
 }
 
-/** Ends the step and orders its effects: persist, messages, other effects, notes. */
+/**
+ * Ends the step and orders its effects: persist, messages, other effects, then notes (events for
+ * the server log).
+ */
 export function finishTurn<K extends CoreTypes>(
   turn: Turn<K>,
 ): Step<K["state"], SharedEffect | Send<K["message"]> | K["effect"] | Note<K["note"]>> {

@@ -10,7 +10,10 @@ export interface ReplicaPosition {
   readonly applied: LogIndex;
   /** The leader's commit index as last received; null while no leader is in contact. */
   readonly leaderCommit: LogIndex | null;
-  /** Why the applied index does not describe the state now, such as a snapshot install. */
+  /**
+   * A condition that keeps the node from being ready whatever its applied index, such as a snapshot
+   * install; null if there is none.
+   */
   readonly obstacle: string | null;
 }
 
@@ -37,7 +40,10 @@ export class CatchUp {
     this.#position = position;
   }
 
-  /** The leader's commit index at first contact. Entries up to it are replayed history. */
+  /**
+   * The index that this node must apply to be ready: the leader's commit index at first contact.
+   * Null until a leader has made contact.
+   */
   get target(): LogIndex | null {
     return this.#target;
   }

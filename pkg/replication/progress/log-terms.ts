@@ -34,7 +34,10 @@ export function firstOfTerm(log: LogTerms, index: LogIndex): LogIndex {
   return index <= log.base.index ? index : runAt(log, index).first;
 }
 
-/** The last index whose term is at most `term`, or the base. */
+/**
+ * Returns the last index whose term is at most `term`, or the index of the last compacted entry if
+ * no retained entry qualifies.
+ */
 export function lastUpToTerm(log: LogTerms, term: Term): LogIndex {
   for (let at = log.runs.length - 1; at >= 0; at -= 1) {
     const run = log.runs[at] as TermRun;

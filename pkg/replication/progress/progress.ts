@@ -28,7 +28,10 @@ export interface Progress {
   readonly paused: boolean;
   /** The sender's tick at the last `send_entries`. */
   readonly requestedAt: number;
-  /** The receiver's matched index when it last advanced, and the tick of that heartbeat. */
+  /**
+   * The highest index that the receiver has reported as matching, durable or not, and the send tick
+   * of the heartbeat whose response first reported it.
+   */
   readonly lastAdvance: { readonly verified: LogIndex; readonly at: number };
   /** The receiver rejected a pipelined append, so an earlier one was lost or reordered. */
   readonly refused: boolean;
@@ -55,7 +58,10 @@ export function createProgress(next: LogIndex): Progress {
   };
 }
 
-/** Copies field by field on the hot path, because V8 is slow to spread the result of a spread. */
+/**
+ * Returns `progress` with `change` applied. Copies field by field, because this is a hot path and
+ * V8 is slow to spread an object that was itself made by a spread.
+ */
 function changed(progress: Progress, change: Partial<Progress>): Progress {
   return {
     phase: change.phase ?? progress.phase,

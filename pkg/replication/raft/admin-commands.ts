@@ -24,9 +24,15 @@ export interface RaftAdminCommandsDeps {
   /** How long a membership change waits for the previous one. */
   readonly waitMs: number;
   forward(leader: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
-  /** Resolves a command that runs outside the core. Returns undefined for other actions. */
+  /**
+   * Returns the function that executes `command`, if it is one that runs outside the Raft core;
+   * otherwise undefined.
+   */
   work(command: AdminCommand): (() => Promise<JsonValue>) | undefined;
-  /** Answers a query about this node. Returns undefined for other actions. */
+  /**
+   * Returns the result of an admin action that only queries this node; undefined for any other
+   * action.
+   */
   queryLocal(action: string): JsonValue | undefined;
 }
 

@@ -21,13 +21,19 @@ export class CommitTimes {
       this.#samples = this.#samples.filter((_, at) => at % 2 === 0);
   }
 
-  /** @returns how long an entry after `index` has been known to be committed; 0 if there is none */
+  /**
+   * @returns the milliseconds since this node first learned that an entry after `index` was
+   * committed; 0 if none is
+   */
   behindMs(index: LogIndex, nowMs: number): number {
     const sample = this.#samples[this.#firstAfter(index)];
     return sample === undefined ? 0 : Math.max(0, Math.round(nowMs - sample.atMs));
   }
 
-  /** Binary search, because this runs after every step. */
+  /**
+   * Returns the array position of the first sample above `index`. Uses binary search, because it
+   * runs after every step of the core.
+   */
   #firstAfter(index: LogIndex): number {
     let [low, high] = [0, this.#samples.length];
     while (low < high) {

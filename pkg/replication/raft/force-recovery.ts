@@ -46,8 +46,9 @@ export function readRecoveryInfo({ log, directory, fileSystem }: RecoveryInfoDep
 
 /**
  * Forces a single-voter cluster by appending a configuration without consensus. The lost members
- * may have had later entries, so the term starts a new history. On its next start the node elects
- * itself and commits its whole log. Durable on return.
+ * may have had later entries at the same indexes, so the new entry gets a term far above any that
+ * they used, much like a new PostgreSQL timeline. On its next start the node elects itself and
+ * commits its whole log. Durable on return.
  * @returns the position of the configuration entry
  */
 export async function forceSingleVoter(

@@ -105,9 +105,10 @@ export type AppendResponse =
     };
 
 /**
- * Wire type 3 without entries; `disk`, `round` and `at` are under `x`. `prevIndex` is the index
- * that this follower acknowledged as durable from `disk` (0 and null if none), which lets it detect
- * that it lost entries. `at` is the leader's tick, echoed back for the lease.
+ * Wire type 3 without entries; `disk`, `round` and `at` are sent in the extension field `x`.
+ * `prevIndex` is the index that the follower acknowledged as durable, and `disk` is the disk id it
+ * had then (0 and null if it has acknowledged nothing). The follower uses the two to detect that it
+ * lost entries. `at` is the leader's tick, echoed back for the lease.
  */
 export interface Heartbeat {
   readonly kind: "heartbeat";
@@ -121,9 +122,9 @@ export interface Heartbeat {
 }
 
 /**
- * Wire type 4; `round`, `at`, `verified` and `disk` are under `x`. `matchIndex` repeats the last
- * acknowledgement in case it was lost. `verified` is the matched index, durable or not, from which
- * the leader detects dropped appends.
+ * Wire type 4; `round`, `at`, `verified` and `disk` are sent in the extension field `x`.
+ * `matchIndex` repeats the last acknowledgement in case it was lost. `verified` is the last index
+ * known to match the leader's log, durable or not; the leader uses it to detect dropped appends.
  */
 export interface HeartbeatResponse {
   readonly kind: "heartbeat_response";

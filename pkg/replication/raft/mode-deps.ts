@@ -23,13 +23,25 @@ export interface RaftModeDeps {
   readonly storedConfigs: readonly ConfigEntry[];
   readonly openSnapshots: (host: SnapshotsHost) => Promise<RaftSnapshots>;
   readonly openVerification: (host: VerificationHost) => Verification;
-  /** The state machine's format level, if it has one. */
+  /**
+   * The state machine's format level (the version of the rules by which it applies entries), if it
+   * has one.
+   */
   readonly level?: FormatLevelCache | undefined;
-  /** If undefined, no key is ever blocked. */
+  /**
+   * Decodes the keys that a command writes. If undefined, reads never wait for uncommitted writes
+   * of their key, and writes are never refused because of them.
+   */
   readonly keysOf?: KeysOf | undefined;
-  /** Resolves additional admin commands for the leader. Returns undefined for an unknown action. */
+  /**
+   * Adds admin commands that run on the leader. Returns the function that executes `command`, or
+   * undefined for an unknown action.
+   */
   readonly work?: ((command: AdminCommand) => (() => Promise<JsonValue>) | undefined) | undefined;
-  /** Clusters that share the format level with this one. */
+  /**
+   * Queries the other clusters that receive this one's writes, which must also support a format
+   * level before it is raised.
+   */
   readonly neighbours?: LinkedClusters | undefined;
   readonly failovers: FailoverLog;
   /** See `RaftSettings.learner`. */
@@ -52,7 +64,10 @@ export interface RaftTiming {
   readonly leaderWaitMs: number;
   /** How long a write with an unknown outcome is retried. */
   readonly retryMs: number;
-  /** After this long without quorum contact, the leader refuses a second write of a key. */
+  /**
+   * After this long without quorum contact, the leader refuses writes to keys that already have an
+   * uncommitted write.
+   */
   readonly outageMs: number;
   /** How long a stopping leader waits for its successor. */
   readonly handOverMs: number;

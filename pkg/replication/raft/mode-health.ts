@@ -15,7 +15,7 @@ export interface ModeHealthDeps {
   readonly leaderSilentMs: number;
   isConnected(id: NodeId): boolean;
   addressOf(id: NodeId): string | undefined;
-  /** Age of the first commit after `index`, in milliseconds. */
+  /** Milliseconds since this node first learned that an entry after `index` was committed. */
   behindMs(index: LogIndex): number;
   /** Size of the log after `index`, in bytes. */
   behindBytes(index: LogIndex): number;
@@ -84,7 +84,10 @@ export function replicaPosition(state: RaftState, view: RaftView): ReplicaPositi
   };
 }
 
-/** Time without leader contact. Reported as 0 up to `outageMs`, to tolerate a missed heartbeat. */
+/**
+ * Returns the milliseconds since the last leader contact. Returns 0 on the leader, and for times up
+ * to `outageMs` so that one missed heartbeat is not reported.
+ */
 export function silentMs(state: RaftState, { tickMs, outageMs }: RaftTiming): number {
   if (state.lead !== null) return 0;
   const silent = state.sinceLeader * tickMs;

@@ -55,9 +55,12 @@ export type RaftOwnEffect = Exclude<RaftEffect, { readonly kind: SharedKind }>;
 
 const VERIFY = "verify";
 const RESEED = "reseed";
-/** Timeout of a forwarded verify or reseed command, including repairs, in milliseconds. */
+/**
+ * Timeout of a forwarded command that compares replicas (verify) or replaces one from a snapshot
+ * (reseed), including repairs, in milliseconds.
+ */
 const VERIFY_TIMEOUT_MS = 2 * VERIFY_LIMITS.responseMsMax;
-/** Timeout of a request for a member's front-end addresses, in milliseconds. */
+/** Timeout of a request for the addresses at which a member serves clients, in milliseconds. */
 const FRONT_ENDS_TIMEOUT_MS = 1_000;
 
 /**
@@ -83,7 +86,7 @@ export class RaftMode
   protected readonly upgrade: Upgrade;
   #snapshots: RaftSnapshots | undefined;
   #configs: readonly ConfigEntry[] | undefined;
-  /** Index of the last configuration announced to listeners. */
+  /** Log index of the newest configuration already considered for a `members` event. */
   #announced: LogIndex | undefined;
   readonly #membershipCheckpoint: MembershipCheckpoint;
   #leader: NodeId | null = null;
@@ -276,12 +279,15 @@ export class RaftMode
     return this.#directory.queryLocal(action) ?? this.upgrade.queryLocal(action);
   }
 
-  /** Returns the format levels that all members of this cluster support. */
+  /**
+   * Returns the format level (the version of the rules by which entries are applied) in effect, and
+   * the highest that all members of this cluster support.
+   */
   surveyFormat(): Promise<FormatInfo> {
     return this.upgrade.survey();
   }
 
-  /** Adopts a format level that a linked cluster has raised. */
+  /** Adopts a format level that a linked cluster, such as another region, has already raised. */
   followFormat(level: number): void {
     this.upgrade.follow(level);
   }
@@ -443,7 +449,7 @@ export class RaftMode
   }
 }
 
-/** The members whose content is verified. */
+/** Returns the members that take part in the periodic comparison of replicas. */
 function verifiedMembers(membership: Membership) {
   return {
     voters: membership.voters.map(({ id }) => id),

@@ -59,5 +59,5 @@ const RECORDED: readonly (RaftNote | "node_failed")[] = [
 /** Region events, in mode `multi_region`. */
 const REGION_EVENTS = ["region_promoted", "region_given_up", "region_needs_copy", "region_refuses"];
 
-/** The events that are recorded in the failover history. */
+/** The events that are kept in this node's list of recent failovers and role changes. */
 export const HISTORY_EVENTS: ReadonlySet<string> = new Set([...RECORDED, ...REGION_EVENTS]);

@@ -61,7 +61,8 @@ export interface OpenRaftDeps {
   readonly logger: Logger;
   readonly metrics?: Metrics | undefined;
   /**
-   * Decodes the keys that a command writes. If undefined, neither reads nor writes block on keys.
+   * Decodes the keys that a command writes. If undefined, reads never wait for uncommitted writes
+   * of their key, and writes are never refused because of them.
    */
   readonly keysOf?: KeysOf | undefined;
   /** See `RaftModeDeps`. */
@@ -141,7 +142,9 @@ export async function openRaft(deps: OpenRaftDeps): Promise<RaftMode> {
 }
 
 /**
- * The state machine restores atomically, so after a crash only the log may still need its reset.
+ * Finishes a snapshot install that a crash interrupted. The state machine restores atomically, so
+ * it has either its old state or the snapshot. In the latter case the log is reset to the
+ * snapshot's position, unless it already matches.
  */
 async function recoverInterruptedInstall(
   { stateMachine, log }: OpenRaftDeps,
@@ -159,7 +162,10 @@ const VERIFY_INTERVAL_MS = 30_000;
 const TICK_MS_MAX = 50;
 /** Kept low because timer wake-ups are most of an idle node's CPU cost. */
 const TICKS_PER_HEARTBEAT = 2;
-/** Heartbeat rounds without a quorum after which the leader assumes a write outage. */
+/**
+ * Heartbeat intervals without quorum contact after which the leader refuses writes to keys that
+ * already have an uncommitted write.
+ */
 const HEARTBEATS_MISSED = 2;
 
 /** The tick length for these settings, in milliseconds. */

@@ -26,7 +26,10 @@ export interface SnapshotsHost extends SnapshotTransfersHost {
   restored(position: Position): void;
   exclusively(body: () => Promise<void>): Promise<void>;
   fail(error: unknown): void;
-  /** @returns true if verification took over a forced (reseed) snapshot */
+  /**
+   * Offers replica verification a snapshot that was sent to replace this node's diverged state.
+   * @returns true if verification takes ownership of the snapshot
+   */
   takeForced(snapshot: IncomingSnapshot): boolean;
 }
 
@@ -107,7 +110,8 @@ export class RaftSnapshots extends SnapshotTransfers {
       await this.#host.exclusively(async () => {
         if (!keepTail) await log.reset(position);
         this.#host.restored(position);
-        // Must come first: the core's next persist has to carry the commit index of the new log.
+        // // Notify the core before the log is unlocked, so that its next persist has the new log's
+        // commit index.
         this.#host.input({ kind: "installed", position });
       });
       await members.write({ configs: neededFrom(configs, position.index), installing: null });

@@ -27,7 +27,10 @@ const NOTES: Readonly<Record<string, string>> = {
 export interface StandaloneDeps {
   readonly nodeId: NodeId;
   readonly log: LogStore;
-  /** The state machine's format level, if it has one. */
+  /**
+   * The state machine's format level (the version of the rules by which it applies entries), if it
+   * has one.
+   */
   readonly level?: FormatLevelCache | undefined;
 }
 
@@ -58,7 +61,10 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
     return { kind: "recovered", hard: hardState, last, applied, newest };
   }
 
-  /** Reports a new store at the newest level, which its first entry will set. */
+  /**
+   * The format level in effect. For an empty log, returns the newest supported level, because the
+   * first entry will set that level.
+   */
   get current(): FormatInfo | undefined {
     const format = this.#deps.level?.current;
     const isNew = this.#deps.log.last.index === 0;

@@ -1,6 +1,9 @@
 import type { FormatInfo, StateMachine } from "../ports/index.js";
 
-/** Caches the state machine's format level for synchronous access. */
+/**
+ * Caches the state machine's format level (the version of the rules by which it applies entries)
+ * for synchronous access.
+ */
 export class FormatLevelCache {
   readonly #machine: Pick<StateMachine, "format">;
   #format: FormatInfo | undefined;

@@ -11,8 +11,8 @@ export interface MemberResponse {
 }
 
 /**
- * Queries the linked clusters, which receive this one's writes, for the format all their members
- * support.
+ * Asks each linked cluster (another cluster that receives this one's writes) for the highest format
+ * level that all its members support.
  */
 export type LinkedClusters = (
   timeoutMs: number,
@@ -31,13 +31,19 @@ export interface UpgradeDeps {
   append(write: Write): void;
 }
 
-/** The action that queries a node's format. Versions without format levels reject it. */
+/**
+ * The admin action that queries a node's format level. Releases that predate format levels reject
+ * it.
+ */
 const FORMAT = "format";
 /** Interval between automatic attempts to raise the level, in milliseconds. */
 const RETRY_MS = 1_000;
 /** Timeout for querying the linked clusters, in milliseconds. */
 const LINKED_TIMEOUT_MS = 5_000;
-/** The first leader of a new cluster starts its term at or below this index; see RA-9 and HA-4. */
+/**
+ * A leader whose term starts at or below this log index is the first leader of a new cluster; see
+ * RA-9 and HA-4.
+ */
 const BOOTSTRAP_INDEX_MAX = 2;
 
 interface MemberFormat {
@@ -50,8 +56,9 @@ interface MemberFormat {
 }
 
 /**
- * UP-1 to UP-5: coordinates rolling upgrades. The leader raises the format level with a log entry
- * once every member supports the new level.
+ * UP-1 to UP-5: coordinates rolling upgrades. The leader raises the format level (the version of
+ * the rules by which entries are applied) with a log entry once every member supports the new
+ * level.
  */
 export class Upgrade {
   readonly #deps: UpgradeDeps;
@@ -71,17 +78,21 @@ export class Upgrade {
     return action === FORMAT && format !== undefined ? { ...format } : undefined;
   }
 
-  /** Resolves an upgrade command on the leader. Returns undefined for other actions. */
+  /**
+   * Returns the function that executes an upgrade command on the leader; undefined for any other
+   * action.
+   */
   work(action: string, args?: AdminCommand["args"]): (() => Promise<JsonValue>) | undefined {
     return this.begin(action, undefined, args);
   }
 
   /**
-   * UP-2: resolves an upgrade command. The receiving node queries the members itself, because the
-   * leader may be too old to know the command.
+   * UP-2: returns the function that executes an upgrade command on the node that received it. That
+   * node queries the members itself, because the leader's release may be too old to know the
+   * command.
    * @param toLeader - forwards the command, if another node is the leader
-   * @param args - with `brief`, returns only the local level without querying members
-   * @returns undefined for other actions
+   * @param args - with `brief`, the status has only the local level and members are not queried
+   * @returns undefined for any other action
    */
   begin(
     action: string,
@@ -105,16 +116,16 @@ export class Upgrade {
   }
 
   /**
-   * UP-5: records the level of a linked cluster, which checked this one's members before raising
-   * it.
+   * UP-5: records that a linked cluster has raised its format level, so that this cluster follows.
+   * The linked cluster has already checked that this cluster's members support the level.
    */
   follow(level: number): void {
     this.#followed = Math.max(this.#followed, level);
   }
 
   /**
-   * UP-4: the first leader of a new cluster raises the level automatically, as far as the oldest
-   * member allows.
+   * UP-4: the first leader of a new cluster raises the format level automatically, to the highest
+   * that every member supports.
    * @param readyIndex - the first index of this node's term as leader; null if it is not the leader
    */
   tick(readyIndex: number | null, nowMs: number): void {
@@ -142,7 +153,10 @@ export class Upgrade {
     if ("refused" in response) throw response.refused;
   }
 
-  /** Raises no further than the linked cluster did, since its version may not support more. */
+  /**
+   * Raises this cluster to the level of a linked cluster, once all members support it. Never goes
+   * higher, because the linked cluster's release may not support a higher level.
+   */
   async #follow(): Promise<void> {
     const level = this.#followed;
     const { members } = await this.#queryFormats(0);

@@ -13,9 +13,10 @@ export interface AddressAnnouncerDeps {
 const RETRY_MS = 2_000;
 
 /**
- * Announces a changed address. A node that starts at a new address sends it to every member,
- * including itself, until the membership is updated. It cannot address only the leader, because no
- * leader can reach it to make itself known.
+ * Gets the membership updated when this node starts at a new address. The node sends the address to
+ * every member, including itself, until the membership has it. The node cannot send it to the
+ * leader alone: the leader still dials the old address, so this node does not learn which member
+ * leads.
  */
 export class AddressAnnouncer {
   readonly #deps: AddressAnnouncerDeps;
@@ -26,7 +27,10 @@ export class AddressAnnouncer {
     this.#deps = deps;
   }
 
-  /** Does nothing while the membership has the current address. */
+  /**
+   * Sends this node's address to the members when an attempt is due. Does nothing if the membership
+   * already has that address.
+   */
   tick(nowMs: number): void {
     const { self, membership, sendCommand } = this.#deps;
     const { voters, outgoing, learners } = membership();

@@ -16,11 +16,16 @@ export class MembershipCheckpoint {
     this.#log = log;
   }
 
-  /** @returns the index up to which the log may be compacted; the current base during an install */
+  /**
+   * Saves the configurations before the log is compacted.
+   * @returns the index up to which the log may be compacted: `upTo`, or the current log base while
+   * a snapshot is being installed
+   */
   async beforeCompaction(upTo: LogIndex, state: () => RaftState): Promise<LogIndex> {
     const { base } = this.#log;
     const { configs } = state();
-    // The members file marks an install in progress and must not be overwritten until it ends.
+    // // The members file records a snapshot install in progress; overwriting it would erase that
+    // record.
     const isInstalling = () => state().installing !== null;
     if (configs !== this.#saved && !isInstalling()) {
       await this.#file.write({ configs: neededFrom(configs, base.index), installing: null });

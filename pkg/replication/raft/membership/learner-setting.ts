@@ -27,7 +27,10 @@ export class LearnerSetting {
     this.#deps = deps;
   }
 
-  /** Call while a leader is known. */
+  /**
+   * Asks the leader to demote this node if it is still a voter and an attempt is due. Call only
+   * while a leader is known.
+   */
   tick(nowMs: number): void {
     const { self, sendCommand } = this.#deps;
     const membership = this.#deps.membership();

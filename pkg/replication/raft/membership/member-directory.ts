@@ -16,7 +16,10 @@ export interface MemberDirectoryDeps {
   sendCommand(node: NodeId, sendCommand: AdminCommand): Promise<JsonValue | ReplicationError>;
 }
 
-/** Exchanges member information that is not in the log: addresses, front ends and health. */
+/**
+ * Exchanges member information outside the log: changed peer addresses, the addresses at which
+ * members serve clients (front ends), and health.
+ */
 export class MemberDirectory {
   readonly #deps: MemberDirectoryDeps;
   readonly #frontEnds: FrontEnds;
@@ -33,13 +36,16 @@ export class MemberDirectory {
     this.#addressAnnouncer = new AddressAnnouncer({ self, membership, sendCommand });
   }
 
-  /** Answers a query about this node. Returns undefined for other actions. */
+  /**
+   * Returns this node's client addresses (action `front ends`) or its health (`describe`);
+   * undefined for any other action.
+   */
   queryLocal(action: string): JsonValue | undefined {
     if (action === "front ends") return this.#frontEnds.own;
     return action === "describe" ? ({ ...this.#deps.health() } as never) : undefined;
   }
 
-  /** Collects the front-end addresses of all members. */
+  /** Returns the addresses at which each member serves clients. */
   frontEnds(own: AdminCommand["args"]): Promise<JsonValue> {
     return this.#frontEnds.collect(own);
   }

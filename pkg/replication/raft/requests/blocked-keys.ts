@@ -20,13 +20,16 @@ export interface BlockedKeysDeps {
 
 /** Maximum payload bytes per log read. */
 const SCAN_BYTES_MAX = 1024 * 1024;
-/** Number of map entries for committed writes that are tolerated before a sweep. */
+/**
+ * Number of stale map entries, those of writes already committed, that may accumulate before they
+ * are removed.
+ */
 const STALE_MAX = 1_024;
 
 /**
- * Tracks the keys written by the uncommitted tail of the log. The tail is scanned lazily on lookup,
- * each entry once, so the write path pays nothing. Because the log is the only source, a new leader
- * blocks the same keys as the old one, and truncated entries block nothing.
+ * Tracks the blocked keys: those written by the uncommitted tail of the log. The tail is scanned
+ * lazily on lookup, each entry once, so appends do no extra work. Because the log is the only
+ * source, a new leader blocks the same keys as the old one, and truncated entries block nothing.
  */
 export class BlockedKeys {
   readonly #deps: BlockedKeysDeps;

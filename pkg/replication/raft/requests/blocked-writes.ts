@@ -15,11 +15,17 @@ export interface BlockedWritesDeps {
   silentMs(): number;
 }
 
-/** RB-7: during a write outage, a second write of a key is refused instead of queued. */
+/**
+ * RB-7: while the leader cannot reach a quorum (a write outage), refuses writes to keys that
+ * already have an uncommitted write, instead of queueing them.
+ */
 export class BlockedWrites {
   readonly #deps: BlockedWritesDeps;
   readonly #keys: BlockedKeys;
-  /** As of the last tick: too expensive to check per batch. */
+  /**
+   * Whether the leader was in a write outage at the last tick. Cached because the check is too
+   * expensive to run per batch.
+   */
   #isOutage = false;
 
   constructor(deps: BlockedWritesDeps) {
@@ -39,7 +45,10 @@ export class BlockedWrites {
     this.#isOutage = hasUncommitted && this.#deps.silentMs() > this.#deps.outageMs;
   }
 
-  /** Refuses the writes of blocked keys and returns the others. */
+  /**
+   * During a write outage, refuses the writes to keys that have an uncommitted write. Returns the
+   * writes that may proceed.
+   */
   admit(writes: readonly Write[]): readonly Write[] {
     if (!this.#isOutage) return writes;
     return writes.filter(({ payload, onResult }) => {

@@ -7,7 +7,10 @@ import { BlockedWrites } from "./blocked-writes.js";
 
 export interface LeaderWritesDeps {
   readonly log: LogStore;
-  /** If undefined, no key is ever blocked. */
+  /**
+   * Decodes the keys that a command writes. If undefined, reads never wait for uncommitted writes
+   * of their key, and writes are never refused because of them.
+   */
   readonly keysOf: KeysOf | undefined;
   /** See `BlockedWritesDeps`. */
   readonly outageMs: number;
@@ -51,7 +54,10 @@ export class LeaderWrites {
     else if (admitted.length > 0) this.#deps.append(admitted);
   }
 
-  /** Called after every step. */
+  /**
+   * Submits the queued writes once the leader's first entry is committed or its leadership has
+   * ended. Called after every step of the core.
+   */
   release(): void {
     if (this.#queued.length > 0 && !awaitsFirstCommit(this.#deps.state()))
       this.take(this.#queued.splice(0));

@@ -12,7 +12,10 @@ export interface ReadLevelsDeps {
   readonly self: NodeId;
   readonly reads: RaftReads;
   membership(): Membership;
-  /** The error that refuses strong reads while this node is quarantined. */
+  /**
+   * Returns the error for reads above level `ONE` while this node's data differs from the
+   * majority's and is being repaired; otherwise undefined.
+   */
   quarantine(): ReplicationError | undefined;
   /** This node's applied position. */
   position(): Position;
@@ -38,7 +41,10 @@ export class ReadLevels {
     else this.#deps.reads.begin(level === "LEADER" ? level : "QUORUM", key, settle);
   }
 
-  /** Runs a quorum read on behalf of another node's read at ALL. */
+  /**
+   * Runs a quorum read for another node that is serving a read at level `ALL`, and returns the
+   * resulting position.
+   */
   async here(): Promise<JsonValue> {
     const outcome = this.#deps.quarantine() ?? (await this.#quorumRead(undefined));
     if (outcome instanceof ReplicationError) throw outcome;
@@ -46,8 +52,9 @@ export class ReadLevels {
   }
 
   /**
-   * RB-8: runs a quorum read locally, then on every other voter. Their read indexes are at least
-   * the local one, so on success every voter has applied it.
+   * RB-8: serves a read at level `ALL` by running a quorum read locally, then on every other voter.
+   * The later reads get a read index at least as high as the local one, so on success every voter
+   * has applied the returned position.
    */
   async #readAtAll(key: string | undefined): Promise<Position | ReplicationError> {
     const { self, membership, sendCommand } = this.#deps;

@@ -31,14 +31,19 @@ interface Read {
   readonly sinceMs: number;
 }
 
-/** A confirmed read of a key that an uncommitted entry writes. */
+/**
+ * A read for which leadership is confirmed, but which waits for an uncommitted write of its key.
+ */
 interface BlockedRead {
   readonly read: Read;
   readonly position: Position;
   readonly until: LogIndex;
 }
 
-/** Maximum number of reads waiting for blocked keys. Further ones fail with `OVERLOADED`. */
+/**
+ * Maximum number of reads waiting for uncommitted writes of their keys. Further ones fail with
+ * `OVERLOADED`.
+ */
 const HELD_READS_MAX = 10_000;
 
 /**
@@ -57,7 +62,10 @@ export class RaftReads {
     this.#requestIndex({ settle, level, key, sinceMs: this.#deps.clock.monotonicMs() });
   }
 
-  /** Only the leader has a lease. Other nodes use a quorum read, which is at least as strong. */
+  /**
+   * Requests a read index from the core. Only the leader has a lease, so other nodes serve a lease
+   * read as a quorum read, which is at least as strong.
+   */
   #requestIndex(read: Read): void {
     const leads = this.#deps.leader() === this.#deps.self;
     this.#deps.requestIndex(leads ? read.level : "QUORUM", (response) => {
@@ -76,7 +84,10 @@ export class RaftReads {
     else read.settle(tooMany());
   }
 
-  /** Releases reads whose key is no longer blocked. Called after every step. */
+  /**
+   * Completes the reads whose awaited write has been applied. If leadership was lost, the other
+   * waiting reads are queued for a retry. Called after every step of the core.
+   */
   release(): void {
     if (this.#held.length === 0) return;
     const { leader, self, applied } = this.#deps;

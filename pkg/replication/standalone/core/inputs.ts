@@ -7,6 +7,9 @@ export interface StandaloneInput {
   readonly hard: HardState;
   readonly last: Position;
   readonly applied: Position;
-  /** The format level at which a new log starts; undefined if the state machine has no levels. */
+  /**
+   * The format level (the version of the rules by which entries are applied) at which a new log
+   * starts; undefined if the state machine has no levels.
+   */
   readonly newest?: number | undefined;
 }

@@ -1,13 +1,18 @@
 import { invariant, type LogIndex, type Term } from "../../../base/index.js";
 import { DISK_OK, type DiskConditions } from "../../driver/disk-conditions.js";
 
-/** A batch of pending writes. `tickets[i]` waits for entry `first + i`. */
+/**
+ * A batch of pending writes. `tickets[i]` identifies the request that waits for entry `first + i`.
+ */
 export interface PendingBatch {
   readonly first: LogIndex;
   readonly tickets: readonly number[];
 }
 
-/** `applied <= applying <= durable <= last`; `waiting` is ascending and above `applied`. */
+/**
+ * The state of the single-node core. Invariants: `applied <= applying <= durable <= last`, and the
+ * batches in `waiting` ascend by index, all above `applied`.
+ */
 export interface StandaloneState {
   readonly phase: "starting" | "ready" | "stopping";
   readonly term: Term;
@@ -20,7 +25,10 @@ export interface StandaloneState {
   readonly answered: LogIndex;
   readonly waiting: readonly PendingBatch[];
   readonly obstacles: DiskConditions;
-  /** The format level at which a new log starts; undefined if the state machine has no levels. */
+  /**
+   * The format level (the version of the rules by which entries are applied) at which a new log
+   * starts; undefined if the state machine has no levels.
+   */
   readonly newest?: number | undefined;
 }
 

@@ -73,7 +73,10 @@ function refusalOf(
   return reason === null ? undefined : { code: "OVERLOADED", reason };
 }
 
-/** SA-11: the first write of a new log also sets the newest format level, and is applied at it. */
+/**
+ * SA-11: converts proposals to log entries. The first command of a new log is wrapped in a `level`
+ * entry, which sets the newest format level before the command is applied.
+ */
 function toEntries(state: StandaloneState, proposals: readonly Proposal[]): Entry[] {
   const { newest, last, term } = state;
   return proposals.map(({ kind: named, payload }, offset): Entry => {
@@ -86,7 +89,8 @@ function toEntries(state: StandaloneState, proposals: readonly Proposal[]): Entr
 }
 
 /**
- * SA-5: durable entries are committed and applied in order. The index suffices, so `seq` is unused.
+ * SA-5: commits and applies, in order, the entries that became durable. The input's `upTo` index
+ * identifies them, so its sequence number `seq` is unused.
  */
 function onPersisted(state: StandaloneState, input: Of<"persisted">): StandaloneStep {
   // A sync may cover entries that were rolled back because the disk was full.
