@@ -20,7 +20,7 @@ export interface SnapshotOptions extends OperationOptions {
   readonly level?: ReadLevel | undefined;
 }
 
-/** The position up to which the state is durable. */
+/** The result of log compaction: the position up to which the state machine is durable. */
 export interface CompactionResult extends Position {
   /** The oldest entry still in the log. */
   readonly firstIndex: number;
@@ -29,7 +29,7 @@ export interface CompactionResult extends Position {
 export interface UpgradeStatus {
   /** The format level in force. */
   readonly level: number;
-  /** The newest level that this node supports. */
+  /** The newest format level that this node supports. */
   readonly newest: number;
   readonly members: readonly {
     readonly node: string;
@@ -41,12 +41,15 @@ export interface UpgradeStatus {
   }[];
 }
 
-/** Covers an election, or the expiry of a dead primary's lease. */
+/**
+ * Default timeout of an admin operation. Long enough for an election, or for the expiry of a dead
+ * primary's lease.
+ */
 const OPERATION_TIMEOUT_MS = 12_000;
-/** For operations that read or write the whole state. */
+/** Default timeout of operations that read or write the whole state. */
 export const BULK_TIMEOUT_MS = 240_000;
 
-/** The operations of every mode. */
+/** Base class with the admin operations that every replication mode supports. */
 export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
   /** Equal to `mode()`; as a property it lets TypeScript narrow an `AnyReplicator`. */
   readonly kind: M;

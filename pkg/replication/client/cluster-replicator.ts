@@ -15,14 +15,23 @@ export interface TransferResult extends Position {
 }
 
 export interface VerificationResult {
-  /** Of the last round. `unknown`: no difference was found, but a replica did not respond. */
+  /**
+   * The result of the last verification round. `unknown`: no difference was found, but a replica
+   * did not respond.
+   */
   readonly result: RoundReport["result"];
-  /** Oldest first. A round that finds a difference starts a repair, which the next one checks. */
+  /**
+   * The verification rounds, oldest first. A round that finds a difference starts a repair, which
+   * the next round checks.
+   */
   readonly rounds: readonly RoundReport[];
 }
 
 interface VerifyResponse extends VerificationResult {
-  /** The next leader's response, if the leader itself differed. */
+  /**
+   * If the leader's own data differed, it stepped down, and this is the result of its successor's
+   * verification.
+   */
   readonly then?: VerifyResponse | null;
 }
 

@@ -9,7 +9,7 @@ import {
 export interface PromoteOptions extends OperationOptions {
   /** Promote a standby that is not in sync. Acknowledged writes that it lacks are lost. */
   readonly force?: boolean | undefined;
-  /** With `force`: you confirm that the nodes that do not respond are stopped. */
+  /** With `force`: the operator confirms that the nodes that do not respond are stopped. */
   readonly othersStopped?: boolean | undefined;
 }
 
@@ -19,13 +19,16 @@ export interface PromotionResult extends Position {
 }
 
 export interface FailoverPauseResult {
-  /** End of the pause, in milliseconds since the epoch; null: not paused. */
+  /** When automatic failover resumes, in milliseconds since the epoch; null if it is not paused. */
   readonly until: number | null;
   /** Unreachable nodes, which keep their previous setting. */
   readonly failed: readonly { readonly node: string; readonly reason: string }[];
 }
 
-/** Writes that a former primary had logged and the new primary lacks. */
+/**
+ * A file of writes that a former primary had logged and the new primary lacks, kept so that an
+ * operator can replay or discard them.
+ */
 export interface SalvageFile {
   readonly id: string;
   readonly firstIndex: number;
@@ -50,15 +53,15 @@ export interface SalvagedWrite {
 }
 
 export interface SalvagePageOptions extends OperationOptions {
-  /** `next` of the previous page. */
+  /** Pagination cursor: the `next` value of the previous page. */
   readonly after?: number | undefined;
-  /** 1 to 1,000. Default: 1,000. */
+  /** Page size, from 1 to 1,000. Default: 1,000. */
   readonly limit?: number | undefined;
 }
 
 export interface SalvagePage {
   readonly writes: readonly SalvagedWrite[];
-  /** null on the last page. */
+  /** Cursor to pass as `after` for the next page; null on the last page. */
   readonly next: number | null;
 }
 
@@ -67,7 +70,7 @@ export interface SalvageReplayResult {
   /** Writes whose request id had been applied before. */
   readonly duplicates: number;
   readonly refusedCount: number;
-  /** The first 1,000. */
+  /** The first 1,000 replayed writes that were refused, with their errors. */
   readonly refused: readonly {
     readonly index: number;
     readonly code: string;
@@ -96,7 +99,8 @@ interface ReplayResponse extends Pick<SalvageReplayResult, "applied" | "refused"
 
 /**
  * Mode `ha_standby`: a primary streams its WAL to standbys, and acknowledges a write as its sync
- * mode requires. Promotion and salvage act on this node; the other operations on the whole pair.
+ * mode requires. Promotion and the operations on salvage files (unreplicated writes of a former
+ * primary) act on this node; the other operations act on the whole pair.
  */
 export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
   /** Use `createReplicator`. */
@@ -149,7 +153,9 @@ export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
     return { writes, next: after };
   }
 
-  /** Sends the writes to the primary under their original request ids. Idempotent. */
+  /**
+   * Sends the writes of a salvage file to the primary under their original request ids. Idempotent.
+   */
   async replaySalvage(
     id: string,
     { timeoutMs = BULK_TIMEOUT_MS }: OperationOptions = {},
@@ -159,7 +165,7 @@ export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
     return { applied, duplicates: known, refusedCount: refused_count, refused };
   }
 
-  /** Deletes the file, and with it the only copy of writes that were not replayed. */
+  /** Deletes a salvage file, and with it the only copy of its writes that were not replayed. */
   async discardSalvage(id: string, options?: OperationOptions): Promise<void> {
     await this.admin("discard salvage", { id }, options);
   }

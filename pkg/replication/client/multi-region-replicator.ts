@@ -19,13 +19,13 @@ export interface ConflictSide {
 
 /** Concurrent writes of several regions that disagree on a field, or together violate a constraint. */
 export interface RegionConflict {
-  /** The same in every region. */
+  /** The conflict's id, which is the same in every region. */
   readonly id: string;
   /** The entity, such as `n:ID` for a node or `e:ID` for an edge. */
   readonly key: string;
-  /** Such as `property:NAME`. */
+  /** The field in conflict, such as `property:NAME`. */
   readonly field: string;
-  /** Such as `value` or `update_delete`. */
+  /** The type of conflict, such as `value` or `update_delete`. */
   readonly kind: string;
   /** The write that reads return. */
   readonly winner: ConflictSide;
@@ -43,15 +43,15 @@ export type ConflictChoice =
 export interface ConflictPageOptions {
   /** Default: `open`. */
   readonly state?: "open" | "ended" | undefined;
-  /** `next` of the previous page. */
+  /** Pagination cursor: the `next` value of the previous page. */
   readonly after?: string | undefined;
-  /** 1 to 1,000. Default: 100. */
+  /** Page size, from 1 to 1,000. Default: 100. */
   readonly limit?: number | undefined;
 }
 
 export interface RegionConflictPage {
   readonly conflicts: readonly RegionConflict[];
-  /** null on the last page. */
+  /** Cursor to pass as `after` for the next page; null on the last page. */
   readonly next: string | null;
 }
 
@@ -113,12 +113,15 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     await this.admin("give up region", { region }, options);
   }
 
-  /** Resumes streaming to a region that was given up. It must be reachable and recent enough. */
+  /**
+   * Resumes streaming to a region that was declared lost with `giveUpRegion`. That region must be
+   * reachable and must not be too far behind.
+   */
   async readmitRegion(region: string, options?: OperationOptions): Promise<void> {
     await this.admin("readmit region", { region }, options);
   }
 
-  /** Makes data restored from another region's snapshot this region's own. */
+  /** Assigns this region's identity to data that was restored from another region's snapshot. */
   adoptRegion(
     options?: OperationOptions,
   ): Promise<{ readonly region: string; readonly was: string }> {
@@ -159,7 +162,10 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
   }
 }
 
-/** Drops other fields, so that a `ConflictSide` can be spread into a choice of a loser. */
+/**
+ * Validates a conflict resolution and returns it without extra fields, so that a caller may write
+ * `{ keep: "loser", ...side }` with a `ConflictSide`.
+ */
 function checkChoice(choice: ConflictChoice): ConflictChoice {
   const { keep, origin, seq, value } = Object(choice);
   if (keep === "winner") return { keep };

@@ -13,9 +13,12 @@ export interface RaftMember {
   /** `host:port` of its cluster port. */
   readonly address: string;
   readonly role: "leader" | "follower" | "learner";
-  /** The leader is in contact with it. */
+  /** True if the leader is in contact with this member. */
   readonly healthy: boolean;
-  /** Entries of the leader's log that it lacks; null until it has responded to this leader. */
+  /**
+   * Entries of the leader's log that this member lacks; null until the member has responded to the
+   * current leader.
+   */
   readonly lagEntries: number | null;
 }
 

@@ -38,8 +38,8 @@ export async function fetchReplicaStatus(
   let ofRegions: RegionStatusResponse | undefined;
   let leader: Health;
   try {
-    // Query regions first: if the term is then still the write's term, one leader sent both
-    // responses.
+    // Query the regions before the leader's term: if that term is still the write's term, the same
+    // leader sent both responses.
     if (mode === "multi_region") ofRegions = (await request("region status")) as never;
     leader = (await request("describe")) as never;
   } catch {

@@ -57,7 +57,10 @@ export interface ClientDeps {
 
 /** Time allowed after the drain timeout for flushing and closing. */
 const STOP_EXTRA_MS = 3_000;
-/** The part of that time reserved for closing the log after a state machine is abandoned. */
+/**
+ * The part of `STOP_EXTRA_MS` reserved for closing the log after shutdown has stopped waiting for a
+ * hung state machine.
+ */
 const CLOSE_LOG_MS = 1_000;
 const STOP_POLL_MS = 250;
 
@@ -173,10 +176,10 @@ export class ReplicatorClient implements Replicator {
   }
 
   /**
-   * Rejections are cached too, so a delayed duplicate of a rejected request has no effect. A
-   * deliberate retry after a rejection must be evaluated again, so it moves on to the id `id~2`,
-   * `id~3` and so on. Every client derives the same sequence, so the write is still applied at most
-   * once.
+   * Applies a write at most once per request id. The idempotency cache also stores rejections, so a
+   * delayed duplicate of a rejected request has no effect. A deliberate retry after a rejection
+   * must be evaluated again, so it uses the id `id~2`, then `id~3` and so on. Every client derives
+   * the same sequence, so the write is still applied at most once.
    */
   async #applyOnce(
     command: Command,
@@ -514,8 +517,9 @@ export class ReplicatorClient implements Replicator {
   }
 
   /**
-   * Waits for a long replay, but not for a state machine that hangs in it.
-   * @returns the call that was abandoned, if any
+   * Waits during shutdown for startup to end, however long log replay takes, unless a state machine
+   * call hangs.
+   * @returns a description of the hung call that was abandoned, if any
    */
   async #awaitStart(stopMs: number): Promise<string | undefined> {
     const { timers, abandonStateMachine } = this.#deps;

@@ -16,9 +16,12 @@ import { fetchReplicaStatus, type ReplicaProgress, type ReplicaStatus } from "./
 export interface WritePolicy {
   /** The configured level, for messages. */
   readonly level: string;
-  /** The minimum for each write. */
+  /** The minimum durability of each write. */
   readonly durability: Durability;
-  /** Nodes besides the leader that must have it on disk. Missing: `durability` implies enough. */
+  /**
+   * Nodes besides the leader that must have the write on disk. If undefined, reaching `durability`
+   * is sufficient.
+   */
   readonly replicas?: number | "all" | undefined;
 }
 
@@ -35,14 +38,23 @@ export interface WriteConsistencyDeps {
 interface Waiter {
   readonly call: number;
   readonly receipt: Receipt;
-  /** The leader held the write for another region, so its count of changes includes the write. */
+  /**
+   * The write was acknowledged with durability `region`, so the leader's count of this region's
+   * changes includes it.
+   */
   readonly isCounted: boolean;
-  /** That count, from the first status requested after the commit. */
+  /**
+   * The number of changes that this region had made, from the first replica status requested after
+   * the commit. Other regions must reach it.
+   */
   regionSeq?: number;
   missing: readonly string[];
 }
 
-/** A status that showed enough reachable replicas admits writes for this long. */
+/**
+ * After a replica status has shown enough reachable replicas, writes are admitted without another
+ * check for this long.
+ */
 const STATUS_VALID_MS = 250;
 const ADMISSION_TIMEOUT_MS = 250;
 const STATUS_TIMEOUT_MS = 2_000;
@@ -50,8 +62,9 @@ const POLL_MS_MAX = 20;
 
 /**
  * Delays the acknowledgement of a committed write until the leader reports it on enough replicas.
- * This runs on the node that accepted the write and sends no new message, so it holds whatever the
- * version or settings of the leader. All waiting writes share one status request at a time.
+ * The check runs on the node that accepted the write and uses only requests that every release
+ * supports, so it works with a leader of any version or configuration. All waiting writes share one
+ * status request at a time.
  */
 export class WriteConsistency {
   readonly #deps: WriteConsistencyDeps;
@@ -71,7 +84,7 @@ export class WriteConsistency {
     this.#deadlines = new PendingWrites(deps.clock, deps.timers);
   }
 
-  /** Writes held here, before or after their commit. */
+  /** Number of writes that wait for admission, commit or confirmation by replicas. */
   get size(): number {
     return this.#queue.length + this.#waiters.size;
   }
@@ -116,7 +129,10 @@ export class WriteConsistency {
     this.#deadlines.abandon("the node stopped");
   }
 
-  /** Without a status the writes go ahead: they wait for a leader like any other write. */
+  /**
+   * Admits the queued writes, or refuses them if a required replica is unreachable. If no leader
+   * reports a replica status, they are admitted and wait for a leader like any other write.
+   */
   async #admit(): Promise<void> {
     const status = await this.#fetchStatus(ADMISSION_TIMEOUT_MS);
     const unreachable = status === undefined ? [] : this.#unreachable(status);
@@ -196,7 +212,11 @@ export class WriteConsistency {
     return true;
   }
 
-  /** A committed Raft entry keeps its index under every later leader; the other positions do not. */
+  /**
+   * Returns an error if a leader change makes the write impossible to confirm. A committed Raft
+   * entry keeps its index under every later leader, but a primary's log index and a region's change
+   * count may not identify the write afterwards.
+   */
   #unprovable(waiter: Waiter, status: ReplicaStatus): ReplicationError | undefined {
     const isLater = status.term > waiter.receipt.term;
     if (this.#deps.mode === "ha_standby" && isLater) {

@@ -15,7 +15,7 @@ export interface ApplyWatchdogDeps {
   readonly timeoutMs: number;
 }
 
-/** No entry is applied while one of these is pending. */
+/** State machine calls that block applying: no entry is applied while one of them is pending. */
 const BLOCKING: ReadonlySet<string> = new Set(["digest", "restore", "format"]);
 
 interface PendingCall {
@@ -42,7 +42,10 @@ export class ApplyWatchdog extends ForwardingStateMachine {
     this.#deps = deps;
   }
 
-  /** Which call exceeded the timeout; undefined while the state machine makes progress. */
+  /**
+   * A message naming the state machine call that exceeded the timeout; undefined while the state
+   * machine makes progress.
+   */
   get stall(): string | undefined {
     return this.#stall;
   }

@@ -9,12 +9,15 @@ export interface CompactorDeps {
   readonly limits: ReplicationLimits;
   readonly logger: Logger;
   /**
-   * Lets the mode save state that only the log holds. Returns the index up to which it may be
-   * compacted.
+   * Lets the replication mode save state that only the log holds. Returns the index up to which the
+   * log may be compacted.
    */
   beforeCompaction(upTo: LogIndex): Promise<LogIndex>;
   cut(base: Position): void;
-  /** Detects a state machine rollback. Called before its durable position is trusted. */
+  /**
+   * Checks whether the state machine has lost applied entries. Called before compaction relies on
+   * the state machine's durable position.
+   */
   detectRollback(): Promise<void>;
 }
 

@@ -14,12 +14,13 @@ import { WalApplier, type WalApplierDeps } from "./wal-applier.js";
 export type TicketResult = WriteResult & { readonly ticket: number };
 
 /**
- * The driver's callbacks. Notes are delivered as their effect executes; responses after the step.
+ * The driver's callbacks. `onNote` reports a protocol event as soon as the core's effect is
+ * executed; `onResults` delivers responses after the core's step has ended.
  */
 export interface DriverListener {
   onResults(results: readonly TicketResult[]): void;
   onNote(event: string, reason: string): void;
-  /** The core's view may have changed. */
+  /** Called after the core has handled input, so its status (`CoreView`) may have changed. */
   onStep(): void;
   /** A log sync completed in `ms` milliseconds. */
   onSync(ms: number): void;
@@ -58,7 +59,7 @@ export class Driver<
   #running = false;
   #paused = false;
   #syncing = false;
-  /** `seq` of the newest `persist`. */
+  /** Sequence number of the newest `persist` effect. */
   #persistSeq = 0;
   #syncWanted = false;
   /** Results of applied writes whose acknowledgement is deferred, by ticket. */
@@ -140,7 +141,7 @@ export class Driver<
     this.#core.assertInvariants(step.state);
     this.#state = step.state;
     for (const effect of step.effects) this.#execute(effect);
-    // The step has consumed every result that a write was waiting for.
+    // The `applied` step has consumed every apply result that a write was waiting for.
     if (input.kind === "applied") this.applier.clearResults();
   }
 

@@ -3,10 +3,16 @@ import type { ErrorCode } from "../errors.js";
 import type { Entry, HardState } from "../ports/index.js";
 import type { Durability, Health } from "../replicator.js";
 
-/** A write as the core sees it: a ticket from the `TicketBook` and the entry payload. */
+/**
+ * A write as the core sees it: the entry payload and a ticket, the number under which the
+ * `TicketBook` keeps the write's callback.
+ */
 export interface Proposal {
   readonly ticket: number;
-  /** Defaults to a command. Other kinds have the result null once they are applied. */
+  /**
+   * The entry kind; a command by default. A `marker` (replica verification point) or a `level`
+   * (format upgrade) completes with the result null once it is applied.
+   */
   readonly kind?: "marker" | "level" | undefined;
   readonly payload: Uint8Array;
   /** A durability stronger than the mode's default. */
@@ -41,7 +47,10 @@ export type Input =
  * A core emits an effect that depends on a `persist` only after its `persisted` input.
  */
 export type Effect =
-  /** Truncate the log from `truncateFrom` on, then save `hard`, then append. */
+  /**
+   * Truncates the log from `truncateFrom` on, then saves the hard state `hard`, then appends
+   * `entries`.
+   */
   | {
       readonly kind: "persist";
       readonly seq: number;

@@ -25,7 +25,7 @@ export interface ModeHost<State, I> {
   latencyHistory(): readonly LatencyMinute[];
   /** Reports that the mode restored a snapshot. Call only with no apply in flight. */
   restored(position: Position): void;
-  /** DR-13: disables apply batching until `work` ends. */
+  /** DR-13: applies committed entries without the batching delay until `work` ends. */
   withImmediateApply<T>(work: () => Promise<T>): Promise<T>;
   /** Runs `body` between two steps of the core. */
   exclusively(body: () => Promise<void>): Promise<void>;
@@ -60,26 +60,29 @@ export interface Mode<State, I, E> {
   carryOut(effect: E): void;
   /** Routes writes from this node's clients to the leader. */
   propose(writes: readonly Write[]): void;
-  /** Adds details that the core lacks to one of its errors. */
+  /** Returns an error from the core, extended with details that only the mode knows. */
   explain?(refusal: ReplicationError): ReplicationError;
   /** @param key - the key that is read, for a single-key read */
   read(level: ReadLevel, key: string | undefined, settle: SettleRead): void;
   /** Called after inputs were handled and entries may have been applied. */
   stepped?(): void;
   /**
-   * Called when a marker was applied. Applying pauses at the marker until the promise resolves. A
-   * rejection is fatal to the node.
+   * Called when a verification marker (a log entry at which replicas are compared) was applied.
+   * Later entries wait until the promise resolves. A rejection is fatal to the node.
    */
   atMarker?(marker: Entry): Promise<void>;
   /** Reports corruption that cannot be repaired locally, or undefined once it is gone. */
   damaged?(found: ContentCheck | undefined): void;
-  /** A defect of the state machine that verification found; the node is not ready while it has one. */
+  /**
+   * Describes a state machine bug that replica verification found, such as nondeterministic apply.
+   * The node is not ready while one is reported.
+   */
   defect?(): string | undefined;
   /** Asks to transfer leadership because this leader's state machine is stalled. */
   abdicate?(): void;
   order(command: AdminCommand, settle: SettleAdminCommand): void;
   describe(note: string): { readonly level: LogLevel; readonly text: string };
-  /** Called for each core event, after it is logged. */
+  /** Called for each protocol event that the core reports, after the event is logged. */
   noted?(note: string, reason: string): void;
   health(): ModeHealth;
   /**
@@ -88,7 +91,10 @@ export interface Mode<State, I, E> {
    */
   beforeCompaction(upTo: LogIndex): Promise<LogIndex>;
   cut(base: Position): void;
-  /** Waits for a leadership transfer, if any. Called after `stop` was fed to the core. */
+  /**
+   * Waits for the leadership transfer of a stopping node, if any. Called after the core has
+   * received the `stop` input.
+   */
   leaving(): Promise<void>;
   /** Closes the mode, starting with its peer connections. Idempotent. */
   close(): Promise<void>;

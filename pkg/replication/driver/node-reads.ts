@@ -78,7 +78,9 @@ export class NodeReads {
     if (refused !== undefined) respond(call, refused);
   }
 
-  /** Called after every step. */
+  /**
+   * Completes the reads whose required index is now applied. Called after every step of the core.
+   */
   release(): void {
     const applied = this.#deps.applied();
     for (const call of this.#waiting.reached(applied.index)) this.#deps.respond(call, applied);

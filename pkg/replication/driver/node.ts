@@ -116,10 +116,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   /** Payload written since the last free space check. */
   #bytesSinceCheck = 0;
   /**
-   * Space above the reserve needed by the largest refused write. The disk counts as low until then.
+   * Free bytes above the disk reserve that the largest refused write needed. Disk space counts as
+   * low until that many are available.
    */
   #bytesNeeded = 0;
-  /** The outage last announced to listeners. */
+  /** The last reason why the state machine could not serve, as reported to event listeners. */
   #lastOutage: string | undefined;
   #nextAbdicationMs = Number.NEGATIVE_INFINITY;
   #closing: Promise<void> | undefined;
@@ -323,7 +324,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return refused === undefined ? result : { ticket: result.ticket, refused };
   }
 
-  /** Buffers a response. A microtask flushes those from outside the core, such as a leader's. */
+  /**
+   * Buffers a response for the client. A microtask flushes the buffer, because some responses, such
+   * as the leader's to a forwarded write, arrive outside a step of the core.
+   */
   #respond(call: number, result: WriteResult): void {
     if (this.#results.length === 0) void Promise.resolve().then(() => this.#flushResults());
     this.#results.push({ call, result });
@@ -427,7 +431,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     });
   }
 
-  /** Why the state machine of a running node cannot serve. */
+  /** Returns why the state machine of a running node cannot serve, or undefined if it can. */
   #outage(): string | undefined {
     const { watchdog, stateMachine, mode } = this.#deps;
     const { state } = this.#driver.view();
@@ -435,7 +439,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return watchdog?.stall ?? stateMachine.lost ?? mode.defect?.();
   }
 
-  /** DR-15: announces state machine outages, and transfers leadership during a stall. */
+  /**
+   * DR-15: emits a state event when the state machine becomes unavailable or recovers, and
+   * transfers leadership while it is stalled.
+   */
   #watchStateMachine(): void {
     const { watchdog, mode, clock, listener, identity } = this.#deps;
     if (this.#driver.failure !== undefined) return;
@@ -514,7 +521,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   /**
-   * Space available to writes. Reusable space in the state's files offsets up to half the reserve.
+   * Returns the bytes available to writes above the disk reserve (`freeBytesMin`). Reusable space
+   * inside the state machine's files counts as free, but at least half of the reserve must be free
+   * on the volume itself.
    */
   #spareBytes(): number {
     const { freeBytesMin } = this.#deps.limits;

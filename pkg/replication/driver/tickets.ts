@@ -23,7 +23,7 @@ export interface Write extends Omit<Proposal, "ticket"> {
   readonly onResult: (result: WriteResult) => void;
 }
 
-/** A core's read and admin inputs, without their ticket. */
+/** A core's read and admin inputs, before the `TicketBook` assigns their ticket number. */
 export type CoreRequest<I> = I extends { readonly ticket: number } ? Omit<I, "ticket"> : never;
 
 /**

@@ -7,7 +7,7 @@ export interface ReadRequest {
   readonly level: ReadLevel;
   /** A bookmark: the index that must be applied first, or 0. */
   readonly after: number;
-  /** Level `ONE` only: fail if this node lags by more entries. */
+  /** Read level `ONE` only: the read fails if this node lags by more than this many entries. */
   readonly maxLagEntries: number | null;
   /** The caller's timeout in milliseconds. */
   readonly timeoutMs: number;

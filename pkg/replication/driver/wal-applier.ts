@@ -26,13 +26,16 @@ export interface WalApplierDeps {
   readonly timers: Timers;
   /** True if a request is waiting for entries to be applied on this node. */
   readonly isAwaited: () => boolean;
-  /** Called when a marker was applied; later entries wait until this resolves. Optional. */
+  /**
+   * Called when a verification marker (a log entry at which replicas are compared) was applied.
+   * Later entries wait until the promise resolves.
+   */
   readonly atMarker?: ((marker: Entry) => Promise<void>) | undefined;
   /** The state machine's format level, if it has one. */
   readonly level?: FormatLevelCache | undefined;
 }
 
-/** The driver's interface for its applier. */
+/** The applier's callbacks into the driver. */
 interface ApplierHost {
   input(input: Input): void;
   hasFailed(): boolean;
@@ -41,8 +44,9 @@ interface ApplierHost {
 
 /**
  * Applies committed entries to the state machine in log order, in every mode. It reads batches from
- * the WAL, keeps up to `applyAheadMax` of them in flight, pauses after a marker or a format level,
- * and resumes from the state machine's own position after a full disk.
+ * the WAL and keeps up to `applyAheadMax` of them in flight. It pauses after a barrier entry: a
+ * replica verification marker or a format level change. After a full disk it resumes from the
+ * position that the state machine reports.
  */
 export class WalApplier {
   readonly #deps: WalApplierDeps;
@@ -53,17 +57,20 @@ export class WalApplier {
   #submitted: LogIndex;
   /** The last index requested by the core. */
   #applyUpTo: LogIndex;
-  /** DR-13: set while unawaited entries are delayed to form a larger batch. */
+  /** DR-13: set while entries that no request waits for are delayed to form a larger batch. */
   #batchTimer: Cancel | undefined;
   /** Resolves when the delayed entries, and any requested meanwhile, are applied. */
   #catchingUp: Deferred | undefined;
   #applyCalls = 0;
   /**
-   * The last submitted batch ends in a barrier entry, so nothing more is submitted until it is
-   * handled.
+   * The last submitted batch ends in a verification marker or a format level change, so nothing
+   * more is submitted until that entry is handled.
    */
   #atBarrier = false;
-  /** A batch ran out of space, so nothing more is submitted until the position is known. */
+  /**
+   * A batch ran out of disk space, so nothing more is submitted until the state machine has
+   * reported its applied position.
+   */
   #applyRefused = false;
   #results = new Map<number, ApplyResult>();
 
@@ -96,7 +103,7 @@ export class WalApplier {
     this.#rollBack(position);
   }
 
-  /** The core has committed the log up to `upTo`. */
+  /** Schedules the committed entries up to `upTo` to be applied. */
   apply(upTo: LogIndex): void {
     this.#applyUpTo = upTo;
     const { limits, timers, isAwaited } = this.#deps;
@@ -130,7 +137,10 @@ export class WalApplier {
     this.#catchingUp = undefined;
   }
 
-  /** Cancels the delayed batch and releases its waiters. The core must request it again. */
+  /**
+   * Cancels the delayed batch and releases its waiters. The entries stay unapplied until the core
+   * requests them again.
+   */
   cancelDelayedBatch(): void {
     this.#batchTimer?.();
     this.#batchTimer = undefined;
@@ -161,7 +171,10 @@ export class WalApplier {
     }
   }
 
-  /** Applying pauses after a marker, for verification, and after a format level change. */
+  /**
+   * True if applying must pause after this entry: a replica verification marker or a format level
+   * change.
+   */
   #isBarrier({ kind }: Entry): boolean {
     return kind === "level" || (kind === "marker" && this.#deps.atMarker !== undefined);
   }
@@ -211,7 +224,10 @@ export class WalApplier {
     }
   }
 
-  /** After the last batch in flight returns, the state machine reports its position. */
+  /**
+   * Handles a failed batch. On a full disk, resumes from the state machine's own position once the
+   * last batch in flight has returned. Any other error is fatal.
+   */
   async #onApplyError(error: unknown): Promise<void> {
     try {
       if (!(error instanceof StateMachineError && error.code === "STORAGE_FULL")) throw error;
@@ -230,7 +246,10 @@ export class WalApplier {
     this.#host.input({ kind: "apply_refused", position });
   }
 
-  /** The state machine moved to another position. Call only with no apply in flight. */
+  /**
+   * Resets the applier after a restore or rollback moved the state machine to `position`. Call only
+   * with no apply in flight.
+   */
   restored(position: Position): void {
     invariant(this.#applyCalls === 0, "no apply may be in flight during a restore");
     this.#applied = position;
@@ -247,7 +266,10 @@ export class WalApplier {
     return result;
   }
 
-  /** A new map rather than `clear`; see `InFlightMap`. */
+  /**
+   * Drops the stored apply results. Allocates a new map, because a cleared long-lived `Map` keeps
+   * its old values alive until a full GC (see `InFlightMap`).
+   */
   clearResults(): void {
     this.#results = new Map();
   }

@@ -11,8 +11,9 @@ export interface FrontEndsDeps {
 }
 
 /**
- * Collects the client-facing addresses of all members, by front-end name. Each node gets its own
- * from its host program and queries the others on demand, without caching.
+ * Collects the client-facing addresses of all members, by protocol front end. Each node is given
+ * its own addresses by the embedding application, and queries the other members on demand, without
+ * caching.
  */
 export class FrontEnds {
   readonly #deps: FrontEndsDeps;

@@ -28,7 +28,7 @@ export interface PeerModeDeps {
     readonly tickMs: number;
     /** An event loop stall longer than this revokes the lease. */
     readonly stallMs: number;
-    /** How long a stopping leader waits for its successor. */
+    /** How long a leader that is shutting down waits for another node to take over. */
     readonly handOverMs: number;
   };
 }
@@ -66,7 +66,10 @@ export abstract class PeerMode<State extends PeerState, I> {
   protected abstract leader(): NodeId | null;
   protected abstract connection(id: NodeId): PeerConnection | undefined;
   protected abstract snapshots(): SnapshotTransfers | undefined;
-  /** The members that verification compares, and which of them are authoritative. */
+  /**
+   * Returns the voters and learners that replica verification compares. Only voters count toward a
+   * majority.
+   */
   protected abstract verifiedMembers(): ReturnType<VerificationHost["members"]>;
   protected abstract position(): ReplicaPosition;
   /** Propagates the core's new state to the mode's other components after a step. */
@@ -127,7 +130,10 @@ export abstract class PeerMode<State extends PeerState, I> {
     else for (let tick = 0; tick < ticks; tick += 1) host.input({ kind: "tick" });
   }
 
-  /** Submits a read or an admin request to the core under a new ticket. */
+  /**
+   * Submits a read or an admin request to the core under a new ticket, the number that matches the
+   * core's response to its callback.
+   */
   protected submitRequest<T>(
     request: CoreRequest<I>,
     callback: (result: T | Refusal) => void,

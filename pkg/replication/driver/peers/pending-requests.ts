@@ -44,8 +44,9 @@ export class PendingPeerRequests {
   }
 
   /**
-   * Sends `message` to the oldest request, and an empty acknowledgement to later ones that `upTo`
-   * covers, since one sync may acknowledge many appends.
+   * Responds with `message` to the peer's oldest pending request of this kind. Later requests whose
+   * entries end at or before index `upTo` get an empty acknowledgement, since one log sync may
+   * cover many appends.
    * @returns false if no request was pending
    */
   respond(to: NodeId, kind: string, message: PeerMessage, upTo: number): boolean {
