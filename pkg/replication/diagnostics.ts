@@ -27,7 +27,10 @@ export interface DiagnosticsResponse {
   readonly response: JsonValue | ReplicationError;
 }
 
-/** An older version responds, but rejects the action as unknown. */
+/**
+ * Classifies a failed diagnostics request: `older` if the node runs a release that rejects the
+ * action as unknown, otherwise `silent` with the error message.
+ */
 function toUnavailable({ code, message }: ReplicationError) {
   return code === "CONFLICT" || code === "INVALID" ? { older: true } : { silent: message };
 }

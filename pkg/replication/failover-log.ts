@@ -8,7 +8,10 @@ const FAILOVER_EVENTS_MAX = 1_000;
 const LINES_MAX = 2 * FAILOVER_EVENTS_MAX;
 const CAUSE_CHARACTERS_MAX = 500;
 
-/** The cause recorded at startup, keyed by the previous process's last lifecycle event. */
+/**
+ * The cause to record for this startup, keyed by the last start, stop or failure event that the
+ * previous process recorded.
+ */
 const STARTED_AFTER: Readonly<Record<string, string>> = {
   started: "the previous process was killed or crashed, or its machine went down",
   stopping: "the previous process was stopped",
@@ -22,9 +25,9 @@ export interface FailoverEvent {
   readonly event: string;
   readonly epoch: Term;
   readonly cause: string;
-  /** Number of log entries moved to a salvage file. */
+  /** Number of unreplicated log entries that a former primary moved to a salvage file. */
   readonly entries?: number | undefined;
-  /** Name of that salvage file. */
+  /** Name of the salvage file that holds a former primary's unreplicated entries. */
   readonly salvage?: string | undefined;
 }
 
@@ -53,7 +56,10 @@ export class FailoverLog {
     this.#deps = deps;
   }
 
-  /** Loads the history, skipping lines that cannot be parsed, such as a torn last line. */
+  /**
+   * Loads the recorded role changes, skipping lines that cannot be parsed, such as a torn last
+   * line.
+   */
   static open(deps: FailoverLogDeps): FailoverLog {
     const log = new FailoverLog(deps);
     if (deps.fileSystem.exists(log.#path)) log.#read();

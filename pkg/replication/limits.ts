@@ -6,7 +6,10 @@ export interface ReplicationLimits {
   readonly pendingProposalsMax: number;
   /** Maximum total payload of pending writes, in bytes. */
   readonly pendingBytesMax: number;
-  /** Write messages in flight to the node at which further writes start to be batched. */
+  /**
+   * Once this many write messages are in flight from the client to the node's thread, further
+   * writes are batched.
+   */
   readonly messagesUnderWayMax: number;
   /** Maximum time that a write waits in a batch, in milliseconds. */
   readonly gatherMsMax: number;

@@ -13,8 +13,9 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Formats RFC 3339 with milliseconds and no trailing zeros, as frames do. Any other format would be
- * normalized in transit, and a follower's entry would differ from the leader's.
+ * Formats a time as RFC 3339 with milliseconds and no trailing zeros, as the wire protocol does.
+ * Any other format would be normalized in transit, and a follower's entry would differ from the
+ * leader's.
  */
 export function toTimestamp(wallMs: number): string {
   return new Date(wallMs).toISOString().replace(/\.?0+Z$/, "Z");

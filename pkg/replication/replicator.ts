@@ -41,7 +41,10 @@ export type ReadLevel = (typeof READ_LEVELS)[number];
 export interface ReadOptions extends ApplyOptions {
   /** A bookmark: the read waits until this position is applied. */
   readonly after?: Position | undefined;
-  /** Level `ONE` only: fail with `LAGGING` if this node lags by more entries. */
+  /**
+   * Read level `ONE` only: the read fails with `LAGGING` if this node lags by more than this many
+   * entries.
+   */
   readonly maxLagEntries?: number | undefined;
   /**
    * The key of a single-record read, in the format of `ComparableContent`. On the leader, the read
@@ -70,11 +73,12 @@ export interface PeerHealth {
 export interface RegionHealth {
   readonly region: string;
   /**
+   * The state of the stream to the remote region:
    * - `streaming`: changes are being sent.
-   * - `waiting`: it first needs changes from a third region.
-   * - `asking`: it is not responding.
+   * - `waiting`: the region first needs changes from a third region.
+   * - `asking`: the region is not responding.
    * - `refused`, `needs_copy`: see `reason`.
-   * - `given_up`: an operator declared it lost.
+   * - `given_up`: an operator declared the region lost.
    * - `unknown`: this node is not the leader.
    */
   readonly state:
@@ -86,15 +90,18 @@ export interface RegionHealth {
     | "given_up"
     | "unknown";
   readonly reason: string | null;
-  /** Its current or last tried address; null unless this node is the leader. */
+  /** The remote region's current or last tried address; null unless this node is the leader. */
   readonly address: string | null;
-  /** Number of local changes that it has not acknowledged. */
+  /** Number of local changes that the remote region has not acknowledged. */
   readonly lagEntries: number;
-  /** Estimated size of those changes, from the mean size sent; null before any was sent. */
+  /**
+   * Estimated size of the unacknowledged changes, from the mean size sent; null before any was
+   * sent.
+   */
   readonly lagBytes: number | null;
   /** Age of the oldest unacknowledged change. */
   readonly lagMs: number;
-  /** How far its clock exceeded the allowed skew at the last contact. */
+  /** How far the remote region's clock exceeded the allowed skew at the last contact. */
   readonly clockAheadMs: number;
 }
 

@@ -22,12 +22,13 @@ export interface ComparableContent {
   /** Releases the pinned snapshot. Idempotent. */
   release(): Awaitable<void>;
   /**
-   * Overwrites records with the values of other replicas, and recomputes sums, counts and stored
-   * hashes. Atomic and durable on return; the position does not change. Call only between batches.
-   * @param proof - the shard sums expected afterwards; on a mismatch nothing is changed. If
-   * omitted, an operator accepts the loss of corrupt data, including cached request results and
+   * Overwrites records with the values of other replicas, and recomputes shard checksums, counts
+   * and stored hashes. Atomic and durable on return; the position does not change. Call only
+   * between batches.
+   * @param proof - the shard checksums expected afterwards; on a mismatch nothing is changed.
+   * Omitted when an operator accepts the loss of corrupt data, including cached request results and
    * changes.
-   * @throws StateMachineError `STORAGE_DAMAGED` if the sums do not match
+   * @throws StateMachineError `STORAGE_DAMAGED` if the checksums do not match
    */
   repair(records: readonly ContentRecord[], proof?: readonly number[]): Awaitable<Position>;
   /**
@@ -59,7 +60,8 @@ export interface ContentCheck {
   /** Total number of corrupt records. */
   readonly damagedCount: number;
   /**
-   * Shards whose records are all valid but whose sum is wrong: some records are missing or stale.
+   * Shards (hash partitions of the keys) whose records are all valid but whose checksum is wrong:
+   * some records are missing or stale.
    */
   readonly shards: readonly number[];
   /** Number of valid records that are missing from a secondary index. */
@@ -103,7 +105,10 @@ export interface ContentSums {
   readonly counts: readonly number[];
 }
 
-/** The three lists are parallel arrays, in the order determined by the seed. */
+/**
+ * A sample of one shard's records. `keys`, `prefixHashes` and `checksums` are parallel arrays, in
+ * the order determined by the query's seed.
+ */
 export interface ShardSample {
   readonly shard: number;
   /** Number of records in the shard, sampled or not. */

@@ -4,9 +4,9 @@ import type { LogIndex, Term } from "../../base/index.js";
  * The kind of a log entry:
  * - `command`: a write for the state machine.
  * - `noop`: the first entry of a leader's term.
- * - `config`: a membership.
- * - `marker`: a position at which all nodes record their digests.
- * - `level`: raises the format level. Versions without format levels reject it.
+ * - `config`: a cluster membership configuration.
+ * - `marker`: a position at which all replicas record their checksums for comparison.
+ * - `level`: raises the state machine's format level. Releases without format levels reject it.
  */
 export type EntryKind = "command" | "noop" | "config" | "marker" | "level";
 

@@ -2,8 +2,9 @@ import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
 import type { Entry } from "./entry.js";
 
 /**
- * The state that a node must persist. `epoch` is the fencing epoch of `ha_standby`. `votedFor` is
- * cleared only when `term` increases. None of the numbers ever decreases.
+ * The state that a node must persist. In mode `ha_standby`, `epoch` increases with each new
+ * primary, so that nodes can reject a former one. `votedFor` is cleared only when `term` increases.
+ * None of the numbers ever decreases.
  */
 export interface HardState {
   readonly term: Term;
@@ -12,7 +13,9 @@ export interface HardState {
   readonly epoch: number;
 }
 
-/** The term runs and configuration indexes of a log, without the entries. */
+/**
+ * A summary of a log without its entries: where each term starts and where the membership changes.
+ */
 export interface LogOutline {
   /** The first index of each term, starting at `firstIndex`, in ascending order. */
   readonly terms: readonly { readonly first: LogIndex; readonly term: Term }[];
@@ -72,8 +75,8 @@ export interface LogStore {
   beginSegment?(): Promise<void>;
   /**
    * Empties the log and sets its base, after a snapshot install.
-   * @param commit - the new commit index, if the history itself was replaced. By default the commit
-   * index is kept, even if it is beyond the snapshot.
+   * @param commit - the new commit index, if the snapshot replaces entries that this node
+   * considered committed. By default the commit index is kept, even if it is beyond the snapshot.
    */
   reset(base: Position, commit?: LogIndex): Promise<void>;
   /** @returns the term of the entry, also for `base.index`; undefined outside the log */

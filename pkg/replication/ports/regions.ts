@@ -30,7 +30,10 @@ export interface RegionInfo {
   readonly promotion?: Promotion | undefined;
   /** The physical part of the region's hybrid logical clock, in Unix milliseconds. */
   readonly clockMs: number;
-  /** Some indexes or constraints predate schema replication; `publish_schema` announces them. */
+  /**
+   * True if some indexes or constraints predate schema replication. The `publish_schema` operation
+   * replicates them to the other regions.
+   */
   readonly hasUnpublishedSchema?: boolean | undefined;
 }
 
@@ -57,7 +60,7 @@ export interface RetainedChanges {
 export interface RegionLog {
   /** True if a user-supplied function resolves conflicts (strategy `resolver`). */
   readonly resolves?: boolean | undefined;
-  /** Returns undefined until the region is bootstrapped. */
+  /** Returns the region's replication metadata, or undefined until the region is bootstrapped. */
   facts(): Awaitable<RegionInfo | undefined>;
   /**
    * Reads the retained changes of `origin`, local or remote, after sequence number `after`.

@@ -16,7 +16,10 @@ export interface TransportErrorDetails {
   readonly remoteCode?: string;
   /** No byte of the request was sent, regardless of the error code. */
   readonly isUnsent?: true;
-  /** Monotonic time of the failed dial. Every call gets this error until the next dial. */
+  /**
+   * Monotonic time of the failed dial, in milliseconds. Every call to that peer gets this error
+   * until the next dial.
+   */
   readonly dialFailedMs?: number;
 }
 

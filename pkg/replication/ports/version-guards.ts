@@ -1,17 +1,26 @@
 import type { JsonValue } from "../../base/index.js";
 
-/** A precondition of a command that names a version, which is the index of an earlier entry. */
+/**
+ * An optimistic concurrency precondition of a command. `version` is the log index of an earlier
+ * write.
+ */
 export interface VersionGuard {
   readonly version: number;
-  /** The record that must have exactly this version; null: no record of a range may be newer. */
+  /**
+   * The record that must have exactly `version`. Null for a range precondition: no record in the
+   * range may be newer than `version`.
+   */
   readonly key: string | null;
 }
 
-/** The hooks that salvage replay needs to move a state machine's commands to other log indexes. */
+/**
+ * Hooks for replaying a former primary's unreplicated commands on the new primary. The commands get
+ * new log indexes there, so the record versions in their preconditions must be translated.
+ */
 export interface VersionGuards {
   /**
-   * @returns the entry's payload with each guard's version replaced; the same object if none
-   * differs
+   * @returns the entry's payload with the version of each precondition replaced by `versionOf`; the
+   * same object if no version changes
    */
   rewrite(payload: Uint8Array, versionOf: (guard: VersionGuard) => number): Uint8Array;
   /**

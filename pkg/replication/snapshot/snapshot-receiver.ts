@@ -132,7 +132,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Handles one message of type 28. The response to a chunk waits until the chunk is durable.
+   * Handles one `installSnapshot` message. The response to a chunk waits until the chunk is
+   * durable.
    * @throws ReplicationError `INVALID` naming the field, `CLOSED`, `OVERLOADED`
    */
   async handle(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
@@ -182,8 +183,8 @@ export class SnapshotReceiver {
 
   /**
    * Reports that the snapshot and its metadata are durably installed. Resolves once the staging
-   * file is durably deleted. Until then a restart would restore it again, so the log must keep the
-   * entries after it.
+   * file is durably deleted. Until then a restart would restore the snapshot again, so the log must
+   * keep the entries after the snapshot's position.
    */
   async installed(id: string): Promise<void> {
     this.#step({ kind: "installed", id });

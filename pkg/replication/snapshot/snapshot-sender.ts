@@ -37,7 +37,7 @@ export interface SnapshotSenderDeps {
   readonly term: Term;
   /** Overwrite the peer's state even if it has already applied the snapshot's position. */
   readonly force: boolean;
-  /** The membership committed at that position; null when the mode has none. */
+  /** Returns the membership committed at `position`; null when the mode has none. */
   configAt(position: Position): JsonValue;
   readonly random: Random;
   readonly timers: Timers;

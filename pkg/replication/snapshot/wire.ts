@@ -15,7 +15,7 @@ const SHA256 = /^[0-9a-f]{64}$/;
 const REQUEST_KINDS = ["offer", "chunk", "finish", "abort"] as const;
 const REPLY_KINDS = ["ack", "resend", "installing", "installed", "refuse"] as const;
 
-/** Encodes a request as message type 28. A chunk's bytes are not copied. */
+/** Encodes a request as an `installSnapshot` message. A chunk's bytes are not copied. */
 export function requestToPeer(request: SnapshotRequest): PeerMessage {
   const { kind } = request;
   const type = MessageType.installSnapshot;
@@ -25,7 +25,7 @@ export function requestToPeer(request: SnapshotRequest): PeerMessage {
   return { type, payload: { kind, id, index, crc, sum, data: bytes } };
 }
 
-/** Encodes a response as message type 29. */
+/** Encodes a response as an `installSnapshotResponse` message. */
 export function replyToPeer(reply: SnapshotReply): PeerMessage {
   return { type: MessageType.installSnapshotResponse, payload: { ...reply } };
 }

@@ -2,7 +2,10 @@ import type { LogIndex } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { differences } from "./core/judge.js";
 
-/** Digests of one replica around a repair, all at the same marker. */
+/**
+ * One replica's shard checksums before and after a repair, and the correct ones, all at the same
+ * log index.
+ */
 export interface RepairDigests {
   /** Undefined if the replica had no usable state. */
   readonly before: readonly number[] | undefined;
@@ -13,7 +16,10 @@ export interface RepairDigests {
 export const NOT_DETERMINISTIC_HINT =
   "apply must depend only on the state and the command, not on a clock, randomness or the environment; fix it and restart";
 
-/** VF-18: names the defect of a state machine when repairs do not keep its replica equal. */
+/**
+ * VF-18: diagnoses a state machine bug (an incomplete snapshot or nondeterministic apply) when a
+ * replica still differs after a repair, or diverges again.
+ */
 export class DivergenceDiagnosis {
   readonly #logger: Logger;
   #hasDiverged = false;
@@ -23,7 +29,10 @@ export class DivergenceDiagnosis {
     this.#logger = logger;
   }
 
-  /** Set until the process restarts, because only a code change fixes the defect. */
+  /**
+   * Describes the diagnosed bug, if any. It stays set until the process restarts, because only a
+   * code change fixes it.
+   */
   get defect(): string | undefined {
     return this.#defect;
   }

@@ -43,7 +43,8 @@ export class ReplaceableState implements StateMachine {
   }
 
   /**
-   * @param base - the log's base; a state that ends before it cannot catch up, and counts as lost
+   * @param base - the position of the last compacted log entry. A state machine that is behind it
+   * cannot catch up from the log, so its data counts as lost.
    */
   static async open(
     inner: StateMachine,

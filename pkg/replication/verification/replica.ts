@@ -68,9 +68,10 @@ interface Waiting {
 }
 
 /**
- * The replica's side of verification: pins its content at each marker, answers queries about it,
- * and repairs itself at markers that name it. Apply is paused at the marker during a repair, so the
- * fetched data has exactly that position and later entries apply on top of it.
+ * The replica's side of verification. At each marker (a log entry that the leader appends to
+ * compare or repair replicas), it pins a read snapshot and answers queries about that snapshot. If
+ * the marker assigns it a repair, it pauses apply there, so the fetched data has exactly that
+ * position and later entries apply on top of it.
  */
 export class Replica {
   readonly #deps: ReplicaDeps;
@@ -153,9 +154,10 @@ export class Replica {
   }
 
   /**
-   * VF-17: handles a marker committed before this replica's contact with the leader. Repairs are
-   * only assigned to replicas that responded, so any repair in it is obsolete. A comparison at a
-   * recent marker may still be running, so the content is pinned for it.
+   * VF-17: handles a marker that was committed before this replica made contact with the leader.
+   * The leader assigns repairs only to replicas that responded, so any repair that the marker
+   * assigns is obsolete. A comparison at a recent marker may still be running, so a read snapshot
+   * is pinned for that comparison.
    */
   async #replay(index: LogIndex, replayedUpTo: number): Promise<void> {
     const isQueried = this.#waiting.some((one) => one.index <= index);
@@ -203,7 +205,10 @@ export class Replica {
     for (const one of reached) one.reached.resolve();
   }
 
-  /** Every replica applies the same marker, so a `digest` that throws must not stop the node. */
+  /**
+   * Returns the state machine's checksums, or undefined if `digest` throws. The error is only
+   * logged: every replica applies the same marker, so a fatal error could stop them all.
+   */
   async #digest(): Promise<Digest | undefined> {
     try {
       return await this.#deps.stateMachine.digest();
@@ -310,7 +315,11 @@ export class Replica {
     return true;
   }
 
-  /** A store that checks its own files diverges through corruption, which is reported elsewhere. */
+  /**
+   * Checks after a repair whether a state machine bug caused the divergence. Skipped for a state
+   * machine that scrubs its own data: its divergence is attributed to corruption, which the
+   * scrubber reports.
+   */
   async #diagnose(marker: Marker, index: LogIndex, before: PinnedContent["shards"] | undefined) {
     const { stateMachine } = this.#deps;
     if (stateMachine.content?.check !== undefined) return;
@@ -322,8 +331,9 @@ export class Replica {
   }
 
   /**
-   * VF-7: fetches the records as of this marker from any peer. A peer's version is accepted only if
-   * the result matches the incremental checksums of a majority of voters (FC-125).
+   * VF-7: fetches the records as of this marker from any peer. A peer's records are accepted only
+   * if the result matches the incremental checksums of a majority of voters (FC-125).
+   * @returns null on success, otherwise why the repair failed
    */
   async #repair(keys: readonly string[], index: LogIndex): Promise<string | null> {
     const { host, stateMachine } = this.#deps;
@@ -488,8 +498,8 @@ export class Replica {
 }
 
 /**
- * Placeholder checksums for unusable data. A leader of any release sees every shard differ, and
- * sends a snapshot.
+ * Answers a query with placeholder checksums while this replica's data is unusable. A leader of any
+ * release then sees every shard differ, and sends a snapshot.
  */
 function placeholderContent(
   self: NodeId,

@@ -24,7 +24,7 @@ import type {
 import type { Members, ReplicaHost } from "./replica.js";
 import type { NamedMismatch, NodeReport, RoundReport } from "./report.js";
 
-/** A marker without its id. */
+/** The payload of a marker entry, before its id is assigned. */
 export type MarkerRequest = Marker extends infer M
   ? M extends Marker
     ? Omit<M, "id">
@@ -49,13 +49,15 @@ type Findings = Omit<NodeReport, "id" | "status" | "reason">;
 const NO_FINDINGS: Findings = { shards: [], action: "none", mismatches: [], more: false };
 
 /**
- * The leader's side of verification: appends a marker, collects and compares checksums, and narrows
- * differences down to keys. `finish` then repairs at most one replica.
+ * The leader's side of verification: appends a marker (the log entry at which all replicas are
+ * compared), collects and compares their checksums, and narrows differences down to keys. `finish`
+ * then repairs at most one replica.
  */
 export class Rounds {
   readonly #host: RoundsHost;
   /**
-   * Repair attempts per replica since it was last equal. After two, the replica gets a snapshot.
+   * Repair attempts per replica since it last matched the majority. After two attempts, the replica
+   * gets a snapshot.
    */
   readonly #repairAttempts = new Map<NodeId, number>();
   #planned: { readonly node: NodeId; readonly wanted: RepairPlan } | undefined;
@@ -64,7 +66,7 @@ export class Rounds {
    * correct.
    */
   #ends: (readonly [NodeId, boolean])[] = [];
-  /** The newest marker of this round. */
+  /** Log index of the newest marker entry of this round. */
   #lastMark = 0 as LogIndex;
 
   constructor(host: RoundsHost) {

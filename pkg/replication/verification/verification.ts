@@ -169,8 +169,10 @@ export class Verification {
   }
 
   /**
-   * Handles an applied marker. No later entry may be applied until the promise resolves.
-   * @param replayedUpTo - the leader's commit index when this node made contact with it
+   * Handles an applied marker, the log entry at which replicas are compared or repaired. No later
+   * entry may be applied until the promise resolves.
+   * @param replayedUpTo - the leader's commit index when this node first made contact with the
+   * leader
    */
   atMarker(entry: Entry, replayedUpTo = 0): Promise<void> {
     return this.#replica.atMarker(entry, replayedUpTo);
@@ -181,7 +183,10 @@ export class Verification {
     this.#replica.setCorruption(found);
   }
 
-  /** VF-9: the error for strong reads while this replica is quarantined; otherwise undefined. */
+  /**
+   * VF-9: returns the error for strong reads while this replica is known to differ from the
+   * majority; otherwise undefined.
+   */
   quarantine(): ReplicationError | undefined {
     if (!this.#replica.quarantined) return undefined;
     return new ReplicationError(
@@ -342,7 +347,10 @@ export class Verification {
     return published;
   }
 
-  /** Logs a replica that cannot be compared once, and again whenever the reason changes. */
+  /**
+   * Logs a warning for each replica that cannot be compared: the first time, and whenever the cause
+   * changes.
+   */
   #logUnresponsive(report: RoundReport): void {
     for (const { id, reason } of report.nodes) {
       if (reason === null) this.#unresponsive.delete(id);

@@ -25,7 +25,10 @@ export type ReceiverInput =
       readonly applied: LogIndex;
       readonly hasFreeSpace: boolean;
     }
-  /** `check` is only meaningful for the next expected chunk. */
+  /**
+   * A chunk arrived. `check` is the result of its checksum test, which is only run for the next
+   * expected chunk; `foreign` means that it fails the running checksum.
+   */
   | {
       readonly kind: "chunk";
       readonly ticket: Ticket;

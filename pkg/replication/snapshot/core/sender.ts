@@ -3,8 +3,8 @@ import { type SnapshotLimits, windowChunks } from "./limits.js";
 import type { Refusal, SnapshotReply } from "./messages.js";
 
 /**
- * Identifies the request that a response belongs to. Responses from an earlier round can only
- * advance `acked`.
+ * Identifies the request that a response belongs to. `round` increases each time the sender
+ * rewinds; a response from an earlier round can only advance the count of acknowledged chunks.
  */
 export interface SentMessage {
   readonly round: number;

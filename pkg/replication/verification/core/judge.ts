@@ -5,8 +5,8 @@ import { VERIFY_LIMITS } from "./limits.js";
 const MILLION = 1_000_000;
 
 /**
- * The shards that a round samples: a window of `ratio` of all shards, which advances with each
- * round.
+ * Returns the shards (hash partitions of the keys) that a verification round samples: a window of
+ * `ratio` of all shards, which advances with each round.
  */
 export function sampleShards(
   round: number,
@@ -49,7 +49,10 @@ export function differences(one: readonly number[], other: readonly number[]): r
   return one.flatMap((sum, at) => (sum === other[at] ? [] : [at]));
 }
 
-/** One replica's per-shard checksums at the marker. */
+/**
+ * One replica's per-shard checksums at the marker, the log entry at which all replicas are
+ * compared.
+ */
 export interface ReplicaChecksums {
   readonly node: NodeId;
   readonly isVoter: boolean;
@@ -93,10 +96,11 @@ export function judge(votersCount: number, nodes: readonly ReplicaChecksums[]): 
 }
 
 /**
- * The correct checksum of a shard. Incremental checksums take precedence: stored data can be
- * corrupt, and a snapshot copies that corruption to other replicas. A majority of recomputed
- * checksums decides only if the incremental ones do not, and only if some voter has that value for
- * both.
+ * Returns the correct checksum of a shard, or undefined if there is no majority. The majority of
+ * the incremental checksums takes precedence, provided that some replica's stored data matches it,
+ * because stored data can be corrupt and a snapshot copies that corruption to other replicas.
+ * Otherwise the majority of the recomputed checksums decides, provided that some voter has that
+ * value as both its incremental and its recomputed checksum.
  */
 function correctChecksum(
   shard: number,
@@ -174,7 +178,7 @@ export interface Mismatch {
   readonly rightVersion: number | null;
 }
 
-/** The records in which `here` differs from `right`, sorted by key. */
+/** Returns the records in which `local` differs from `correct`, sorted by key. */
 export function diffKeys(local: readonly ContentKey[], correct: readonly ContentKey[]): Mismatch[] {
   const remaining = new Map(correct.map((one) => [one.key, one]));
   const found: Mismatch[] = [];

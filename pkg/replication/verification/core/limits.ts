@@ -9,13 +9,16 @@ export const VERIFY_LIMITS = {
   repairKeysMax: 10,
   /** A divergent replica that lags by more entries than this installs a snapshot too. */
   gapEntriesMax: 1_000,
-  /** Shards, and then buckets, that are searched for the differing keys. */
+  /**
+   * Maximum number of differing shards, and then of buckets within them, that are searched for the
+   * differing keys.
+   */
   narrowMax: 10,
-  /** Keys that one replica may list for those buckets. */
+  /** Maximum number of keys that one replica may list for the differing buckets. */
   keysMax: 1_000,
   /** Timeout of a query that reads a replica's content. */
   responseMsMax: 60_000,
-  /** Timeout for a replica to apply the marker. */
+  /** Timeout for a replica to apply the marker, the log entry at which replicas are compared. */
   reachMsMax: 10_000,
   /** Timeout of the peer queries for a repair, during which the replica's apply is paused. */
   repairMsMax: 3_000,

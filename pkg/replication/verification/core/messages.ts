@@ -2,8 +2,9 @@ import type { LogIndex, NodeId } from "../../../base/index.js";
 import type { ContentQuery, ContentResults } from "../../ports/index.js";
 
 /**
- * The payload of a marker entry. Every replica pins its content when it applies the marker, so all
- * can be queried at the same log position while they continue to apply.
+ * The payload of a marker, the log entry at which replicas are compared or repaired. Every replica
+ * opens a read snapshot when it applies the marker, so all can be queried at the same log position
+ * while they continue to apply.
  */
 export type Marker = { readonly id: string } & (
   | { readonly action: "compare" }
@@ -56,7 +57,10 @@ export type VerifyReply<Kind extends keyof VerifyAnswers = keyof VerifyAnswers> 
       readonly status: "ready";
       /** The node's current applied index. */
       readonly applied: LogIndex;
-      /** The node is quarantined or has known corruption. */
+      /**
+       * The node has known corruption, or is quarantined: it was found to diverge, and refuses
+       * strong reads until it is repaired.
+       */
       readonly quarantined: boolean;
       readonly result: VerifyAnswers[Kind];
     }
