@@ -10,10 +10,10 @@ import { offerFromJson, offerToJson } from "./wire.js";
 
 /*
  * header   "NORNSTAG", u32 version, u32 JSON bytes, JSON {from, offer}, u32 CRC32 of all before
- * chunk    u32 CRC32, payload; its place and length follow from the offer
- * trailer  u32 CRC32, SHA-256 of all payloads; there only once the whole was proven
- * The CRC32 of chunks and trailer continue that of the header, so that bytes of an earlier
- * transfer, which a power cut may bring back, never pass. All numbers are big-endian.
+ * chunk    u32 CRC32, payload; its offset and length follow from the offer
+ * trailer  u32 CRC32, SHA-256 of all payloads; written only after the SHA-256 matched
+ * The header's CRC32 seeds those of the chunks and the trailer, so stale bytes of an earlier
+ * transfer, which a power loss may expose, fail the check. All numbers are big-endian.
  */
 const MAGIC = Buffer.from("NORNSTAG", "latin1");
 const VERSION = 1;
