@@ -23,8 +23,8 @@ export interface ConnectionDeps extends Omit<BoltProtocolDeps, "flush" | "onRevo
 type QueuedMessage = Buffer | typeof TOO_LARGE;
 
 /**
- * Headroom in the queue. The socket can only be paused between reads, and one 64 KiB read holds
- * fewer messages than this.
+ * Spare capacity of the message queue, in messages. The socket can only be paused between reads,
+ * and one 64 KiB read holds fewer messages than this.
  */
 const MESSAGES_PER_READ = 16_384;
 
@@ -116,8 +116,9 @@ export class BoltConnection {
   }
 
   /**
-   * Rolls back at once. Bolt has no unsolicited messages, so a client with open work gets the error
-   * as the response to its current or next request; an idle connection just closes.
+   * Ends the session because its credentials were revoked, and rolls back at once. Bolt has no
+   * unsolicited messages, so a client with open work gets the error as the response to its current
+   * or next request; an idle connection just closes.
    */
   #revoke(error: ReplicationError): void {
     this.#revoked = { error, atMs: this.#deps.clock.monotonicMs() };
@@ -305,7 +306,10 @@ export class BoltConnection {
   }
 }
 
-/** How long a revoked connection stays open for the request that receives the error. */
+/**
+ * How long a connection stays open after its credentials are revoked, so that the client's next
+ * request can receive the error.
+ */
 const REVOKED_MS = 2_000;
 
 /** Status codes of requests that were aborted because their session closed. */

@@ -11,7 +11,10 @@ export class Dechunker {
   #headerHighByte: number | undefined;
   #isTooLarge = false;
 
-  /** @param bytes retained without copying until the messages in it are complete */
+  /**
+   * Consumes bytes from the socket and extracts the messages that they complete.
+   * @param bytes retained without copying until the messages in the buffer are complete
+   */
   read(
     bytes: Buffer,
     messageBytesMax: number,

@@ -109,7 +109,9 @@ export interface Failure {
   readonly message: string;
 }
 
-/** @returns undefined for an unexpected error */
+/**
+ * Returns the Neo4j status code and message for an error, or undefined if the error is unexpected.
+ */
 export function toFailure(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
   if (error instanceof ReplicationError) {

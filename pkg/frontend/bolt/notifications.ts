@@ -10,7 +10,10 @@ export interface NotificationFilter {
 
 export const ALL_NOTIFICATIONS: NotificationFilter = { minimum: "INFORMATION", disabled: [] };
 
-/** @param otherwise the defaults for fields that the client omits */
+/**
+ * Parses the notification filter that a client sent.
+ * @param otherwise the defaults for fields that the client omits
+ */
 export function notificationFilter(
   extra: ValueMap,
   otherwise: NotificationFilter,

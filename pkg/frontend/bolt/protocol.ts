@@ -53,7 +53,7 @@ export interface BoltProtocolDeps {
   readonly remote: string;
   /** Flushes pending responses and waits for the socket to drain. */
   readonly flush: () => Promise<void>;
-  /** Called when a reload revokes the credentials of the session. */
+  /** Called when a configuration reload revokes the credentials of the session. */
   readonly onRevoked: (error: ReplicationError) => void;
 }
 
@@ -81,8 +81,9 @@ export class BoltProtocol {
   readonly #results = new Map<number, OpenResult>();
   #lastResult = -1;
   /**
-   * True if a RESET discarded an open result. A driver that closes its session may pipeline a PULL
-   * behind the RESET and reuse the connection at once, so a FAILURE would reach the next session.
+   * True if a RESET discarded an open result; PULL and DISCARD then succeed with no rows. A driver
+   * that closes its session may pipeline a PULL behind the RESET and reuse the connection at once,
+   * so a FAILURE would reach the next session.
    */
   #resultWasReset = false;
   /** The notification filter of the connection, and that of the current transaction. */
@@ -110,6 +111,7 @@ export class BoltProtocol {
   }
 
   /**
+   * Executes one request and writes its response.
    * @throws an error for `toFailure` to translate; only RECORD messages may have been written by
    * then
    */

@@ -157,7 +157,10 @@ class Session implements QuerySession {
   }
 }
 
-/** @param bookmark set for an autocommit statement */
+/**
+ * Adapts a result of the query layer to Bolt's result interface.
+ * @param bookmark set for an autocommit statement
+ */
 function toResult(result: RunningResult, bookmark?: string): QueryResult {
   const summary = (of: Summary): QuerySummary => ({
     ...summaryOf(of),

@@ -30,7 +30,10 @@ export interface BoltRequest {
   readonly fields: readonly Value[];
 }
 
-/** @throws BoltError, ValueError */
+/**
+ * Decodes one message into a request.
+ * @throws BoltError or ValueError if the message is malformed
+ */
 export function readRequest(message: Buffer): BoltRequest {
   const unpacker = new Unpacker(message);
   const { tag, fields: count } = unpacker.structure();
@@ -79,7 +82,10 @@ function checkImpersonation(extra: ValueMap): void {
     );
 }
 
-/** @throws BoltError for an unknown mode, which must not be taken for write access */
+/**
+ * Returns the requested access mode; the default is write.
+ * @throws BoltError for an unknown mode, which must not be taken for write access
+ */
 function modeOf(extra: ValueMap): TransactionOptions["mode"] {
   const mode = extra.get("mode") ?? "w";
   if (typeof mode === "string" && /^(r|read)$/i.test(mode)) return "read";
@@ -87,7 +93,9 @@ function modeOf(extra: ValueMap): TransactionOptions["mode"] {
   throw invalidRequest('mode must be "r" or "w"');
 }
 
-/** @throws BoltError if a RUN asks for fewer rights than its open transaction has */
+/**
+ * @throws BoltError if a RUN requests impersonation, or read-only access inside a write transaction
+ */
 export function checkRunInTransaction(
   { fields: [, , extra] }: BoltRequest,
   mode: TransactionOptions["mode"],

@@ -37,7 +37,10 @@ export type Negotiation =
   | { readonly kind: "manifest"; readonly response: Buffer }
   | { readonly kind: "none"; readonly response: Buffer };
 
-/** @param proposals the 16 bytes after the magic number */
+/**
+ * Chooses the protocol version and returns the handshake response.
+ * @param proposals the 16 bytes after the magic number
+ */
 export function negotiateVersion(proposals: Buffer): Negotiation {
   const words = [0, 4, 8, 12].map((at) => proposals.readUInt32BE(at));
   if (words.includes(MANIFEST)) return { kind: "manifest", response: manifest() };
@@ -83,7 +86,10 @@ export function readManifestChoice(
   return bytes[0] === 0 && bytes[1] === 0 && isSupported(version) ? { version, size } : null;
 }
 
-/** @param patches the `patch_bolt` list that a Bolt 4.4 client sent in HELLO */
+/**
+ * Returns the PackStream format for a protocol version.
+ * @param patches the `patch_bolt` list that a Bolt 4.4 client sent in HELLO
+ */
 export function formatOf(version: BoltVersion, patches: readonly unknown[]): PackStreamFormat {
   const isFive = isAtLeast(version, 5, 0);
   return { elementIds: isFive, utc: isFive || patches.includes("utc") };

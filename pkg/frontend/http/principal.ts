@@ -4,7 +4,10 @@ import { type Principal, ReplicationError, type Service } from "../../service/in
 type Context = { readonly service: Service };
 type AdmittedRequest = FastifyRequest & { principal: Principal | null };
 
-/** Declares the field in advance, so that all request objects keep one shape. */
+/**
+ * Declares `request.principal` in advance, so that all request objects keep the same V8 hidden
+ * class.
+ */
 export function declarePrincipal(app: FastifyInstance): void {
   app.decorateRequest("principal", null);
 }
@@ -13,12 +16,17 @@ export function setPrincipal(request: FastifyRequest, principal: Principal): voi
   (request as AdmittedRequest).principal = principal;
 }
 
-/** @returns undefined on routes that need no credentials */
+/**
+ * Returns the authenticated principal of a request; undefined on routes that need no credentials.
+ */
 export function principalOf(request: FastifyRequest): Principal | undefined {
   return (request as AdmittedRequest).principal ?? undefined;
 }
 
-/** The error to report if a reload has revoked the credentials of this request. */
+/**
+ * Returns the error to report if a configuration reload has revoked the credentials of this
+ * request.
+ */
 export function revocationOf(
   { service }: Context,
   request: FastifyRequest,
@@ -28,8 +36,9 @@ export function revocationOf(
 }
 
 /**
- * A request that a revocation aborted fails with the revocation, unless its own error says that a
- * write has or may have taken effect.
+ * Returns the revocation error if the request's credentials were revoked and `error` says that
+ * nothing was applied. Otherwise returns `error`, so that the client learns that a write has or may
+ * have taken effect.
  */
 export function orRevocation(context: Context, request: FastifyRequest, error: unknown): unknown {
   const hasNoEffect = error instanceof ReplicationError && error.outcome === "not_applied";

@@ -81,13 +81,17 @@ export interface Problem {
   readonly replayed?: true;
   readonly retryAfterMs?: number;
   /**
-   * The position at which the write committed locally. Whether other regions have it is unknown.
+   * The log position at which the write committed in this region. Whether other regions have the
+   * write is unknown.
    */
   readonly committed?: { readonly index: number; readonly term: number };
   readonly leader?: { readonly id: string; readonly http?: string };
 }
 
-/** @param httpOf - returns the HTTP URL of a node, if it is known */
+/**
+ * Builds the RFC 9457 problem document for an error.
+ * @param httpOf - returns the HTTP URL of a node, if the URL is known
+ */
 export function toProblem(
   error: ReplicationError,
   httpOf: (nodeId: string) => string | undefined,

@@ -112,7 +112,10 @@ export function consistency(query: Query): ReadLevel | undefined {
   return enumParam({ consistency: value.toUpperCase() }, "consistency", READ_LEVELS);
 }
 
-/** One `where.KEY=VALUE` filter. `or` is VALUE as a string, if that should match too. */
+/**
+ * One `where.KEY=VALUE` filter. If `or` is set, it holds VALUE as a string, and a property matches
+ * if it equals either `value` or `or`.
+ */
 export interface Condition {
   readonly property: string;
   readonly value: PropertyValue;
@@ -175,7 +178,7 @@ function toValue(text: string): Omit<Condition, "property"> {
   if (typeof scalar === "string") return { value: scalar };
   if (typeof scalar === "object" && scalar !== null) return { value: text };
   if (typeof scalar === "number" && !Number.isFinite(scalar)) return { value: text };
-  // As a double it would match a neighbouring integer.
+  // Parsed as a double, this integer would be rounded and match a neighbouring one.
   if (findRoundedInteger(text) !== undefined) {
     const exact = BigInt(text);
     const isInt64 = BigInt.asIntN(64, exact) === exact;

@@ -102,5 +102,8 @@ function etags(request: FastifyRequest, name: "if-match" | "if-none-match"): ETa
   );
 }
 
-/** A version that no log index reaches. */
+/**
+ * Stands in for an ETag that is not a number. Entity versions are log indexes, and no log index
+ * reaches this value.
+ */
 const NO_VERSION = Number.MAX_SAFE_INTEGER;

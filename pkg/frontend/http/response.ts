@@ -114,8 +114,9 @@ export async function redirectFromFollower(
 }
 
 /**
- * FC-151: redirects at most once. The target forwards instead, so two nodes that name each other
- * cannot loop.
+ * FC-151: sends a 307 redirect whose URL omits `?redirect`. The target node therefore forwards the
+ * write instead of redirecting again, so two nodes that each take the other for the leader cannot
+ * loop.
  */
 function redirect(request: FastifyRequest, reply: FastifyReply, http: string): void {
   const location = new URL(request.raw.url ?? "/", http);

@@ -63,7 +63,7 @@ export function addRoute(app: FastifyInstance, context: HttpContext, route: Rout
     },
     handler: (request, reply) => {
       try {
-        // A reload may have happened while the body was arriving.
+        // A configuration reload may have revoked the credentials while the body was arriving.
         const revocation = revocationOf(context, request);
         if (revocation !== undefined) throw revocation;
         let query = NO_QUERY;

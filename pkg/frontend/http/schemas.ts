@@ -58,7 +58,10 @@ const INTERNAL_OPERATIONS: readonly string[] = [
   "note",
 ] satisfies Op[];
 
-/** @param without - fields that come from the path or a header */
+/**
+ * Returns the JSON Schema of an operation.
+ * @param without - fields to omit because they come from the path or a header
+ */
 function schemaOf(op: Op, own: Schema, without: readonly string[] = []): Schema {
   const { needs, may } = OPERATION_FIELDS[op];
   const schemas = [...needs, ...may]

@@ -54,7 +54,7 @@ export const protocolViolation = (message: string) => new PostgresError("08P01",
 
 const SQLSTATE = /^[0-9A-Z]{5}$/;
 
-/** @returns undefined for an unexpected error */
+/** Returns the SQLSTATE and message for an error, or undefined if the error is unexpected. */
 export function toFailure(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
   if (error instanceof ReplicationError) {

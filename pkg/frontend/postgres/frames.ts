@@ -22,7 +22,7 @@ export class FrameDecoder {
   }
 
   /**
-   * @returns undefined if the next message is incomplete
+   * Removes and returns the next message, or undefined if that message is incomplete.
    * @throws PostgresError `08P01` for a length that is too large or less than 4
    */
   take(isFirst: boolean, bytesMax: number): Frame | undefined {

@@ -5,7 +5,10 @@ import type { Failure } from "./failures.js";
 /** Each message is built and flushed in one synchronous call, so all connections share the writer. */
 const writer = new Writer(64);
 
-/** @param parts - raw bytes, null-terminated UTF-8 strings, and 32-bit integers */
+/**
+ * Encodes one backend message.
+ * @param parts - raw bytes, null-terminated UTF-8 strings, and 32-bit integers
+ */
 function message(type: string, ...parts: readonly (Buffer | string | number)[]): Buffer {
   writer.clear();
   for (const part of parts) {
@@ -18,7 +21,10 @@ function message(type: string, ...parts: readonly (Buffer | string | number)[]):
 
 const flush = (type: string): Buffer => writer.flush(type.charCodeAt(0));
 
-/** Names and messages must reach the client even if its encoding lacks one of their characters. */
+/**
+ * Encodes a name or message as a null-terminated string. A character that the client's encoding
+ * lacks becomes `?`, so that the text still reaches the client.
+ */
 const label = (text: string, encoding: Encoding): Buffer => encoding.encode(`${text}\0`, "?");
 
 export const authenticationOk = () => message("R", 0);

@@ -74,15 +74,18 @@ const TAKES_SNAPSHOT: readonly SqlAction["kind"][] = ["select", "write", "copy",
 const NEEDS_TRANSACTION: readonly SqlAction["kind"][] = ["write", "listen", "unlisten"];
 
 /**
- * Always uses SQLSTATE 08007, whatever the cause, so that clients do not retry a committed
- * statement.
+ * Builds the error for a statement that committed but whose result could not be sent. The SQLSTATE
+ * is always 08007, so that clients do not retry the statement.
  */
 function failedAfterCommit(tag: string, cause: Error): PostgresError {
   const message = `the statement was committed (${tag}), but its result could not be sent: ${cause.message}`;
   return new PostgresError("08007", message, { hint: "do not run the statement again" });
 }
 
-/** @param isRequested - true if the client itself requested a read-only transaction */
+/**
+ * Builds the error for a write in a read-only transaction or on a node that is not the leader.
+ * @param isRequested - true if the client itself requested a read-only transaction
+ */
 function readOnly(isRequested: boolean): PostgresError {
   if (isRequested) return new PostgresError("25006", "cannot write in a read-only transaction");
   return new PostgresError("25006", "cannot write on a node that is not the leader", {
@@ -535,7 +538,10 @@ class PostgresProtocol {
     }
   }
 
-  /** @param rowsMax - 0 for no limit */
+  /**
+   * Executes a portal and sends its rows.
+   * @param rowsMax - 0 for no limit
+   */
   *#run(portal: Portal, rowsMax: number): Routine {
     const action = portal.statement?.action as SqlAction;
     const { tag } = portal;

@@ -32,7 +32,7 @@ export class PostgresServer {
   readonly #deps: PostgresServerDeps;
   readonly #limits: PostgresLimits;
   readonly #server: SocketServer;
-  /** By process ID, which a CancelRequest names. */
+  /** Open connections by backend process ID, by which a CancelRequest identifies its target. */
   readonly #connections = new Map<number, PostgresConnection>();
   readonly #startedMs: number;
 
@@ -121,8 +121,8 @@ export class PostgresServer {
   }
 
   /**
-   * Clients recognize their own notifications by process ID, so it is random to avoid collisions
-   * across nodes.
+   * Returns an unused backend process ID. Clients recognize their own notifications by process ID,
+   * so IDs are random to avoid collisions across nodes.
    */
   #newProcessId(): number {
     for (;;) {

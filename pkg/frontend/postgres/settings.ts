@@ -27,7 +27,10 @@ const ISOLATION = "transaction_isolation";
 const ANY = /^/;
 const NUMBER = /^-?\d+(\.\d+)?( ?(us|ms|s|min|h|d|kB|MB|GB))?$/;
 
-/** @param text - `NAME=VALUE` */
+/**
+ * Defines a setting that accepts only one value.
+ * @param text - `NAME=VALUE`
+ */
 const fixed = (text: string): Setting => {
   const [name, value] = text.split("=") as [string, string];
   return { name, value, allowed: new RegExp(`^${value.replace(/[.]/g, "\\.")}$`, "i") };
@@ -99,7 +102,10 @@ type Values = ReadonlyMap<string, string>;
  */
 export interface SettingsState {
   readonly session: Values;
-  /** Ends with the transaction: `SET LOCAL`, and the transaction's characteristics. */
+  /**
+   * Values that last until the end of the transaction: those of `SET LOCAL`, and the transaction's
+   * characteristics.
+   */
   readonly local: Values;
 }
 
@@ -127,7 +133,7 @@ const SNAPSHOT_ONLY: Failure = {
 export class Settings {
   /** Built-in defaults and server-provided values. */
   readonly #defaults: Map<string, string>;
-  /** From the startup message, to which RESET returns; undefined until `start`. */
+  /** The values from the startup message, which RESET restores; undefined until `start`. */
   #startup: Values | undefined;
   /** The session's values when the transaction began. */
   #committed = NONE;
@@ -148,7 +154,7 @@ export class Settings {
     this.end(true);
   }
 
-  /** @returns undefined if the client has not set the parameter */
+  /** Returns the value that the client has set for a parameter, or undefined if there is none. */
   #clientValue(key: string): string | undefined {
     const { session, local } = this.#state;
     const value = local.get(key) ?? session.get(key);
@@ -224,7 +230,10 @@ export class Settings {
       this.restore({ session, local: changed(local, READ_ONLY, saved.local.get(READ_ONLY)) });
   }
 
-  /** Fixes the isolation level. @returns whether this is the first query of a transaction that keeps its snapshot */
+  /**
+   * Records that a query has started, after which the isolation level cannot change.
+   * @returns whether this is the first query of a transaction that uses one snapshot throughout
+   */
   startQuery(): boolean {
     const isFirst = !this.#hasQueried;
     this.#hasQueried = true;
@@ -300,7 +309,11 @@ export class Settings {
     return allowed === ANY || allowed === NUMBER ? value : known.value;
   }
 
-  /** @param newValue - undefined: the session's default */
+  /**
+   * Rejects a change of isolation level, or from READ ONLY to READ WRITE, after the first query or
+   * inside a savepoint.
+   * @param newValue - undefined selects the session's default
+   */
   #checkChange(key: string, newValue: string | undefined, hasSavepoint: boolean): void {
     if (!this.#hasQueried && !hasSavepoint) return;
     const value = newValue ?? this.#committed.get(`default_${key}`) ?? this.#defaults.get(key);
@@ -320,7 +333,10 @@ export class Settings {
     this.restore({ session: this.#startup ?? NONE, local: new Map(kept) });
   }
 
-  /** @param inherited - the characteristics of the next transaction */
+  /**
+   * Commits or rolls back the setting changes of the transaction.
+   * @param inherited - the characteristics of the next transaction
+   */
   end(isCommit: boolean, inherited: Values = NONE): void {
     this.#hasQueried = false;
     const { session, local } = this.#state;

@@ -30,7 +30,7 @@ export class OriginGuard {
   ) {
     this.#authenticator = authenticator;
     this.#origins = new Set(corsOrigins.map((origin) => origin.toLowerCase().replace(/\/$/, "")));
-    // A trusted page may reach the node through a proxy under its own name.
+    // A page from a trusted origin may reach the node through a proxy on that origin's host name.
     const originHosts = corsOrigins.flatMap((origin) => parseUrl(origin)?.hostname ?? []);
     const hosts = ["localhost", listenHost, ...allowedHosts, ...ownHosts, ...originHosts];
     this.#hosts = new Set(hosts.map(normalizeHost));
@@ -56,7 +56,10 @@ export class OriginGuard {
     return error ?? (isOpen ? this.checkOrigin(headers) : undefined);
   }
 
-  /** The `Origin` check alone, for endpoints that apply it with authentication too. */
+  /**
+   * Checks only `Origin`, whether or not authentication is on.
+   * @returns the `FORBIDDEN` error if the origin is not allowed
+   */
   checkOrigin({ origin, host }: IncomingHttpHeaders): ReplicationError | undefined {
     if (origin === undefined || this.isConfiguredOrigin(origin)) return undefined;
     const url = parseUrl(origin);
@@ -87,7 +90,10 @@ export class OriginGuard {
 /** PowerShell and uptime monitors also begin their `User-Agent` with `Mozilla/`. */
 const BROWSER_AGENT = /^Mozilla\/(?!.*(?:PowerShell\/|\(compatible; (?!MSIE)))/;
 
-/** `Sec-Fetch-Mode` is no evidence: Node's `fetch` sends it. */
+/**
+ * Whether the request appears to come from a browser. `Sec-Fetch-Mode` is not used as evidence,
+ * because Node's `fetch` also sends that header.
+ */
 function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers.origin !== undefined || headers.referer !== undefined) return true;
   return BROWSER_AGENT.test(headers["user-agent"] ?? "");

@@ -68,7 +68,9 @@ export class ExplicitTransactions {
   }
 
   /**
-   * @returns the body from `work`, plus the transaction's id and expiry time if it is still open
+   * Runs one request in the open transaction `id`.
+   * @returns the body from `work`, plus the transaction's id and expiry time if the transaction is
+   * still open
    */
   async #work(call: RouteCall, id: string, work: Work): Promise<Body> {
     const { request, reply } = call;
@@ -111,7 +113,10 @@ export class ExplicitTransactions {
   }
 }
 
-/** Tokens may share a name: one that only reads must not continue a transaction that may write. */
+/**
+ * Whether `principal` may use a transaction that `owner` began. Tokens may share a name, so roles
+ * are compared too: a read-only token must not continue a transaction that may write.
+ */
 function mayContinue(principal: Principal | undefined, owner: Principal): boolean {
   return principal?.name === owner.name && (principal.role !== "read" || owner.role === "read");
 }

@@ -27,7 +27,10 @@ const TYPE_OF_TAG: Readonly<Record<string, string>> = {
   $bytes: "Base64",
 };
 
-/** @param value in this project's tagged JSON form (`types=exact`) */
+/**
+ * Converts a value to Neo4j's typed JSON.
+ * @param value in this project's tagged JSON form (`types=exact`)
+ */
 export function toTyped(value: JsonValue): JsonObject {
   if (value === null) return typed("Null", null);
   if (typeof value === "boolean") return typed("Boolean", value);

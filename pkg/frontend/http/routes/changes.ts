@@ -34,8 +34,8 @@ function serializeChange(change: Change, jsonFormat: JsonFormat): string {
 }
 
 /**
- * Uses the plain index while it is unambiguous, because clients may parse the id as a number. After
- * a restore it is a bookmark.
+ * Returns the server-sent event id of a change: its log index, because clients may parse the id as
+ * a number. After a restore from a snapshot an index is ambiguous, so the id is a bookmark.
  */
 function toEventId(change: Change): string {
   return isTermOfNewHistory(change.term) ? toBookmark(change) : String(change.index);

@@ -42,7 +42,8 @@ export class EventSockets {
   #admit(request: IncomingMessage): Principal {
     const { service, closing, guard } = this.#context;
     const { headers } = request;
-    // A browser attaches cached credentials to a WebSocket, so the origin matters with them too.
+    // // Check Origin even with authentication on: a browser adds cached credentials to a
+    // WebSocket.
     const rejection = guard.check(headers) ?? guard.checkOrigin(headers);
     if (rejection !== undefined) throw rejection;
     if (closing.aborted) throw new ReplicationError("SHUTTING_DOWN", "this node is shutting down");

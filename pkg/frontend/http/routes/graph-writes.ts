@@ -36,8 +36,8 @@ export async function writeOne(
 }
 
 /**
- * For a list of ETags, picks the one that matches the current version. The write then checks it
- * again atomically.
+ * Returns the precondition for the write. Of several ETags, picks the one that matches the entity's
+ * current version; the write checks that version again atomically.
  */
 async function precondition(
   { service }: HttpContext,
@@ -67,7 +67,10 @@ export async function writeBatch(
   sendJsonText(call.reply, 200, `{"results":${results},"receipt":${receiptText(written.receipt)}}`);
 }
 
-/** @returns undefined if the client was redirected to the leader */
+/**
+ * Submits the operations to the service.
+ * @returns the write's result; undefined if the client was redirected to the leader
+ */
 async function write(
   context: HttpContext,
   call: RouteCall,

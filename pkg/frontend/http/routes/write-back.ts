@@ -56,7 +56,8 @@ function asWriteBack(operation: unknown): WriteBack | undefined {
 }
 
 /**
- * Reads the local copy if it has the version that the client saw, and otherwise reads at `QUORUM`.
+ * Returns the stored properties of the entity being written back. Reads the local replica if that
+ * has the version that the client saw, and otherwise reads at `QUORUM`.
  */
 async function propertiesOf(
   service: Service,
