@@ -84,7 +84,7 @@ export class WriteConsistency {
     this.#deadlines = new PendingWrites(deps.clock, deps.timers);
   }
 
-  /** Number of writes that wait for admission, commit or confirmation by replicas. */
+  /** Number of writes that wait for admission or for confirmation by replicas. */
   get size(): number {
     return this.#queue.length + this.#waiters.size;
   }
