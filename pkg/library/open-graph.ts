@@ -19,7 +19,9 @@ export interface OpenGraphOptions extends ConfigSources {
    * free port; see `Graph.boltUrl`. The `auth` and `tls.*` settings apply.
    */
   readonly bolt?: string | undefined;
-  /** Without one, configuration warnings become process warnings and nothing else is logged. */
+  /**
+   * Without a logger, configuration warnings become process warnings and nothing else is logged.
+   */
   readonly logger?: Logger | undefined;
   /** Replaces TCP between the members of a cluster. */
   readonly network?: Network | undefined;

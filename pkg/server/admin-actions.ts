@@ -34,13 +34,13 @@ const PAIR_COMMANDS: readonly AdminAction[] = [
 const PAIR_TIMEOUT_MS = 12_000;
 const REPLAY_TIMEOUT_MS = 120_000;
 
-/** Includes the wait for unresponsive members. */
+/** Timeout of the upgrade commands, including the wait for unresponsive members. */
 const UPGRADE_TIMEOUT_MS = 12_000;
 
-/** Includes the wait for unresponsive members. */
+/** Timeout for collecting diagnostics, including the wait for unresponsive members. */
 const DIAGNOSTICS_TIMEOUT_MS = 8_000;
 
-/** Flushing the store may take as long as a full snapshot. */
+/** Timeout of log compaction. Flushing the store first may take as long as a full snapshot. */
 const COMPACT_TIMEOUT_MS = 120_000;
 
 /** The actions of every mode. */
@@ -55,7 +55,10 @@ export function nodeActions(replicator: ReplicatorClient): AdminActions {
   };
 }
 
-/** Covers a full snapshot transfer. The leader's own timeout is shorter. */
+/**
+ * Timeout for reseeding a replica, which transfers a full snapshot. The leader's own timeout is
+ * shorter.
+ */
 const RESEED_TIMEOUT_MS = 240_000;
 
 /** The actions of every replicated mode, accepted on any node. */
@@ -65,7 +68,10 @@ function replicaActions(replicator: ReplicatorClient): AdminActions {
   };
 }
 
-/** NC-52: Raft needs elections to stay available, so the hint suggests a leadership transfer. */
+/**
+ * NC-52: rejects a request to pause failover. Raft needs elections to stay available, so the hint
+ * suggests a leadership transfer.
+ */
 function refusePause(): never {
   const cause =
     "a Raft cluster has no failover to pause: it elects a new leader only after losing the old one";
@@ -101,7 +107,7 @@ const REGION_COMMANDS: readonly AdminAction[] = [
   "adopt region",
 ];
 
-/** Covers a round trip to another region and a commit. */
+/** Timeout of a region command, which takes a round trip to another region and a commit. */
 const REGION_TIMEOUT_MS = 12_000;
 
 /** The Raft actions plus those that manage remote regions. */

@@ -7,7 +7,10 @@ import type { FrontEndAddresses } from "./front-end-addresses.js";
 const DEFAULT_PORT = 7687;
 
 export interface BoltOptions {
-  /** Embedded in an application, which requested each listener explicitly, so none is optional. */
+  /**
+   * True if the node is embedded in an application. The application requested each listener
+   * explicitly, so a listener that cannot start is an error.
+   */
   readonly isEmbedded?: boolean | undefined;
   /** False: drivers get no routing table and stay on this node, which forwards their writes. */
   readonly routesDrivers?: boolean | undefined;

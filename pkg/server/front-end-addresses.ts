@@ -14,7 +14,10 @@ const REQUEST_TIMEOUT_MS = 2_000;
  * A write waits this long for the leader's address before it is forwarded instead of redirected.
  */
 const LOOKUP_TIMEOUT_MS = 500;
-/** A member is dropped after this many missed refreshes, or 30 s (FC-151). */
+/**
+ * A member's cached addresses are dropped after it misses this many refreshes, which takes 30 s
+ * (FC-151).
+ */
 const MISSED_MAX = 6;
 
 /** A node's client addresses; null if that listener is disabled. */
@@ -93,7 +96,7 @@ export class FrontEndAddresses {
     this.#stopListening();
   }
 
-  /** Starts a new refresh after the one in flight, which may predate the change of interest. */
+  /** Waits for the refresh in flight, whose responses may already be stale, then runs a new one. */
   async #renew(): Promise<void> {
     await this.#inFlight;
     await this.#refresh();
@@ -130,7 +133,10 @@ export class FrontEndAddresses {
   }
 }
 
-/** A member that did not respond keeps its cached addresses for a few refreshes. */
+/**
+ * Returns the updated address cache. A member that did not respond keeps its cached addresses for a
+ * few refreshes.
+ */
 function toAddresses(
   response: JsonValue,
   before: ReadonlyMap<string, CachedAddresses>,

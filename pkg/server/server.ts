@@ -113,7 +113,10 @@ export async function startServer(
   }
 }
 
-/** Without clients, the files for authentication and client TLS are not read. */
+/**
+ * Whether any client listener is enabled. If none is, the files for authentication and client TLS
+ * are not read.
+ */
 function servesClients({ bolt, sql, http }: Config): boolean {
   return bolt.enabled || sql.enabled || http.enabled;
 }
@@ -200,10 +203,13 @@ async function startSql(
   return listenSql(config, { replicator, storage, service, tls, ...ports });
 }
 
-/** Short, so that a failing leader does not delay health requests. */
+/**
+ * Timeout for fetching the leader's health report. Short, so that a failing leader does not delay
+ * health requests.
+ */
 const LEADER_TIMEOUT_MS = 1_000;
 
-/** Covers a full scan of every replica and the repair of differences. */
+/** Timeout of replica verification, which scans every replica in full and repairs differences. */
 const VERIFY_MS_MAX = 240_000;
 
 const ACTIONS = {

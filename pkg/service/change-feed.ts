@@ -149,8 +149,7 @@ export class ChangeFeed {
   async #read(after: LogIndex | Position): Promise<ChangeRead> {
     const known = this.#appliedIndex;
     const applied = await this.#source.getWALPosition();
-    // Correct the index downwards too: a write acknowledged by the leader may not be applied here
-    // yet.
+    // Also lower the cached index: a write acknowledged by the leader may not be applied here yet.
     if (this.#appliedIndex === known) this.#appliedIndex = applied.index;
     return { applied, batch: await this.#source.changes(after, this.#limits.changesPerRead) };
   }

@@ -5,15 +5,15 @@ import { edgeKey, nodeKey, type Operation, STORAGE_LIMITS } from "../storage/ind
 import type { ServiceStorage } from "./service-storage.js";
 
 /**
- * Fewer entities cannot exceed the limit, even with each counted at its maximum size before and
- * after the change.
+ * A command that changes fewer entities than this cannot exceed `changedCharsMax`, even with each
+ * entity counted at its maximum size before and after the change.
  */
 const ENTITIES_MIN = Math.floor(
   STORAGE_LIMITS.changedCharsMax / STORAGE_LIMITS.commandBytesMax / 2,
 );
 /**
- * V8's maximum string length. It is the only limit below the format level that bounds the size of
- * changes.
+ * V8's maximum string length. At format levels that do not enforce `changedCharsMax`, this is the
+ * only bound on the size of a command's changes.
  */
 const STRING_LENGTH_MAX = 536_870_888;
 /** Entities looked up before yielding to the event loop. */
@@ -49,8 +49,8 @@ export async function checkChangeSize(
 }
 
 /**
- * The key of an entity that the operation modifies in place. Other operations already contain all
- * the data they write.
+ * Returns the key of the entity that the operation modifies in place, if any. Other operations
+ * already contain all the data they write.
  */
 function changedKey(operation: Operation): string[] {
   switch (operation.op) {

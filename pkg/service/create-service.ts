@@ -425,8 +425,8 @@ class NodeService implements Service {
       } catch (error) {
         const isLagging = error instanceof ReplicationError && error.code === "LAGGING";
         if (!isLagging || level !== "ONE" || after !== undefined) throw error;
-        // On a full disk the commit index is ahead of the applied state. Level `ONE` allows reading
-        // that state.
+        // On a full disk, applying lags behind the commit index. Level `ONE` may read the older,
+        // applied state.
         const applied = await this.#deps.storage.getWALPosition();
         return { value: await run(NO_POSITION), bookmark: toBookmark(applied) };
       }
@@ -436,9 +436,9 @@ class NodeService implements Service {
   }
 
   /**
-   * Waits until `given` is applied locally, in case this node lags. An index that never arrives
-   * belongs to another history, for example from before a restore, and streaming from it would
-   * silently skip new writes.
+   * Waits until `given` is applied locally, in case this node lags. An index that is never reached
+   * comes from a different log, for example from before a restore, and streaming from that index
+   * would silently skip new writes.
    * @throws ReplicationError `LAGGING`
    */
   async #awaitPosition(given: ChangesRequest["after"]): Promise<void> {

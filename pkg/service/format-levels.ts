@@ -12,8 +12,8 @@ import type { AdminActions } from "./service.js";
 import type { ServiceStorage } from "./service-storage.js";
 
 /**
- * A new cluster raises its format level within this many entries. An older one waits for an
- * operator.
+ * A new cluster raises its format level automatically within this many log entries. A cluster with
+ * a longer log waits for an operator to raise the level.
  */
 const NEW_CLUSTER_ENTRIES_MAX = 1_000;
 /** Maximum time that a write waits for a new cluster to raise its format level. */
@@ -82,7 +82,10 @@ export class FormatLevels {
     return level;
   }
 
-  /** Local storage may lag or still be empty, so a level below `wanted` is confirmed by the node. */
+  /**
+   * Returns the cluster's format level. Local storage may lag or still be empty, so a local level
+   * below `required` is checked against the `upgrade status` admin command.
+   */
   async #currentLevel(required: number): Promise<number> {
     const local = await this.#deps.storage.format?.();
     if (local === undefined || local.level >= required) return local?.level ?? LEVEL_FIRST;

@@ -30,8 +30,8 @@ export interface WriteOptions {
   /** The idempotency key: 1 to 128 printable ASCII characters. */
   readonly requestId?: string | undefined;
   /**
-   * The request id belongs to a query. A retry counts as the same request even if it produces
-   * different operations.
+   * True if the request id identifies a query. A retry then counts as the same request even if the
+   * query produces different operations.
    */
   readonly isQuery?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
@@ -114,7 +114,10 @@ export interface VerifyReport {
   readonly result: "equal" | "different" | "unknown";
   readonly position: Position;
   readonly shards: number;
-  /** The shards whose local rows do not match the incremental digest. */
+  /**
+   * The digest shards (hash partitions of the data) whose local rows do not match the incremental
+   * digest.
+   */
   readonly differing: readonly number[];
   /** Absent on a standalone node. */
   readonly replicas?: ReplicasReport;
@@ -218,7 +221,7 @@ export interface Service {
    * Opens a change stream, which yields batches in order and without duplicates. To resume, pass
    * the last change received as `after`.
    * @throws ReplicationError `COMPACTED` if later changes are no longer retained, or the position
-   * belongs to another history
+   * was undone by a restore or failover
    */
   changes(request: ChangesRequest): Promise<AsyncIterable<readonly Change[]>>;
   /** @returns a function that unsubscribes */

@@ -3,7 +3,7 @@ import type { Cancel, Clock, Timers } from "../runtime/index.js";
 
 const MILLION = 1_000_000;
 
-/** True time, as far as a node's clock needs it. */
+/** The simulation's reference time, from which each node's clock is derived. */
 interface TrueTime {
   readonly nowUs: number;
   wallMs(): number;
@@ -41,7 +41,7 @@ export class NodeTime implements Clock, Timers {
     return this.#time.wallMs() + drift + this.#skewMs;
   }
 
-  /** The operator, or a time server, sets the wall clock. */
+  /** Steps the wall clock by `byMs`, as an operator or a time server would. */
   stepWall(byMs: number): void {
     this.#skewMs += byMs;
   }

@@ -9,7 +9,7 @@ export type Ratio = readonly [numerator: number, denominator: number];
 /** A deterministic random generator. It produces integers only. */
 export interface SeededRandom extends Random {
   readonly seed: string;
-  /** True in `numerator` of `denominator` cases; always draws one number. */
+  /** Returns true with probability `numerator / denominator`. Always consumes one random number. */
   chance(numerator: number, denominator: number): boolean;
   /** An integer from `low` to `high`, inclusive. */
   between(low: number, high: number): number;

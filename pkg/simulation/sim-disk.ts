@@ -12,7 +12,7 @@ export interface SimDiskOptions {
   readonly capacityBytes?: number;
 }
 
-/** How often each fault really took effect. */
+/** The number of times each simulated disk fault took effect. */
 export type DiskHits = Record<
   | "crash_lost_data"
   | "crash_lost_name"

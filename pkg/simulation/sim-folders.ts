@@ -99,7 +99,7 @@ function perform(names: Map<string, Entry>, change: Change): void {
   if (change.kind === "link") names.set(change.path, change.entry);
   else if (change.kind === "unlink") names.delete(change.path);
   else {
-    // Also when an earlier rename of the same file was lost: a file has one name.
+    // Remove the file's current name, which may be an older one if an earlier rename was lost.
     for (const [name, entry] of names) if (entry === change.entry) names.delete(name);
     names.set(change.to, change.entry);
   }

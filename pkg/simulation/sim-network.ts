@@ -18,7 +18,7 @@ export const HEALTHY_STREAM_LINK: StreamLink = {
   refuse: false,
 };
 
-/** How often each fault really took effect. */
+/** The number of times each simulated connection event or fault occurred. */
 export type StreamHits = Record<
   "connected" | "refused" | "timed_out" | "reset" | "vanished",
   number

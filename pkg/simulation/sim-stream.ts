@@ -21,7 +21,7 @@ const WINDOW_BYTES = 256 * 1024;
 interface Ports {
   readonly time: VirtualTime;
   readonly random: SeededRandom;
-  /** The direction from this end to the other, as it is now. */
+  /** Returns the current settings of the link from this end to the peer. */
   readonly link: () => StreamLink;
 }
 
@@ -162,7 +162,7 @@ export class SimStream implements Stream {
     this.#close(own);
   }
 
-  /** The other end has closed; ours closes as well. */
+  /** Closes this end after the peer has closed. */
   #finish(error: Error | undefined): void {
     if (!this.#closed) this.#close(error);
   }

@@ -1,7 +1,7 @@
 /** A node's environment variables, as an operator would set them. */
 type Settings = Readonly<Record<string, string>>;
 
-/** Machines that share one log: a whole cluster, or the one of a region. */
+/** Machines that share one replicated log: a whole cluster, or one region's cluster. */
 interface Site {
   readonly name: string;
   readonly machines: ReadonlyMap<string, Settings>;

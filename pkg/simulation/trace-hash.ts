@@ -4,7 +4,7 @@ export class TraceHash {
   #low = 0xbb67ae85;
   #notes = 0;
 
-  /** Number of notes taken so far. */
+  /** Number of events hashed so far. */
   get notes(): number {
     return this.#notes;
   }
@@ -21,7 +21,7 @@ export class TraceHash {
     for (const byte of bytes) this.#mix(byte);
   }
 
-  /** 16 hexadecimal digits. */
+  /** Returns the hash as 16 hexadecimal digits. */
   digest(): string {
     const hex = (word: number) => (word >>> 0).toString(16).padStart(8, "0");
     return hex(this.#high ^ (this.#low >>> 15)) + hex(this.#low ^ (this.#high >>> 13));

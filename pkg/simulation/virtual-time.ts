@@ -9,22 +9,25 @@ import { TraceHash } from "./trace-hash.js";
 const WALL_START_MS = 1_767_225_600_000;
 
 export interface ClockOptions {
-  /** How much faster than true time the clock runs, in millionths; negative is slower. */
+  /**
+   * Clock drift relative to the simulation's reference time, in parts per million; negative is
+   * slower.
+   */
   readonly ratePpm?: number;
   /** How far the wall clock is off at the start, in milliseconds. */
   readonly skewMs?: number;
 }
 
 export interface RunLimit {
-  /** Events to run at most; beyond it the run fails. */
+  /** Maximum events to run. The run fails if it needs more. */
   readonly ticksMax: number;
 }
 
 /**
- * The time of a simulated world: a queue of events in whole microseconds, run one at a time, equal
- * times in the order they were scheduled. It is itself a perfect clock with timers; `clock` gives
- * imperfect ones. After each event all promise reactions run to their end (see `settle`), so code
- * that awaits simulated ports takes the same path in every run.
+ * The virtual time of a simulation: a queue of events with integer microsecond timestamps, run one
+ * at a time, with ties in scheduling order. This class is the reference clock, without drift;
+ * `clock` creates node clocks that drift. After each event the microtask queue is drained (see
+ * `settle`), so code that awaits simulated I/O takes the same path in every run.
  */
 export class VirtualTime implements Clock, Timers {
   /** The hash of all events so far, including those of the simulated ports. */
@@ -63,7 +66,7 @@ export class VirtualTime implements Clock, Timers {
     return this.at(this.#nowUs, run);
   }
 
-  /** Runs `run` at a point of true time, in microseconds; the past counts as now. */
+  /** Schedules `run` at a reference time in microseconds. A time in the past counts as now. */
   at(atUs: number, run: () => void): Cancel {
     this.#order += 1;
     const event = { atUs: Math.max(atUs, this.#nowUs), order: this.#order, run, cancelled: false };
@@ -73,7 +76,10 @@ export class VirtualTime implements Clock, Timers {
     };
   }
 
-  /** A node's own clock and timers, which drift, are off, pause and die with the node. */
+  /**
+   * Creates the clock and timers of one node. They can drift, be skewed, and pause or halt with the
+   * node's process.
+   */
   clock(options: ClockOptions = {}): NodeTime {
     return new NodeTime(this, options);
   }
@@ -93,7 +99,9 @@ export class VirtualTime implements Clock, Timers {
     return true;
   }
 
-  /** Runs all that is due within the next `ms` milliseconds of true time, and moves time there. */
+  /**
+   * Runs all events due within the next `ms` milliseconds, and advances the reference time by `ms`.
+   */
   async advance(ms: number): Promise<void> {
     const endUs = this.#nowUs + toUs(ms);
     await this.#settle();
@@ -133,7 +141,7 @@ export class VirtualTime implements Clock, Timers {
   }
 }
 
-/** Whole microseconds, rounded up: a timer never fires before its delay is over. */
+/** Converts milliseconds to integer microseconds, rounding up so that a timer never fires early. */
 export function toUs(ms: number): number {
   invariant(!Number.isNaN(ms), "a delay is a number");
   return Math.min(Math.max(Math.ceil(ms * 1000), 0), Number.MAX_SAFE_INTEGER / 2);

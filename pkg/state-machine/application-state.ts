@@ -40,7 +40,8 @@ export class ApplicationState<State extends object> {
     definition: AnyDefinition<State>,
     bytes: Uint8Array,
   ): ApplicationState<State> {
-    // A copy: typed arrays of the state become views of this buffer, and apply() may change them.
+    // Copy the bytes: the state's typed arrays become views of the buffer, which apply() may
+    // change.
     const snapshot = deserialize(Buffer.from(bytes));
     return new ApplicationState(definition, "restore", () =>
       definition.restore ? definition.restore(snapshot) : snapshot,
@@ -102,7 +103,7 @@ export class ApplicationState<State extends object> {
   }
 }
 
-/** The hash by which states are compared. */
+/** Returns the hash by which application states are compared. */
 export function hashApplication<State extends object>(
   definition: AnyDefinition<State>,
   state: State,

@@ -6,8 +6,9 @@ import { decodeEntry } from "./decode-entry.js";
 import { findNonJson } from "./json-check.js";
 
 /**
- * One valid result for each command of the batch. A missing or unusable result fails only the call
- * that waits for it: the entry is committed and applied, so stopping the node would repair nothing.
+ * Returns one valid result for each command of the batch. A missing or unusable result fails only
+ * the call that waits for that result: the entry is committed and applied, so stopping the node
+ * would repair nothing.
  */
 export function checkResults(entries: readonly Entry[], returned: unknown): ApplyResult[] {
   const given: readonly (ApplyResult | undefined)[] = Array.isArray(returned) ? returned : [];
@@ -55,7 +56,11 @@ export function malformedCommand({ index, payload }: Entry): ApplyResult {
   return { index, replayed: false, ok: false, ...refusal };
 }
 
-/** Never marked as replayed: the client would take that for an old refusal and apply the write again. */
+/**
+ * Builds the `COMMIT_UNKNOWN` result of a write that was applied but whose result cannot be
+ * returned. It is never marked as replayed: the client would read that as the cached rejection of
+ * an earlier attempt and apply the write again.
+ */
 export function resultUnavailable(index: LogIndex, reason: string): ApplyResult {
   const message = `the write was applied at entry ${index}, but its result cannot be returned: ${reason}`;
   return { index, replayed: false, ok: false, code: "COMMIT_UNKNOWN", message, applied: true };

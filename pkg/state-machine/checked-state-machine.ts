@@ -29,12 +29,12 @@ interface PendingCall {
 }
 
 /**
- * The boundary around an application's `StateMachine`, in the application's thread: validates what
- * it returns, adds the entry and the stack to what it throws, and lets a shutdown give up on it.
+ * Wraps an application's `StateMachine`, in the application's thread. Validates return values, adds
+ * the log entry and the stack to exceptions, and lets a shutdown abandon a call that hangs.
  */
 export class CheckedStateMachine extends ForwardingStateMachine {
   readonly #clock: Clock;
-  /** Oldest first. */
+  /** Calls into the state machine that have not returned, oldest first. */
   readonly #pending = new Set<PendingCall>();
   /** After a fatal error in `applyBatch` the state is undefined: later batches must not run. */
   #failure: Error | undefined;
@@ -73,7 +73,10 @@ export class CheckedStateMachine extends ForwardingStateMachine {
     return andThen(super.getWALPosition(), (position) => checkPosition("getWALPosition", position));
   }
 
-  /** The log is truncated up to this position, so one that is too high would destroy entries. */
+  /**
+   * Returns the application's durable position after validating it. The log is truncated up to this
+   * position, so a value that is too high would destroy entries.
+   */
   override durablePosition(): Awaitable<Position> {
     return andThen(super.durablePosition(), (returned) =>
       andThen(this.getWALPosition(), (applied) => {
@@ -116,9 +119,10 @@ export class CheckedStateMachine extends ForwardingStateMachine {
   }
 
   /**
-   * Gives up on a call that has made no progress for `idleMs`: every pending call rejects, and
-   * `close` is no longer awaited.
-   * @returns what did not return; undefined if there is no such call, and nothing has changed
+   * Abandons the state machine if its oldest pending call has made no progress for `idleMs`: every
+   * pending call rejects, and `close` is no longer awaited.
+   * @returns a message naming the method that hangs; undefined if there is none, in which case
+   * nothing has changed
    */
   abandon(idleMs: number): string | undefined {
     const [oldest] = this.#pending;
@@ -159,7 +163,10 @@ export class CheckedStateMachine extends ForwardingStateMachine {
   }
 }
 
-/** Errors that replication acts on, such as `STORAGE_FULL`, pass unchanged. */
+/**
+ * Wraps an exception of the application with its context. Errors that replication acts on, such as
+ * `STORAGE_FULL`, are returned unchanged.
+ */
 function describe(context: string, error: unknown, index?: number): Error {
   if (error instanceof StateMachineError && error.code !== "STORAGE_FAILED") return error;
   const isDescribed =

@@ -28,7 +28,10 @@ export interface DefinedStateMachineDeps {
 
 /** The `StateMachine` of a definition: a state in memory that is durable through snapshots. */
 export class DefinedStateMachine<State extends object> implements StateMachine {
-  /** Applying is synchronous, so queued batches hide the latency between the threads. */
+  /**
+   * Maximum batches submitted ahead. Applying is synchronous, so queued batches hide the message
+   * latency between the replication thread and the application's thread.
+   */
   readonly applyAheadMax = 4;
   readonly #definition: AnyDefinition<State>;
   readonly #deps: DefinedStateMachineDeps;
@@ -40,12 +43,18 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   #stateBytes: number;
   /** Work accumulated since the last attempt to save a snapshot. */
   #backlog: { readonly index: number; readonly sinceMs: number; commandBytes: number };
-  /** Commands were applied since the last round trip through `snapshot` and `restore`. */
+  /**
+   * True if commands were applied since the state was last verified by a round trip through
+   * `snapshot` and `restore`.
+   */
   #isUnchecked = false;
   #snapshotDefect: string | undefined;
   /** Saves, restores and the close run one at a time. Never rejects. */
   #queue: Promise<unknown> = Promise.resolve();
-  /** Progress callback of the last batch. Batches wait for a snapshot, which is not a stall. */
+  /**
+   * Progress callback of the last batch. It is called while a snapshot is taken, so that batches
+   * waiting for the snapshot do not count as stalled.
+   */
   #reportProgress = () => {};
   #timer: Cancel | undefined;
   #failure: Error | undefined;
@@ -128,7 +137,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       try {
         this.#checkRoundTrip(() => ({ stateBytes: state.application.serialize().length }));
       } catch {
-        // Logged by the check. The replicas can still be compared.
+        // `#checkRoundTrip` has logged the error. The replicas can still be compared.
       }
     }
     return state.digest();
@@ -150,7 +159,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     return this.#enqueue(async () => {
       this.#validState();
       const state = MachineState.fromImage(this.#definition, image);
-      // Older snapshots may belong to a diverged state or an abandoned history: retain none.
+      // Older snapshots may hold a diverged state or discarded log entries, so retain only this
+      // one.
       await this.#deps.store.save(image.position.index, await this.#encode(image), 1);
       this.#state = state;
       this.#saved = image.position;
@@ -213,7 +223,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     const { index } = image.position;
     const parts = await this.#encode(image);
     await store.save(index, parts, settings.snapshotsRetained);
-    // The log keeps reaching back to the previous snapshot, in case this one becomes corrupt.
+    // Retain the log back to the previous snapshot, in case the new one becomes corrupt.
     const hasFallback = settings.snapshotsRetained > 1 && this.#saved.index > 0;
     this.#durable = hasFallback ? this.#saved : image.position;
     this.#saved = image.position;

@@ -8,7 +8,10 @@ export const MACHINE_LIMITS = {
   rememberedMessageCharsMax: 256,
   /** How often the node checks whether a snapshot is due, in milliseconds. */
   snapshotCheckMs: 1_000,
-  /** A state up to this size is saved at every snapshot threshold, and checked at every verification. */
+  /**
+   * A state up to this size is saved whenever a snapshot threshold is reached, and its round trip
+   * through `snapshot` and `restore` is checked whenever replicas are verified.
+   */
   smallStateBytes: 1024 * 1024,
   /** A larger state is saved once the log has grown by this multiple of the state's size. */
   snapshotExpansionFactor: 2,

@@ -129,7 +129,7 @@ export class MachineState<State extends object> {
         ? NOT_A_COMMAND
         : this.application.apply(parsed, { index, timestampMs, requestId, reportProgress });
     if (requestId !== "") this.#requests.add(requestId, index, checksum, outcome);
-    // The wording of an error may change between versions; the result may not.
+    // Hash the text of results only: the wording of an error may change between versions.
     const text = outcome.kind === OutcomeKind.applied ? outcome.text : "";
     this.#outcomesHash = mix(this.#outcomesHash + outcome.kind, hashString(text));
     return toResult(index, outcome, false);

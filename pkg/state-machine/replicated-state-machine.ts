@@ -27,7 +27,10 @@ export interface StateReadOptions
   readonly level?: ReadLevel | undefined;
 }
 
-/** Also a bookmark: pass it as `after` to read this write on another node. */
+/**
+ * The result and log position of an applied command. Pass the receipt as `after` to read this write
+ * on another node.
+ */
 export interface CommandReceipt<Result> extends Omit<Receipt, "result"> {
   /** What `apply` returned. */
   readonly result: Result;

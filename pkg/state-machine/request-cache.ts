@@ -25,7 +25,10 @@ export interface CachedRequest extends Outcome {
   readonly checksum: number;
 }
 
-/** The window in log order; the last item belongs to the entry at the snapshot's position. */
+/**
+ * The serializable form of the idempotency cache, one item per log entry in log order. The last
+ * item belongs to the entry at the snapshot's position.
+ */
 export interface RequestCacheImage {
   readonly horizonMs: number;
   readonly ids: readonly string[];
@@ -48,10 +51,13 @@ export class RequestCache {
   readonly #timestamps = new Float64Array(WINDOW);
   readonly #lookup = new IdempotencyCache({ window: WINDOW, idAt: (at) => this.#ids[at % WINDOW] });
   #resultChars = 0;
-  /** No result before this index is left to evict. */
+  /** The log index at which eviction resumes. No cached result is left before this index. */
   #evictFrom = 0;
 
-  /** Moves the window; must be called for every entry, in order. */
+  /**
+   * Advances the idempotency window to `index`, dropping the oldest entry. Must be called for every
+   * log entry, in order.
+   */
   advance(index: number, timestampMs: number): void {
     const slot = index % WINDOW;
     if (this.#kinds[slot] === OutcomeKind.applied) {
@@ -74,7 +80,10 @@ export class RequestCache {
     };
   }
 
-  /** True for a UUIDv7 from before the window: it may have been applied. */
+  /**
+   * True if the id is a UUIDv7 generated before the start of the idempotency window. The cache can
+   * no longer tell whether that request was applied.
+   */
   isExpired(requestId: string, timestampMs: number): boolean {
     return this.#lookup.isExpired(requestId, timestampMs);
   }

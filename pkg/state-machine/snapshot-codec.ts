@@ -11,7 +11,10 @@ export interface SnapshotOrigin {
   readonly createdAt: number;
 }
 
-/** The checksummed container, the same on disk and between nodes. It shares the image's memory. */
+/**
+ * Encodes an image in the checksummed snapshot container, which is the same on disk and between
+ * nodes. The returned chunks share the image's memory.
+ */
 export async function encodeImage(
   { position, body }: MachineImage,
   origin: SnapshotOrigin,

@@ -5,7 +5,8 @@ import type { MachineImage } from "./machine-state.js";
 import { decodeImage, totalBytes } from "./snapshot-codec.js";
 
 /**
- * A sequence number, then the log index. The index alone can decrease, when a standby is rewound.
+ * A snapshot's file name: a sequence number, then the log index. The index alone does not order the
+ * files, because it decreases when a standby is rewound.
  */
 const SNAPSHOT_NAME = /^(\d{12})-\d+\.snapshot$/;
 const TEMPORARY_NAME = "snapshot.tmp";
@@ -37,7 +38,10 @@ export class SnapshotStore {
     return store;
   }
 
-  /** The newest valid snapshot. The last corrupt file is kept for inspection. */
+  /**
+   * Returns the newest valid snapshot, or undefined if there is none. The last corrupt file is kept
+   * for inspection.
+   */
   async load(): Promise<MachineImage | undefined> {
     const { fileSystem, logger } = this.#deps;
     for (const name of this.#names().reverse()) {
@@ -103,7 +107,7 @@ export class SnapshotStore {
       fileSystem.remove(this.#path(TEMPORARY_NAME));
   }
 
-  /** Oldest first. */
+  /** Returns the snapshot file names, oldest first. */
   #names(): string[] {
     const { fileSystem, directory } = this.#deps;
     return fileSystem.list(directory).filter((name) => SNAPSHOT_NAME.test(name));

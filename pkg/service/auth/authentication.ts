@@ -252,7 +252,10 @@ export class Authenticator {
    * client cannot lock out others at its address.
    */
   readonly #knownGood = new Set<string>();
-  /** By name. All clients of one credential share a principal, and with it a grant. */
+  /**
+   * The credentials that clients have used, by user or token name. All clients of one credential
+   * share one `Principal` and one `Grant`.
+   */
   readonly #used = new Map<string, readonly UsedCredential[]>();
   readonly #grants = new WeakMap<Principal, Grant>();
   /** The principal of every client while authentication is off. */
@@ -291,7 +294,10 @@ export class Authenticator {
     }
   }
 
-  /** @param principal - one that this authenticator returned */
+  /**
+   * Returns the grant through which a principal's access is revoked.
+   * @param principal - must have been returned by this authenticator
+   */
   grantOf(principal: Principal): Grant {
     const grant = this.#grants.get(principal);
     invariant(grant !== undefined, "the principal must come from this authenticator");
@@ -303,6 +309,7 @@ export class Authenticator {
   }
 
   /**
+   * Verifies credentials and returns their principal.
    * @param source - the client address, for rate limiting
    * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures from `source`
    */

@@ -6,7 +6,7 @@ import type { Timers } from "../../runtime/index.js";
 export const CHECK_NAMES = ["loop", "storage", "log", "disk", "leader"] as const;
 export type CheckName = (typeof CHECK_NAMES)[number];
 
-/** `reason` describes the failure; null if the check passed. */
+/** The result of one health check. `reason` describes the failure; null if the check passed. */
 export interface CheckResult {
   readonly name: CheckName;
   readonly ok: boolean;

@@ -64,7 +64,8 @@ export class ReplicationGauges {
   }
 
   /**
-   * Only the leader knows this lag. In `ha_standby` mode the primary publishes the metric itself.
+   * Sets each peer's lag in bytes, which only the leader knows. In `ha_standby` mode the primary
+   * publishes the metric itself.
    */
   #setLagBytes({ peers }: Health, before: ReadonlySet<string>): void {
     this.#lagBytes ??= this.#metrics.gauge(
