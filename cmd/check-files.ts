@@ -89,8 +89,8 @@ function checkCertificates(tls: LoadedConfig["config"]["tls"], report: Report): 
 
 /**
  * Validates this node's certificate and private key.
- * @param waived report validity dates as warnings, because the connecting side decides whether they
- * matter
+ * @param waived - report an expired or not yet valid certificate as a warning instead of an error,
+ * because the connecting side decides whether to check the dates
  */
 function checkOwn(
   section: "cluster.tls" | "tls",

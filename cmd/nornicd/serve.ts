@@ -103,7 +103,9 @@ function banner({ httpUrl, boltUrl, sqlUrl, nodeId }: RunningServer, { dataDir }
   return `\n${nodeId} is running; Ctrl-C stops it\n${lines.join("")}\n`;
 }
 
-/** Imports on demand, so that a witness does not load the server's code and vice versa. */
+/**
+ * Starts a witness or a server. Each is imported on demand, so that neither loads the other's code.
+ */
 async function start(config: Config, logger: Logger): Promise<RunningServer> {
   if (config.witness) return (await import("./witness.js")).startWitness(config, logger);
   return (await import("../../pkg/server/server.js")).startServer(config, logger);

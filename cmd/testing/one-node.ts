@@ -47,8 +47,9 @@ async function startChild(request: NodeRequest) {
 }
 
 /**
- * Detects Jest, which runs tests in a separate realm: errors thrown by Node.js are not instances of
- * `Error` there. The server depends on that, so it then runs in a child process.
+ * Detects a test runner such as Jest that runs tests in a separate realm, where errors thrown by
+ * Node.js are not instances of `Error`. The server relies on `instanceof Error`, so under such a
+ * runner it is started in a child process.
  */
 function isSandbox(): boolean {
   try {

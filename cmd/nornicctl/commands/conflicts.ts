@@ -46,7 +46,10 @@ function row(conflict: Json): readonly string[] {
   ];
 }
 
-/** Formats a region and its value. Long values do not fit in a table row. */
+/**
+ * Formats one version of a conflict as its region and value. A value too long for a table row is
+ * replaced by a pointer to `conflicts show`.
+ */
 function versionSummary({ origin, value }: Json): string {
   if (value === undefined) return `${show(origin)} (deleted)`;
   const text = stringifyJson(value);
@@ -91,7 +94,10 @@ export interface ResolveOptions {
   readonly value?: string | undefined;
 }
 
-/** The resolution causally follows all conflicting writes, so it wins in every region. */
+/**
+ * Resolves a conflict with the chosen version. The resolution is a write that causally follows all
+ * conflicting writes, so it wins in every region.
+ */
 export async function conflictResolve(
   client: Client,
   id: string,

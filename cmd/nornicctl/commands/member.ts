@@ -118,8 +118,10 @@ async function withLeader(client: Client, result: Json): Promise<CommandResult> 
 }
 
 /**
- * Polls until this node knows the new leader; a follower may still report the previous one.
+ * Polls until the contacted node knows the new leader; a follower may still report the previous
+ * one.
  * @param successor - the intended leader; another member may win the election
+ * @returns the leader reported by the last poll, or undefined if none is known
  */
 export async function leaderOf(client: Client, successor: unknown): Promise<Json | undefined> {
   for (let polls = 1; ; polls += 1) {

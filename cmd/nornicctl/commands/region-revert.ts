@@ -25,17 +25,21 @@ import { restoreLocked } from "./snapshot/restore.js";
 import { RestoreTarget } from "./snapshot/restore-target.js";
 import { saveStorage } from "./snapshot/save.js";
 
-/** Holds the converted copy of a bootstrapped region until it has replaced the old data. */
+/**
+ * The temporary directory that holds the store converted to graph format until it replaces the
+ * region's data.
+ */
 const workDirectory = ({ dataDir }: DataDirectories) => join(dataDir, "reverting.tmp");
 const snapshotFile = (directories: DataDirectories) =>
   join(workDirectory(directories), "graph.snapshot");
 
 /**
- * Converts the directory of a stopped node from a region's format back to a graph's.
+ * Converts the store of a stopped node from the multi-region format back to the plain graph format.
  *
- * If no region was bootstrapped, one SQLite transaction does it and the log stays as it is. Otherwise
- * `force` is needed: a converted copy is saved as a snapshot and restored, which also leaves the
- * region's log and membership behind. After a kill the same command starts over, or resumes the restore.
+ * If the node never bootstrapped a region, one SQLite transaction converts the store and the log is
+ * unchanged. Otherwise `force` is required: a converted copy is saved as a snapshot and restored,
+ * which discards the region's log and membership. If the command is killed, running it again starts
+ * over or resumes the restore.
  */
 export async function regionRevert(
   loaded: LoadedConfig,
@@ -89,7 +93,8 @@ interface Conversion {
 }
 
 /**
- * Checks for other regions and members first, so that `--force` is only requested when it would
+ * Converts a copy of the region's store to graph format and saves it as a snapshot. Other regions
+ * and members are checked for first, so that the error asks for `--force` only when that flag would
  * help.
  */
 async function saveAsGraph(
@@ -143,7 +148,10 @@ async function install(
   );
 }
 
-/** With other members, this log may lack committed entries or hold uncommitted ones. */
+/**
+ * Throws if the region has other members, because this node's log may then lack committed entries
+ * or hold uncommitted ones.
+ */
 function assertOnlyMember(
   directories: DataDirectories,
   log: LogView,

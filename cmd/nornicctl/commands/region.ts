@@ -6,7 +6,10 @@ import { list, show, unexpected } from "../response-fields.js";
 /** Allows for a round trip to another region. */
 const REGION_TIMEOUT_MS = 15_000;
 
-/** States in which a region receives this region's writes, or was deliberately given up. */
+/**
+ * States of a remote region that need no action: it receives this region's writes, or replication
+ * to it was deliberately stopped (`given_up`).
+ */
 const HEALTHY_STATES: ReadonlySet<unknown> = new Set(["streaming", "waiting", "given_up"]);
 
 /** Shows replication to each remote region; exit 2 if one does not receive this region's writes. */
@@ -62,7 +65,10 @@ export async function regionGiveUp(client: Client, region: string): Promise<Comm
   return done(client, result, `region ${region} was given up\n`);
 }
 
-/** Resumes streaming to a given-up region, provided its missing changes are still retained. */
+/**
+ * Resumes replication to a region after `region give-up`, provided the changes that it missed are
+ * still retained.
+ */
 export async function regionReadmit(client: Client, region: string): Promise<CommandResult> {
   const result = await post(client, "readmit", { region });
   return done(
@@ -72,7 +78,10 @@ export async function regionReadmit(client: Client, region: string): Promise<Com
   );
 }
 
-/** Turns the node's copy of another region into its own region. */
+/**
+ * Makes a node that was restored from another region's snapshot start its own region with that
+ * data.
+ */
 export async function regionAdopt(client: Client): Promise<CommandResult> {
   const result = await post(client, "adopt", {});
   const text = `this copy of region ${show(result.was)} is region ${show(result.region)} now\n`;

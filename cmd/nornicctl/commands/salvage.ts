@@ -6,7 +6,10 @@ import { list, object, show, unexpected } from "../response-fields.js";
 
 const HEAD = ["id", "entries", "writes", "size", "salvaged", "new primary", "replayed"];
 
-/** Lists the log tails truncated on the contacted node; exit 2 if one has not been replayed. */
+/**
+ * Lists the contacted node's salvage files, which hold unreplicated writes truncated from its log
+ * after a failover; exit 2 if a file has not been replayed.
+ */
 export async function salvageList(client: Client): Promise<CommandResult> {
   const body = await client.json("/admin/salvage");
   if (!Array.isArray(body.files)) throw unexpected(client, "/admin/salvage");
@@ -22,7 +25,10 @@ export async function salvageList(client: Client): Promise<CommandResult> {
   };
 }
 
-/** If the first writes were already compacted out of the log, a full snapshot was salvaged too. */
+/**
+ * Returns the hint for restoring the snapshot saved with a salvage file, or "" if there is none. A
+ * snapshot is saved when the earliest unreplicated writes were already compacted out of the log.
+ */
 function stateText({ id, state }: Json): string {
   if (typeof state !== "string") return "";
   const command = `nornicctl snapshot restore ${state} --data-dir EMPTY_FOLDER`;
@@ -73,7 +79,10 @@ export async function salvageShow(
   };
 }
 
-/** A node of an earlier release has no paging, and sends no `after`. */
+/**
+ * Returns the line that says how to fetch the next page, or "" on the last page. A node of an
+ * earlier release has no paging and sends no `after` cursor.
+ */
 function moreText(id: string, { more, after }: Json): string {
   if (more !== true) return "";
   if (typeof after !== "number")

@@ -174,7 +174,10 @@ export async function verify(client: Client, io: Io): Promise<CommandResult> {
 /** Interval between progress polls. */
 const POLL_INTERVAL_MS = 5_000;
 
-/** Waits beyond the request timeout for as long as the node reports progress. */
+/**
+ * Runs a verification on the node and returns its report. Keeps polling beyond the request timeout
+ * for as long as the node reports progress.
+ */
 async function verified(client: Client, io: Io): Promise<Json> {
   const options = { method: "POST", timeoutMs: SLOW_REQUEST_TIMEOUT_MS } as const;
   let isOpen = true;
@@ -200,7 +203,10 @@ async function verified(client: Client, io: Io): Promise<Json> {
   }
 }
 
-/** The first round shows what was found, the last round the outcome after repairs. */
+/**
+ * Formats the comparison of the replicas. The per-node rows come from the first round, before
+ * repairs; the summary line gives the outcome of the last round.
+ */
 function replicasText({ equal, result, rounds, reason: cause }: Json): string {
   if (cause !== undefined) return `replicas: not compared: ${show(cause)}\n`;
   const [first, ...more] = list(rounds);

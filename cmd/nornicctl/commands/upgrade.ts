@@ -6,13 +6,16 @@ import { list, show, unexpected } from "../response-fields.js";
 /** Longer than the node's own timeout for polling every member. */
 const UPGRADE_TIMEOUT_MS = 15_000;
 
-/** Shows the format level and what each member supports; exit 2 if one is not ready. */
+/**
+ * Shows the cluster's format level (its data format version) and the newest level that each member
+ * supports; exit 2 if a member is not ready to upgrade.
+ */
 export async function upgradeStatus(client: Client): Promise<CommandResult> {
   const timeoutMs = UPGRADE_TIMEOUT_MS;
   return toResult(client, await client.json("/admin/upgrade", { timeoutMs }));
 }
 
-/** Raises the format level to the newest that all members support. */
+/** Raises the cluster's data format version to the newest that all members support. */
 export async function upgradeFinish(client: Client): Promise<CommandResult> {
   const options = { method: "POST", body: {}, timeoutMs: UPGRADE_TIMEOUT_MS } as const;
   const result = await client.json("/admin/upgrade/finish", options);

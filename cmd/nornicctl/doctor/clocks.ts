@@ -21,7 +21,10 @@ export async function checkClocks(client: Client): Promise<readonly Finding[]> {
   return clockFindings(members, { sentMs, receivedMs: systemClock.wallMs() });
 }
 
-/** Each member read its clock between the request and the response, which bounds its skew. */
+/**
+ * Returns a warning for each member whose clock is skewed. Each member read its clock between
+ * `sentMs` and `receivedMs`, so only a reading outside that interval counts as skew.
+ */
 export function clockFindings(
   members: Json,
   { sentMs, receivedMs }: { readonly sentMs: number; readonly receivedMs: number },

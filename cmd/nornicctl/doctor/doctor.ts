@@ -59,7 +59,10 @@ function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>>
   };
 }
 
-/** Needs a running local node, which queries the other members. */
+/**
+ * Checks the members' clocks through the local node, which queries the others. Returns no findings
+ * if that node is not running or is not in a cluster.
+ */
 async function clocksOf({ config }: LoadedConfig, io: Io): Promise<readonly Finding[]> {
   if (config.mode === "standalone" || config.witness || !config.http.enabled) return [];
   if ((await nodeAt(config.http.address, config.clientTls.enabled)) === undefined) return [];

@@ -30,7 +30,7 @@ export interface LaunchOptions extends Partial<ProcessOptions> {
 
 /** One process per node. A node keeps its address and data directory across restarts. */
 export class LocalCluster {
-  /** Programs that replace the default at the next start, by node id: an older release. */
+  /** Programs, such as an older release, that replace the default at the next start, by node id. */
   readonly programs = new Map<string, string>();
   readonly directory: string;
   readonly #options: ClusterOptions;
@@ -135,7 +135,10 @@ export class LocalCluster {
     for (const [, address] of await loopbackAddresses([id])) this.#addresses.set(id, address);
   }
 
-  /** Asks each running node once. @returns the first that accepts writes */
+  /**
+   * Queries each running node once.
+   * @returns the id of the first node that accepts writes, or undefined
+   */
   async findLeader(ids: readonly string[] = this.running()): Promise<string | undefined> {
     for (const id of ids) if (await this.isOk(id, "/leader")) return id;
     return undefined;

@@ -14,7 +14,7 @@ export type Topology =
     }
   | {
       readonly mode: "ha_standby";
-      /** The first is configured as the primary. */
+      /** The node ids. The first is configured as the primary. */
       readonly members: readonly string[];
       readonly witness?: string | undefined;
       /** Configures the peer by address only, without its id. For two members. */

@@ -7,7 +7,7 @@ export interface Step {
   readonly index: number;
   readonly timestampMs: number;
   readonly requestId: string;
-  /** As JSON: `apply` may keep and change the object. */
+  /** The command, serialized as JSON because `apply` may keep and mutate the original object. */
   readonly command: string;
 }
 
@@ -17,8 +17,8 @@ interface RecordedSnapshot {
 }
 
 /**
- * Records the commands that led to each state. The history is stored in snapshots, so it stays
- * exact across any number of crashes and snapshot transfers.
+ * Records the history of each state: the sequence of commands that produced it. The history is
+ * stored in snapshots, so it stays exact across any number of crashes and snapshot transfers.
  */
 export class Recording {
   readonly #context: RunContext;

@@ -4,19 +4,24 @@ import { describeStep, type Step } from "./recording.js";
 import type { Failure, RunContext } from "./run-context.js";
 import { createSandbox } from "./simulated-globals.js";
 
-/** More than a year, and no round number of any unit: every field of a date differs. */
+/**
+ * Clock offset of the instance that detects nondeterminism. It exceeds a year and is no multiple of
+ * any time unit, so every field of a date differs from the reference instance's.
+ */
 const CLOCK_OFFSET_MS = 34_567_890_123;
 
-/** The expected outcomes and state hash of a history. */
+/** The expected results and final state hash of a command sequence. */
 export interface Reference {
   readonly outcomes: readonly Outcome[];
   readonly hash: number;
 }
 
 /**
- * Replays a history without replication on three instances: the reference, one with another clock
- * and other randomness, and one that is restored from its snapshot after every command. Which of
- * them departs from the reference tells the two kinds of defect apart.
+ * Replays a command sequence without replication on three instances of the state machine. The first
+ * is the reference. The second has another clock and other randomness, so a difference shows
+ * nondeterminism. The third is restored from its snapshot after every command, so a difference
+ * shows an incomplete snapshot.
+ * @returns the reference's results, or the first failure
  */
 export function replay(context: RunContext, history: readonly Step[]): Reference | Failure {
   const outcomes: Outcome[] = [];

@@ -23,8 +23,9 @@ interface Replica {
 
 /**
  * Runs one seed: injects faults while the clients work, then heals the cluster. The replicas must
- * converge, and agree with a replay of their history and with every acknowledgement.
- * @param previousTrace - the trace of the previous run, so that the last trace covers all runs
+ * converge, and agree with a replay of their applied commands and with every acknowledgement.
+ * @param previousTrace - the event hash of the previous run, chained so that the last hash covers
+ * all runs
  */
 export async function runSeed(
   options: RunOptions,
@@ -48,7 +49,10 @@ export async function runSeed(
   return { failure: diagnose(context, recording), trace: context.time.trace.digest() };
 }
 
-/** A symptom in the cluster often has a cause that a replay can name exactly. */
+/**
+ * Returns the run's failure, if any. If replaying the applied commands also fails, that failure is
+ * returned instead, because it identifies the faulty command.
+ */
 function diagnose(context: RunContext, recording: Recording): Failure | undefined {
   if (context.failure === undefined) return undefined;
   const replayed = replay(context, recording.latest);
@@ -89,7 +93,7 @@ async function scenario(context: RunContext, recording: Recording): Promise<void
   checkAcknowledgements(context, history, reference, workload.acknowledged);
 }
 
-/** Waits until every node has the same, complete history. */
+/** Waits until every node has applied the same, complete sequence of commands. */
 async function converge(
   context: RunContext,
   { hosts }: SimCluster,

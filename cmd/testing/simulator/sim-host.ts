@@ -15,7 +15,9 @@ import type { Recording } from "./recording.js";
 import type { RunContext } from "./run-context.js";
 import { createSandbox } from "./simulated-globals.js";
 
-/** Log events that no simulated fault justifies. */
+/**
+ * Log events that indicate a bug under any injected fault, mapped to the kind of failure to report.
+ */
 const FAILURES: Readonly<Record<string, SimulationFailureKind>> = {
   apply_not_deterministic: "nondeterminism",
   replica_differs: "nondeterminism",
@@ -29,7 +31,10 @@ const FAILURES: Readonly<Record<string, SimulationFailureKind>> = {
 export interface SimProcess {
   readonly clock: NodeTime;
   readonly network: ProcessNetwork;
-  /** Resolves at the crash: calls into the process never settle after it. */
+  /**
+   * Resolves when the simulated process crashes. Callers need it because calls pending in that
+   * process never settle.
+   */
   readonly crashed: Deferred<undefined>;
   /** Set once the node has started. */
   node?: ReplicatedStateMachine<object, unknown, unknown>;

@@ -1,7 +1,7 @@
 import type { Client, Json } from "../../client.js";
 import { list, object, unexpected } from "../../response-fields.js";
 
-/** A role change or other lifecycle event from a node's persistent history. */
+/** A role change or other lifecycle event from the event log that each node keeps on disk. */
 export interface HistoryEvent {
   readonly node: string;
   readonly at: number;
@@ -12,7 +12,7 @@ export interface HistoryEvent {
   readonly salvage?: string;
 }
 
-/** One minute of a node's latency history: client writes and fsyncs. */
+/** One minute of a node's latency statistics for client writes and fsyncs. */
 export interface LatencyMinute {
   readonly node: string;
   readonly at: number;
@@ -29,7 +29,7 @@ export interface MemberDiagnostics {
   readonly id: string;
   /** Why the member did not respond. */
   readonly silent?: string;
-  /** The member responds, but its version has no diagnostics: `health` is empty. */
+  /** The member responds, but runs a release that reports no diagnostics, so `health` is empty. */
   readonly isOlder: boolean;
   readonly health: Json;
   readonly http?: string;
@@ -70,8 +70,8 @@ export async function fetchDiagnostics(client: Client, nowMs: number): Promise<C
 }
 
 /**
- * The member that reports being leader in the highest term. A leader too old to report that is
- * identified by its followers.
+ * Returns the member that reports being leader in the highest term. If the leader runs a release
+ * without diagnostics, it is identified from its followers' reports.
  */
 export function leaderOf({ members }: ClusterDiagnostics): MemberDiagnostics | undefined {
   const newest = members

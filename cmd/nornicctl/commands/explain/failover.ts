@@ -6,7 +6,7 @@ import { durationText, type Explanation } from "./explanation.js";
 const ELECTED_EVENTS: readonly string[] = ["became_leader", "became_primary"];
 const READY_EVENTS: readonly string[] = ["leader_ready", "primary_ready"];
 
-/** One node's tenure as leader, reconstructed from the members' histories. */
+/** One node's period as leader, reconstructed from the role changes that the members recorded. */
 interface Tenure {
   readonly began: HistoryEvent;
   readonly previous: PreviousLeader | undefined;
@@ -26,7 +26,10 @@ function tenuresOf({ events }: ClusterDiagnostics): readonly Tenure[] {
     });
 }
 
-/** A dead leader reports nothing, but its followers recorded whom they followed. */
+/**
+ * Returns the leader that an event identifies, if any: the node that was elected, or the node that
+ * a follower began to follow. Followers' events are needed because a dead leader reports nothing.
+ */
 function leaderIn(record: HistoryEvent): readonly PreviousLeader[] {
   if (ELECTED_EVENTS.includes(record.event)) return [record];
   const followed = /^following (.+)$/.exec(record.cause)?.[1];
@@ -121,7 +124,10 @@ const roleOf = ({ event }: HistoryEvent) => (event === "became_primary" ? "prima
 const handover = ({ began }: Tenure) =>
   `${timeText(began.at)}: ${began.cause} to ${began.node}; this was planned, and nothing was lost.`;
 
-/** The previous leader's own record: only it can tell a crash from a partition. */
+/**
+ * Returns the output lines on why the previous leader lost its role. They come from that node's own
+ * events, because other nodes cannot distinguish its crash from a partition.
+ */
 function oldLeader(
   { events, members }: ClusterDiagnostics,
   { began, previous }: Tenure,

@@ -14,7 +14,7 @@ const RECENT_MS = 5 * 60_000;
 /** Thresholds above which a write or an fsync is slow on any current hardware. */
 const SLOW_WRITE_MS = 250;
 const SLOW_SYNC_MS = 50;
-/** The cause of a slow write may lie in the preceding minute. */
+/** How far before and after a slow write to search for its cause. */
 const MINUTE_MS = 60_000;
 
 const sum = (minutes: readonly LatencyMinute[], of: (minute: LatencyMinute) => number) =>

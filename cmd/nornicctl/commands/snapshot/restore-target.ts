@@ -5,7 +5,10 @@ import type { FileLock, FileSystem } from "../../../../pkg/runtime/index.js";
 import { type DataDirectories, databaseFile, walDirectory } from "../../../../pkg/wiring/index.js";
 
 const IDENTITY = "node.json";
-/** Stored in node.json, so the text must not change. */
+/**
+ * Written to node.json during a restore to prevent startup. It is stored on disk, so the text must
+ * not change.
+ */
 const RESTORE_MARKER = "a restore is under way";
 const STAGE = "restoring.tmp";
 
@@ -19,8 +22,8 @@ interface TargetDirectory {
  * Swaps a restored snapshot into a data directory.
  *
  * The directories may be mount points, so their contents are swapped, not the directories. During
- * the swap node.json holds a marker that prevents startup, so a crash cannot produce an empty or
- * mixed node. Running the same restore again completes it.
+ * the swap node.json holds a restore-in-progress flag that prevents startup, so a crash cannot
+ * produce an empty or mixed node. Running the same restore again completes the swap.
  */
 export class RestoreTarget {
   readonly #fileSystem: FileSystem;

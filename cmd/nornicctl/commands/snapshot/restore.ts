@@ -67,7 +67,7 @@ export async function snapshotRestore(options: RestoreOptions, io: Io): Promise<
   }
 }
 
-/** The restore itself, for a caller that holds the lock of `target`. */
+/** Like `snapshotRestore`, for a caller that already holds the lock of `target`. */
 export async function restoreLocked(
   { file, loaded, force, newCluster }: RestoreOptions,
   target: RestoreTarget,
@@ -137,7 +137,11 @@ function joinsOthers({ config }: LoadedConfig): boolean {
   return isRaft && !config.raft.bootstrap;
 }
 
-/** The manifest does not distinguish graph and region snapshots, so try the mode's format first. */
+/**
+ * Builds the staged data directory and returns its node id. The manifest does not say whether the
+ * snapshot is in graph or multi-region format, so the configured mode's format is tried first, then
+ * the other.
+ */
 async function buildEither(
   loaded: LoadedConfig,
   stageOptions: StageOptions,
@@ -149,7 +153,8 @@ async function buildEither(
   try {
     return await build(stageOptions, likely, fileSystem);
   } catch (error) {
-    // A retry as a region after any other failure would convert a graph's snapshot.
+    // Retry in multi-region format only after a format mismatch: opening a graph snapshot that way
+    // would convert it.
     const retries = isRegion ? error instanceof StateMachineError : isRegionFileError(error);
     if (!retries) throw error;
     await target.clearStage();

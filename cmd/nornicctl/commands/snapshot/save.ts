@@ -78,7 +78,10 @@ export async function saveStorage(
   }
 }
 
-/** Opens a store in its own format: opening a graph's store as a region's would convert it. */
+/**
+ * Opens a store in the format it already has, because opening a graph store as a multi-region store
+ * would convert it.
+ */
 export async function openStored(path: string, clusterId: string): Promise<SqliteStorage> {
   const options = { path, threads: "single", clusterId } as const;
   try {

@@ -91,7 +91,10 @@ export class CypherStatementSplitter {
     return found === null ? undefined : { text: found[0], end: tokens.lastIndex };
   }
 
-  /** @param token - the token that ends `part` */
+  /**
+   * Appends `part` to the pending statement and updates the lexer state.
+   * @param token - the token that ends `part`
+   */
   #take(part: string, token: string): void {
     const before = this.#state;
     const isComment = token.startsWith("/*") || token.startsWith("//");
