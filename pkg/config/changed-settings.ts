@@ -27,7 +27,10 @@ export function changedSettings(
   };
 }
 
-/** For comparison only: the result contains secrets in clear. */
+/**
+ * Serializes a setting's value for comparison. Never print the result: it contains secrets in
+ * cleartext.
+ */
 function plain(value: unknown): string {
   return JSON.stringify([value], function (this: Record<string, unknown>, key, shown) {
     const held = this[key];

@@ -55,7 +55,10 @@ export interface ClusterConfig {
   readonly threads: "worker" | "single";
   /** True if replication runs in a worker thread instead of the calling thread. */
   readonly isReplicationApart: boolean;
-  /** If not set: the level that the mode satisfies by itself. */
+  /**
+   * Defaults to the level that the mode already guarantees: `ONE` in `ha_standby`, otherwise
+   * `QUORUM`.
+   */
   readonly writeConsistency: NonNullable<Values["cluster.write_consistency"]>;
   readonly readConsistency: ReadLevel;
 }
@@ -109,7 +112,10 @@ export interface RegionConfig {
   readonly batchSize: number;
   readonly batchTimeoutMs: number;
   readonly conflictStrategy: "last_write_wins" | "first_write_wins" | "manual";
-  /** Changes retained for a remote region before it is given up; 0 means unlimited. */
+  /**
+   * Maximum changes retained for a remote region before replication to it is abandoned; 0 means
+   * unlimited.
+   */
   readonly keptChangesMax: number;
   readonly clockDriftMs: number;
   readonly tombstoneMs: number;

@@ -186,7 +186,8 @@ function checkPeerList(
 ): void {
   const own = v["cluster.node_id"];
   const ownAddress = ownAddressOf(v);
-  // Raft reads the list only to bootstrap, so a renamed node may keep a list with its old name.
+  // Raft reads its peer list only to bootstrap, so afterwards the list may still give a renamed
+  // node's old name.
   const isRead = setting === "cluster.ha.peers" || v["cluster.raft.bootstrap"];
   const ids = new Set<string>();
   const addresses = new Set<string>();
@@ -335,8 +336,9 @@ function checkRegions(v: Values, report: Report, name: (s: SettingName) => strin
 }
 
 /**
- * The address that peers connect to.
- * @returns undefined for a wildcard, unless the machine has exactly one external address
+ * Returns the address that peers connect to. A wildcard bind address is replaced by the machine's
+ * external address if there is exactly one.
+ * @returns undefined if only a wildcard is available
  */
 export function advertisedAddress(v: Values, interfaces: readonly string[]): HostPort | undefined {
   const given = v["cluster.advertise_addr"];

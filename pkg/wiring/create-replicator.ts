@@ -73,7 +73,10 @@ export function createReplicator(
 
 const loadHost = once(() => import("./open-host.js"));
 
-/** For simulations: a dynamic import takes real time, during which simulated time would advance. */
+/**
+ * Imports the code of the clustered modes in advance. Simulations need this because a dynamic
+ * import takes real time, during which simulated time would advance.
+ */
 export async function preloadModes(): Promise<void> {
   const { loadHaMode, loadRaftMode } = await loadHost();
   await Promise.all([loadHaMode(), loadRaftMode()]);
@@ -143,12 +146,21 @@ function listsConflicts(storage: StateMachine): storage is StateMachine & Confli
   return "conflicts" in storage && "endedConflicts" in storage;
 }
 
-/** Default for an application's state machine. The built-in stores run statements that cannot report progress. */
+/**
+ * Default time that an application's state machine may go without progress. The built-in stores
+ * have no default limit, because a long statement cannot report progress.
+ */
 const APPLY_TIMEOUT_MS = 20_000;
-/** For an application's state machine, where every batch is a round trip between two threads. */
+/**
+ * Maximum entries per apply batch for an application's state machine, where every batch is a round
+ * trip between two threads.
+ */
 const APPLY_BATCH_ENTRIES_MAX = 512;
 
-/** Checked here because the configuration does not know the type of the state machine. */
+/**
+ * Warns about snapshot settings that have no effect on this store. Configuration validation cannot
+ * do so, because it does not know the type of the state machine.
+ */
 function warnOfSnapshotSettings({ logKeeping }: Config, logger: Logger | undefined): void {
   const values = [
     ["cluster.raft.snapshot_interval", logKeeping.snapshotIntervalMs],

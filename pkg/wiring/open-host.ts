@@ -116,8 +116,8 @@ function openWatchdog({ stateMachine, limits, system, logger }: OpenHostDeps) {
 }
 
 /**
- * With replicas, lost state can be replaced by a peer's snapshot; a standalone node must fail
- * instead.
+ * In a replicated mode, wraps the state machine so that a peer's snapshot can replace lost state. A
+ * standalone node has no peer, so its state machine is returned unchanged.
  */
 async function withReplicas(
   { setup, logger }: OpenHostDeps,

@@ -15,7 +15,10 @@ import { databaseFile, openDirectories } from "./data-layout.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
 import { type ConfigSources, toConfig } from "./settings/config-sources.js";
 
-/** An application without a logger must still learn that its replicas diverge. */
+/**
+ * The default logger: emits errors as process warnings, so that an application without a logger
+ * still learns that its replicas diverge.
+ */
 const errorsAsWarnings: Logger = {
   log: (level, event, message, fields = {}) => {
     if (level !== "error") return;
@@ -57,7 +60,9 @@ export async function openStateMachine<State extends object, Command, Result, Sn
   }
 }
 
-/** The same on a machine that may be simulated. */
+/**
+ * Like `openStateMachine`, with an injected clock, file system and network, which may be simulated.
+ */
 export async function openStateMachineOn<State extends object, Command, Result, Snapshot>(
   system: NodeSystem,
   definition: StateMachineDefinition<State, Command, Result, Snapshot>,
@@ -69,7 +74,8 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     fileSystem: system.fileSystem,
     logger,
     directory: path.join(config.dataDir, "snapshots"),
-    // A node that is short of space frees its log by saving a snapshot, so half the reserve is usable.
+    // Snapshots may use half the disk reserve, because saving one lets a node that is low on space
+    // compact its log.
     reserveBytes: config.diskReserveBytes / 2,
   });
   const machine = await DefinedStateMachine.open<State>(definition, {
@@ -82,7 +88,7 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     onClosed,
   });
   const limits = {
-    // The machine applies the threshold; the log follows every snapshot.
+    // The state machine decides when to snapshot; the log is compacted after every snapshot.
     compactionThresholdEntries: 1,
     segmentEntries: config.logKeeping.snapshotThresholdEntries,
     ...options.limits,

@@ -34,10 +34,11 @@ export function checkThreadPrograms({ cluster }: Config): void {
 }
 
 /**
- * WI-10: finds what would make a start fail, and writes nothing. Opening the storage or the log
- * recovers, converts or sets aside files, so it comes after this. The caller holds the directory lock.
+ * WI-10: checks for conditions that would make startup fail, and writes nothing. It must run before
+ * the storage or the log is opened, because opening may recover, convert or move files. The caller
+ * holds the directory lock.
  * @returns the stored node id, or the one that the replicator will store when it starts
- * @throws the error that the start would have ended with
+ * @throws the error that startup would have failed with
  */
 export async function preflight(config: Config, options: PreflightOptions): Promise<NodeId> {
   const system = nodeSystem();
@@ -103,7 +104,7 @@ function cannotListen(name: keyof typeof PROTOCOLS, error: Error): Error {
   return new ReplicationError("INVALID", message, details, { cause });
 }
 
-/** The error as `Replicator.start` reports it. */
+/** Converts an error to the form in which `Replicator.start` would report it. */
 function asStartFailure(error: unknown): Error {
   return fromErrorData(describeFailure(error));
 }

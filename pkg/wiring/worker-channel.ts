@@ -38,9 +38,9 @@ interface NodeThread {
 }
 
 /**
- * Runs the node in the state machine's thread if that can host it. Otherwise it starts a
- * replication worker, which reaches the state machine through its writer port or through the
- * calling thread.
+ * Opens the channel to a node in a worker thread. The node shares the state machine's thread if
+ * that thread can host it. Otherwise a replication worker is started, which reaches the state
+ * machine through a message port to the writer thread or to the calling thread.
  */
 export function openWorkerChannel(deps: WorkerChannelDeps): OpenChannel {
   return (deliver) => new WorkerChannel(deps, deliver);

@@ -78,7 +78,10 @@ class Dialer {
     });
   }
 
-  /** Not during a DNS lookup: lookups cannot be cancelled and would pile up. */
+  /**
+   * Starts another parallel connection attempt, unless a DNS lookup is pending: lookups cannot be
+   * cancelled and would pile up.
+   */
   #repeat(): void {
     if (!this.#isDone && !this.#isResolving && this.#open.size < DIALS_MAX) this.#begin();
   }

@@ -18,7 +18,10 @@ import { codeOf, hasCode, systemError } from "./system-error.js";
 
 /** Retries when the lock file changes concurrently. */
 const ATTEMPTS_MAX = 16;
-/** Maximum nesting of takeover claims: one level per process that died during a takeover. */
+/**
+ * Maximum nesting of the auxiliary locks used to take over a stale lock file: one level per process
+ * that died during a takeover.
+ */
 const CLAIM_DEPTH_MAX = 8;
 const MISSING = "missing";
 /** A pid that exists in every container and on every machine. */
@@ -39,9 +42,9 @@ interface Holder extends Process {
 }
 
 /**
- * The contents of the lock file. Older versions use only this file and look its pid up in their own
- * process table, which lacks a holder in another container. So `pid` is one that always exists, and
- * `holder` is the real process.
+ * The contents of the lock file. Older releases rely on this file alone and look up `pid` in their
+ * own process table, where a holder in another container would appear dead. So `pid` is one that
+ * always exists, and `holder` identifies the real process.
  */
 interface Owner extends Process {
   readonly token: string;
@@ -61,8 +64,8 @@ export function takeFileLock(path: string): FileLock {
   const full = resolve(path);
   const token = randomBytes(8).toString("hex");
   const owner: Owner = { pid: ALWAYS_LIVE_PID, start: "", boot: "", token, holder: thisProcess() };
-  // Check before taking the kernel lock: a second copy of this module would release the first
-  // copy's lock.
+  // Check before taking the kernel lock: if this module is loaded twice in one process, the second
+  // instance would release the first one's POSIX lock.
   const before = readOwner(full);
   if (before !== MISSING && before.holder !== undefined && isAlive(before)) {
     throw locked(path, before);
@@ -72,8 +75,8 @@ export function takeFileLock(path: string): FileLock {
   try {
     take(full, owner, 0);
   } catch (error) {
-    // A full disk is tolerated: older versions cannot start on it either, and newer ones use the
-    // kernel lock.
+    // On a full disk the kernel lock suffices: older releases, which need the lock file, cannot
+    // start there either.
     if (!isNoSpace(error)) {
       kernel.release();
       throw error;
@@ -92,9 +95,9 @@ export function takeFileLock(path: string): FileLock {
 
 /**
  * Creates the lock file atomically, with its contents, by a hard link. To replace the file of a
- * dead owner, a process must hold the claim lock named after that owner's token and then recheck
- * the file. A concurrent process either fails to get the claim, or gets it later and sees the new
- * owner.
+ * dead owner, a process must hold an auxiliary lock named after that owner's token and then recheck
+ * the file. A concurrent process either fails to get the auxiliary lock, or gets it later and sees
+ * the new owner.
  */
 function take(path: string, owner: Owner, depth: number): void {
   const temporary = `${path}.${owner.token}.new`;
@@ -202,8 +205,8 @@ const toProcess = ({ pid, start, boot }: Partial<Process>): Process => ({
 });
 
 /**
- * Meaningful only together with the kernel lock, which covers other containers and machines. A
- * holder that this process cannot see therefore counts as dead.
+ * Whether the lock file's owner is running. A holder in another container or on another machine
+ * counts as dead, which is safe only because the kernel lock still excludes this process.
  */
 function isAlive({ holder, ...old }: Owner): boolean {
   if (holder === undefined) return isRunning(old);
@@ -229,7 +232,7 @@ function thisProcess(): Holder {
   return { pid, start, boot: bootId(), namespace: pidNamespace(), host: hostname() };
 }
 
-/** Start time in clock ticks since boot; undefined where there is no `/proc`. */
+/** The process's start time in clock ticks since boot; undefined where there is no `/proc`. */
 function startOf(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
@@ -252,7 +255,7 @@ function bootId(): string {
   return boot;
 }
 
-/** Empty on systems without pid namespaces. */
+/** The id of this process's pid namespace; empty on systems without them. */
 function pidNamespace(): string {
   try {
     return readlinkSync("/proc/self/ns/pid");

@@ -18,8 +18,8 @@ export function peerNames(socket: TLSSocket): string[] {
 }
 
 /**
- * Stops at the first malformed item, so that the contents of a quoted value cannot be read as
- * another name.
+ * Parses the DNS and URI names from a certificate's `subjectaltname`. Stops at the first malformed
+ * item, so that the contents of a quoted value cannot be read as another name.
  */
 export function alternativeNames(text: string): string[] {
   const names: string[] = [];

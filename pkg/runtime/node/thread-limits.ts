@@ -39,9 +39,9 @@ export function tuneGarbageCollector(): void {
 }
 
 /**
- * An existing heap cannot be given a limit, but its growth can be stopped. The flag is set after
- * every collection, because an idle heap shrinks and must regrow, and V8 resets the flag when a
- * thread starts.
+ * Caps the main thread's young generation. A running heap cannot be given a limit, so V8's growth
+ * factor is set to 1 once the cap is reached. The factor is set again after every collection,
+ * because an idle heap shrinks and must regrow, and V8 resets the flag when a thread starts.
  */
 function limitYoungGeneration(): void {
   new PerformanceObserver(() => {

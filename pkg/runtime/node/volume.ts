@@ -25,8 +25,8 @@ export function volumeBytes(path: string): number {
 }
 
 /**
- * Blocks are counted in `frsize`, which Node 20 does not expose. On network and FUSE volumes
- * `bsize` may differ: it is the preferred I/O size.
+ * Returns the size in bytes of the blocks that `statfs` counts. That is `frsize`, which Node 20
+ * does not expose. On network and FUSE volumes `bsize` may differ: it is the preferred I/O size.
  */
 function unitOf(path: string, stats: StatsFs & { readonly frsize?: number }): number {
   if (stats.frsize !== undefined) return stats.frsize;
@@ -69,7 +69,10 @@ export function lockObstacle(directory: string): string | undefined {
   return obstacleAmong(readMounts(), realpathSync(directory));
 }
 
-/** @param mounts - as in `/proc/self/mountinfo`, which only Linux has */
+/**
+ * Like `lockObstacle`, for a given mount table.
+ * @param mounts - the contents of `/proc/self/mountinfo`, which only Linux has
+ */
 export function obstacleAmong(mounts: string, path: string): string | undefined {
   let [longest, obstacle]: [number, string | undefined] = [0, undefined];
   const directory = `${path}/`;

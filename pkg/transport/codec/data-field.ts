@@ -67,7 +67,10 @@ function withData(value: JsonValue, data: Uint8Array): PeerPayload {
   return { ...(value as { readonly [key: string]: JsonValue }), data };
 }
 
-/** Node's decoder silently skips invalid characters, so the result is validated by its length. */
+/**
+ * Decodes padded base64; undefined if it is invalid. Node's decoder silently skips invalid
+ * characters, so the result is validated by its length.
+ */
 function fromBase64(text: string): Uint8Array | undefined {
   const padding = text.endsWith("==") ? 2 : text.endsWith("=") ? 1 : 0;
   const bytes = Buffer.from(text, "base64");

@@ -115,8 +115,9 @@ function scanCommand(cursor: ByteCursor): Uint8Array | null | undefined {
 }
 
 /**
- * The command of an entry with a `kind`, an extension to NornicDB's format: null or any JSON
- * object.
+ * Scans the command of an entry with a `kind`, an extension to NornicDB's format. Such a command is
+ * null or any JSON object.
+ * @returns the command's bytes or null; undefined if the input is neither
  */
 function scanOwnCommand(cursor: ByteCursor, where: string): Uint8Array | null | undefined {
   if (cursor.literal(NULL)) return null;

@@ -41,7 +41,10 @@ function isExactNumber(value: number): boolean {
   return Number.isSafeInteger(value) || (Number.isFinite(value) && !Number.isInteger(value));
 }
 
-/** False if the JSON has a long number, an exponent, or a key with escapes. */
+/**
+ * Whether `JSON.parse` can read the input safely: false if it has a long number, an exponent, or a
+ * key with escapes.
+ */
 function isPlain(bytes: Buffer): boolean {
   const end = bytes.length;
   let depth = 0;

@@ -7,7 +7,10 @@ import { acceptHandshake } from "./handshake.js";
 import { Inbound } from "./inbound.js";
 import { Link } from "./link.js";
 
-/** Accepts and authenticates inbound connections, and keeps the newest one per peer and lane. */
+/**
+ * Accepts and authenticates inbound connections, and keeps the newest one per peer and lane
+ * (message priority).
+ */
 export class Acceptor {
   readonly #context: TransportContext;
   readonly #handler: RequestHandler;

@@ -2,7 +2,7 @@ import type { Session } from "./handshake.js";
 
 const DISPLACED_MAX = 16;
 
-/** The part of a link that the registry needs. */
+/** The part of a connection that `ConnectionSlots` needs. */
 export interface SlotLink {
   whenClosed(run: () => void): void;
   close(reason: string): void;
@@ -11,15 +11,19 @@ export interface SlotLink {
 interface Slot {
   readonly link: SlotLink;
   readonly instance: string;
-  /** Earlier processes with this node id, which may not reclaim the slot. */
+  /**
+   * Instance ids of earlier processes with this node id, which may not replace the current
+   * connection.
+   */
   readonly displaced: readonly string[];
 }
 
 type Claim = Omit<Session, "macs">;
 
 /**
- * Tracks the newest connection per peer and lane. A process displaced by another with the same node
- * id is rejected while that one is connected, so that the two do not keep evicting each other.
+ * Tracks the newest connection per peer and lane (message priority). If two processes use the same
+ * node id, the displaced one is rejected while the newer one is connected, so that they do not keep
+ * evicting each other.
  */
 export class ConnectionSlots {
   readonly #slots = new Map<string, Slot>();

@@ -42,7 +42,10 @@ class Refusal extends Error {
 
 type Fields = { readonly [key: string]: unknown };
 
-/** `hint` is appended to the error if the peer closes without sending a reason. */
+/**
+ * Returns the body of the next handshake frame, or throws if the connection closes first.
+ * @param hint - appended to the error message in that case
+ */
 async function nextBody(link: Link, hint = ""): Promise<Uint8Array> {
   const body = await link.next();
   if (body !== undefined) return body;
@@ -170,7 +173,9 @@ function checkSecretUse(context: TransportContext, fields: Fields): void {
   throw new Refusal("not_authenticated", text);
 }
 
-/** TR-48: each side must support the other's format level. */
+/**
+ * TR-48: rejects the peer unless each side supports the other's format level (data format version).
+ */
 function checkLevel({ options }: TransportContext, fields: Fields, peer: NodeId): void {
   const ours = options.format?.current;
   if (ours === undefined) return;
@@ -231,14 +236,21 @@ function agreed(
 
 const hex = (bytes: Buffer | undefined) => bytes?.toString("hex") ?? "";
 
-/** `proof` uses the older secret, which is the one held by a node too old to read `also`. */
+/**
+ * Returns the handshake fields by which the dialling side proves that it knows the cluster secret.
+ * During a rotation, `proof` uses the previous secret and `also` the new one, because a peer on an
+ * older release reads only `proof`.
+ */
 function proofsToDial(ours: readonly Keys[]): Record<string, string> {
   const [newest, older] = ours;
   const proof = hex((older ?? newest)?.dialProof);
   return older === undefined ? { proof } : { proof, also: hex(newest?.dialProof) };
 }
 
-/** @throws TransportError `REFUSED` with a reason, or `DISCONNECTED` */
+/**
+ * Runs the dialling side of the handshake.
+ * @throws TransportError `REFUSED` with a `RejectReason`, or `DISCONNECTED`
+ */
 export function dialHandshake(
   context: TransportContext,
   link: Link,
@@ -288,10 +300,11 @@ export function dialHandshake(
 }
 
 /**
- * `claim` is called after the peer's proof is verified and before the reply; false rejects the
- * peer.
+ * Runs the accepting side of the handshake.
+ * @param claim - called after the peer is authenticated and before the reply; returning false
+ * rejects the peer
  * @returns the session, or the first frame of a NornicDB peer, which has no handshake
- * @throws TransportError `REFUSED` with a reason, or `DISCONNECTED`
+ * @throws TransportError `REFUSED` with a `RejectReason`, or `DISCONNECTED`
  */
 export function acceptHandshake(
   context: TransportContext,

@@ -46,7 +46,10 @@ export class Lane {
   #state: State = "idle";
   #link: Link | undefined;
   #legacy = false;
-  /** The peer once completed a handshake, so later silence means a hang and not a NornicDB node. */
+  /**
+   * The peer has completed a handshake before. If it later ignores a hello, it is treated as hung
+   * instead of as a NornicDB node, which has no handshake.
+   */
   #hasHandshaken = false;
   /** Connection attempts since a link last stayed up for a ping interval. */
   #failures = 0;
@@ -258,7 +261,8 @@ export class Lane {
   }
 
   /**
-   * Fails message types that NornicDB ignores: without a response they would block all later calls.
+   * Fails the queued calls whose message type NornicDB does not define. NornicDB would never
+   * respond to them, which would block all later calls.
    */
   #dropUnknown(): void {
     for (const call of this.#unsent) {
@@ -307,7 +311,8 @@ export class Lane {
   }
 
   /**
-   * NornicDB has no correlation ids, so a late response would match the next call: close that link.
+   * Fails a pending call. If it was already sent to a NornicDB peer, also closes the connection:
+   * NornicDB has no correlation ids, so a late response would be matched to the next call.
    */
   #abandon(id: number, error: TransportError): void {
     const call = this.#calls.get(id);

@@ -73,7 +73,9 @@ export class Link {
   #inbox: Uint8Array[] = [];
   #handlers: LinkHandlers | undefined;
   #macs: RecordMacs | undefined;
-  /** Frames not yet started. `#rest` is the unwritten remainder of the record before them. */
+  /**
+   * Frames waiting to be written. They follow `#rest`, the remainder of a partly written record.
+   */
   #queue: Buffer[] = [];
   #queuedBytes = 0;
   #rest: Buffer = NOTHING;
@@ -124,7 +126,10 @@ export class Link {
     return this.#closedBy ?? "";
   }
 
-  /** With TLS 1.3 the client learns that its certificate was rejected only after connecting. */
+  /**
+   * Whether a TLS error closed the connection. With TLS 1.3 the client learns that its certificate
+   * was rejected only after connecting.
+   */
   get endedByTls(): boolean {
     return this.#endedByTls;
   }

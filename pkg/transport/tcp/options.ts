@@ -26,7 +26,7 @@ export interface TransportLimits {
   readonly pingIntervalMs: number;
   readonly backoffMinMs: number;
   readonly backoffMaxMs: number;
-  /** Maximum in-flight and queued calls per lane. */
+  /** Maximum in-flight and queued calls per lane (the connection to one peer for one priority). */
   readonly callsMax: number;
   /** Maximum unsent bytes per lane; further calls are refused. */
   readonly queueBytesMax: number;
@@ -84,8 +84,8 @@ export interface TransportOptions {
   /** Authorizes an authenticated node id. By default all are allowed. */
   readonly mayConnect?: ((id: NodeId) => boolean) | undefined;
   /**
-   * This node's format levels, read at each handshake; peers with an incompatible level are
-   * rejected. Omitted if the node applies no entries.
+   * This node's current and newest supported data format versions, read at each handshake;
+   * incompatible peers are rejected. Omitted if the node applies no log entries.
    */
   readonly format?: { readonly current: FormatInfo | undefined } | undefined;
   readonly limits?: Partial<TransportLimits> | undefined;

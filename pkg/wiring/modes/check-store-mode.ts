@@ -11,7 +11,10 @@ import {
 import type { LogView } from "../../wal/index.js";
 import { databaseFile } from "../data-layout.js";
 
-/** Whether a region was bootstrapped in a region's store, or will be when its log is replayed. */
+/**
+ * Whether a store in multi-region format has been bootstrapped as a region, or will be when its log
+ * is replayed.
+ */
 export function hasRegionHistory(store: StoreInfo, log: LogView): boolean {
   return (
     store.isBootstrapped || containsCommand(log.batchesAfter(store.position.index), REGION_COMMAND)
@@ -34,7 +37,8 @@ export function checkStoreMode(config: Config, log: LogView): void {
   const problem = ifReadable(() => storeProblem(path, model, config.cluster.clusterId));
   if (problem !== undefined) throw new StateMachineError("STORAGE_FAILED", problem);
   if (store.model === model) return;
-  // Opening refuses SQL tables that are in the store; those only in the log would be dropped.
+  // Opening as a region rejects SQL tables in the store, but would drop SQL writes that are only in
+  // the log.
   if (!containsCommand(log.batchesAfter(store.position.index), CommandType.rows)) return;
   throw new ReplicationError(
     "INVALID",
@@ -47,7 +51,8 @@ export function checkStoreMode(config: Config, log: LogView): void {
 }
 
 /**
- * Ignores read errors: opening the storage later repairs a corrupt file or reports it with a hint.
+ * Returns the result of `read`, or undefined if it throws. The error can be ignored because opening
+ * the storage later repairs a corrupt file or reports it with a hint.
  */
 function ifReadable<T>(read: () => T): T | undefined {
   try {

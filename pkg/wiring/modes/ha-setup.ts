@@ -49,7 +49,10 @@ function haSettings(config: Config, identity: StoredIdentity): HaSettings {
   };
 }
 
-/** With `peer_addr` the peer's id is unknown, so both nodes are named after their addresses. */
+/**
+ * Returns the ids and addresses of this node and its peers in a standby pair. With `peer_addr` the
+ * peer's id is unknown, so both ids are derived from the addresses.
+ */
 function pairMembers({ ha, cluster }: Config, nodeId: NodeId) {
   const address = formatHostPort(cluster.advertise);
   if (ha.peer !== null) {

@@ -72,8 +72,8 @@ export function checkModeChange(
 }
 
 /**
- * A standby may only hold its primary's entries: entries of another history would be
- * indistinguishable.
+ * Refuses to start a standby on a log that was written outside the pair, because replication could
+ * not distinguish those entries from the primary's.
  */
 function checkPair(mayHaveEntries: boolean, directory: string, { last, base }: LogSummary): void {
   if (mayHaveEntries || last.index === base.index) return;
@@ -95,10 +95,11 @@ function wrongMode(message: string, right: string): ReplicationError {
 }
 
 /**
- * The node's role in the last epoch it knows.
- * - `none`: it never was part of a pair.
- * - `standby`: it has entries of that epoch, so its log is a prefix of that primary's.
- * - `unclear`: it has no entry of that epoch.
+ * Returns the node's role in the latest epoch (primary's term) that it has recorded.
+ * - `none`: the node was never part of a standby pair.
+ * - `primary`: the node was that epoch's primary.
+ * - `standby`: the node has entries of that epoch, so its log is a prefix of that primary's.
+ * - `unclear`: the node has no entry of that epoch.
  */
 function pairRole(
   address: string,

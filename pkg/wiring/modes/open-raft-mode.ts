@@ -87,8 +87,9 @@ const REDIAL_MS_MIN = 50;
 const HANDSHAKE_MS_MIN = 1_000;
 
 /**
- * A restarted member must be reconnected well within an election timeout: if another member is
- * down, the leader would otherwise lose its quorum and step down.
+ * Returns the reconnect backoff and handshake timeout. A restarted member must be reconnected well
+ * within an election timeout: if another member is down, the leader would otherwise lose its quorum
+ * and step down.
  */
 function dialLimits(electionTimeoutMs: number) {
   return {
@@ -102,8 +103,8 @@ function dialLimits(electionTimeoutMs: number) {
 const REGION_HANDSHAKE_MS = 15_000;
 const REGION_PING_MS = 5_000;
 /**
- * One round trip plus margin. TCP retransmits a lost SYN with growing delays, so a new attempt is
- * faster.
+ * Cross-region connect timeout: one round trip plus margin. TCP retransmits a lost SYN with growing
+ * delays, so a new attempt is faster than waiting longer.
  */
 const REGION_CONNECT_MS = 6_000;
 const REGION_REDIAL_MS_MAX = 500;

@@ -1,7 +1,11 @@
 import type { Config } from "../../config/index.js";
 import type { WritePolicy } from "../../replication/client/write-consistency.js";
 
-/** @returns undefined where the mode alone satisfies `cluster.write_consistency` */
+/**
+ * Derives the extra acknowledgements that a write must wait for to satisfy
+ * `cluster.write_consistency`.
+ * @returns undefined if the mode's own guarantee is sufficient
+ */
 export function toWritePolicy(config: Config): WritePolicy | undefined {
   const { mode, ha, region, nodeId } = config;
   const level = config.cluster.writeConsistency;
