@@ -82,8 +82,7 @@ export function markSent(turn: SendingTurn, input: EntriesSent): boolean {
   const progress = s.lead?.peers.get(input.to)?.progress;
   if (progress === undefined || input.term !== s.hard.term) return false;
   if (input.compacted) {
-    // // The entries were just compacted. Pause; sending resumes after the `compacted` input moves
-    // the log base.
+    // The entries were just compacted. Sending resumes after the `compacted` input that follows.
     setPeer(turn, input.to, { progress: { ...toProbe(progress), paused: true } });
     return false;
   }

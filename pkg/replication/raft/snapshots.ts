@@ -110,7 +110,7 @@ export class RaftSnapshots extends SnapshotTransfers {
       await this.#host.exclusively(async () => {
         if (!keepTail) await log.reset(position);
         this.#host.restored(position);
-        // // Notify the core before the log is unlocked, so that its next persist has the new log's
+        // Notify the core before the log is unlocked, so that its next persist has the new log's
         // commit index.
         this.#host.input({ kind: "installed", position });
       });

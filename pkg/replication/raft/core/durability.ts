@@ -25,8 +25,7 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   }
   const { electionTicks } = options.ticks;
   s.sinceLeader = isBootstrapLog(s) ? electionTicks : rules.leaderSilenceAtRestart(electionTicks);
-  // // A data directory converted from `ha_standby` has the last primary in `votedFor`; that is not
-  // a Raft vote.
+  // After a conversion from HA standby, `votedFor` names the last primary and is not a Raft vote.
   const hasVoted = s.hard.votedFor !== null && s.hard.epoch < s.hard.term;
   if (!options.bootstrap || s.configs.length > 0 || hasVoted || s.lost) return;
   if (last.index === 0 && s.hard.term <= 1) bootstrapCluster(turn);

@@ -29,7 +29,7 @@ export function mayCampaign(turn: Turn): boolean {
   if (s.phase !== "ready" || s.quiet || s.lost || s.installing !== null) return false;
   const oldest = s.persists[0];
   if (oldest !== undefined && s.now - oldest.at >= options.ticks.electionTicks) return false;
-  // // A node that an uncommitted configuration removes may have to become leader to commit that
+  // A node that an uncommitted configuration removes may have to become leader to commit that
   // entry.
   const since = committedConfig(s)?.index ?? 0;
   const activeConfigs = s.configs.filter((config) => config.index >= since);

@@ -13,8 +13,7 @@ type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 export function onSnapshotReceived(turn: Turn, input: Of<"snapshot_received">): void {
   const { s, rules } = turn;
   const { position, config } = input;
-  // // A crash can lose the update to the sender's term while the received snapshot survives on
-  // disk.
+  // A received snapshot can survive a crash that loses this node's update to the sender's term.
   if (input.term > s.hard.term) {
     becomeFollower(turn, input.term, null, `${input.from} sent a snapshot in a newer term`);
   }

@@ -38,8 +38,8 @@ export interface RaftView extends CoreView {
   readonly membershipIndex: LogIndex;
   readonly membershipCommitted: boolean;
   /**
-   * The voters of the newest committed configuration, except those known to have a wiped data
-   * directory. A new voter is included only once its promotion is committed.
+   * The voters of the newest committed configuration (its outgoing voters during joint consensus),
+   * except those known to have a wiped data directory.
    */
   readonly committedVoters: readonly NodeId[];
   /**

@@ -24,7 +24,7 @@ export class MembershipCheckpoint {
   async beforeCompaction(upTo: LogIndex, state: () => RaftState): Promise<LogIndex> {
     const { base } = this.#log;
     const { configs } = state();
-    // // The members file records a snapshot install in progress; overwriting it would erase that
+    // The members file records a snapshot install in progress; overwriting it would erase that
     // record.
     const isInstalling = () => state().installing !== null;
     if (configs !== this.#saved && !isInstalling()) {
