@@ -23,7 +23,7 @@ module.exports = {
     {
       name: "nothing-imports-cmd",
       severity: "error",
-      from: { pathNot: "^cmd/" },
+      from: { pathNot: "^(cmd|test)/" },
       to: { path: "^cmd/" },
     },
     {
