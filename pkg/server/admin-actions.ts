@@ -28,8 +28,8 @@ const PAIR_COMMANDS: readonly AdminAction[] = [
 ];
 
 /**
- * A promotion waits for the failed primary's lease to expire; a replay waits for each of its
- * writes.
+ * Timeouts of standby pair commands. A promotion waits for the failed primary's lease to expire;
+ * replaying a salvage file waits for each write in the file.
  */
 const PAIR_TIMEOUT_MS = 12_000;
 const REPLAY_TIMEOUT_MS = 120_000;

@@ -10,7 +10,7 @@ import { isPlainObject } from "./json-check.js";
 
 /** Deeper states, and all cyclic ones, are hashed as a graph. */
 const TREE_DEPTH_MAX = 200;
-/** Longer strings are hashed natively. */
+/** Strings longer than this are hashed with the native CRC32. */
 const SHORT_STRING_CHARS = 48;
 const PATH_DEPTH_MAX = 12;
 

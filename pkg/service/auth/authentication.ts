@@ -459,6 +459,7 @@ export interface ScramChallenge {
   readonly salt: Buffer;
   readonly iterations: number;
   /**
+   * Verifies the client's SCRAM proof, and returns the principal and the server signature.
    * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures from `source`
    */
   prove(
