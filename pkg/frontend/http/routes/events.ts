@@ -42,8 +42,7 @@ export class EventSockets {
   #admit(request: IncomingMessage): Principal {
     const { service, closing, guard } = this.#context;
     const { headers } = request;
-    // // Check Origin even with authentication on: a browser adds cached credentials to a
-    // WebSocket.
+    // Check Origin even with authentication on: browsers add cached credentials to a WebSocket.
     const rejection = guard.check(headers) ?? guard.checkOrigin(headers);
     if (rejection !== undefined) throw rejection;
     if (closing.aborted) throw new ReplicationError("SHUTTING_DOWN", "this node is shutting down");
