@@ -65,10 +65,16 @@ export function valueKey(value: JsonValue): string {
   return valueKeyOfText(canonicalText(value));
 }
 
-/** Prefix of a tagged (non-JSON) value. It cannot occur in a string, where quotes are escaped. */
+/**
+ * Prefix of a tagged value, which encodes a non-JSON type as an object such as `{"$float": "NaN"}`.
+ * The prefix cannot occur inside a JSON string, where quotes are escaped.
+ */
 const TAG = '{"$';
 
-/** @param stored - canonical JSON */
+/**
+ * Like `valueKey`, for a value that is already serialized.
+ * @param stored - canonical JSON
+ */
 export function valueKeyOfText(stored: string): string {
   const text = stored.includes(TAG)
     ? canonicalText(normalizeNumbers(JSON.parse(stored) as JsonValue))
@@ -76,7 +82,10 @@ export function valueKeyOfText(stored: string): string {
   return text.length <= VALUE_KEY_LENGTH_MAX ? text : `#${hash("sha256", text, "hex")}`;
 }
 
-/** A record's contribution to its digest shard: a 48-bit hash of its canonical content. */
+/**
+ * A 48-bit hash of a record's canonical content. These hashes are summed into the digest that
+ * replicas compare.
+ */
 export function contentHash(content: string): number {
   const bytes = hash("sha1", content, "binary");
   let sum = 0;
@@ -84,7 +93,10 @@ export function contentHash(content: string): number {
   return sum;
 }
 
-/** @param key - record key: the id prefixed with its kind, such as `n:`, `e:` or `i:` */
+/**
+ * Returns the digest shard (one of the partial sums of record hashes) that covers a record.
+ * @param key - record key: the id prefixed with its kind, such as `n:`, `e:` or `i:`
+ */
 export function shardOf(key: string): number {
   return crc32(key) % STORAGE_LIMITS.digestShards;
 }

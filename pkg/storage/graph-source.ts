@@ -11,7 +11,10 @@ export interface GraphSource {
   /** Ordered by id. */
   nodes(page: PageRequest): readonly SourceNode[];
   nodesByLabel(label: string, page: PageRequest): readonly SourceNode[];
-  /** @returns undefined if no usable index covers the label and property; scan the label instead */
+  /**
+   * Index lookup of the nodes with a label and a property value.
+   * @returns undefined if no usable index covers the label and property; scan the label instead
+   */
   nodesByValue(seek: ValueSeek, page: PageRequest): readonly SourceNode[] | undefined;
   /**
    * Returns outgoing edges, then incoming ones; a self-loop appears once, as outgoing. Each
@@ -131,7 +134,7 @@ export interface RangePage {
 export interface IndexStats {
   /** Number of indexed nodes. */
   readonly nodes: number;
-  /** A few pairs of node ids with duplicate values. */
+  /** A sample of pairs of node ids whose indexed values are equal. */
   readonly equal: readonly (readonly [string, string])[];
 }
 
@@ -140,6 +143,6 @@ export interface BackfillProgress {
   readonly label: string;
   readonly property?: string;
   readonly name?: string;
-  /** Less than 100. */
+  /** Percentage of the backfill that is done; always less than 100. */
   readonly percent: number;
 }

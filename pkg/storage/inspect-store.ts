@@ -8,12 +8,15 @@ import { readStore } from "./sqlite/connection.js";
 import { openProblem, readState, storedClusterId, storedModel } from "./sqlite/schema.js";
 
 export interface StoreInfo {
-  /** `graph` or `region` for a database node's store. */
+  /** The kind of state machine in the file: `graph` or `region` for a database node's store. */
   readonly model: string;
   readonly clusterId: string | undefined;
   /** Position of the last applied entry. */
   readonly position: Position;
-  /** Whether the region is bootstrapped. Until then a region's store holds a plain graph. */
+  /**
+   * Whether the command that initializes multi-region replication has been applied. Until then a
+   * region's store holds a plain graph.
+   */
   readonly isBootstrapped: boolean;
 }
 

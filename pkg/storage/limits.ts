@@ -32,6 +32,9 @@ export const STORAGE_LIMITS = {
   pageMax: 10_000,
   /** Characters of properties in one page of results or changes. A page has at least one item. */
   pageCharsMax: 8 * 1024 * 1024,
-  /** A request id can count as expired only if its timestamp precedes its entry's by this much. */
+  /**
+   * A UUIDv7 request id can be refused as expired only if it was created more than this many
+   * milliseconds before the leader accepted the command.
+   */
   expiryGraceMs: 2_000,
 } as const;

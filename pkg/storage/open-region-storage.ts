@@ -32,7 +32,10 @@ export interface ConflictReads {
   conflict(id: string): Awaitable<Conflict | undefined>;
   /** Closed conflicts that are still retained, newest first. */
   endedConflicts(after: string, limit: number): Awaitable<ConflictPage<EndedConflict>>;
-  /** Conflict notifications on this node since the file was opened, after a sequence number. */
+  /**
+   * Notifications of conflicts on this node since the file was opened, with a sequence number above
+   * `after`.
+   */
   conflictNews(after: number): Awaitable<ConflictNotifications>;
 }
 

@@ -51,7 +51,7 @@ export async function copyRegionAsGraph(
   try {
     for (const batch of unapplied) await source.applyBatch(batch);
     assertNoOtherRegions(source.region());
-    // Recomputing the digest below would hide existing corruption.
+    // Check first: recomputing the digest after the conversion would hide existing corruption.
     const found = await source.content?.check?.();
     if (found !== undefined) assertNoCorruption(found);
   } finally {

@@ -4,8 +4,8 @@ import type { GraphReader, OperationResult, Properties } from "./graph/graph.js"
 
 /**
  * The graph as a state machine, with its reads. The methods from `createNode` to `setWALPosition`
- * bypass the log. They load a store before a replicator owns it, and throw `ReplicationError`
- * `READ_ONLY` after the first `applyBatch`.
+ * bypass the log. They serve to load a store before replication starts, and throw
+ * `ReplicationError` `READ_ONLY` after the first `applyBatch`.
  */
 export interface Storage extends StateMachine, GraphReader {
   createNode(

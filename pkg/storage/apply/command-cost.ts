@@ -3,16 +3,19 @@ import type { RowCommand } from "../tables/row-command.js";
 import { INDEX_KEYSPACE } from "../tables/row-store.js";
 
 /**
- * Highest cost, in records touched, of a batch that is applied without yielding on a shared thread:
- * about 100 ms, more on a busy machine. It affects where a batch runs, never its result.
+ * Highest cost, in records touched, of a batch that is applied without yielding on a thread shared
+ * with replication: about 100 ms, more on a busy machine. The limit affects where a batch runs,
+ * never its result.
  */
 export const SHORT_COST_MAX = 2_000;
 /**
- * Highest cost of a batch that is applied in slices. Parsing and recording effects cannot yield.
+ * Highest cost, in records touched, of a batch that is applied in slices (short steps between which
+ * the thread runs other work). A limit is needed because parsing a command and serializing its
+ * effects cannot yield.
  */
 export const SLICED_COST_MAX = 10_000;
 export const SLICED_BYTES_MAX = 4 * 1024 * 1024;
-/** Cost of a `check` without an index, which may scan 10,000 nodes. */
+/** Cost of a `check` (read validation) operation that has no index and may scan 10,000 nodes. */
 const SCAN_COST = 250;
 /** Schema operations have unbounded cost: they may process a whole label or index. */
 const SCHEMA_OPERATION = /index|schema/;
@@ -37,7 +40,10 @@ export function estimateCost(operations: readonly Operation[], stats: StoreStats
   return cost;
 }
 
-/** Slices end between operations, so every operation must touch at most one record. */
+/**
+ * Whether a command can be applied in slices, yielding the thread between them. A slice can end
+ * only between operations, so every operation must touch at most one record.
+ */
 export function isSliceable(operations: readonly Operation[], stats: StoreStats): boolean {
   return operations.every((operation) => {
     if (operation.op === "check") return checkCost(operation, stats) <= 1;

@@ -24,7 +24,10 @@ export type Fields = { readonly [key: string]: unknown };
 
 const NO_DATA = Buffer.alloc(0);
 
-/** Never throws: a malformed payload yields a refusal that is identical on every replica. */
+/**
+ * Decodes the command header from an entry's payload. Never throws: a malformed payload yields a
+ * refusal that is identical on every replica.
+ */
 export function decodeEnvelope(payload: Uint8Array): Envelope {
   const envelope = parseObject(asText(payload));
   if (envelope === undefined) return refused("", 0, invalid("the entry is not a JSON object"));
@@ -42,7 +45,10 @@ export function decodeEnvelope(payload: Uint8Array): Envelope {
   return { requestId, timestampMs, type: envelope.Type, data };
 }
 
-/** @throws ReplicationError `INVALID` */
+/**
+ * Parses a command's data as a JSON object.
+ * @throws ReplicationError `INVALID` if the data is anything else
+ */
 export function toObject(data: Buffer): Fields {
   const object = parseObject(asText(data));
   if (object === undefined) throw invalid("the command's data is not a JSON object");

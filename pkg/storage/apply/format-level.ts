@@ -1,5 +1,6 @@
 /**
- * The format level at which each feature is enabled.
+ * The format level at which each feature is enabled. The format level is the cluster-wide version
+ * of the command semantics.
  *
  * The semantics of applying an entry may change only with the format level. A log entry raises the
  * level, so all replicas switch at the same index. To change the semantics, add a feature here,
@@ -12,7 +13,10 @@ export const FEATURE_LEVELS = {
   check: 2,
   /** The `note` operation. */
   note: 2,
-  /** Map keys that begin with `$`, both in tagged values and in user data. */
+  /**
+   * Map keys that begin with `$`, both in user data and in tagged values such as `{"$float":
+   * "NaN"}`.
+   */
   dollarKeys: 2,
   /** Property values may contain any nested key and any finite double. */
   anyData: 2,

@@ -4,7 +4,10 @@ import { CommandType } from "../../replication/command.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Envelope, Refusal } from "./envelope.js";
 
-/** Suffix of a command whose data may differ between retries of the same request. */
+/**
+ * Suffix that marks a command whose data may differ between retries of the same request. Such a
+ * command is exempt from the check for reused request ids.
+ */
 export const NON_REPEATABLE_SUFFIX = ',"anew":true}';
 const NON_REPEATABLE_BYTES = [...Buffer.from(NON_REPEATABLE_SUFFIX)];
 
@@ -23,7 +26,7 @@ export function requestChecksum({
     : crc32(data);
 }
 
-/** The refusal for a different request under a used id. */
+/** The error result for a request whose id was already used by a different request. */
 export const KEY_REUSED: Refusal = {
   code: "KEY_REUSED",
   message:
@@ -78,7 +81,10 @@ export class IdempotencyCache {
     return this.#horizonMs;
   }
 
-  /** @returns the index at which the id was applied, if that is within the window of entry `at` */
+  /**
+   * @returns the log index at which the request id was applied, or undefined if it is not among the
+   * `window` entries that end at index `at`
+   */
   find(requestId: string, at: number): number | undefined {
     const { window, idAt } = this.#options;
     const hash = this.#hash(requestId);
@@ -93,9 +99,9 @@ export class IdempotencyCache {
   }
 
   /**
-   * Whether the id is a UUIDv7 older than the window, so that it may already have been applied. An
-   * id generated shortly before the leader accepted the entry never expires, however fast the
-   * window moves.
+   * Whether the request id is a UUIDv7 created before an entry that has left the window. Such a
+   * request may have been applied and evicted from the cache. An id created within `expiryGraceMs`
+   * before the leader's `timestampMs` never counts as expired, however fast the window moves.
    */
   isExpired(requestId: string, timestampMs: number): boolean {
     if (this.#horizonMs === 0 || !UUID_V7.test(requestId)) return false;

@@ -5,9 +5,16 @@ import type { Operation, OperationResult, Properties } from "../graph/graph.js";
 import { validateOperations } from "../graph/validate.js";
 import type { Outcome } from "./state-engine.js";
 
-/** Implements the unreplicated write methods of `Storage` on top of `writeOffline`. */
+/**
+ * Base class for offline writes: the methods of `Storage` that bypass the replicated log, to load a
+ * store before replication starts. Each method calls `writeOffline`.
+ */
 export abstract class OfflineWrites {
-  /** @throws ReplicationError if the command is refused, or the store is already driven by a log */
+  /**
+   * Applies one command directly to the store and returns its result.
+   * @throws ReplicationError if the command is refused, or the store has already applied log
+   * entries
+   */
   protected abstract writeOffline(command: DecodedCommand): Awaitable<OperationResult>;
 
   createNode(id: string, labels: readonly string[], properties: Properties) {
@@ -46,7 +53,10 @@ function command(operation: Operation, expect?: DecodedCommand["expect"]): Decod
   return { requestId: "", timestampMs: 0, operations: validateOperations([operation]), expect };
 }
 
-/** @throws ReplicationError when the command was refused */
+/**
+ * Extracts the operation's result from the outcome of a command.
+ * @throws ReplicationError if the command was refused
+ */
 export function toOperationResult(outcome: Outcome): OperationResult {
   if (!outcome.ok) throw new ReplicationError(outcome.code, outcome.message);
   return (outcome.value as unknown as readonly OperationResult[])[0] as OperationResult;

@@ -1,4 +1,7 @@
-/** A computation that yields cooperatively, so that other work on the thread can run. */
+/**
+ * A computation that yields cooperatively, so that other work on the thread can run. The work
+ * between two yields is called a slice.
+ */
 export type Slices<T = void> = Generator<void, T, void>;
 
 /** Records processed per slice: a few milliseconds of work. */

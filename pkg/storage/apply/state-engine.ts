@@ -26,8 +26,8 @@ import { IdempotencyCache, KEY_REUSED, requestChecksum } from "./idempotency-cac
 import type { Slices } from "./slices.js";
 
 /**
- * Request ids, results and effects of a range of applied entries. Backs retries and the change
- * stream.
+ * One row of the `applied` table: the request ids, results and effects (changed records) of a range
+ * of applied entries. Retried requests and the change stream are served from these rows.
  */
 export interface AppliedRow {
   readonly firstIndex: number;
@@ -51,13 +51,16 @@ export interface EngineState {
   readonly digest: Uint8Array;
   /** Changes at or below this index are unavailable, even inside the idempotency window. */
   readonly changesFrom: number;
-  /** See `format-level.ts`. Default: `LEVEL_FIRST`. */
+  /** The format level, which versions the command semantics. Default: `LEVEL_FIRST`. */
   readonly level?: number | undefined;
-  /** Histories that began in this log, oldest first. Omitted if empty. */
+  /**
+   * Start of each history (like a PostgreSQL timeline, begun for example by a restore) in this log,
+   * oldest first. Omitted if empty.
+   */
   readonly histories?: readonly NewHistory[] | undefined;
   /** Terms since the first failover that may have lost entries, oldest first. Omitted if empty. */
   readonly forks?: readonly ForkedTerm[] | undefined;
-  /** Last index of the newest applied row, to detect lost rows. Older versions omit it. */
+  /** Last log index in the `applied` table, to detect lost rows. Older releases omit it. */
   readonly lastRow?: number | undefined;
 }
 
@@ -97,7 +100,10 @@ interface SlicedCommand {
 export interface ParsedCommand {
   /** Estimated number of records touched; see `SHORT_COST_MAX`. */
   cost(): number;
-  /** @param index - the command's log index, used as the version of the records it writes */
+  /**
+   * Evaluates the command without modifying the store.
+   * @param index - the command's log index, used as the version of the records it writes
+   */
   prepare(index: number): Prepared;
   /** The yielding form of the command, if it has one. */
   sliced?(): SlicedCommand | undefined;
@@ -111,10 +117,14 @@ export interface StateRules {
   counts: Counts;
   /** The current format level, set by the engine. Omitted by rules without format levels. */
   level?: number;
-  /** @param index - the command's log index, used as the version of the records it writes */
+  /**
+   * Decodes and evaluates a command without modifying the store.
+   * @param index - the command's log index, used as the version of the records it writes
+   */
   prepare(envelope: Envelope, index: number): Prepared;
   /**
-   * Decodes a command so that its cost can be estimated. If omitted, no command counts as short.
+   * Decodes a command so that its cost can be estimated. If this method is omitted, `applyIfShort`
+   * declines every batch that contains a command.
    */
   read?(envelope: Envelope): ParsedCommand;
   /** Applies deferred digest updates. Called before the digest is read. */
@@ -138,16 +148,26 @@ export function refusedCommand(refusal: Refusal): Prepared {
   return { outcome: { ok: false, ...refusal }, effects: "[]", commit: () => {} };
 }
 
-/** Histories that a store records. Bookmarks of older ones are accepted unchecked. */
+/**
+ * Maximum number of histories (like PostgreSQL timelines) that a store records. A client's log
+ * position from an older history is accepted unchecked.
+ */
 const HISTORIES_MAX = 16;
-/** Small batches share an applied row up to this many commands, or until the next commit. */
+/**
+ * Results of small batches are buffered and written as one row of the `applied` table once there
+ * are this many commands, or at the next commit.
+ */
 const ROW_COMMANDS_MIN = 16;
-/** Size at which an applied row is flushed in the middle of a batch. */
+/**
+ * Size of the buffered effects, in characters, above which they are written to the `applied` table
+ * in the middle of a batch.
+ */
 const ROW_CHARS_MAX = 4 * 1024 * 1024;
 
 /**
  * The apply loop shared by all state machines. It enforces log order, deduplicates requests,
- * records results and effects, and maintains the digest.
+ * records results and effects, and maintains the digest (the checksum of all data, which replicas
+ * compare).
  */
 export class StateEngine<Rules extends StateRules = StateRules> {
   readonly #rules: Rules;
@@ -179,7 +199,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     return this.#rules.counts;
   }
 
-  /** Undefined for rules without format levels. */
+  /** The current and the highest supported format level; undefined if the rules have no levels. */
   get format(): FormatInfo | undefined {
     const { level } = this.#rules;
     return level === undefined ? undefined : { level, newest: LEVEL_NEWEST };
@@ -220,9 +240,10 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   }
 
   /**
-   * Variant of `apply` for a shared thread, which must not block for long.
-   * @returns the results if the batch is short. Otherwise nothing has been applied: the result is a
-   * generator that applies the batch in slices, or undefined if the batch cannot be sliced.
+   * Variant of `apply` for a thread that also runs replication and must not block for long.
+   * @returns the results if the batch costs at most `SHORT_COST_MAX`. Otherwise nothing has been
+   * applied: the result is a generator that applies the batch in short slices, or undefined if the
+   * batch cannot be sliced.
    */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     const parsed: ParsedEntry<ParsedCommand>[] = [];
@@ -242,7 +263,10 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     return sliced && this.#applyInSlices(entries, sliced);
   }
 
-  /** Between slices a command is partly applied, so the state must not be read or committed. */
+  /**
+   * Applies a batch, yielding the thread between slices. A command may be partly applied at a
+   * yield, so the state must not be read or committed until the generator ends.
+   */
   *#applyInSlices(
     entries: readonly Entry[],
     sliced: ParsedEntry<SlicedCommand>[],
@@ -286,7 +310,9 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     return results;
   }
 
-  /** Performs an offline write. Records get the current applied index as their version. */
+  /**
+   * Performs a write that bypasses the log. Records get the current applied index as their version.
+   */
   write(prepare: (rules: Rules, version: number) => Prepared): Outcome {
     const prepared = prepare(this.#rules, this.#position.index);
     if (prepared.outcome.ok) prepared.commit(this.#digest);
@@ -304,7 +330,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     this.#rules.counts = counts;
   }
 
-  /** Discards the idempotency cache and the change history up to the current position. */
+  /** Discards the idempotency cache and the change stream up to the current position. */
   discardHistory(): void {
     this.#changesFrom = this.#position.index;
     this.#requests.clear();
@@ -315,7 +341,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   }
 
   /**
-   * Applies a `level` entry. The level never decreases: a lower or equal one is ignored.
+   * Applies an entry that raises the format level. A level at or below the current one is ignored.
    * @returns the command embedded in the entry, if any
    */
   #applyLevel(entry: Entry): Entry | undefined {
@@ -380,7 +406,10 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     return found.outcome();
   }
 
-  /** Loads the stored record of a command; undefined if the entry is no command or has expired. */
+  /**
+   * Loads the request id and stored result of the command at a log index; undefined if the entry is
+   * not a command or its result is no longer retained.
+   */
   #findApplied(
     index: number,
   ): { readonly requestId: string; outcome(): StoredOutcome } | undefined {
@@ -397,14 +426,18 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     };
   }
 
-  /** Writes the buffered results of small batches as one applied row. */
+  /** Writes the buffered results of small batches as one row of the `applied` table. */
   flushRow(): void {
     const row = this.#pending.take();
     if (row !== undefined) this.#rows.appendApplied(row);
   }
 }
 
-/** @returns undefined if a command cannot yield, or the batch exceeds the slicing limits */
+/**
+ * Converts a batch's commands to their yielding form.
+ * @returns undefined if a command cannot yield, or the batch exceeds `SLICED_COST_MAX` or
+ * `SLICED_BYTES_MAX`
+ */
 function toSliced(
   parsed: readonly ParsedEntry<ParsedCommand>[],
 ): ParsedEntry<SlicedCommand>[] | undefined {
@@ -421,8 +454,8 @@ function toSliced(
 }
 
 /**
- * Whether a `level` entry is last and embeds no command. Otherwise commands would have to be
- * decoded at the new level before it is applied.
+ * Whether an entry that raises the format level is the last of its batch and embeds no command.
+ * Only then can the batch be decoded up front: any later command must be decoded at the new level.
  */
 function isTrailingBareLevel(level: Entry, entries: readonly Entry[]): boolean {
   return level === entries.at(-1) && decodeLevel(level.payload)?.command === undefined;
@@ -495,7 +528,7 @@ function* requestsOf(rows: Iterable<AppliedRow>) {
   }
 }
 
-/** Validates and brands a stored index and term. */
+/** Validates a stored log index and term, and returns them as a `Position`. */
 export function toPosition(index: number, term: number): Position {
   return { index: toLogIndex(index), term: toTerm(term) };
 }

@@ -13,7 +13,11 @@ interface GuardedStep {
   version?: unknown;
 }
 
-/** The version guards of graph operations and of SQL rows. */
+/**
+ * Rewrites the version preconditions (guards) of graph operations and SQL row writes. A record's
+ * version is a log index, so preconditions must be adjusted when commands salvaged after a failover
+ * are replayed at other indexes.
+ */
 export const VERSION_GUARDS: VersionGuards = {
   rewrite(payload, versionOf) {
     const { type, data, refusal } = decodeEnvelope(payload);
@@ -25,21 +29,25 @@ export const VERSION_GUARDS: VersionGuards = {
     if (changed.length === 0) return payload;
     const envelope = JSON.parse(Buffer.from(payload).toString("utf8"));
     const rewritten = Buffer.from(JSON.stringify(command)).toString("base64");
-    // Preserve the bytes of the other fields: a standby re-encodes its copy of the entry from them.
+    // Replace only `Data`: a standby re-encodes the entry, so the other fields must keep their
+    // bytes.
     const text = Buffer.from(payload).toString("utf8");
     return Buffer.from(text.replace(`"${envelope.Data}"`, () => `"${rewritten}"`));
   },
 
   unchanged(result) {
     const results = (Array.isArray(result) ? result : []) as readonly Partial<OperationResult>[];
-    // Of several operations on one record, the last has its final version.
+    // If several operations touch one record, the last result has the record's final version.
     const last = new Map(results.map((one) => [keyOf(one ?? {}), one]));
     const kept = [...last].filter(([, one]) => one?.outcome === "unchanged" && one.version);
     return Object.fromEntries(kept.map(([key, { version }]) => [key, version as number]));
   },
 };
 
-/** A command that cannot be parsed has no guards; the state machine refuses it. */
+/**
+ * Parses a command's data. Returns undefined for invalid JSON, which needs no rewriting because the
+ * state machine refuses the command.
+ */
 function parse(data: Buffer): { readonly ops?: unknown; readonly rows?: unknown } | undefined {
   try {
     return JSON.parse(data.toString("utf8")) ?? undefined;
@@ -48,7 +56,10 @@ function parse(data: Buffer): { readonly ops?: unknown; readonly rows?: unknown 
   }
 }
 
-/** @returns whether the version in the step's guard was changed */
+/**
+ * Replaces the version in the step's precondition with the result of `versionOf`.
+ * @returns whether the version changed
+ */
 function rewriteStep(step: GuardedStep, versionOf: (guard: VersionGuard) => number): boolean {
   const guard = step.if ?? step;
   const { version } = guard;

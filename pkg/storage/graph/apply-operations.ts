@@ -26,7 +26,10 @@ class Refused extends Error {
   }
 }
 
-/** The V8 heap is limited to 4 GiB, so no version has ever applied a larger write set. */
+/**
+ * Write set limit at format levels that define none. The V8 heap is limited to 4 GiB, so no release
+ * can have applied a larger write set, and the limit changes no past result.
+ */
 const HEAP_CHARS_MAX = 4 * 1024 ** 3;
 
 /** Maximum size of a write set at the given format level; see `WriteSet.chars`. */
@@ -36,9 +39,10 @@ export function changedCharsMax(level: number): number {
 
 /**
  * Applies a command's operations to `writeSet` in order. Each operation sees the earlier ones, but
- * preconditions see the state before the command. After a refusal the write set must be discarded.
+ * preconditions see the state before the command.
  * @param version - the log index of the command
  * @param level - the current format level
+ * @returns one result per operation, or a refusal, after which the write set must be discarded
  */
 export function* applyOperations(
   writeSet: WriteSet,

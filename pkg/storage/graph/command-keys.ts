@@ -10,7 +10,10 @@ export interface CommandKeys {
   readonly keys: readonly string[];
 }
 
-/** @returns no keys for a payload that would be refused */
+/**
+ * Extracts the request id and the written keys from an entry's payload. A payload that would be
+ * refused yields no keys.
+ */
 export function keysOfCommand(payload: Uint8Array): CommandKeys {
   const { requestId, operations } = decodeCommand(payload, LEVEL_NEWEST);
   return { requestId, keys: operations.flatMap((operation) => keyOf(operation) ?? []) };

@@ -24,7 +24,10 @@ export interface DecodedCommand {
   /** The leader's wall clock when it accepted the command, in milliseconds; 0 if missing. */
   readonly timestampMs: number;
   readonly operations: readonly Operation[];
-  /** Set for NornicDB's create and update commands: every target must be absent, or present. */
+  /**
+   * Whether every node or edge that the command writes must be absent (NornicDB's create commands)
+   * or present (its update command). Unset for other commands.
+   */
   readonly expect?: "absent" | "present" | undefined;
   readonly refusal?: Refusal | undefined;
 }
@@ -90,7 +93,8 @@ function encoded(text: string): EncodedOperations {
 }
 
 /**
- * Never throws: a malformed payload yields a refusal that is identical on every replica.
+ * Decodes a log entry's payload into graph operations. Never throws: a malformed payload yields a
+ * refusal that is identical on every replica.
  * @param level - the format level at which the command is applied
  */
 export function decodeCommand(payload: Uint8Array, level: number = LEVEL_FIRST): DecodedCommand {

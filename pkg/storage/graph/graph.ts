@@ -98,7 +98,10 @@ interface Increment<Op extends string> {
   readonly if?: Precondition;
 }
 
-/** Advances the version without changing the content, so that concurrent guarded writes fail. */
+/**
+ * Advances an entity's version without changing its content, so that concurrent writes with a
+ * version precondition fail.
+ */
 interface Touch<Op extends string> {
   readonly op: Op;
   readonly id: string;
@@ -129,7 +132,10 @@ export interface CheckEdges extends Check {
   readonly type?: string;
 }
 
-/** Changes no data. The text is stored in the result, so a retried request receives it too. */
+/**
+ * An operation that changes no data. Its text is stored in the command's result, so a retried
+ * request receives the same text.
+ */
 interface Note {
   readonly op: "note";
   readonly text: string;
@@ -173,7 +179,8 @@ export interface NotificationEffect {
 export interface Change<E = Effect> {
   readonly index: LogIndex;
   /**
-   * Identifies the history that `index` belongs to; 0 unless the store was restored or has forked.
+   * Identifies the history (like a PostgreSQL timeline) that `index` belongs to; 0 unless the store
+   * was restored or a failover may have lost entries.
    */
   readonly term: Term;
   readonly requestId: string;
@@ -261,10 +268,13 @@ export interface GraphReader {
    * Up to `limit` changes with an index above `after`, oldest first. A change can be passed as
    * `after`.
    * @throws ReplicationError `COMPACTED` if those changes are no longer retained, or `after`
-   * belongs to another history
+   * predates a restore or was lost in a failover
    */
   changes(after: LogIndex | Position, limit: number): Promise<readonly Change[]>;
-  /** Histories that began in this store's log. Optional. */
+  /**
+   * Start of each history (like a PostgreSQL timeline, begun for example by a restore) in this
+   * store's log. Optional.
+   */
   histories?(atLeast: Position): Promise<readonly NewHistory[]>;
   /** Terms since the first failover that may have lost entries. Optional. */
   forks?(atLeast: Position): Promise<readonly ForkedTerm[]>;

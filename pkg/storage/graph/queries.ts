@@ -16,7 +16,10 @@ import { STORAGE_LIMITS } from "../limits.js";
 import type { Change, EdgeQuery, Effect, GraphReader, NodeQuery, Page } from "./graph.js";
 import type { EdgeRecord, NodeRecord } from "./records.js";
 
-/** @throws ReplicationError `INVALID` naming the field */
+/**
+ * Validates a page size.
+ * @throws ReplicationError `INVALID` unless `limit` is an integer from 1 to `pageMax`
+ */
 export function checkLimit(limit: number): void {
   if (Number.isInteger(limit) && limit >= 1 && limit <= STORAGE_LIMITS.pageMax) return;
   throw new ReplicationError("INVALID", `limit must be from 1 to ${STORAGE_LIMITS.pageMax}`, {
@@ -33,7 +36,10 @@ export function checkApplied(applied: Position, atLeast: Position): void {
   );
 }
 
-/** Maps a full disk during a commit for a reader to `LAGGING`: the entry is safe in the log. */
+/**
+ * A read may force a commit. If that commit failed on a full disk, returns a retryable `LAGGING`
+ * error, because the entry is safe in the log. Returns any other error unchanged.
+ */
 export function toLaggingError(error: unknown, atLeast: Position): unknown {
   if (!(error instanceof StateMachineError && error.code === "STORAGE_FULL")) return error;
   return new ReplicationError(
@@ -63,7 +69,10 @@ function encodeCursor(id: string): string {
   return Buffer.from(id).toString("base64url");
 }
 
-/** @param found - up to `limit + 1` items in order; the extra item indicates another page */
+/**
+ * Builds a page of results, with a cursor if another page follows.
+ * @param found - up to `limit + 1` items in order; the extra item indicates another page
+ */
 export function toPage<R extends { readonly id: string }, T>(
   found: readonly R[],
   limit: number,
@@ -77,8 +86,9 @@ export function toPage<R extends { readonly id: string }, T>(
 }
 
 /**
- * Takes one page. It ends early at `pageCharsMax`, since callers cannot know the item sizes.
- * @param found - in order; consumed only as far as the page needs
+ * Builds one page of results. The page ends early at `pageCharsMax` characters, because callers
+ * cannot know the item sizes when they choose a limit.
+ * @param found - the matching records in order; consumed only as far as the page needs
  */
 export function takePage<R extends { readonly id: string; readonly properties: string }, T>(
   found: Iterable<R>,
@@ -120,7 +130,10 @@ export function matchesEdge(edge: EdgeRecord, query: EdgeQuery): boolean {
   return edge.from === query.nodeId || edge.to === query.nodeId;
 }
 
-/** Changes at or below this index are no longer served. The value depends only on the log. */
+/**
+ * Returns the log index at or below which changes are no longer served. The value depends only on
+ * the log.
+ */
 export function changesFloor(
   { position, changesFrom }: Pick<ChangesState, "position" | "changesFrom">,
   window: number,
@@ -129,7 +142,8 @@ export function changesFloor(
 }
 
 /**
- * Checks that a read's bookmark belongs to this store's history.
+ * Checks that a bookmark (a log position held by a client) belongs to this store's history. A
+ * history is like a PostgreSQL timeline: a restore begins a new one and reuses log indexes.
  * @param after - the client's bookmark
  * @param at - the position of the read
  * @throws ReplicationError `INVALID` for a bookmark from another history
@@ -139,7 +153,7 @@ export async function checkBookmark(
   after: Position | undefined,
   at: Position,
 ): Promise<void> {
-  // A term belongs to exactly one history.
+  // Equal terms imply the same history, because no term spans a restore.
   if (after === undefined || after.index === 0 || after.term === at.term) return;
   await checkNotLost(storage, after, at);
   if (belongsToHistory(after, (await storage.histories?.(at)) ?? [])) return;
@@ -154,7 +168,8 @@ export async function checkBookmark(
 }
 
 /**
- * Reads also call this before waiting, because a lost bookmark may lie beyond the end of the log.
+ * Checks that the entry named by a client's bookmark survived every failover. Reads also call this
+ * before waiting for the entry, because a lost one may lie beyond the end of the log.
  * @throws ReplicationError `INVALID` if the bookmarked entry was lost in a failover
  */
 export async function checkNotLost(
@@ -224,7 +239,10 @@ function checkRetained(after: LogIndex, floor: number): void {
   );
 }
 
-/** @param rows - the applied rows with changes above `after`, oldest first */
+/**
+ * Converts stored effects to a page of at most `limit` change stream items.
+ * @param rows - rows of the `applied` table with changes above `after`, oldest first
+ */
 export function toChanges<E = Effect>(
   rows: Iterable<AppliedRow>,
   after: number,

@@ -5,7 +5,8 @@ import { corruptionError } from "../integrity/corruption.js";
 import type { GraphEdge, GraphNode } from "./graph.js";
 
 /**
- * A stored node. `labels` and `properties` are canonical JSON; `hash` is its part of the digest.
+ * A stored node. `labels` and `properties` are canonical JSON. `hash` is the record's checksum,
+ * which is also summed into the digest that replicas compare.
  */
 export interface NodeRecord {
   readonly id: string;
@@ -48,19 +49,28 @@ export function indexHash(index: Unhashed<IndexRecord>): number {
   return contentHash(`i\0${index.label}\0${index.property}\0${index.version}`);
 }
 
-/** @throws StateMachineError `STORAGE_DAMAGED` if the record does not match its hash */
+/**
+ * Verifies the node's checksum and returns the node.
+ * @throws StateMachineError `STORAGE_DAMAGED` on a mismatch
+ */
 export function verifyNode(node: NodeRecord): NodeRecord {
   if (nodeHash(node) !== node.hash) throw corruptionError(nameOfKey(`n:${node.id}`));
   return node;
 }
 
-/** @throws StateMachineError `STORAGE_DAMAGED` if the record does not match its hash */
+/**
+ * Verifies the edge's checksum and returns the edge.
+ * @throws StateMachineError `STORAGE_DAMAGED` on a mismatch
+ */
 export function verifyEdge(edge: EdgeRecord): EdgeRecord {
   if (edgeHash(edge) !== edge.hash) throw corruptionError(nameOfKey(`e:${edge.id}`));
   return edge;
 }
 
-/** @throws StateMachineError `STORAGE_DAMAGED` if the record does not match its hash */
+/**
+ * Verifies the index record's checksum and returns the record.
+ * @throws StateMachineError `STORAGE_DAMAGED` on a mismatch
+ */
 export function verifyIndex<I extends IndexRecord>(index: I): I {
   if (indexHash(index) !== index.hash) throw corruptionError(nameOfKey(`i:${indexId(index)}`));
   return index;

@@ -24,9 +24,9 @@ export function needsFullScan({ orderBy, count }: NodeQuery): boolean {
 }
 
 /**
- * Filters, sorts and paginates nodes.
- * @param candidates - a superset of the matches, in default order. It starts after the cursor
- * unless `needsFullScan` is true.
+ * Filters and sorts nodes, and returns one page.
+ * @param candidates - a superset of the matches, in default order. The candidates start after the
+ * query's cursor unless `needsFullScan` is true.
  */
 export function selectNodes(candidates: Iterable<NodeRecord>, query: NodeQuery): Page<GraphNode> {
   const found = matching(candidates, query);
@@ -164,7 +164,10 @@ function partitionPoint<T>(sorted: readonly T[], isBefore: (one: T) => boolean):
   return low;
 }
 
-/** Prefix of the cursor of a sorted query. It is not in the base64url alphabet of id cursors. */
+/**
+ * Prefix of a sorted query's cursor. Cursors of unsorted queries are base64url, so they never start
+ * with this character.
+ */
 const SORTED = "~";
 
 const sortedCursor = ({ key, id }: SortPosition) =>

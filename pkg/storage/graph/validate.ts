@@ -62,7 +62,11 @@ export function inspectOperations(input: unknown): {
   return { operations, level: budget.needs };
 }
 
-/** Records that a feature is used. @returns false if the level lacks it; the caller then refuses */
+/**
+ * Records that the command uses a feature.
+ * @returns false if the format level being validated against lacks the feature; the caller must
+ * then reject the command
+ */
 function allows(budget: Budget, feature: LevelFeature): boolean {
   if (!isFeatureEnabled(feature, budget.level)) return false;
   budget.needs = Math.max(budget.needs, FEATURE_LEVELS[feature]);
@@ -127,7 +131,10 @@ function validateOperation(input: unknown, position: number, budget: Budget): vo
   else if (op === "patch_edge") throw invalid(at("properties"), "is missing");
 }
 
-/** Keeps the order of `OPERATION_FIELDS`, because stored refusal messages contain this list. */
+/**
+ * Lists the operations available at a format level. The order of `OPERATION_FIELDS` must be kept,
+ * because the list appears in error messages that are stored and compared between replicas.
+ */
 function operationsAt(level: number): readonly string[] {
   return Object.keys(OPERATION_FIELDS).filter((op) => {
     const feature = OPERATION_FEATURES[op as Operation["op"]];

@@ -42,7 +42,9 @@ const NONE: ReadonlyMap<string, never> = new Map<string, never>();
  * write set and needs no rollback.
  */
 export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "index"> {
-  /** The state before the command. `before` reads the same state, with cached before images. */
+  /**
+   * The store, as it was before the command. Unlike `before`, it does not use cached before images.
+   */
   readonly base: GraphView;
   readonly nodes = new Map<string, Change<NodeRecord>>();
   // Allocated lazily, because most commands change only one node.
@@ -107,7 +109,10 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
     return found.slice(0, limit);
   }
 
-  /** @param known - the result of `node(id)` just before this call */
+  /**
+   * Records a write of a node, or its deletion if `after` is undefined.
+   * @param known - the result of `node(id)` just before this call
+   */
   setNode(id: string, known: NodeRecord | undefined, after: NodeRecord | undefined): void {
     this.chars += set(this.nodes, id, known, after, nodeChars);
     if (after === undefined) this.#increments?.delete(nodeKey(id));
@@ -144,7 +149,10 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
   }
 }
 
-/** @returns the growth of the write set, in characters */
+/**
+ * Records the change of one record in `changes`.
+ * @returns the growth of the write set, in characters
+ */
 function set<R>(
   changes: Map<string, Change<R>>,
   id: string,
@@ -163,7 +171,10 @@ function set<R>(
   return grown;
 }
 
-/** Upper bound of the characters that an effect adds to a record's content. */
+/**
+ * Upper bound of the characters that a record's change stream JSON needs beyond the record's
+ * content.
+ */
 const RECORD_OVERHEAD_CHARS = 150;
 
 function nodeChars({ id, labels, properties }: NodeRecord): number {

@@ -8,8 +8,9 @@ import type { GraphView, WriteSet } from "../graph/write-set.js";
 import type { SchemaDefinition } from "./schema-definition.js";
 
 /**
- * Prefix that no property name can have. It lets schema definitions be stored as index records,
- * sharing their table, digest and snapshots.
+ * Prefix that no property name can have. A named index or constraint is stored as an index record
+ * whose `property` starts with this prefix, so it needs no table, digest or snapshot format of its
+ * own.
  */
 const DEFINITION_PREFIX = "\u0001";
 
@@ -50,7 +51,10 @@ export interface Membership {
   readonly key: string | undefined;
 }
 
-/** @returns undefined when the constraint does not apply to the node */
+/**
+ * Returns the node's missing properties and unique key under a constraint; undefined if the
+ * constraint does not apply to the node.
+ */
 export function membershipOf(
   constraint: IndexRecord,
   node: NodeRecord | undefined,
@@ -94,7 +98,10 @@ export function hasSameEntries(one: IndexRecord, other: IndexRecord): boolean {
   return type !== "exists" && isIndexOf(one, label, properties);
 }
 
-/** The substring test is only a fast path: it also matches `P` in the label `a"P`. */
+/**
+ * Whether the node has the label. The substring test is only a fast filter, because it would also
+ * find `P` in the label `a"P`.
+ */
 function hasLabel({ labels }: NodeRecord, label: string): boolean {
   return labels.includes(JSON.stringify(label)) && JSON.parse(labels).includes(label);
 }
@@ -104,8 +111,10 @@ function hasValue(properties: { readonly [name: string]: JsonValue }, name: stri
 }
 
 /**
- * Checks the write set against all constraints, including those that it creates. From format level
- * 3 a node may keep an existing violation, which only a merge between regions can cause.
+ * Checks the write set against all constraints, including those that the command creates. From
+ * format level 3 a node may keep an existing violation, which only a merge between regions can
+ * cause.
+ * @returns a refusal for the first violation, or undefined
  */
 export function* findConstraintViolation(
   writeSet: WriteSet,
@@ -181,7 +190,10 @@ class ConstraintCheck {
     this.#writeSet = writeSet;
   }
 
-  /** @param before - the node before the command */
+  /**
+   * Checks one node against the constraint, and returns a refusal if the node violates it.
+   * @param before - the node before the command
+   */
   node(node: NodeRecord, before?: NodeRecord): Refusal | undefined {
     const { type, label, properties: names } = this.definition;
     if (type === "index" || !node.labels.includes(JSON.stringify(label))) return undefined;

@@ -38,7 +38,10 @@ export interface RowCommand {
   readonly drop?: readonly string[];
 }
 
-/** @throws ReplicationError `TOO_LARGE` */
+/**
+ * Encodes table row changes as one command for the log.
+ * @throws ReplicationError `TOO_LARGE`
+ */
 export function encodeRows(command: RowCommand): {
   readonly type: number;
   readonly data: Uint8Array;
@@ -55,7 +58,10 @@ export function encodeRows(command: RowCommand): {
   return { type: CommandType.rows, data };
 }
 
-/** @throws ReplicationError `INVALID` | `TOO_LARGE` */
+/**
+ * Decodes and validates the data of a row command.
+ * @throws ReplicationError `INVALID` | `TOO_LARGE`
+ */
 export function decodeRows(data: Buffer): RowCommand {
   const { rows, drop = [] } = toObject(data);
   if (!Array.isArray(rows)) throw invalid("rows must be a list");
@@ -97,7 +103,10 @@ function checkStep(input: unknown, at: number, changed: Set<string>): void {
     throw invalid(`rows[${at}].data must be the text of a list: channel, payload, process id`);
 }
 
-/** SQLite extracts indexed columns from `data`; JSON that it cannot read would stop the node. */
+/**
+ * Whether `data` is a JSON array of strings, numbers and nulls. SQLite extracts indexed columns
+ * from `data`, so malformed JSON would fail the write and stop the node.
+ */
 function isList(data: unknown): data is string {
   if (typeof data !== "string") return false;
   try {

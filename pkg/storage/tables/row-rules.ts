@@ -24,7 +24,10 @@ export function readRows(store: RowStore, data: Buffer): ParsedCommand {
   };
 }
 
-/** @param version - the log index of the command */
+/**
+ * Evaluates a row command without modifying the store.
+ * @param version - the log index of the command
+ */
 function prepare(store: RowStore, command: RowCommand, version: number): Prepared {
   const refusal = firstFailedPrecondition(store, command.rows);
   if (refusal !== undefined) return refusedCommand(refusal);
