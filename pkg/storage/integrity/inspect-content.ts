@@ -12,7 +12,10 @@ import { contentHash } from "../canonical.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import { bucketOfSlot, shardOfSlot, slotOf } from "./digest-slot.js";
 
-/** Accessors for the records of one model. */
+/**
+ * Accessors for the records of one kind of state machine, such as the graph or the object
+ * catalogue.
+ */
 export interface ContentShape<R> {
   /** The record key: kind, colon, id. */
   keyOf(record: R): string;
@@ -26,7 +29,10 @@ export interface ContentShape<R> {
   toValue(record: R): JsonValue;
 }
 
-/** A store that can be scanned in slices. No cursor stays open between slices. */
+/**
+ * A store that can be scanned in slices (small batches, between which the thread yields). No cursor
+ * stays open between slices.
+ */
 export interface ContentSource<R> {
   readonly shape: ContentShape<R>;
   /** Every record exactly once, in any order. */
@@ -185,7 +191,10 @@ function firstOf(ranked: readonly Ranked[], keysMax: number): Ranked[] {
   return inOrder.slice(0, keysMax);
 }
 
-/** A key whose record cannot be read is omitted, so the comparison reports it as missing. */
+/**
+ * Builds a sample of one digest shard for comparison with another replica: hashes of each record's
+ * key and content. An unreadable record is omitted, so the comparison reports it as missing.
+ */
 function toSample<R>(
   { keyOf, hashOf }: ContentShape<R>,
   shard: number,

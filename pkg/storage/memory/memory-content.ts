@@ -45,7 +45,10 @@ export class MemoryContent implements ContentSource<StoredRecord> {
   }
 }
 
-/** See `ComparableContent.repair`. */
+/**
+ * Overwrites the given records and recomputes all hashes; see `ComparableContent.repair`.
+ * @param proof - the expected digest shards. On a mismatch the repair is rolled back.
+ */
 export function repairMemory(
   store: MemoryStore,
   records: readonly ContentRecord[],

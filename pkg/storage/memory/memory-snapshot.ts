@@ -33,7 +33,10 @@ export function encodeSnapshot(store: MemoryStore, state: EngineState): Buffer {
   return Buffer.from(`${body}${JSON.stringify(["end", hash("sha256", body, "hex")])}\n`);
 }
 
-/** @throws StateMachineError `SNAPSHOT_INVALID` */
+/**
+ * Verifies a snapshot written by `encodeSnapshot`, and returns its store and engine state.
+ * @throws StateMachineError `SNAPSHOT_INVALID`
+ */
 export function decodeSnapshot(bytes: Buffer): { store: MemoryStore; state: EngineState } {
   const text = bytes.toString("utf8");
   const end = text.lastIndexOf('["end",');

@@ -10,7 +10,8 @@ import { entryKey, isDefinition } from "../index/definitions.js";
 import { MemoryTableRows } from "./memory-table-rows.js";
 
 /**
- * A graph store in maps. Results are sorted wherever insertion order could differ between replicas.
+ * An in-memory graph store. Results are sorted wherever map insertion order could differ between
+ * replicas.
  */
 export class MemoryStore implements GraphStore, AppliedRows {
   readonly nodes = new Map<string, NodeRecord>();

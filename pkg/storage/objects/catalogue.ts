@@ -2,7 +2,10 @@ import type { LogIndex, Position } from "../../base/index.js";
 import type { StateMachine } from "../../replication/ports/index.js";
 import type { Change, Page } from "../graph/graph.js";
 
-/** The location of one replica of an object, as assigned by the segment's owner. */
+/**
+ * The location of one copy of an object in a segment (a storage area registered with
+ * `mount_segment`), as assigned by the segment's owner.
+ */
 export interface Replica {
   readonly segment: string;
   readonly offset: number;
@@ -13,7 +16,10 @@ export interface Replica {
 export type ObjectOperation =
   /** Reserves the key and the space. The object is invisible until `put_end`. */
   | { readonly op: "put_start"; readonly key: string; readonly replicas: readonly Replica[] }
-  /** `put` is the version returned by `put_start`, so a client cannot finish another's put. */
+  /**
+   * Completes a put. `put` is the version returned by `put_start`, so a client cannot complete
+   * another client's put.
+   */
   | { readonly op: "put_end"; readonly key: string; readonly put: number }
   | { readonly op: "put_revoke"; readonly key: string; readonly put: number }
   | { readonly op: "remove"; readonly key: string; readonly version?: number }

@@ -18,8 +18,9 @@ export interface ObjectLeasesOptions {
 }
 
 /**
- * Read leases and soft pins, held in one node's memory and timed by its monotonic clock. They are
- * not replicated and not part of digests or snapshots, so a lease costs no write and cannot make
+ * Read leases, which forbid removing an object, and soft pins, which make eviction prefer other
+ * objects. Both are held in one node's memory and timed by its monotonic clock. They are not
+ * replicated and not part of digests or snapshots, so a lease costs no write and cannot make
  * replicas diverge. Check them before proposing `remove` or `evict`.
  */
 export class ObjectLeases {
@@ -38,8 +39,8 @@ export class ObjectLeases {
   }
 
   /**
-   * Call when this node becomes leader. It does not know the previous leader's leases, so every
-   * object counts as leased for `leaseMsMax`. A new instance starts in the same grace period.
+   * Call when this node becomes leader. The previous leader's leases are unknown, so every object
+   * counts as leased for `leaseMsMax`. A new instance starts in the same grace period.
    */
   beginLeading(): void {
     this.#graceUntilMs = this.#clock.monotonicMs() + this.#leaseMsMax;

@@ -1,12 +1,18 @@
 import { canonicalText, contentHash } from "../canonical.js";
 import type { Replica } from "./catalogue.js";
 
-/** A stored replica. It is valid only for that mount of its segment, not after a remount. */
+/**
+ * A stored replica of an object. The replica becomes invalid when its segment is unmounted, even if
+ * the segment is mounted again.
+ */
 export interface MountedReplica extends Replica {
   readonly mount: number;
 }
 
-/** A stored object. `replicas` is canonical JSON; `hash` is its part of the digest. */
+/**
+ * A stored object. `replicas` is canonical JSON. `hash` is the record's checksum, which is also
+ * summed into the state digest.
+ */
 export interface ObjectRecord {
   readonly key: string;
   /** 1 once the put has completed. */

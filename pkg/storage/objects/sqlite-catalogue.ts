@@ -120,7 +120,10 @@ class SqliteCatalogueStore implements CatalogueStore {
   }
 }
 
-/** See `ModelStore.repair`. */
+/**
+ * Overwrites the given records, recomputes every stored hash, and returns the new digest and
+ * counts.
+ */
 function repair(
   connection: Connection,
   store: SqliteCatalogueStore,

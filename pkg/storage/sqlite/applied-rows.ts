@@ -10,7 +10,10 @@ import { readState } from "./schema.js";
 const COLUMNS =
   'first_index AS "firstIndex", last_index AS "lastIndex", requests, results, effects';
 
-/** The `applied` table: request ids, results and effects of applied commands, for any model. */
+/**
+ * The `applied` table: request ids, results and effects of applied commands. Every kind of state
+ * machine has one.
+ */
 export class SqliteRows implements AppliedRows {
   readonly #connection: Connection;
   readonly #append: Statement;
@@ -18,7 +21,8 @@ export class SqliteRows implements AppliedRows {
   readonly #drop: Statement;
   readonly #newest: Statement;
   /**
-   * Last index of the newest row. Tracked separately, so that a lost tail of the table is detected.
+   * Last log index of the newest row. Tracked outside the table, so that lost trailing rows are
+   * detected.
    */
   #lastRow = 0;
 
@@ -126,9 +130,10 @@ export function readChanges<E = Effect>(
 }
 
 /**
- * The trailer of a row: two checksums and the last index of the previous row. It is appended to the
- * `requests` array, where readers consume complete triples only. So it needs no extra column, and
- * versions without checksums ignore it.
+ * Matches the trailer of a row: two checksums and the last log index of the previous row. The
+ * trailer is an extra item of the `requests` array, whose readers consume only complete (index,
+ * timestamp, request id) triples. It therefore needs no extra column, and releases without
+ * checksums ignore it.
  */
 const SEAL = /,"=([0-9a-f]{8}):([0-9a-f]{8}):(\d+)"\]$/;
 
@@ -206,7 +211,8 @@ interface RetainedRange {
 }
 
 /**
- * @throws StateMachineError `STORAGE_DAMAGED` for a corrupt row, or a missing one at any position
+ * Yields each row after verifying its checksums and its link to the previous row.
+ * @throws StateMachineError `STORAGE_DAMAGED` for a corrupt or missing row
  */
 function* verifyRows(rows: Iterable<AppliedRow>, { floor, lastRow = 0 }: RetainedRange) {
   let last: number | undefined;

@@ -33,7 +33,10 @@ export class BatchedInsert {
     }
   }
 
-  /** `body` must not read or change the rows that it adds: they may be inserted only at its end. */
+  /**
+   * Runs `body` with its inserts buffered. `body` must not read or change the rows that it adds,
+   * because they may not be inserted until it returns.
+   */
   batch(body: () => void): void {
     const buffer: unknown[] = [];
     this.#buffer = buffer;

@@ -25,8 +25,9 @@ const MMAP_BYTES = 0;
 const BUSY_MS = 5_000;
 
 /**
- * A LIMIT clause that avoids replanning. SQLite re-prepares a statement for each value of a bare
- * LIMIT parameter, which takes two thirds of a lookup's time. It does not for an expression.
+ * Builds a LIMIT clause that avoids replanning. SQLite re-prepares a statement for each value of a
+ * bare LIMIT parameter, which takes two thirds of a lookup's time. An expression such as `? + 0`
+ * prevents that.
  */
 export const limitedBy = (parameter: "?" | "@limit") => `LIMIT ${parameter} + 0`;
 
@@ -75,8 +76,8 @@ export function openConnection(path: string, mode: "write" | "read"): Connection
 
 /**
  * Closes the last write connection without the checkpoint that SQLite runs on close, which could
- * use up a nearly full disk. SQLite skips it while a read-only connection is open, and read-only
- * connections never checkpoint.
+ * use up a nearly full disk. A temporary read-only connection suppresses the checkpoint, and never
+ * runs one itself.
  */
 export function closeWithoutCheckpoint(connection: Connection, path: string): void {
   const reader = new Database(path, { readonly: true });
@@ -89,9 +90,9 @@ export function closeWithoutCheckpoint(connection: Connection, path: string): vo
 }
 
 /**
- * Reads a database without changing it or its -wal file.
- * On close, a read-write connection checkpoints an existing -wal file, and a read-only one leaves
- * behind the -wal and -shm files that it created. Each is used where it leaves no trace.
+ * Reads a database without changing it or its -wal file. The connection is read-only if a -wal file
+ * exists, because a read-write one would checkpoint on close. Otherwise it is read-write, because a
+ * read-only one would leave new -wal and -shm files behind.
  */
 export function readStore<T>(path: string, read: (connection: Connection) => T): T {
   let connection: Connection | undefined;
@@ -114,7 +115,7 @@ export function isOpenElsewhere(path: string): boolean {
   const connection = new Database(path, { timeout: 0 });
   const read = () => connection.prepare("SELECT count(*) FROM sqlite_schema").get();
   try {
-    // Exclusive mode can only be left again if the first read was in normal mode.
+    // SQLite can leave exclusive locking mode only if the first read was in normal mode.
     read();
     connection.exec("PRAGMA locking_mode = exclusive; BEGIN IMMEDIATE; ROLLBACK");
     connection.pragma("locking_mode = normal");
@@ -122,7 +123,7 @@ export function isOpenElsewhere(path: string): boolean {
     if (hasWal) closeWithoutCheckpoint(connection, path);
     return false;
   } catch (error) {
-    // Any other problem is reported more precisely by the real open.
+    // Only SQLITE_BUSY indicates another process. The later open reports any other error.
     return `${(error as { readonly code?: unknown }).code}`.startsWith("SQLITE_BUSY");
   } finally {
     connection.close();
@@ -130,6 +131,7 @@ export function isOpenElsewhere(path: string): boolean {
 }
 
 /**
+ * Returns the version of the SQLite library.
  * @throws StateMachineError `STORAGE_FAILED` if SQLite is too old; a loader error if it is missing
  */
 export function sqliteVersion(): string {

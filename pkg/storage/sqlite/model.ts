@@ -21,10 +21,14 @@ export interface SqliteModel<Rules extends StateRules> {
    * snapshots from older versions get them too.
    */
   readonly indexes?: string | undefined;
-  /** A model whose files are converted on open by adding `tables`. Data and position are kept. */
+  /**
+   * Another model whose files are converted to this one on open, by creating the tables in
+   * `growsFrom.tables`. The data and the applied position are kept.
+   */
   readonly growsFrom?: Pick<SqliteModel<StateRules>, "name" | "tables" | "check"> | undefined;
   /**
-   * A command may hold hundreds of changes: give the writer a larger heap and commit less often.
+   * Set if one command may hold hundreds of changes. The writer then gets a larger heap and commits
+   * less often.
    */
   readonly hasLargeCommands?: true;
   open(connection: Connection): ModelStore<Rules>;
@@ -44,7 +48,7 @@ export interface SqliteModel<Rules extends StateRules> {
 /** The write side of a model. The owner of the connection manages transactions. */
 export interface ModelStore<Rules extends StateRules> {
   readonly rules: Rules;
-  /** See `StateMachine.regions`. */
+  /** The data that a region exchanges with other regions; see `StateMachine.regions`. */
   readonly regions?: RegionLog | undefined;
   /** Reloads cached state from the database after a rollback. */
   reload(): void;

@@ -15,7 +15,10 @@ import { nodeFileSystem, systemTimers } from "../../runtime/node/index.js";
 import { isOpenElsewhere } from "./connection.js";
 import { removeLeftovers } from "./snapshot-file.js";
 
-/** Time for an older version that has just taken the lock to open the database. */
+/**
+ * How long to wait, after finding an older release's lock file, for that process to open the
+ * database.
+ */
 const OLDER_VERSION_OPENS_MS = 2_000;
 
 /**
@@ -43,8 +46,8 @@ export async function openFile<T>(
 }
 
 /**
- * Lock files of older versions hold only a pid, which is meaningless across containers. SQLite's
- * own file locks show whether that process is still running.
+ * Throws if a process of an older release has the database open. Its lock file holds only a pid,
+ * which is meaningless across containers, so SQLite's own file locks are tested instead.
  */
 async function refuseOlderVersion(path: string): Promise<void> {
   if (!existsSync(path) || !isOfOlderVersion(`${path}.lock`)) return;

@@ -1,6 +1,9 @@
 import { type RegionLog, StateMachineError } from "../../replication/ports/index.js";
 
-/** Delegates to the current writer's region log, because a restore replaces the writer. */
+/**
+ * Returns a `RegionLog` that delegates each call to `latest()`, so that it stays valid when a
+ * restore replaces the writer.
+ */
 export function latestRegionLog(latest: () => RegionLog | undefined): RegionLog {
   const current = () => {
     const log = latest();

@@ -8,7 +8,10 @@ import type { Connection, Statement } from "./connection.js";
 import type { SqliteModel } from "./model.js";
 import { keyspaceTable, listKeyspaces } from "./tables/table-rows.js";
 
-/** `meta` key of the format level. A version that cannot apply that level refuses the file. */
+/**
+ * Key in the `meta` table of the format level (the version of the command semantics). A release
+ * that does not support that level refuses to open the file.
+ */
 const FORMAT_KEY = "format";
 
 /** Tables that the file of every model has. */
@@ -96,7 +99,10 @@ function conversionProblem(connection: Connection): string | undefined {
   return "the store has SQL tables, which multi_region mode does not support; start in the previous mode and drop them";
 }
 
-/** Files from the first release record no model, and hold a graph. */
+/**
+ * Returns the name of the file's model (its kind of state machine). Files from the first release
+ * record none, and hold a graph.
+ */
 export function storedModel(connection: Connection): unknown {
   return readMeta(connection, "model") ?? "graph";
 }
@@ -104,7 +110,7 @@ export function storedModel(connection: Connection): unknown {
 /** @returns the reason why the file does not match `identity`, if any */
 function identityProblem(connection: Connection, identity: StoreIdentity): string | undefined {
   const format = readMeta(connection, FORMAT_KEY);
-  // Every version writes the format, so a missing one is corruption.
+  // Every release stores the format level, so a missing one is corruption.
   if (!Number.isInteger(format)) throw corruptionError("the store metadata");
   if (Number(format) < LEVEL_FIRST || Number(format) > LEVEL_NEWEST) {
     return `the state has format ${String(format)}, this program reads ${LEVEL_FIRST} to ${LEVEL_NEWEST}`;
@@ -114,7 +120,7 @@ function identityProblem(connection: Connection, identity: StoreIdentity): strin
     return otherModel(String(model), identity.model);
   }
   const window = readMeta(connection, "remembered_requests_max");
-  // No version writes a non-integer here.
+  // No release stores a non-integer window, so this is corruption.
   if (!Number.isInteger(window)) throw corruptionError("the store metadata");
   if (window !== identity.rememberedRequestsMax) {
     return `the store's idempotency window is ${String(window)} entries and cannot be changed to ${identity.rememberedRequestsMax}`;
@@ -171,7 +177,9 @@ function readMeta(connection: Connection, key: string): unknown {
 const STATE_KEY = "state";
 const DIGEST_KEY = "digest";
 
-/** Must run in the same transaction as the changes that `state` describes. */
+/**
+ * Stores the engine state. Must run in the same transaction as the changes that `state` describes.
+ */
 export function writeState(connection: Connection, state: EngineState): void {
   const { digest, ...rest } = state;
   const { level = LEVEL_FIRST } = state;
@@ -184,7 +192,10 @@ export function writeState(connection: Connection, state: EngineState): void {
 
 const stateReaders = new WeakMap<Connection, Statement>();
 
-/** One statement, so that outside a transaction no commit can fall between the two rows. */
+/**
+ * Reads the engine state and the digest in one statement, so that they come from the same commit
+ * even outside a transaction.
+ */
 function readStateRows(connection: Connection): readonly unknown[] {
   let statement = stateReaders.get(connection);
   if (statement === undefined) {
@@ -195,10 +206,14 @@ function readStateRows(connection: Connection): readonly unknown[] {
   return statement.get(STATE_KEY, DIGEST_KEY) as unknown[];
 }
 
-/** The checksum is the last JSON field. Versions without checksums ignore it. */
+/**
+ * Matches the checksum of the engine state, stored as its last JSON field. Releases without
+ * checksums ignore the field.
+ */
 const SUM = /,"sum":(\d+)\}$/;
 
 /**
+ * Reads and verifies the engine state.
  * @returns undefined if the store has never been written
  * @throws StateMachineError `STORAGE_DAMAGED`
  */
@@ -213,8 +228,9 @@ export function readState(connection: Connection): EngineState | undefined {
 }
 
 /**
- * Checks a store that has no state record. That record is written right after the schema.
- * @throws StateMachineError `STORAGE_DAMAGED` if the store has data, so that the record was lost
+ * Checks that a store without an engine state record is empty. The record is written right after
+ * the schema, so data without it means that the record was lost.
+ * @throws StateMachineError `STORAGE_DAMAGED` if the store has data
  */
 export function assertNothingStored(connection: Connection): void {
   const sql = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name <> 'meta'";

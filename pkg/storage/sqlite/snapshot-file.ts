@@ -104,8 +104,9 @@ export async function receiveSnapshot(
 }
 
 /**
- * Verifies a received snapshot. One of the `growsFrom` model is accepted: opening converts it.
- * @throws StateMachineError `SNAPSHOT_INVALID` with the reason
+ * Verifies a received snapshot. A snapshot of the model named by `growsFrom` is accepted too,
+ * because opening the file converts it.
+ * @throws StateMachineError `SNAPSHOT_INVALID` describing the defect
  */
 export async function checkSnapshot(
   file: string,

@@ -34,9 +34,12 @@ import { toStateMachineError } from "./sqlite-error.js";
 import { openWriter, type SqliteWriter, type WriterOptions } from "./sqlite-writer.js";
 
 export interface MachineOptions<Rules extends StateRules, Reader> extends WriterOptions<Rules> {
-  /** Released by `close`. */
+  /** The lock on the database file. Released by `close`. */
   readonly lock: FileLock;
-  /** @param connection - a read-only connection, which sees committed data */
+  /**
+   * Creates the object that serves reads.
+   * @param connection - a read-only connection, which sees committed data
+   */
   readonly newReader: (connection: Connection) => Reader;
 }
 
@@ -211,14 +214,18 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return this.#reader;
   }
 
-  /** See `SqliteStorage.onRelease`. */
+  /**
+   * Registers a callback that closes the caller's connections before a restore replaces the file.
+   * @returns a function that unregisters the callback
+   */
   onRelease(release: () => Awaitable<void>): () => void {
     this.#releaseCallbacks.add(release);
     return () => void this.#releaseCallbacks.delete(release);
   }
 
   /**
-   * See `SqliteStorage.committed`. Offline writes have no position, so they always force a commit.
+   * Commits if other connections cannot see `atLeast` yet, and returns the committed position.
+   * Writes that bypass the log have no position, so they always force a commit.
    */
   committed(atLeast: Position): Position {
     this.#assertOpen();

@@ -27,7 +27,10 @@ export interface SqliteStorageOptions {
   readonly path: string;
   /** `worker` runs writes and long reads in worker threads; `single` uses the calling thread. */
   readonly threads: "worker" | "single";
-  /** With `worker`: a custom entry point that shares the writer thread; see `serveSharedWriter`. */
+  /**
+   * With `threads: "worker"`: a custom script for the writer thread, to run other work there too;
+   * see `serveSharedWriter`.
+   */
   readonly writerProgram?: URL | undefined;
   /** If set, a file that belongs to another cluster is refused. */
   readonly clusterId?: string | undefined;

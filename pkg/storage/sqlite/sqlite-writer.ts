@@ -69,20 +69,26 @@ const LOW_SPACE_RETRY_MS = 5_000;
 const SYNC_INTERVAL_MS = 1_000;
 /** Size of the -wal file, in pages, that triggers a checkpoint. */
 const WAL_PAGES_TARGET = 16_384;
-/** The writer checkpoints up to this many remaining pages itself, so that the -wal file resets. */
+/**
+ * If at most this many -wal pages remain to be checkpointed, the writer does so itself instead of
+ * using another thread. No write can then intervene, so the -wal file can be reset.
+ */
 const WAL_PAGES_SMALL = 2_048;
 /** Size of the -wal file, in pages, at which the writer checkpoints even if that blocks writes. */
 const WAL_PAGES_MAX = 262_144;
 /**
  * Below this much free space every batch is committed immediately and checkpoints are frequent.
- * That keeps the pending writes of applied entries well within the disk reserve.
+ * Applied entries that are not on disk yet then need far less space than the node keeps in reserve.
  */
 const LOW_SPACE_BYTES = 256 * 1024 * 1024;
 /** How long `close` waits for other processes that are reading the file. */
 const CLOSE_BUSY_TIMEOUT_MS = 1_000;
 /** Free space that a checkpoint must leave, so that the node can still start. */
 const CHECKPOINT_RESERVE_BYTES = 1024 * 1024;
-/** Expired applied rows are pruned once they exceed this fraction of the idempotency window. */
+/**
+ * Expired rows of the `applied` table are pruned once they exceed this fraction of the idempotency
+ * window.
+ */
 const PRUNE_FRACTION = 0.05;
 
 /**
@@ -200,7 +206,10 @@ export class SqliteWriter<Rules extends StateRules> {
     return this.#pragma("freelist_count") * this.#pragma("page_size");
   }
 
-  /** Whether offline writes are uncommitted. They do not advance the position. */
+  /**
+   * Whether any write that bypassed the log is uncommitted. Such writes do not advance the
+   * position.
+   */
   get hasOfflineWrites(): boolean {
     return !this.#isDrivenByLog && this.#uncommitted > 0;
   }
@@ -209,7 +218,10 @@ export class SqliteWriter<Rules extends StateRules> {
     return { position: this.applied, shards: this.#engine.shards() };
   }
 
-  /** @throws StateMachineError as specified by `StateMachine.applyBatch` */
+  /**
+   * Applies entries in the open transaction, and returns one result per command.
+   * @throws StateMachineError as specified by `StateMachine.applyBatch`
+   */
   applyBatch(entries: readonly Entry[]): ApplyResult[] {
     this.#begin(entries);
     return this.#end(
@@ -218,10 +230,13 @@ export class SqliteWriter<Rules extends StateRules> {
     );
   }
 
-  /** See `StateEngine.applyIfShort`. No other method may be called until the last slice ends. */
+  /**
+   * Applies a cheap batch at once, returns a generator for a batch that can be applied in slices,
+   * and otherwise returns undefined. No other method may be called until the generator ends.
+   */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     this.#begin(entries);
-    // A command might have to finish a pending index backfill synchronously.
+    // Not short: a command might have to finish a pending index backfill synchronously.
     if (this.#store.work?.isPending) return undefined;
     const results = this.#applyWithRepair(entries, () => this.#engine.applyIfShort(entries));
     if (Array.isArray(results)) return this.#end(entries, results);
@@ -340,7 +355,10 @@ export class SqliteWriter<Rules extends StateRules> {
     return this.#durable;
   }
 
-  /** @throws ReplicationError `READ_ONLY` once log entries have been applied */
+  /**
+   * Performs a write that bypasses the log.
+   * @throws ReplicationError `READ_ONLY` once log entries have been applied
+   */
   write(prepare: (rules: Rules, version: number) => Prepared): Outcome {
     if (this.#isDrivenByLog) throw drivenByLogError();
     const outcome = this.#inTransaction(() => this.#engine.write(prepare));
@@ -349,7 +367,7 @@ export class SqliteWriter<Rules extends StateRules> {
     return outcome;
   }
 
-  /** See `ComparableContent.repair`. */
+  /** Overwrites the given records and recomputes the digest; see `ComparableContent.repair`. */
   async repair(records: readonly ContentRecord[], proof?: readonly number[]): Promise<Position> {
     this.commit();
     this.#inTransaction(() => {
@@ -364,8 +382,8 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   /**
-   * Discards all applied rows if any is corrupt. Retries and change stream reads from before this
-   * point are then refused.
+   * Empties the `applied` table if any of its rows is corrupt. Retries and change stream reads from
+   * before this point are then refused.
    */
   #discardCorruptRows(): void {
     const { changesFrom, position } = this.#engine.state();
@@ -379,7 +397,10 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#engine.discardHistory();
   }
 
-  /** See `ComparableContent.mend`. */
+  /**
+   * Repairs the corruption in `found` from local data, and returns descriptions of the repaired
+   * items.
+   */
   async mend(found: ContentCheck): Promise<readonly string[]> {
     this.commit();
     const repaired = selfRepairStore(this.#connection, found);
@@ -532,8 +553,9 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   /**
-   * Detects a batch that was sent before a rollback, caused by an earlier batch or by a commit for
-   * a reader or timer. `STORAGE_FULL` makes the replicator rewind to the applied position.
+   * Throws if a batch starts beyond the next index, which means that earlier entries were rolled
+   * back after the batch was sent, by a failed batch or commit. The code `STORAGE_FULL` makes the
+   * replicator resend from the applied position.
    */
   #throwIfRolledBack(first: Entry | undefined): void {
     if (first === undefined || first.index <= this.applied.index + 1) return;
@@ -600,7 +622,10 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#prunedTo = upTo;
   }
 
-  /** A full disk is not an error here: committed data stays in the -wal file. */
+  /**
+   * Checkpoints the -wal file if it is large enough. A full disk is not an error here: committed
+   * data stays in the -wal file.
+   */
   #checkpoint(): void {
     try {
       this.#isLowOnSpace = freeBytes(dirname(this.#options.path)) < LOW_SPACE_BYTES;
@@ -687,7 +712,10 @@ async function syncWal(path: string): Promise<void> {
   }
 }
 
-/** Makes the unsynced writes of a previous process durable before they are reported as such. */
+/**
+ * Syncs files that a previous process may have left unsynced, before their content is reported as
+ * durable.
+ */
 function syncFilesNow(path: string): void {
   // Do not open the database file: closing any descriptor of it drops SQLite's POSIX locks.
   syncFileNow(`${path}-wal`);

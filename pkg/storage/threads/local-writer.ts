@@ -30,7 +30,10 @@ import type { CallClient } from "./thread-calls.js";
 import { threadModel } from "./thread-models.js";
 import type { StoreSettings } from "./worker-messages.js";
 
-/** The storage's writer: the state machine plus the control calls of the storage owner. */
+/**
+ * The component that writes to the store: the state machine, plus the calls with which the thread
+ * that opened the storage controls it.
+ */
 export interface StorageWriter {
   readonly machine: StateMachine;
   /**
@@ -47,7 +50,10 @@ export interface StorageWriter {
 
 export interface WriterDeps {
   readonly settings: StoreSettings;
-  /** The storage owner, which closes all other connections while a snapshot is installed. */
+  /**
+   * The thread that opened the storage. It closes all other connections while a snapshot is
+   * installed.
+   */
   readonly owner: CallClient;
   /** The maintenance thread, which runs snapshots, scrubs and checkpoints. */
   readonly maintenance: CallClient;
@@ -58,7 +64,10 @@ function soon(): Promise<void> {
   return new Promise((resolve) => void systemTimers.soon(resolve));
 }
 
-/** Long reads that commit first and then run in the maintenance thread, without blocking writes. */
+/**
+ * Runs snapshots and integrity scans in the maintenance thread, so that they do not block writes.
+ * Applied entries are committed first.
+ */
 export class BackgroundReader {
   readonly #deps: WriterDeps;
   readonly #commit: () => Awaitable<unknown>;
@@ -120,7 +129,7 @@ export class LocalWriter implements StorageWriter {
       digest: (): Digest => opened().digest(),
       snapshot: () => reader.snapshot(),
       restore: (chunks) => this.#restore(chunks),
-      // Only the owner closes the storage. A replicator's `close` just flushes it.
+      // Only the code that opened the storage may close it, so a replicator's `close` just flushes.
       close: async () => {
         await this.#writer?.flush();
       },
@@ -134,7 +143,9 @@ export class LocalWriter implements StorageWriter {
     this.#writer = openWriter({ model: threadModel(settings), ...settings, ...ports });
   }
 
-  /** See `SqliteWriter.applyIfShort`. */
+  /**
+   * Applies a batch only if that cannot block the thread for long; see `SqliteWriter.applyIfShort`.
+   */
   applyIfShort(entries: readonly Entry[]) {
     return this.#opened().applyIfShort(entries);
   }
@@ -207,7 +218,8 @@ export class LocalWriter implements StorageWriter {
   }
 
   /**
-   * All other connections must close first, or the -wal file cannot be checkpointed and removed.
+   * Replaces the database with a snapshot file. All other connections must close first, or the -wal
+   * file cannot be checkpointed and removed.
    */
   async #install(file: string): Promise<void> {
     const { owner, settings } = this.#deps;

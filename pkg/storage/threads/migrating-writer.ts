@@ -12,7 +12,10 @@ import type { OperationResult } from "../graph/graph.js";
 import type { BackgroundReader, StorageWriter } from "./local-writer.js";
 import { APPLY_AHEAD_MAX } from "./state-machine-port.js";
 
-/** Time after which the writer migrates back to the shared thread. */
+/**
+ * Initial delay after which the writer migrates from its worker thread back to the thread that it
+ * shares with other work.
+ */
 const RETURN_DELAY_MS = 10_000;
 /** The delay doubles with each migration, up to this limit. */
 const RETURN_DELAY_MS_MAX = 640_000;
@@ -41,10 +44,10 @@ export interface WriterFactory {
 type WriterCall<T> = (writer: StorageWriter) => Awaitable<T>;
 
 /**
- * A writer that shares its thread with latency-sensitive work. Short batches run inline and large
- * ones in slices. For anything longer the writer migrates to a worker thread, and returns later.
- * Calls wait in order for slices and migrations. A failed migration fails the call that required
- * it.
+ * A writer that shares its thread with latency-sensitive work. Short batches run inline, and larger
+ * ones in slices between which the thread yields. For longer work the writer migrates to a worker
+ * thread, and migrates back after a delay. Other calls queue in order behind a sliced batch or a
+ * migration. A failed migration fails the call that required it.
  */
 export class MigratingWriter implements StorageWriter {
   readonly machine: StateMachine;
@@ -57,7 +60,10 @@ export class MigratingWriter implements StorageWriter {
   /** Calls in flight. The writer does not migrate until they finish. */
   #callsInFlight = 0;
   #idle: Deferred<void> | undefined;
-  /** Long calls in flight. They postpone the return, so that other calls need not wait for them. */
+  /**
+   * Long calls (repairs, restores, large batches) in flight. The writer does not start migrating
+   * back during one, because all other calls would be blocked until it ends.
+   */
   #longCallsInFlight = 0;
   #returnDelayMs = RETURN_DELAY_MS;
   #cancelReturn: Cancel | undefined;
@@ -127,11 +133,12 @@ export class MigratingWriter implements StorageWriter {
   }
 
   /**
-   * Lets the thread's pending sends and log writes run first, because peers are waiting for them.
+   * Applies a batch after the thread's pending network sends and log writes, because peers are
+   * waiting for those.
    */
   async #applySoon(entries: readonly Entry[]): Promise<Results> {
     if (this.#isShared) await new Promise<void>((resolve) => this.#factory.later(resolve));
-    // Wait in this function only, so that batches finish in order however long each waited.
+    // Wait here, not in a callee, so that every batch takes the same path and they finish in order.
     while (this.#busy !== undefined) await this.#busy;
     const call: WriterCall<Results> = ({ machine }) => machine.applyBatch(entries);
     if (!this.#isShared || this.#local === undefined) return this.#invoke(call);

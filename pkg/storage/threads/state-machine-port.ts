@@ -45,7 +45,10 @@ export interface WriterPortSource {
   readonly applyAheadMax: number;
 }
 
-/** Which optional members a state machine has. Replication chooses its behaviour by them. */
+/**
+ * Which optional members a state machine has. Replication tests for these members, so a proxy must
+ * expose the same ones.
+ */
 export interface OptionalMembers {
   readonly content: boolean;
   readonly check: boolean;
@@ -124,7 +127,10 @@ export function serveStateMachine(port: MessagePort, stateMachine: StateMachine)
   });
 }
 
-/** A state machine may report progress for every row; each report is a message between threads. */
+/**
+ * Rate-limits progress reports. A state machine may report after every row, and each report is a
+ * message between threads.
+ */
 function throttled(send: () => void): () => void {
   let sentMs = Number.NEGATIVE_INFINITY;
   return () => {

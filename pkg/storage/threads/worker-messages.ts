@@ -11,7 +11,7 @@ export interface StoreSettings {
 
 export interface WriterWorkerData {
   readonly settings: StoreSettings;
-  /** The writer serves `control`. It calls the storage owner and the maintenance thread. */
+  /** Port on which the writer receives calls from the thread that opened the storage. */
   readonly control: MessagePort;
   readonly owner: MessagePort;
   /** Port to the maintenance thread. */
@@ -20,7 +20,7 @@ export interface WriterWorkerData {
 
 export interface ReaderWorkerData {
   readonly settings: StoreSettings;
-  /** Ports to serve. They share one connection. */
+  /** Ports on which the worker receives calls. All calls share one SQLite connection. */
   readonly ports: readonly MessagePort[];
 }
 

@@ -69,7 +69,10 @@ export interface WorkerStorageOptions {
    * An entry point that calls `serveSharedWriter`. By default the writer has a dedicated thread.
    */
   readonly writerProgram?: URL | undefined;
-  /** Held by this thread, because a terminated worker could not release it. Released by `close`. */
+  /**
+   * The lock on the database file. Held by this thread, because a terminated worker could not
+   * release it. Released by `close`.
+   */
   readonly lock: FileLock;
   readonly logger: Logger;
   readonly timers: Timers | undefined;
@@ -95,7 +98,10 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   #reader: SqliteReader | undefined;
   #committed: Position = NO_POSITION;
   readonly #releaseCallbacks = new Set<() => Awaitable<void>>();
-  /** Offline writes do not advance the position, so this flag makes the next read commit them. */
+  /**
+   * Set by writes that bypass the log. They do not advance the position, so this flag makes the
+   * next read commit them.
+   */
   #dirty = false;
   /** A requested commit that has not started yet. Concurrent reads share it. */
   #nextCommit: Promise<Position> | undefined;
@@ -149,13 +155,14 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   protected async opened(): Promise<this> {
     const cancelTimeout = this.#startTimeout();
     try {
-      // The writer touches the file only once the other thread is known to run.
+      // Confirm that the maintenance thread has started before the writer opens the file.
       await this.#maintenance.call("release", []);
       await this.#control.call("open", []);
       this.#committed = await this.#machine.getWALPosition();
       return this;
     } catch (error) {
-      // A thread's ports close before its error arrives; after `terminate` it has arrived.
+      // A failed thread's ports close before its error event arrives; `terminate` waits for that
+      // event.
       await this.#terminate();
       const cause = this.#threadError;
       if (cause === undefined) throw error;
@@ -292,7 +299,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
 
   #scanner(): CallClient {
     if (this.#scans === undefined) {
-      this.live(); // do not start a thread if the storage was closed meanwhile
+      this.live(); // Do not start a thread if the storage was closed meanwhile.
       const { port1, port2 } = new MessageChannel();
       this.#workers.push(
         this.#start("reader", { settings: this.#options.settings, ports: [port2] }),

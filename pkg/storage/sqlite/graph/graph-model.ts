@@ -32,8 +32,8 @@ CREATE TABLE index_entries (
 `;
 
 /**
- * Let a traversal by edge type, or between two nodes, read only the matching edges. Without them it
- * was 2,000 times slower on a node with 100,000 other edges.
+ * Edge indexes that let a traversal by edge type, or between two nodes, read only the matching
+ * edges. Without them such a traversal was 2,000 times slower on a node with 100,000 other edges.
  */
 const INDEXES = `
 CREATE INDEX IF NOT EXISTS edges_by_from_type ON edges (from_id, type, to_id, id);

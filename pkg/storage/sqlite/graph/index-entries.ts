@@ -120,7 +120,7 @@ export class IndexEntries implements BackgroundWork {
     return (this.#cursors.get(id) ?? null) === null;
   }
 
-  /** Whether any index lacks its ordered entry set. */
+  /** Whether any index lacks the ordered entries that range scans need. */
   get lacksOrderedSets(): boolean {
     return this.#sets.some(({ id }) => id > 0 && !this.#cursors.has(-id));
   }
@@ -154,7 +154,7 @@ export class IndexEntries implements BackgroundWork {
     this.#sets = [...this.#sets, index];
     this.#setCursor(index.id, "");
     if (!isGradual || this.#isSmall(index)) this.complete(index);
-    // Immediately, or the index would be reported online before range scans can use it.
+    // Add the range scan entries now, or the index would be reported online without them.
     if (isGradual) this.addOrderedSets();
   }
 
@@ -213,7 +213,8 @@ export class IndexEntries implements BackgroundWork {
       const filledTo = this.#cursors.get(set.id) ?? null;
       const isCovered = filledTo === null || compareUtf8(id, filledTo) <= 0;
       if (isCovered && isSameKey(key, next)) continue;
-      // Also beyond the backfill cursor: a step before the last restart may have inserted an entry.
+      // Remove even beyond the backfill cursor: a step before a restart may have inserted the
+      // entry.
       this.#remove(set, id, key);
       if (isCovered) this.#insert(set, id, next);
       else if (this.#batch?.set.id === set.id) {
@@ -376,7 +377,10 @@ function encodeCursors(cursors: BackfillCursors): string {
   return `${crc32(text)} ${text}`;
 }
 
-/** @returns undefined if the record is corrupt; the progress of every index is then unknown */
+/**
+ * Decodes the stored backfill progress.
+ * @returns undefined if the record is corrupt; the progress of every index is then unknown
+ */
 function decodeCursors(stored: unknown): BackfillCursors | undefined {
   if (stored === undefined) return new Map();
   const [sum, text = ""] = String(stored).split(/ (.*)/s);

@@ -151,7 +151,10 @@ export class SqliteReader {
     return this.#connection.prepare(sql).iterate() as IterableIterator<R>;
   }
 
-  /** A generator, so that no statement is opened until the first node is requested. */
+  /**
+   * Yields the nodes that may match the query. No statement is opened until the first node is
+   * requested.
+   */
   *#candidates(query: NodeQuery): Iterable<NodeRecord> {
     if (query.ids !== undefined) {
       yield* this.#nodesOf(remainingIds(query));

@@ -154,7 +154,10 @@ export class SqliteSource implements GraphSource {
     return this.#count("SELECT count(*) FROM edges WHERE type = ?", type);
   }
 
-  /** Uses a skip scan, so the cost does not depend on the number of nodes. */
+  /**
+   * Lists the distinct node labels with a skip scan, so the cost does not depend on the number of
+   * nodes.
+   */
   labels(): readonly string[] {
     return this.#strings(
       `WITH RECURSIVE found(label) AS (
@@ -297,7 +300,10 @@ export class SqliteSource implements GraphSource {
     return rows.map(toEdge);
   }
 
-  /** Caches statements by shape. Building and hashing the SQL took a third of a lookup's time. */
+  /**
+   * Returns the prepared statement for a node's edges in one direction. Cached by query shape,
+   * because building and hashing the SQL took a third of a lookup's time.
+   */
   #sideOf(shape: Side): Statement {
     const { direction, isTyped, hasOther, extraCondition } = shape;
     const at =
@@ -349,7 +355,10 @@ interface Side {
   readonly direction: "out" | "in";
   readonly isTyped: boolean;
   readonly hasOther: boolean;
-  /** An extra SQL condition. There is only one, so the cache tests only for its presence. */
+  /**
+   * An additional SQL condition, or empty. Only one such condition exists, so the statement cache
+   * is keyed by its presence, not its text.
+   */
   readonly extraCondition: string;
 }
 

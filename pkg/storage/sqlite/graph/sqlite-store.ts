@@ -177,7 +177,7 @@ export class SqliteStore implements GraphStore {
     const index = this.#indexes.get(indexId({ label, property }));
     const key = valueKey(value);
     if (index !== undefined) {
-      // The result must not depend on this replica's backfill progress.
+      // Finish the backfill first: the result must not depend on this replica's progress.
       this.entries.complete(index);
       return this.#prepared(
         `SELECT n.version FROM index_entries e JOIN nodes n ON n.id = e.node_id
@@ -215,7 +215,10 @@ export class SqliteStore implements GraphStore {
       .all({ node, type: type ?? null, limit }) as number[];
   }
 
-  /** `body` may change each node once, and must not read nodes or change indexes. */
+  /**
+   * Runs `body` with node inserts batched. `body` may change each node once, and must not read
+   * nodes or change indexes.
+   */
   batchInserts(body: () => void): void {
     this.#addNode.batch(body);
   }

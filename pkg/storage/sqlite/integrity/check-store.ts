@@ -9,7 +9,10 @@ import type { Connection } from "../connection.js";
 import type { SqliteModel } from "../model.js";
 import { idempotencyWindow, readState } from "../schema.js";
 
-/** Everything that `connection` sees, which must be one state; see `ComparableContent.check`. */
+/**
+ * Verifies the engine state, all records and the `applied` table, and returns the corruption found.
+ * `connection` must hold one read snapshot throughout.
+ */
 export async function checkStore(
   connection: Connection,
   model: Pick<SqliteModel<StateRules>, "check">,
@@ -20,7 +23,8 @@ export async function checkStore(
   const sums = await model.check(connection, found, pause);
   await checkRows(connection, state, found, pause);
   const stored = state === undefined ? sums : shardsOf(state);
-  // A corrupt record explains its shard's mismatch. Otherwise records are missing or stale.
+  // Report digest mismatches only if no corruption explains them: records are then missing or
+  // stale.
   const explained = found.damagedCount > 0 || found.other.length > 0;
   const shards = explained ? [] : sums.flatMap((sum, at) => (sum === stored[at] ? [] : [at]));
   return { position: state?.position ?? NO_POSITION, shards, ...found };

@@ -11,9 +11,12 @@ import type { SqliteModel } from "../model.js";
 import { readState } from "../schema.js";
 import { checkStore } from "./check-store.js";
 
-/** Pause between the slices of a scrub. A slice takes about 1 ms. */
+/** Pause between the steps of a scrub (a background integrity check). A step takes about 1 ms. */
 export const SCRUB_PAUSE_MS = 4;
-/** Small, because a scan reads most pages once and the thread never returns cache memory. */
+/**
+ * Page cache of the scan connection. Small, because a scan reads most pages once and the thread
+ * never releases cache memory.
+ */
 const CACHE_KIB = 512;
 
 /** A read snapshot on a dedicated connection, for integrity checks and replica comparison. */
@@ -23,7 +26,10 @@ export class ContentView {
   readonly #soon: ((run: () => void) => void) | undefined;
   #connection: Connection | undefined;
 
-  /** @param soon - yields between slices; without it a query runs to completion */
+  /**
+   * @param soon - schedules the next step of a scan, so that other work can run in between. Without
+   * it a query runs to completion.
+   */
   constructor(model: SqliteModel<StateRules>, path: string, soon?: (run: () => void) => void) {
     this.#model = model;
     this.#path = path;

@@ -13,7 +13,10 @@ import type { Repaired } from "../model.js";
 import { keyspaceTable } from "../tables/table-rows.js";
 import { SqliteContent } from "./sqlite-content.js";
 
-/** See `ModelStore.repair`. */
+/**
+ * Overwrites the given records, recomputes every stored hash, and returns the new digest and
+ * counts.
+ */
 export function repairStore(
   connection: Connection,
   store: SqliteStore,

@@ -9,8 +9,9 @@ import type { Connection } from "../connection.js";
 import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
 
 /**
- * The table of one record kind, and the input of its hash: `head`, then the columns and the
- * version, separated by NUL. Must match the hashes of graph and region records.
+ * Where one kind of record is stored, and how its hash input is built: the prefix `head`, then the
+ * columns and the version, separated by NUL. The input must match the one used when graph and
+ * region records are written.
  */
 interface RecordLayout {
   readonly table: string;
@@ -87,7 +88,7 @@ export function selfRepairRecord(connection: Connection, key: string): boolean {
     const corrected = correctedRow(connection, layout, { rowid, version, hash: storedHash, parts });
     if (corrected === undefined) return false;
     const isKeyChanged = before.some((part, at) => part !== corrected.parts[at]?.toString("hex"));
-    // The index still has the correct key, so the update would create a duplicate entry.
+    // The index still holds the uncorrupted key, so the update would add a duplicate entry.
     if (isKeyChanged) connection.exec(`REINDEX ${table}`);
     const set = columns.map((column) => `${column} = ?`).join(", ");
     const texts = corrected.parts.map((part) => part.toString("utf8"));

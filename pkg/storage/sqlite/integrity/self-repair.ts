@@ -75,11 +75,15 @@ export function selfRepairFile(path: string): readonly string[] {
 }
 
 /**
- * Applied rows to try. The bit search blocks writes, and more corrupt rows suggest a larger fault.
+ * Maximum number of corrupt rows of the `applied` table to try to repair. Searching for a flipped
+ * bit blocks writes, and more corrupt rows suggest a larger fault.
  */
 const TRIED_MAX = 4;
 
-/** Repairs single-bit errors in applied rows, using their checksums. */
+/**
+ * Repairs single-bit errors in the `applied` table, using each row's checksums.
+ * @returns descriptions of the repaired rows
+ */
 function repairAppliedRows(connection: Connection): readonly string[] {
   const repaired: string[] = [];
   let tried = 0;

@@ -38,7 +38,10 @@ interface Savepoint {
   readonly number: number;
   /** Before images of the rows written since the savepoint. */
   readonly before: Map<string, RowBefore>;
-  /** The last rowid of the `steps` table at the savepoint. */
+  /**
+   * The last rowid, at the savepoint, of the temporary `steps` table of preconditions and keyspace
+   * drops.
+   */
   readonly steps: number;
 }
 
@@ -103,7 +106,10 @@ export class RowOverlay {
     if (this.#written.size > 0 || this.#hasSteps) this.#write(() => this.#clear());
   }
 
-  /** @throws StateMachineError `STORAGE_DAMAGED` */
+  /**
+   * Returns one row as the transaction sees it.
+   * @throws StateMachineError `STORAGE_DAMAGED` if the row is corrupt
+   */
   row(space: string, key: string): VisibleRow {
     if (this.#written.has(space)) {
       const own = this.#prepared(`SELECT data, version FROM ${overlayTable(space)} WHERE key = ?`);

@@ -43,7 +43,10 @@ export interface SqlExtensions {
 
 /** A cursor over the rows of a statement. */
 export interface SqlRows {
-  /** @throws ReplicationError `STORAGE_FAILED` for a corrupt row */
+  /**
+   * Returns the next row, or undefined at the end.
+   * @throws ReplicationError `STORAGE_FAILED` for a corrupt row
+   */
   next(): readonly SqlValue[] | undefined;
   /** Idempotent. */
   close(): void;
@@ -110,7 +113,10 @@ export class SqlReader {
     this.rows.end();
   }
 
-  /** @param parameters - values of the named parameters */
+  /**
+   * Starts a statement and returns a cursor over its rows.
+   * @param parameters - values of the named parameters
+   */
   query(sql: string, parameters: Readonly<Record<string, SqlValue>>): SqlRows {
     return guardRead(() => {
       const statement = this.#statement(sql);
