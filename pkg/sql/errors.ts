@@ -3,7 +3,10 @@ export interface SqlErrorDetails {
   readonly position?: number | undefined;
   readonly detail?: string | undefined;
   readonly hint?: string | undefined;
-  /** These four identify a violated constraint, so that clients need not parse the message. */
+  /**
+   * `schema`, `table`, `column` and `constraint` identify a violated constraint, so that clients
+   * need not parse the message.
+   */
   readonly schema?: string | undefined;
   readonly table?: string | undefined;
   readonly column?: string | undefined;
@@ -22,7 +25,10 @@ export class SqlError extends Error {
   }
 }
 
-/** @param what - the feature, as a noun such as "GROUPING SETS" */
+/**
+ * Creates the `0A000` error for an unsupported feature.
+ * @param what - the feature, as a noun such as "GROUPING SETS"
+ */
 export function unsupported(what: string, position?: number, hint?: string): SqlError {
   return new SqlError("0A000", `${what}: not supported`, { position, hint });
 }

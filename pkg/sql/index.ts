@@ -5,12 +5,14 @@
  * generated (`compile/`). `functions/` implements what SQLite lacks, `catalog/` and `graph/` supply
  * the system catalogs and the graph views, and `types/` converts values to and from the wire
  * formats. A write (`dml/`, `ddl/`) runs its queries on a snapshot and produces a write set: the
- * changed rows and index entries, each guarded by the version that was read. The session commits it
- * through the log, where the guards are validated (optimistic concurrency control).
+ * changed rows and index entries, each with the version that was read. The session commits the
+ * write set through the log, and it is applied only if those versions are still current (optimistic
+ * concurrency control).
  *
  * Invariants:
  * - Every type is resolved before execution, so SQLite's own coercions never decide a result.
- * - SQLite sees only generated names, so a statement cannot reach its tables, functions or pragmas.
+ * - SQLite sees only generated names, so a statement cannot reach SQLite's own tables, functions or
+ *   pragmas.
  * - Equal values have identical encodings, so constraints are enforced by comparing keys.
  * - No SQL runs when a log entry is applied. The package reads no clock and no disk itself.
  */

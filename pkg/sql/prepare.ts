@@ -28,7 +28,10 @@ export interface PrepareContext {
 
 const PARAMETERS_MAX = 32_000;
 
-/** @returns undefined for a command that returns no rows */
+/**
+ * Compiles the query of a SELECT, SHOW, DECLARE or COPY TO.
+ * @returns undefined for any other command
+ */
 export function prepareQuery(command: Command, options: PrepareContext): PreparedQuery | undefined {
   if (command.kind === "show") return show(command.setting);
   const { kind } = command;

@@ -15,7 +15,10 @@ export type Format = 0 | 1;
 /** Encodes a row as a DataRow or CopyData message. */
 export type RowEncoder = (row: readonly Cell[]) => Buffer;
 
-/** @param formats - the format code of each column */
+/**
+ * Returns an encoder of result rows as DataRow messages.
+ * @param formats - the format code of each column
+ */
 export function dataRows(
   columns: readonly Column[],
   formats: readonly Format[],
@@ -73,7 +76,7 @@ export function copyHeader(
   );
 }
 
-/** The `ENCODING` option of a COPY overrides the client encoding. */
+/** Returns the encoding of a COPY: its `ENCODING` option, or else the client encoding. */
 export const copyEncoding = (options: CopyOptions, context: TextContext): Encoding =>
   encodingNamed(options.encoding ?? "") ?? context.encoding;
 

@@ -19,8 +19,8 @@ const FIRST_USER_OID = 16_384;
 const OID_RANGE = 2 ** 31 - FIRST_USER_OID;
 
 /**
- * Hashes the name (FNV-1a), so that every node assigns the same OID. A collision takes the next
- * free one.
+ * Returns an OID derived from the FNV-1a hash of the name, so that every node assigns the same one.
+ * On a collision, returns the next free OID.
  */
 function oidOf(name: string, taken: ReadonlyMap<number, unknown>): number {
   let sum = 2_166_136_261;
@@ -116,7 +116,10 @@ export class Catalog implements Relations {
     });
   }
 
-  /** An exact match in any of the schemas wins over a case-insensitive one. */
+  /**
+   * Finds a relation by name. An exact match in any of the schemas wins over a case-insensitive
+   * match.
+   */
   #relation(name: Name, schemas: readonly string[]): Relation | undefined {
     const { views, byOid, oids } = this.#contents;
     for (const schema of schemas) {
@@ -180,7 +183,10 @@ export class Catalog implements Relations {
     return isVisible ? quoteName(name) : qualified(owner.schema, name);
   }
 
-  /** @throws SqlError if no object has the name */
+  /**
+   * Returns the OID of the named type, schema or relation, for a cast such as `::regclass`.
+   * @throws SqlError if no object has the name
+   */
   oidOf(type: SqlType, text: string): number {
     const { last, schema } = splitName(text);
     const name = unquoted(last);
@@ -258,7 +264,10 @@ export class Catalog implements Relations {
     return others.length === 0 ? only : undefined;
   }
 
-  /** @param column - from 1; 0 for the comment on the relation itself */
+  /**
+   * Returns the `COMMENT ON` text of a relation or column, if it has one.
+   * @param column - from 1; 0 for the comment on the relation itself
+   */
   comment(oid: number, column: number): string | undefined {
     const definition = this.#contents.byOid.get(oid)?.definition;
     return column === 0 ? definition?.comment : definition?.columns[column - 1]?.comment;

@@ -17,7 +17,10 @@ const BTREE = 403;
 /** The OID of `pg_class`. */
 const PG_CLASS_OID = 1259;
 
-/** @param oidOf - assigns an OID to each index, constraint and sequence */
+/**
+ * Returns the indexes, constraints and sequences of tables as catalog objects.
+ * @param oidOf - assigns an OID to each of them
+ */
 export function objectsOf(
   { table }: Relation,
   tableOid: number,

@@ -166,7 +166,8 @@ function withColumnChange(
 }
 
 /**
- * ADD COLUMN. A constant default is stored as the column's missing value, without a table rewrite.
+ * ADD COLUMN. A constant default is stored once for all existing rows, like PostgreSQL's
+ * `attmissingval`, so the table is not rewritten.
  */
 function withColumn(
   table: TableDefinition,
@@ -200,7 +201,10 @@ function withMissingValue(
   return missingValue === ENCODED_NULL ? column : { ...column, missingValue };
 }
 
-/** ALTER COLUMN TYPE. The table is rewritten, so the column no longer needs a missing value. */
+/**
+ * ALTER COLUMN TYPE. The rewrite stores a value in every row, so the column's fallback for older
+ * rows (`missingValue`) is dropped.
+ */
 function withColumnType(
   table: TableDefinition,
   { column, type, position }: Of<"set-type">,

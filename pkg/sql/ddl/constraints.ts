@@ -13,12 +13,15 @@ import { checkKeyColumn } from "../tables/row-codec.js";
 import type { SqlType } from "../types/types.js";
 
 export interface ConstraintContext {
-  /** Generates a name that no keyspace has ever had. */
+  /**
+   * Generates a keyspace name that has never been used: `t` for a table's rows, `u` for the entries
+   * of a unique index or foreign key.
+   */
   readonly newKeyspace: (kind: "t" | "u") => string;
   /**
-   * Resolves a table name to its stored form.
+   * Resolves a table name to its stored form: `schema.name`, or just `name` in `public`.
    * @param own - the table being defined
-   * @throws SqlError `42P01`
+   * @throws SqlError `42P01` if the table does not exist
    */
   readonly resolve: (path: readonly Name[], own: string) => string;
   /**
@@ -37,7 +40,10 @@ const SERIALS: Readonly<Record<string, string>> = {
   serial8: "int8",
 };
 
-/** @param constraints - all constraints of the statement, not only this column's */
+/**
+ * Builds a column definition from its parsed form.
+ * @param constraints - all constraints of the statement, not only this column's
+ */
 export function newColumn(
   { name, type }: ColumnSpec,
   constraints: readonly ConstraintSpec[],

@@ -43,9 +43,9 @@ export function constraintContext(ddl: DdlContext): ConstraintContext {
 }
 
 /**
- * Resolves a relation or index name to its stored form.
+ * Resolves a relation or index name to its stored form: `schema.name`, or just `name` in `public`.
  * @param own - a table that the statement is creating
- * @returns undefined if no schema on the search path contains it
+ * @returns undefined if no schema on the search path contains the name
  */
 export function resolveName(
   path: readonly Name[],
@@ -60,7 +60,8 @@ export function resolveName(
 }
 
 /**
- * Falls back to a case-insensitive match, or throws the catalog's error for an unknown relation.
+ * Returns the stored name of a table, matching case-insensitively if there is no exact match.
+ * @throws SqlError if the relation is unknown or not writable
  */
 const resolveOrThrow = (path: readonly Name[], { relations }: DdlContext): string =>
   resolveWritable(relations, { path, position: 1 }).table.name;
@@ -79,8 +80,8 @@ export function relationExists(
 }
 
 /**
- * Index names are unique within a schema.
- * @param name - the index name in stored form, with its schema
+ * Finds the table that owns an index. Index names are unique within a schema.
+ * @param name - `schema.index`, or just the index name in `public`
  */
 export const tableOfIndex = <T extends TableDefinition>(name: string, tables: readonly T[]) =>
   tables.find((table) =>

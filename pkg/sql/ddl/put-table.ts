@@ -9,7 +9,10 @@ import {
 } from "../tables/definition.js";
 import { encodeDefinition } from "../tables/definition-codec.js";
 
-/** The storage's definitions of a table's keyspaces and secondary indexes, by name. */
+/**
+ * Returns, by name, the entries that tell the storage layer to maintain a table's keyspaces and
+ * secondary indexes.
+ */
 function storageDefinitions(table: TableDefinition): ReadonlyMap<string, string> {
   return new Map([
     ...keyspacesOf(table).map((keyspace) => [keyspace, JSON.stringify([keyspace])] as const),

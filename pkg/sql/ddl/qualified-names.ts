@@ -10,7 +10,10 @@ export interface Binding {
   readonly schema: string;
 }
 
-/** Inserts the schemas, so that the stored text does not depend on the search path of its reader. */
+/**
+ * Qualifies each relation name in a view's text with its schema, so that the view means the same
+ * under every search path.
+ */
 export function withQualifiedRelations(text: string, bindings: readonly Binding[]): string {
   const tokens = tokenize(text);
   const schemas = new Map(

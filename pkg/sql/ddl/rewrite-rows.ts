@@ -15,7 +15,7 @@ export interface RewrittenColumn {
 
 /**
  * Rewrites a table for ALTER TABLE, as an UPDATE of all rows that enforces the new constraints. The
- * whole table is guarded, so a concurrent write causes a conflict.
+ * commit fails with a conflict if another transaction has written to the table meanwhile.
  */
 export function rewriteRows(
   before: VersionedTable,

@@ -39,8 +39,9 @@ export function truncateTables(
 }
 
 /**
- * Truncates a table by giving it new keyspaces; the old ones are dropped.
- * @param keyspaces - receives the new name of each referenceable keyspace, by its old name
+ * Returns the table's definition with new, empty keyspaces; the old ones are dropped.
+ * @param keyspaces - receives the old-to-new names of the row and unique index keyspaces, which
+ * foreign keys refer to
  */
 function truncated(
   table: VersionedTable,

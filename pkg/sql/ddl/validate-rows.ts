@@ -27,8 +27,8 @@ export function checkExpressions(table: TableDefinition, { context, relations }:
 }
 
 /**
- * Validates existing rows against new constraints and builds their index entries. The whole table
- * is guarded, so a concurrent write causes a conflict.
+ * Validates existing rows against new constraints and builds their index entries. The commit fails
+ * with a conflict if another transaction has written to the table meanwhile.
  * @throws SqlError if a row violates a new constraint
  */
 export function validateExistingRows(

@@ -196,7 +196,10 @@ class WriteCompiler {
     const all = this.#table.columns.flatMap(({ name }, ordinal) =>
       name.startsWith("\0") ? [] : [ordinal],
     );
-    /** @param values - in the order of the statement's column list */
+    /**
+     * Returns one expression per table column, using the default for each omitted column.
+     * @param values - in the order of the statement's column list
+     */
     const completeRow = (values: readonly Expression[]): readonly Expression[] => {
       const given = ordinals ?? all.slice(0, values.length);
       if (values.length > given.length)
@@ -381,7 +384,10 @@ export function defaultOf(own: TableColumn, position: number): Expression {
   return { kind: "assigned", of, column: own, position };
 }
 
-/** @returns a query for each row's key and data, followed by `values` */
+/**
+ * Returns a query over the whole table that yields each row's key and encoded data, followed by the
+ * expressions in `values`.
+ */
 export function selectRows(
   table: TableDefinition,
   values: readonly Expression[],

@@ -61,7 +61,10 @@ export class RowWriter {
     this.#context = context;
   }
 
-  /** @param next - the row that replaces it in an update */
+  /**
+   * Deletes a row with its unique index and foreign key entries.
+   * @param next - the new version of the row in an UPDATE; undefined in a DELETE
+   */
   remove(table: TableDefinition, key: string, row: Row, next: Row | undefined): void {
     const { changes, tables } = this.#context;
     changes.set(table.keyspace, key, null);
@@ -85,7 +88,9 @@ export class RowWriter {
   }
 
   /**
-   * @param known - the previous row key, which is reused if the table has no primary key
+   * Inserts a row with its unique index and foreign key entries.
+   * @param known - in an UPDATE, the previous row key, which is reused if the table has no primary
+   * key
    * @returns the row key
    */
   add(table: TableDefinition, row: Row, known: string | undefined): string {
@@ -187,7 +192,7 @@ export const withMissingValues = ({ columns }: TableDefinition, row: Row): Row =
     ? row
     : columns.map((column, ordinal) => row[ordinal] ?? column.missingValue ?? ENCODED_NULL);
 
-/** @throws SqlError `23502` */
+/** @throws SqlError `23502` if the row has NULL in a NOT NULL column */
 export function checkNotNull(table: TableDefinition, row: Row): void {
   const { columns, name } = table;
   const missing = columns.find(

@@ -29,7 +29,10 @@ export interface ChangedRow extends VersionedRow {
   readonly key: string;
 }
 
-/** A statement's write set, with the guards that are validated at commit. */
+/**
+ * A statement's changed rows and its guards. A guard is a precondition on data that the statement
+ * read; the commit fails if one no longer holds.
+ */
 export interface WriteSet {
   readonly rows: readonly ChangedRow[];
   /** Rows that must still have the version that was read. */
@@ -55,7 +58,10 @@ export interface RangeGuard {
   readonly version: number;
 }
 
-/** Collects one statement's writes and guards. Reads through it see the earlier writes. */
+/**
+ * Collects one statement's writes and its commit preconditions (guards). Reads through the builder
+ * see the statement's earlier writes.
+ */
 export class WriteSetBuilder {
   readonly #source: RowSource;
   readonly #rows = new Map<string, ChangedRow & { readonly before: string | null }>();
@@ -77,12 +83,15 @@ export class WriteSetBuilder {
     this.#rows.set(`${space}\0${key}`, { ...this.#currentRow(space, key), data });
   }
 
-  /** Guards a row that was read: the commit fails if its version has changed. */
+  /** Makes the commit fail unless the row still has the version that was read. */
   guardVersion(space: string, key: string, version: number): void {
     this.#versionGuards.set(`${space}\0${key}`, { space, key, version });
   }
 
-  /** @returns whether the row exists; if so, the commit fails if it has been deleted */
+  /**
+   * Returns whether the row exists. If it does, makes the commit fail should another transaction
+   * delete it.
+   */
   guardExistence(space: string, key: string): boolean {
     const { data, version } = this.#currentRow(space, key);
     if (data !== null && version > 0) this.#existenceGuards.set(`${space}\0${key}`, { space, key });
@@ -94,7 +103,10 @@ export class WriteSetBuilder {
     this.#insertedRanges.set(`${space}\0${prefix}`, { space, prefix });
   }
 
-  /** Returns the data of all rows with the prefix, and guards the range against phantoms. */
+  /**
+   * Returns the data of all rows whose keys have the prefix. To prevent phantoms, makes the commit
+   * fail if another transaction changes that key range.
+   */
   under(space: string, prefix: string): readonly string[] {
     this.rangeGuards.push({ space, prefix, ...this.#source.many(space, prefix) });
     const found = new Map<string, string | null>(this.#source.under(space, prefix));

@@ -46,7 +46,10 @@ function unknownUnit(unit: string): SqlError {
   return new SqlError("22023", `unit "${unit}" not recognized`);
 }
 
-/** Returns an integer when the division is exact, so that no `.0` is shown. */
+/**
+ * Divides `micros` by `size`. Returns an integer when the division is exact, so that no `.0` is
+ * shown.
+ */
 const fraction = (micros: bigint, size: bigint) =>
   micros % size === 0n ? micros / size : Number(micros) / Number(size);
 

@@ -25,7 +25,10 @@ export interface FunctionContext extends TextContext {
   viewDefinition(oid: number): string | undefined;
   /** The definition of an index or constraint. With `column` (from 1), only that column's name. */
   objectDefinition(oid: number, column?: number): string | undefined;
-  /** @param column - from 1; 0 for the comment on the relation itself */
+  /**
+   * Returns the `COMMENT ON` text of a relation or column, if it has one.
+   * @param column - from 1; 0 for the comment on the relation itself
+   */
   comment(oid: number, column: number): string | undefined;
   /**
    * The sequence of a serial or identity column.

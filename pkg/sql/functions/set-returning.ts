@@ -35,7 +35,8 @@ function* timeSeries(from: Cell, to: Cell, step: Cell): Iterable<readonly Cell[]
 }
 
 /**
- * @param isObject - 1 to expand an object into its members, 0 to expand an array into its elements
+ * Expands a JSON object or array into rows of value, ordinality and key.
+ * @param isObject - 1 if an object is expected, 0 for an array
  */
 function* jsonRows(json: Cell, isObject: Cell, isText: Cell): Iterable<readonly Cell[]> {
   if (json === null) return;

@@ -77,7 +77,10 @@ function likePattern(pattern: string, escaping: string): Pattern {
   return parts;
 }
 
-/** Backtracks only to the last `%`, so that no pattern takes exponential time. */
+/**
+ * Whether the string matches a LIKE pattern. Backtracks only to the last `%`, so that no pattern
+ * takes exponential time.
+ */
 function isLike(text: string, pattern: string, escaping = "\\"): boolean {
   const given = characters(text);
   const parts = likePattern(pattern, escaping);

@@ -176,7 +176,10 @@ export function systemFunctions(context: FunctionContext): Readonly<Record<strin
     current_database: () => context.database,
     current_user: () => context.user,
     current_setting: setting,
-    /** @param boxed - the value in a JSON array, since it may be NULL */
+    /**
+     * @param boxed - the new value, wrapped in a JSON array because a NULL argument would skip the
+     * call
+     */
     set_config: (name: string, boxed: string, isLocal: bigint) => {
       const [value] = JSON.parse(boxed) as [string | null];
       context.setConfig(name, value, isLocal === 1n);

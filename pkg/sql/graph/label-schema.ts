@@ -10,7 +10,10 @@ export class LabelSchema {
 
   constructor(readonly label: string) {}
 
-  /** @param properties - a node's properties in stored form */
+  /**
+   * Adds one node to the sample, widening the property types as needed.
+   * @param properties - the node's properties as stored JSON
+   */
   addSample(properties: JsonObject): void {
     for (const [key, value] of Object.entries(properties))
       this.widen(key.startsWith("$$") ? key.slice(1) : key, typeOfStored(value as JsonValue));
@@ -24,7 +27,7 @@ export class LabelSchema {
     return this.#types.has(property);
   }
 
-  /** Sorted by name, so that every replica shows the same column order. */
+  /** The sampled properties, sorted by name so that every replica shows the same column order. */
   get properties(): readonly { readonly name: string; readonly type: SqlType }[] {
     return [...this.#types]
       .sort(([a], [b]) => (a < b ? -1 : 1))

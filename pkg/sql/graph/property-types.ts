@@ -70,7 +70,10 @@ export class ColumnTooNarrow extends Error {
   }
 }
 
-/** @returns undefined if a column of that type cannot hold the value */
+/**
+ * Converts a stored property value to an SQL value of the type.
+ * @returns undefined if a column of that type cannot hold the value
+ */
 export function cellOfStored(stored: JsonValue, type: SqlType): Cell | undefined {
   if (stored === null) return null;
   if (type === "jsonb") return readableJson(stored);

@@ -150,7 +150,7 @@ class CommandParser extends DdlParser {
         if (level === undefined) throw this.unexpected();
         modes.push(["transaction_isolation", level]);
       } else if (this.takeWord("not", "deferrable") || this.takeWord("deferrable")) {
-        // DEFERRABLE is accepted and ignored: a snapshot never has to wait.
+        // // DEFERRABLE is accepted and ignored: taking a snapshot never waits here.
       } else return modes;
     }
   }
@@ -173,7 +173,10 @@ class CommandParser extends DdlParser {
     return this.list(() => this.label().text).join(".") + this.#rest();
   }
 
-  /** The names of custom settings contain dots. */
+  /**
+   * Parses and returns the remaining `.part` segments of a custom setting's name, such as
+   * `app.user_id`; empty if there are none.
+   */
   #rest(): string {
     return this.takeSymbol(".") ? `.${this.label().text}${this.#rest()}` : "";
   }

@@ -236,7 +236,10 @@ export class DdlParser extends DmlParser {
     return { kind: "create-table", path, ifNotExists, columns, constraints, position };
   }
 
-  /** @param constraints - receives the column's inline constraints */
+  /**
+   * Parses a column definition.
+   * @param constraints - receives the column's inline constraints
+   */
   column(constraints: ConstraintSpec[]): ColumnSpec {
     const { position } = this.token;
     const { text: name } = this.name();
@@ -269,7 +272,10 @@ export class DdlParser extends DmlParser {
     return undefined;
   }
 
-  /** @returns null for a redundant `NULL`, and undefined if no constraint follows */
+  /**
+   * Parses one inline column constraint.
+   * @returns null for a redundant `NULL`, and undefined if no constraint follows
+   */
   #columnConstraint(column: string): ConstraintSpec | null | undefined {
     const { position } = this.token;
     const at = { name: this.#constraintName(), position };

@@ -28,7 +28,10 @@ export class SelectParser extends ExpressionParser {
     return { with: this.list(() => this.#commonTableExpression()), isRecursive };
   }
 
-  /** @param parsedWith - the WITH clause, if the caller has already parsed it */
+  /**
+   * Parses a complete query, including its WITH, ORDER BY, LIMIT and locking clauses.
+   * @param parsedWith - the WITH clause, if the caller has already parsed it
+   */
   select(parsedWith?: With): Select {
     return this.nested(() => {
       const { with: named, isRecursive } = parsedWith ?? this.withClause();

@@ -12,7 +12,10 @@ const STORED_NAMES = {
 } as const;
 const CODE_NAMES = invertNames(STORED_NAMES);
 
-/** Encodes a definition as a row with one JSON string. The version is the row's own and is not stored in it. */
+/**
+ * Encodes a table definition as a row with one JSON string. `version` is omitted, because it is the
+ * version of that row itself.
+ */
 export function encodeDefinition(table: TableDefinition & { readonly version?: number }): string {
   const { version: _, ...definition } = table;
   return JSON.stringify([JSON.stringify(renameKeys(definition, STORED_NAMES))]);

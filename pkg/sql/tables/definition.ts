@@ -54,7 +54,7 @@ export interface ForeignKey {
   readonly onUpdate: ReferentialAction;
 }
 
-/** A relation name in stored form: `schema.name` outside `public`. */
+/** A relation name in stored form: `schema.name`, or just `name` in the schema `public`. */
 export interface RelationName {
   readonly name: string;
   /** Absent for `public`. */
@@ -118,7 +118,10 @@ export interface TableDefinition extends RelationName {
   readonly comment?: string | undefined;
 }
 
-/** A definition with the version of its row, which writes validate at commit. */
+/**
+ * A table definition with the version of the row that stores it. A write fails at commit if that
+ * version has changed.
+ */
 export interface VersionedTable extends TableDefinition {
   readonly version: number;
 }

@@ -3,14 +3,17 @@ import { type Column, quoteText } from "../compile/typed.js";
 import { indexesOf, type TableDefinition } from "./definition.js";
 
 /**
- * These two must match the storage's table names and index expressions, or SQLite ignores the
- * indexes.
+ * `tableOf` and `itemOf` must produce exactly the table names and index expressions that the
+ * storage layer creates, or SQLite does not use the indexes.
  */
 const tableOf = (keyspace: string) => `rows_${keyspace}`;
 const itemOf = (data: string, ordinal: number) =>
   `iif(json_valid(${data}), json_extract(${data}, '$[${ordinal}]'), NULL)`;
 
-/** @param data - an SQL expression for the encoded row */
+/**
+ * Returns the SQLite expressions that extract each column from an encoded row.
+ * @param data - an SQL expression for the encoded row
+ */
 const columnsOf = ({ columns }: TableDefinition, data: string) =>
   columns.map(({ type, missingValue }, at) => {
     const item =

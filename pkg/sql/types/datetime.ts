@@ -138,7 +138,10 @@ export function zoneOffset(zone: string, micros: bigint): number {
   return inZone(zone, () => zoneOffsetAt(zone, Number(floorDiv(micros, SECOND))));
 }
 
-/** In `AT TIME ZONE`, a positive offset is west of Greenwich, as in POSIX. */
+/**
+ * Parses a numeric time zone into seconds east of UTC; undefined for a zone name. In `AT TIME
+ * ZONE`, `+` means west of Greenwich, as in POSIX, so the sign is inverted.
+ */
 function fixedOffset(zone: string): number | undefined {
   const found = OFFSET.exec(zone.trim());
   if (found === null) return undefined;
@@ -155,7 +158,10 @@ function inZone<T>(zone: string, find: () => T): T {
   }
 }
 
-/** @throws SqlError `22007` */
+/**
+ * Parses a time of day into microseconds since midnight.
+ * @throws SqlError `22007` for invalid input
+ */
 export function parseTime(text: string): bigint {
   const found = CLOCK.exec(text.trim());
   if (found === null || found[0].length !== text.trim().length)

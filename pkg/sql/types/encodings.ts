@@ -47,7 +47,10 @@ function untranslatable(bytes: Uint8Array, from: string, to: string): SqlError {
   return new SqlError("22P05", message, { hint: "use client_encoding UTF8" });
 }
 
-/** @param controls - the characters of the bytes 0x80 to 0x9f, with a space where there is none; the rest is ISO 8859-1 */
+/**
+ * Creates a single-byte encoding that differs from ISO 8859-1 only in the bytes 0x80 to 0x9f.
+ * @param controls - the characters of those bytes, with a space for each unassigned byte
+ */
 function singleByte(name: string, controls: string): Encoding {
   return {
     name,
@@ -86,7 +89,10 @@ const ENCODINGS: ReadonlyMap<string, Encoding> = new Map([
 
 export const ENCODINGS_HINT = "supported encodings: UTF8, LATIN1, WIN1252, SQL_ASCII";
 
-/** Case and punctuation are ignored, as in PostgreSQL. */
+/**
+ * Looks up an encoding by name, ignoring case and punctuation as PostgreSQL does. Returns undefined
+ * if it is not supported.
+ */
 export const encodingNamed = (name: string): Encoding | undefined =>
   ENCODINGS.get(name.toLowerCase().replace(/[^a-z0-9]/g, ""));
 

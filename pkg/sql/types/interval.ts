@@ -68,7 +68,7 @@ const UNITS: readonly (readonly [
 const NONE: Interval = { months: 0, days: 0, micros: 0n };
 const CLOCK = /^([+-]?)(\d+):(\d\d?)(?::(\d\d?(?:\.\d+)?))?$/;
 
-/** @throws SqlError `22007` */
+/** @throws SqlError `22007` if the string is not a valid interval */
 export function parseInterval(text: string): Interval {
   const input = text.trim().toLowerCase();
   const invalid = () => new SqlError("22007", `invalid input syntax for type interval: "${text}"`);

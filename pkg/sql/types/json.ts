@@ -1,6 +1,6 @@
 import { invalidInput } from "./numbers.js";
 
-/** @throws SqlError `22P02` */
+/** @throws SqlError `22P02` if the string is not valid JSON */
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -73,7 +73,7 @@ export function checkInteger(value: bigint | number, type: "int2" | "int4" | "in
   throw new SqlError("22003", `${typeName} out of range`);
 }
 
-/** @throws SqlError `22P02` */
+/** @throws SqlError `22P02` if the string is not an integer */
 export function parseInteger(text: string, type: "int2" | "int4" | "int8"): bigint {
   if (!/^\s*[+-]?\d+\s*$/.test(text)) throw invalidInput(text, BOUNDS[type][2]);
   const value = BigInt(text.trim().replace("+", ""));
@@ -82,7 +82,7 @@ export function parseInteger(text: string, type: "int2" | "int4" | "int8"): bigi
   throw new SqlError("22003", `value "${text}" is out of range for type ${typeName}`);
 }
 
-/** @throws SqlError `22P02` */
+/** @throws SqlError `22P02` if the string is not a number */
 export function parseFloatText(text: string, typeName: string): number {
   const input = text.trim().toLowerCase();
   if (/^[+-]?inf(inity)?$/.test(input))

@@ -22,9 +22,12 @@ export interface TextContext {
   /** The client encoding. */
   readonly encoding: Encoding;
   nameOf(type: BaseType, oid: number): string;
-  /** @throws SqlError if no object has the name */
+  /**
+   * Returns the OID of the named object, for a type such as `regclass`.
+   * @throws SqlError if no object has the name
+   */
   oidOf(type: BaseType, name: string): number;
-  /** In microseconds since 1970. */
+  /** The current time, in microseconds since 1970. */
   readonly now: bigint;
 }
 
