@@ -40,7 +40,10 @@ const OTHER_DELIMITERS = [
   ["|", "'|'"],
 ] as const;
 
-/** Spreadsheets use semicolons in locales where the comma is the decimal separator. */
+/**
+ * Throws `CsvError` if the record seems to use a delimiter other than the comma. For example,
+ * spreadsheets use semicolons in locales where the comma is the decimal separator.
+ */
 function checkCommaDelimited({ line, fields }: CsvRecord): void {
   const text = fields.map((field) => field ?? "").join(",");
   const hasOnlyDecimalCommas = !text.replace(/\d,(?=\d)/g, "").includes(",");
@@ -55,8 +58,9 @@ function checkCommaDelimited({ line, fields }: CsvRecord): void {
 const END_OF_DATA = /^\\\.(?:\r|\n|$)/;
 
 /**
- * A bare carriage return is either the line ending of all records or an error, as in PostgreSQL: in other
- * input it is most likely unescaped data. Unlike PostgreSQL, LF and CRLF may be mixed.
+ * Decodes the records of a COPY. As in PostgreSQL, a bare carriage return is accepted only if it
+ * ends every record; otherwise it is most likely unescaped data, and an error. Unlike in
+ * PostgreSQL, LF and CRLF may be mixed.
  */
 function* copyRecords(scanner: Scanner, dialect: PostgresCsv | PostgresText): Generator<CsvRecord> {
   let usesCarriageReturns: boolean | undefined;
@@ -79,7 +83,10 @@ type Field = string | null;
 const LF = 0x0a;
 const CR = 0x0d;
 
-/** Enough for `skipLine` to see a delimiter hint or an end-of-data marker. */
+/**
+ * The number of buffered characters that `skipLine` needs to recognize a `sep=;` line or COPY's
+ * end-of-data marker `\.`.
+ */
 const LOOKAHEAD_CHARS = 16;
 
 /**
@@ -87,7 +94,7 @@ const LOOKAHEAD_CHARS = 16;
  * field does; the record is then scanned again with more input.
  */
 class Scanner {
-  /** Of the last record; empty if the input ended without one. */
+  /** The line ending of the last record; empty if the input ended without one. */
   lineEnding = "";
   readonly #chunks: Iterator<string>;
   #text = "";
@@ -171,7 +178,10 @@ class Scanner {
     }
   }
 
-  /** One character of lookahead tells CR from CRLF, and a closing quote from a doubled one. */
+  /**
+   * Whether more input is needed to interpret the character at `at`. One character of lookahead
+   * distinguishes CR from CRLF, and a closing quote from a doubled one.
+   */
   #needsInput(at: number): boolean {
     return !this.#isComplete && at + 1 >= this.#text.length;
   }
@@ -188,7 +198,8 @@ class Scanner {
     }
     this.#end = endOfPlainText(text, start, delimiter, delimiter);
     const field = text.slice(start, this.#end);
-    // The writer meant an earlier `\"` as an escaped quote, but it closed the field.
+    // // An earlier `\"` was probably meant as an escaped quote, but CSV reads it as the closing
+    // quote.
     if (this.#quotedEndsInBackslash && field.includes('"')) throw this.#strayQuote(this.#end);
     const isOnlyField = start === this.#start && text[this.#end] !== delimiter;
     return (isOnlyField ? field.trim() && field : field) || null;
@@ -287,7 +298,7 @@ function skipBlanks(text: string, from: number, delimiter: string): number {
   return at;
 }
 
-/** LF, CR and CRLF each count once. */
+/** Counts the line endings between two offsets. LF, CR and CRLF each count as one. */
 export function countLineEndings(text: string, from: number, to: number): number {
   let count = 0;
   for (let at = from; at < to; at += 1) {

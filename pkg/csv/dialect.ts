@@ -8,7 +8,10 @@ export type Dialect = FileCsv | PostgresCsv | PostgresText;
  */
 export interface FileCsv {
   readonly kind: "file-csv";
-  /** Default: that of a `sep=` line, else a comma, provided that the first record fits it. */
+  /**
+   * Defaults to the delimiter that a leading `sep=` line names, or else to a comma. In the latter
+   * case, a first record that seems to use another delimiter is an error.
+   */
   readonly delimiter?: string | undefined;
   /** Bounds the memory that an unterminated quote can take. */
   readonly recordCharsMax: number;

@@ -35,7 +35,11 @@ function detectEncoding([first, second, third, fourth]: Uint8Array): string {
   return first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
 }
 
-/** @param chunk - undefined at the end of the file */
+/**
+ * Decodes one chunk of bytes.
+ * @param chunk - undefined at the end of the file, to flush the decoder
+ * @throws EncodingError for invalid bytes
+ */
 function decodeChunk(
   decoder: TextDecoder,
   encoding: string,

@@ -12,7 +12,10 @@ export function* csvRows(records: Iterable<CsvRecord>, headers: boolean): Genera
   }
 }
 
-/** The first column may be unnamed, like the row number column of many exports. */
+/**
+ * Returns the column names of a header record, and rejects duplicates. A name may be empty, like
+ * that of the row number column in many exports.
+ */
 function headerNames({ line, fields }: CsvRecord): readonly string[] {
   const names = fields.map((field) => field?.trim() ?? "");
   const duplicate = names.find((name, at) => name !== "" && names.indexOf(name) < at);

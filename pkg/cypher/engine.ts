@@ -98,8 +98,8 @@ export class PreparedQuery {
   readonly #frame = new Frame();
   readonly #query: Query | undefined;
   /**
-   * Candidate notifications. One about an unknown name is dropped once the graph contains that
-   * name.
+   * Candidate warnings about the query. A warning about an unknown label, type or property is
+   * discarded once the graph contains that name.
    */
   #notices: readonly Notice[] | undefined;
 
@@ -133,7 +133,8 @@ export class PreparedQuery {
     const warnings: Notice[] = [];
     this.#notices = this.#notices.filter((notice) => {
       const has = names.has(notice);
-      // The transaction's own writes may contain the name, so warn only if there are none.
+      // // The transaction's uncommitted writes may contain the name, so warn only if it has
+      // written nothing.
       if (has === false && (isClean || notice.kind === "CartesianProduct"))
         warnings.push({ ...notice, nearest: names.nearest(notice) });
       return has !== true;
@@ -141,7 +142,10 @@ export class PreparedQuery {
     return warnings;
   }
 
-  /** @param running supplies the indexes that determine the access paths */
+  /**
+   * Returns the steps of the query plan.
+   * @param running supplies the indexes that determine the access paths
+   */
   private plan(running: Running): readonly PlanStep[] {
     return this.#compiled?.operators.flatMap((one) => one.describe(running)) ?? [];
   }

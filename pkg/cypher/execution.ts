@@ -56,8 +56,10 @@ export class Execution {
   }
 
   /**
-   * @throws CypherError; the statement's writes remain in the write set, so the caller must undo to
-   * its mark
+   * Runs until the next row, yield point, batch commit or the end, and returns which of them was
+   * reached.
+   * @throws CypherError; the statement's writes remain in the write set, so the caller must roll
+   * back to the savepoint that it took with `WriteSet.mark`
    */
   advance(): Progress {
     try {
@@ -79,7 +81,10 @@ export class Execution {
     }
   }
 
-  /** Reports that the batch was not committed. Call `abandonBatch` on the write set first. */
+  /**
+   * Reports that a batch of `CALL { … } IN TRANSACTIONS` was not committed. Call `abandonBatch` on
+   * the write set first.
+   */
   commitFailed(failure: CommitFailure): void {
     this.#running.commitFailure = failure;
   }

@@ -6,7 +6,10 @@ export const CYPHER_LIMITS = {
   listItemsMax: 10_000_000,
   /** Maximum estimated steps of a regular expression match that runs without a timeout. */
   matchStepsMax: 10_000_000,
-  /** Timeout in milliseconds for a more expensive match, which gets two attempts. */
+  /**
+   * Timeout in milliseconds for a regular expression match estimated above `matchStepsMax`. A match
+   * that times out is retried once.
+   */
   matchMs: 500,
   /** Capacity of the prepared query cache. */
   preparedQueriesMax: 500,

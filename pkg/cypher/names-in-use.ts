@@ -10,8 +10,8 @@ import type { Notice } from "./notices.js";
 export class NamesInUse {
   readonly #source: GraphSource;
   /**
-   * Only labels are indexed. Checking a type or property needs a scan, so it is done only in small
-   * graphs.
+   * Whether the graph is small enough to scan. Only labels are indexed, so relationship types and
+   * properties are checked only in small graphs.
    */
   readonly #isSmall: boolean;
 
@@ -21,7 +21,10 @@ export class NamesInUse {
     this.#isSmall = entities <= CYPHER_LIMITS.nameCheckEntitiesMax;
   }
 
-  /** @returns undefined if the graph is too large to check */
+  /**
+   * Whether the graph contains the label, type or property that a warning is about.
+   * @returns undefined if the graph is too large to check
+   */
   has({ kind, subject }: Notice): boolean | undefined {
     const source = this.#source;
     if (kind === "UnknownLabel") return source.nodesByLabel(subject, { limit: 1 }).length > 0;

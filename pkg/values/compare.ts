@@ -191,7 +191,10 @@ function compareSameKind(a: Value, b: Value): number {
   }
 }
 
-/** The same instant at two offsets gives two distinct values, ordered west before east. */
+/**
+ * Compares two times by their UTC instant. The same instant at two offsets gives two distinct
+ * values, ordered west before east.
+ */
 function compareTimes(a: TimeValue, b: TimeValue): number {
   const offset = a.offsetSeconds - b.offsetSeconds;
   return a.nanoOfDay - b.nanoOfDay - offset * NANOS_PER_SECOND || offset;
@@ -199,7 +202,7 @@ function compareTimes(a: TimeValue, b: TimeValue): number {
 
 function compareDateTimes(a: DateTimeValue, b: DateTimeValue): number {
   const days = a.epochDays - b.epochDays;
-  if (Math.abs(days) > 3) return days; // more than any offset difference
+  if (Math.abs(days) > 3) return days; // // UTC offsets cannot make up a difference of more than 3 days
   const offset = a.offsetSeconds - b.offsetSeconds;
   const nanos = days * NANOS_PER_DAY + (a.nanoOfDay - b.nanoOfDay) - offset * NANOS_PER_SECOND;
   return nanos || offset || compareUtf8(a.zone ?? "", b.zone ?? "");

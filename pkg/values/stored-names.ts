@@ -1,9 +1,11 @@
 import { isUnescaped, storedName } from "./stored.js";
 
 /**
- * Escapes the property names that an operation gives as strings: those of indexes, constraints,
- * increments and checks. Anything malformed is left for the validation.
- * @param isExact - the caller writes stored names, so only a name that lacks its escape gets one
+ * Returns a write operation with its property names in stored form, in which a leading `$` is
+ * doubled. This covers the names that index, constraint, increment and check operations give as
+ * strings. A malformed operation is returned unchanged, for validation to reject.
+ * @param isExact - the caller already supplies stored names, so only a name with a single leading
+ * `$` is escaped
  */
 export function withStoredNames(operation: unknown, isExact = false): unknown {
   if (typeof operation !== "object" || operation === null) return operation;

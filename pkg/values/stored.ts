@@ -39,6 +39,7 @@ type Tag =
   | "$bytes";
 
 /**
+ * Converts a value to the JSON in which properties are stored.
  * @throws ValueError `TYPE` for nodes, relationships and paths, which cannot be stored in a
  * property
  */
@@ -76,7 +77,10 @@ export const storedName = (name: string): string => (name.startsWith("$") ? `$${
 export const plainName = (stored: string): string =>
   stored.startsWith("$$") ? stored.slice(1) : stored;
 
-/** Whether a name lacks the escape, so that no property is stored under it. */
+/**
+ * Whether a name starts with a single `$`. No property is stored under such a name, because
+ * `storedName` doubles a leading `$`.
+ */
 export const isUnescaped = (stored: string): boolean => /^\$(?!\$)/.test(stored);
 
 function tagged(value: Value): readonly [Tag, JsonValue] {
@@ -117,7 +121,10 @@ export function storedText(value: Value): string {
   return `{${parts.join(",")}}`;
 }
 
-/** @throws ValueError `DATA` for an unknown tag or invalid tagged content */
+/**
+ * The inverse of `toStored`.
+ * @throws ValueError `DATA` for an unknown tag or invalid tagged content
+ */
 export function fromStored(stored: JsonValue): Value {
   if (stored === null || typeof stored === "string" || typeof stored === "boolean") return stored;
   if (typeof stored === "number") return stored === 0 ? 0 : stored;

@@ -135,7 +135,10 @@ const AGGREGATES: Readonly<Record<string, (parameter: Value) => Aggregate>> = {
   percentiledisc: (share) => new Percentile(toNumber(share as Numeric), false),
 };
 
-/** @param parameter the function's second argument, which is constant within a group */
+/**
+ * Creates the state of the named aggregate function for one group.
+ * @param parameter the function's second argument, which is constant within a group
+ */
 export function createAggregate(name: string, parameter: Value): Aggregate {
   return (AGGREGATES[name.toLowerCase()] as (parameter: Value) => Aggregate)(parameter);
 }

@@ -5,8 +5,9 @@ import { CypherError, runtimeError } from "../errors.js";
 import type { Procedure } from "../run/context.js";
 
 /**
- * The subset of Neo4j's APOC library that `@neo4j/graphql` calls. That library recognizes an
- * authorization failure by this exact message prefix.
+ * This file implements the subset of Neo4j's APOC library that `@neo4j/graphql` calls. `failed`
+ * builds the error message, by whose exact prefix `@neo4j/graphql` recognizes an authorization
+ * failure.
  */
 const failed = (message: Value, values: Value) =>
   `Caused by: java.lang.RuntimeException: ${formatMessage(String(message), isList(values) ? values : [])}`;

@@ -52,8 +52,8 @@ const ROUNDINGS: Readonly<Record<string, (value: number) => number>> = {
 };
 
 /**
- * Without a precision, ties round up as in `Math.round`. With one, they round away from zero by
- * default.
+ * Implements `round()`. At precision 0 without a mode, ties round toward positive infinity, as in
+ * `Math.round`. Otherwise they round away from zero, unless the mode specifies another rule.
  */
 function round([value, places = 0, mode]: readonly Value[]): Value {
   const given = toNumber(value as Numeric);

@@ -29,8 +29,8 @@ export interface NetChanges {
     readonly changed: readonly NodeChange[];
     readonly deleted: readonly string[];
     /**
-     * Entities that were written but ended up unchanged, such as a lock property that was set and
-     * removed.
+     * Entities that were written but ended up unchanged, as when a query sets and removes a dummy
+     * property to lock a node.
      */
     readonly touched: readonly string[];
   };

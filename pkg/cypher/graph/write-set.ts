@@ -76,11 +76,12 @@ export class WriteSet {
   readonly #readSet = new Map<string, ReadSetEntry>();
   #readSetOverflow = false;
   #commits = 0;
-  /** The undo log position at which the batch being committed starts. */
+  /** The undo log position at which the `IN TRANSACTIONS` batch being committed starts. */
   #batchMark = 0;
   /**
-   * Set from the first batch boundary on. Rows may then hold copies from an earlier snapshot, so an
-   * entity is read again by its id; this caches those reads for one batch. Null: it is deleted.
+   * Entities that were read again by id during the current `IN TRANSACTIONS` batch; null for a
+   * deleted one. Undefined until the first batch ends. From then on, rows may hold stale copies
+   * from an earlier snapshot, which must be read again.
    */
   #reread: Map<string, NodeValue | EdgeValue | null> | undefined;
 
@@ -104,14 +105,15 @@ export class WriteSet {
   }
 
   /**
-   * True if the read set exceeded its limit. The current statement's writes are still validated,
-   * but an entity that one statement read and a later one writes may have changed in between.
+   * True if the read set exceeded its size limit, so that some reads were not recorded. The current
+   * statement's writes are still validated at commit, but a concurrent change goes undetected if it
+   * falls between one statement's read of an entity and a later statement's write.
    */
   get readSetOverflow(): boolean {
     return this.#readSetOverflow;
   }
 
-  /** The net changes against the snapshot, which are all that the commit logs. */
+  /** Returns the net changes against the snapshot. Only these are written to the log at commit. */
   changes(): NetChanges {
     return netChanges(this.#nodes, this.#edges);
   }
@@ -138,17 +140,20 @@ export class WriteSet {
     }
   }
 
-  /** The number of batches committed so far. */
+  /** The number of `IN TRANSACTIONS` batches committed so far. */
   get commits(): number {
     return this.#commits;
   }
 
-  /** Whether the statement has passed a batch boundary. */
+  /** Whether the statement has ended at least one `IN TRANSACTIONS` batch. */
   get isBatched(): boolean {
     return this.#reread !== undefined;
   }
 
-  /** Declares that the writes since `mark` are a batch, which the caller commits or abandons next. */
+  /**
+   * Declares that the writes since the savepoint `mark` form an `IN TRANSACTIONS` batch, which the
+   * caller commits or abandons next.
+   */
   endBatch(mark: number): void {
     this.#batchMark = mark;
   }
@@ -228,7 +233,10 @@ export class WriteSet {
     return this.#nodePage(found, after, limit, this.#byLabel.get(label), true);
   }
 
-  /** @returns undefined without an index on the label and property */
+  /**
+   * Returns a page of the nodes with the label whose property equals the value, or undefined if
+   * there is no index on that label and property.
+   */
   nodesByValue(
     label: string,
     property: string,
@@ -244,8 +252,9 @@ export class WriteSet {
   }
 
   /**
-   * The last page appends all written nodes with the label, whatever their values, so the caller
-   * must recheck the predicate.
+   * Returns a page of an index range scan. The last page also includes every node with the label
+   * that this transaction has written, whatever its values, so the caller must recheck the
+   * predicate.
    */
   nodesByRange(
     label: string,
@@ -527,8 +536,8 @@ export class WriteSet {
   }
 
   /**
-   * Adds an entity to the read set. Written entities are added even beyond the limit, and are then
-   * marked as read.
+   * Adds an entity to the read set. Once the set is full, only written entities are added; they are
+   * marked as read, because an earlier read of them may have gone unrecorded.
    */
   #recordAccess(key: string, version: number, read: boolean, isWritten = false): void {
     const known = this.#readSet.get(key);

@@ -223,7 +223,10 @@ export abstract class ExpressionParser extends PatternParser {
     }
   }
 
-  /** Distinguishes `n:Label` from the colon after a map key or in a slice. */
+  /**
+   * Whether the current colon starts a label test, as in `n:Label`, rather than following a map key
+   * or separating slice bounds.
+   */
   private isLabelTest(target: Expression): boolean {
     if (target.kind === "literal") return false;
     if (this.isName(1) || this.ahead(1).kind === "parameter") return true;
@@ -343,7 +346,7 @@ export abstract class ExpressionParser extends PatternParser {
     return this.call();
   }
 
-  /** A pattern with at least one relationship. */
+  /** Parses a pattern. Returns undefined if it has no relationship. */
   private relationshipChain(): PathPattern | undefined {
     const pattern = this.nested(() => this.chain());
     return pattern.edges.length === 0 ? undefined : pattern;
@@ -433,8 +436,8 @@ export abstract class ExpressionParser extends PatternParser {
   }
 
   /**
-   * Distinguishes the map projection `n {.name, …}` from a variable before a subquery's or
-   * pattern's brace.
+   * Whether the current brace starts a map projection, as in `n {.name, …}`, rather than a subquery
+   * or pattern that follows a variable.
    */
   private isProjection(): boolean {
     if (this.isSymbol("}", 1) || this.isSymbol(".", 1)) return true;
@@ -487,8 +490,8 @@ export abstract class ExpressionParser extends PatternParser {
   }
 
   /**
-   * `CASE x WHEN 1` tests equality. In `WHEN > 1` and `WHEN IS NULL`, x is the implicit left
-   * operand.
+   * Parses the condition after WHEN. `CASE x WHEN 1` tests equality; in `WHEN > 1` and `WHEN IS
+   * NULL`, x is the implicit left operand.
    */
   private whenTest(subject: Expression | undefined): Expression {
     const at = this.token.start;
@@ -565,14 +568,18 @@ export abstract class ExpressionParser extends PatternParser {
   }
 
   /**
-   * In `count(ALL x)`, ALL is a redundant keyword. In `size(all)` and `all.x`, it is a variable.
+   * Whether the current word is a variable rather than a keyword. For example, ALL is a keyword in
+   * `count(ALL x)`, but a variable in `size(all)` and `all.x`.
    */
   private isVariableHere(): boolean {
     const { kind, upper } = this.ahead(1);
     return kind === "symbol" || (kind === "word" && OPERATOR_WORDS.has(upper));
   }
 
-  /** `trim(BOTH 'x' FROM text)`, with LEADING or TRAILING for one end. */
+  /**
+   * Parses the arguments of `trim(BOTH 'x' FROM text)`, or of its LEADING and TRAILING forms, into
+   * a plain function call. Returns undefined for an ordinary argument list.
+   */
   private trimmedEnds(): Pick<CallExpression, "kind" | "name" | "arguments"> | undefined {
     const name = TRIMS[this.token.kind === "word" ? this.token.upper : ""];
     if (name === undefined || this.isSymbol(")", 1) || this.isSymbol(".", 1)) return undefined;

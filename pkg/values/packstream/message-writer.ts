@@ -35,7 +35,10 @@ export class MessageWriter {
     this.message(RECORD, [values]);
   }
 
-  /** @param values a list that is already encoded in this writer's format */
+  /**
+   * Writes a RECORD message.
+   * @param values the record's fields, as a list already encoded in this writer's format
+   */
   packedRecord(values: Uint8Array): void {
     const start = this.#packer.length;
     this.#packer.uint16(0);

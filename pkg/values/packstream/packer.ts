@@ -262,7 +262,10 @@ export class Packer {
     this.#at += bytes.length;
   }
 
-  /** A size below 16 goes in the marker's low bits. A larger one follows the marker. */
+  /**
+   * Writes the header of a string, list or map. A size below 16 goes in the low bits of the
+   * PackStream marker byte; a larger size follows that byte.
+   */
   #header(small: number, marker: number, size: number): void {
     if (size < 16) this.#byte(small | size);
     else this.#sized(marker, size);

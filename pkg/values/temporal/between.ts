@@ -54,8 +54,8 @@ const at = (value: DateTimeValue, days: number) =>
   atZone(days, value.nanoOfDay, zoneText(value), value.offsetSeconds);
 
 /**
- * The end date, counting only complete days: a later date with an earlier time of day is one day
- * short.
+ * Returns the end date in epoch days, moved one day toward the start if the last day is incomplete.
+ * For example, Monday 10:00 to Wednesday 09:00 ends on Tuesday.
  */
 function wholeEnd(start: DateTimeValue, end: DateTimeValue): number {
   if (end.epochDays > start.epochDays && end.nanoOfDay < start.nanoOfDay) return end.epochDays - 1;

@@ -99,7 +99,10 @@ export function quarterStart(days: number): number {
   return daysOf(civilOf(days).year, (quarterOf(days) - 1) * 3 + 1, 1);
 }
 
-/** If a week is given, `year` is the ISO week-based year. */
+/**
+ * Returns the date moved to another year, in epoch days; with `fromStart`, the first day of that
+ * year. With `byWeek`, `year` is the ISO week-based year.
+ */
 function withYear(days: number, year: number, byWeek: boolean, fromStart: boolean): number {
   if (fromStart) return byWeek ? weekYearStart(year) : daysOf(year, 1, 1);
   if (!byWeek) return plusMonths(days, (year - civilOf(days).year) * 12);
@@ -127,7 +130,10 @@ function withDay(fields: ValueMap, days: number): number {
   return day === undefined ? days : days + day - from;
 }
 
-/** @param base a nanosecond of day that supplies the omitted fields */
+/**
+ * Computes the nanosecond of day from time fields.
+ * @param base a nanosecond of day that supplies the omitted fields
+ */
 export function clockFromFields(fields: ValueMap, base?: number): number {
   if (base === undefined) checkClock(fields);
   const from = Math.floor((base ?? 0) / NANOS_PER_SECOND);
@@ -148,8 +154,9 @@ function checkClock(fields: ValueMap): void {
 }
 
 /**
- * Each sub-second field covers only the range below the next larger field that is given: 123 ms,
- * 456 µs, 789 ns.
+ * Sums the sub-second fields into nanoseconds; undefined if none is given. Each must be less than
+ * one unit of the next larger field that is given: with `millisecond`, `microsecond` is at most
+ * 999.
  */
 function nanosFromFields(fields: ValueMap): number | undefined {
   const millis = integerField(fields, "millisecond", 0, 999);

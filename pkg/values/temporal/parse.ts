@@ -131,7 +131,10 @@ export function parseDateTime(text: string, defaultZone = "Z"): DateTimeValue {
   return value;
 }
 
-/** Uses the stored offset as it is, regardless of this machine's time zone database. */
+/**
+ * Parses a stored datetime. Its offset is used as it is, regardless of this machine's time zone
+ * database.
+ */
 export function parseStoredDateTime(text: string): DateTimeValue {
   const { days, nanos, offsetSeconds, zone } = readDateTime(text);
   if (offsetSeconds === undefined) throw parseError("stored datetime", text, "2015-07-21T21:40Z");

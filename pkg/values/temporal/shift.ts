@@ -33,7 +33,10 @@ export function shift(instant: Instant, by: DurationValue, sign: 1 | -1): Instan
 
 interface ClockPart {
   readonly days: number;
-  /** The magnitude is less than one day plus one second. */
+  /**
+   * The part of the duration's time beyond whole days, in nanoseconds. Its magnitude is less than
+   * one day plus one second.
+   */
   readonly nanos: number;
 }
 

@@ -20,7 +20,7 @@ const DATE_UNITS: Readonly<Record<string, (days: number) => number>> = {
 const yearStart = (days: number, years: number) =>
   daysOf(Math.floor(civilOf(days).year / years) * years, 1, 1);
 
-/** In nanoseconds. */
+/** The length of each time-of-day unit, in nanoseconds. */
 const CLOCK_UNITS: Readonly<Record<string, number>> = {
   hour: 3_600_000_000_000,
   minute: 60_000_000_000,
@@ -73,7 +73,11 @@ function truncateParts(kind: Instant["kind"], unit: string, days: number, nanos:
   );
 }
 
-/** A sub-second field below the unit is added to the truncated fraction instead of replacing it. */
+/**
+ * Returns the fields with the truncated millisecond or microsecond added, so that setting a finer
+ * field does not reset it. For example, truncating to milliseconds with `nanosecond: 2` keeps the
+ * milliseconds.
+ */
 function withCoarser(fields: ValueMap, unit: string, nanos: number): ValueMap {
   if (unit === "millisecond" && (fields.has("microsecond") || fields.has("nanosecond")))
     return new Map([["millisecond", Math.floor(nanos / 1_000_000) % 1000], ...fields]);
