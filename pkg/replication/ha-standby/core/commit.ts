@@ -38,7 +38,9 @@ export function setCommit(turn: Turn, index: LogIndex): void {
   applyCommitted(turn);
 }
 
-/** HA-14: applies entries that are committed and durable, except during a snapshot install. */
+/**
+ * HA-14: applies entries that are committed and durable. Does nothing during a snapshot install.
+ */
 export function applyCommitted(turn: Turn): void {
   if (mayApply(turn)) applyUpTo(turn, appliable(turn));
 }
@@ -85,8 +87,8 @@ function hasDurability(
 }
 
 /**
- * HA-6: a write is acknowledged once, after it is applied, and only with write authority. If
- * authority or the requested durability is missing, the driver holds the result and the
+ * HA-6: acknowledges applied writes, each exactly once. If this node's right to acknowledge writes
+ * has lapsed, or a write lacks its requested durability, the driver keeps the result and the
  * acknowledgement is deferred.
  */
 export function onApplied(turn: Turn, input: Of<"applied">): void {

@@ -56,8 +56,8 @@ export function onPersisted(turn: Turn, input: Of<"persisted">): void {
 }
 
 /**
- * In `semi_sync` no commit waits for the standby's fsync, so the acknowledgement of the next
- * pending fsync can cover this one.
+ * Whether a standby may omit the acknowledgement of this fsync. In `semi_sync` mode commits do not
+ * wait for the standby's fsync, so if another fsync is pending, its acknowledgement covers both.
  */
 function isAckCoveredByNextSync({ s, options }: Turn): boolean {
   return options.syncMode === "semi_sync" && s.durable < s.log.last;

@@ -47,7 +47,10 @@ export type HaInput =
   | { readonly kind: "stalled" }
   | { readonly kind: "message"; readonly from: NodeId; readonly body: HaMessage }
   | EntriesSent
-  /** Response to `echo`; delivered after any `persist_refused` of the same step. */
+  /**
+   * Response to the `echo` effect. It is delivered after any `persist_refused` of the same step, so
+   * the core knows by then whether the log accepted that step's entries.
+   */
   | { readonly kind: "echoed"; readonly seq: number }
   /** A message to the peer could not be sent, or its connection broke. */
   | { readonly kind: "unreachable"; readonly peer: NodeId }
@@ -56,7 +59,10 @@ export type HaInput =
   | ArbiterOutcome
   /** A lease record from watching or polling the arbiter. It may be stale, so it is only a hint. */
   | { readonly kind: "lease_seen"; readonly record: LeaseRecord }
-  /** The divergent entries named by `salvage` are durable in a salvage file. */
+  /**
+   * The `salvage` effect is complete: the entries that diverge from the primary's log are durable
+   * in a separate file and may be truncated.
+   */
   | { readonly kind: "salvaged"; readonly id: number }
   /** A complete, verified snapshot that `from` took in `epoch` is ready to install. */
   | {
@@ -157,9 +163,10 @@ export type HaEffect =
    */
   | { readonly kind: "ask_arbiter"; readonly id: number; readonly request: ArbiterRequest }
   /**
-   * Write log entries `from` to `upTo` to a new salvage file, sync it, then feed back `salvaged`.
-   * The entries are truncated afterwards. If `state` is set, the log no longer holds all divergent
-   * writes, so a snapshot of the state machine is saved too.
+   * Save the divergent log entries `from` to `upTo` in a new salvage file, from which an operator
+   * can replay them. Sync the file, then feed back `salvaged`; the entries are truncated
+   * afterwards. If `state` is set, the log no longer holds all divergent writes, so a snapshot of
+   * the state machine is saved too.
    */
   | {
       readonly kind: "salvage";

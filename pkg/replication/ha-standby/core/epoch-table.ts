@@ -3,8 +3,9 @@ import { firstOfTerm, type LogTerms, termAt } from "../../progress/index.js";
 import type { EpochTable } from "../messages.js";
 
 /**
- * The newest `runsMax` epochs of the log, extended back to cover `applied`: a standby that installs
- * a snapshot starts at that position and must find it in the table. The extension is needed when a
+ * Returns the first index of each of the log's newest `runsMax` epochs, from which a standby finds
+ * where its log diverges. Older epochs are included back to index `applied`, because a standby that
+ * installs a snapshot starts at that position and must find it in the table. This is needed when a
  * primary started many epochs without a standby and committed none of them.
  */
 export function epochTableOf(log: LogTerms, runsMax: number, applied: LogIndex): EpochTable {

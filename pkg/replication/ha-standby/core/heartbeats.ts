@@ -74,8 +74,9 @@ export function onWalAck(turn: Turn, from: NodeId, ack: WalAck): void {
 }
 
 /**
- * HA-9, HA-24: accepts a response only from the current epoch. A new disk id resets the standby's
- * progress.
+ * HA-9, HA-24: returns whether a standby's response is from the current epoch, and if so records
+ * the contact. A changed disk id means that the standby's data directory was wiped, so its progress
+ * is reset.
  */
 function acceptResponse(
   turn: Turn,

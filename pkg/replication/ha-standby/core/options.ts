@@ -21,7 +21,10 @@ export interface HaTicks {
   readonly requestTicks: number;
   /** Timeout of a switchover. After it, the primary resumes writes. */
   readonly switchoverTicks: number;
-  /** A primary deposed sooner than this waits longer before the next promotion. */
+  /**
+   * Flap damping: a primary that steps down sooner than this after its promotion lengthens its own
+   * failover timeout.
+   */
   readonly dampingTicks: number;
   /** In `sync` mode, accept writes without a standby after this long. Null: keep refusing them. */
   readonly fallbackTicks: number | null;
@@ -37,9 +40,15 @@ export interface HaLimits extends SendingLimits {
   readonly heldMessagesMax: number;
   /** In `async` mode, the largest lag in entries at which a standby joins the in-sync set. */
   readonly inSyncLagMax: number;
-  /** Indexes that a primary leaves unused when committed entries may have been lost. */
+  /**
+   * Log indexes that a new primary fills with no-ops when committed entries may have been lost, so
+   * that new writes do not reuse the indexes of lost ones.
+   */
   readonly skippedEntries: number;
-  /** Epochs listed in the epoch table of a heartbeat. */
+  /**
+   * Epochs whose first log index a heartbeat lists, so that a standby can find where its log
+   * diverges.
+   */
   readonly tableRunsMax: number;
 }
 

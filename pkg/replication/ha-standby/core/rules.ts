@@ -33,9 +33,15 @@ export interface Rules {
     readonly ttlTicks: number;
     readonly driftTicks: number;
   }): boolean;
-  /** HA-5: without its arbiter, a primary needs a promise from every promotable standby. */
+  /**
+   * HA-5: whether every promotable standby has promised not to seek promotion. A primary needs this
+   * to acknowledge writes while it has no valid lease.
+   */
   hasAllPromises(promises: readonly boolean[]): boolean;
-  /** HA-6: responses require write authority, which is checked again after the fsync. */
+  /**
+   * HA-6: whether a write may be acknowledged. The primary's lease, or its standbys' promises not
+   * to seek promotion, must still be valid after the fsync.
+   */
   mayAcknowledge(authority: boolean): boolean;
   /** HA-7: the highest index that may be committed in `semi_sync` mode. */
   semiSyncCommitIndex(reach: ReplicationPositions): number;
@@ -45,7 +51,11 @@ export interface Rules {
   isCurrentEpoch(answerEpoch: Term, epoch: Term): boolean;
   /** HA-10: a standby joins the in-sync set once it has all acknowledged writes. */
   mayJoin(held: LogIndex, commit: LogIndex): boolean;
-  /** HA-11: writes stop waiting for a standby only after the arbiter has recorded its removal. */
+  /**
+   * HA-11: the in-sync sets that a commit must satisfy: the confirmed set, and those of unconfirmed
+   * updates. Writes therefore stop waiting for a standby only after the arbiter has recorded its
+   * removal.
+   */
   setsInForce(
     known: readonly NodeId[],
     unresolved: readonly (readonly NodeId[])[],
@@ -54,13 +64,16 @@ export interface Rules {
   reportedDurable(received: LogIndex, durable: LogIndex): LogIndex;
   /** HA-13: log matching: the entry before a batch must have the epoch that the batch names. */
   logMatches(ownTerm: Term | undefined, prevTerm: Term): boolean;
-  /** HA-15: a divergent tail is salvaged before it is truncated. */
+  /**
+   * HA-15: whether a divergent log tail of this length must be saved to a file before it is
+   * truncated.
+   */
   mustSalvage(entries: number): boolean;
   /** HA-16: committed entries are never truncated; the node installs a snapshot instead. */
   needsSnapshot(common: LogIndex | null, commit: LogIndex): boolean;
   /**
-   * HA-19: the primary has reported this standby as in sync since its start, and the standby's log
-   * reaches the required commit index.
+   * HA-19: whether a standby is eligible for promotion: the primary has reported it as in sync
+   * since the standby started, and its log reaches the required commit index.
    */
   isReady(reported: {
     readonly inSync: boolean;
@@ -69,11 +82,14 @@ export interface Rules {
   }): boolean;
   /** HA-19: the arbiter's in-sync set contains this node. */
   isInSyncSet(inSync: readonly NodeId[], id: NodeId): boolean;
-  /** HA-20: this node's promises to the old primary have expired. */
+  /** HA-20: whether this node's promise to the old primary not to seek promotion has expired. */
   hasPromiseExpired(now: number, promiseUntil: number): boolean;
   /** HA-21: no responding node has a newer log. */
   hasNewestLog(own: Position, others: readonly Position[]): boolean;
-  /** HA-21: in `semi_sync` mode, all other in-sync standbys must have responded to the fence. */
+  /**
+   * HA-21: whether all of `others` have responded to the candidate's request to reject older
+   * epochs. In `semi_sync` mode this is required of all other in-sync standbys.
+   */
   haveAllResponded(others: readonly NodeId[], hasResponded: (id: NodeId) => boolean): boolean;
   /** HA-32: the in-sync set on which the lease acquisition is conditional. Undefined: any set. */
   expectedInSyncSet(inSync: readonly NodeId[]): readonly NodeId[] | undefined;

@@ -19,7 +19,10 @@ export interface StandbyProgress {
   readonly disk: string | null;
   /** Tick of the standby's last response; initially the tick of the promotion. */
   readonly lastContactAt: number;
-  /** Send tick of the newest heartbeat that the standby answered with a promise. */
+  /**
+   * Send tick of the newest heartbeat that the standby answered with a promise not to seek
+   * promotion.
+   */
   readonly promisedAt: number;
   readonly aligned: boolean;
   readonly received: LogIndex;
@@ -48,7 +51,10 @@ export interface Switchover {
 export interface PrimaryState {
   readonly peers: ReadonlyMap<NodeId, StandbyProgress>;
   readonly since: number;
-  /** Index of the last entry that opens this epoch. No request is served until it is committed. */
+  /**
+   * Index of the last entry that this node appended on promotion. No request is served until that
+   * entry is committed.
+   */
   readonly readyIndex: LogIndex;
   readonly heartbeatElapsed: number;
   readonly sentCommit: LogIndex;
@@ -128,7 +134,8 @@ export interface PromotionAttempt {
   readonly promotionReason: PromotionReason | null;
   readonly epoch: Term;
   /**
-   * The nodes that accepted the fence, with their last log position and the tick of the response.
+   * The nodes that agreed to reject epochs older than `epoch`, with their last log position and the
+   * tick of the response.
    */
   readonly fenced: ReadonlyMap<NodeId, { readonly last: Position; readonly at: number }>;
 }
@@ -145,7 +152,10 @@ export type Rejoin =
   | { readonly kind: "full_sync" }
   | { readonly kind: "installing"; readonly position: Position; readonly requested: boolean };
 
-/** `aligned` means that the whole log is a prefix of the followed primary's. */
+/**
+ * The state of one node's hot standby core. `aligned` means that its whole log is known to be a
+ * prefix of the log of the primary that it follows.
+ */
 export interface HaState extends LogState<HaMessage> {
   /** The log has accepted all entries up to this index, though they may not be durable yet. */
   readonly logged: LogIndex;
@@ -167,8 +177,9 @@ export interface HaState extends LogState<HaMessage> {
   /** Recent short-lived terms as primary. Each one lengthens this node's failover timeout. */
   readonly backoffCount: number;
   /**
-   * The lease record on which this node's promotion attempts or its term as primary began. Null
-   * once it follows another primary.
+   * The lease record that decides whether this node may be promoted, kept because its own lease
+   * acquisitions overwrite the arbiter's copy. Saved before acquiring the lease and replaced on
+   * becoming primary. Null once this node follows another primary.
    */
   readonly basis: LeaseRecord | null;
   /**
@@ -209,8 +220,8 @@ export const INITIAL_HA_STATE: HaState = {
 };
 
 /**
- * Copies field by field, so that all states share one hidden class. V8 spreads a spread copy twenty
- * times slower, and reads its fields more slowly too.
+ * Returns a shallow copy, built field by field so that all states share one V8 hidden class. With
+ * object spread, copying a copy is twenty times slower, and reading its fields is slower too.
  */
 export function copyState(s: HaState): HaState {
   return {

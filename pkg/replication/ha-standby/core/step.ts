@@ -179,7 +179,10 @@ function onMessage(turn: Turn, from: NodeId, body: HaMessage): void {
   }
 }
 
-/** HA-1: steps down if a standby reports a newer epoch. */
+/**
+ * HA-1: returns whether a standby's response carries a newer epoch than this node's. If so, a
+ * primary steps down.
+ */
 function isDeposed(turn: Turn, from: NodeId, epoch: Term): boolean {
   const { s } = turn;
   if (epoch <= s.hard.term) return false;
@@ -205,7 +208,8 @@ function afterStandbyResponse(turn: Turn): void {
 }
 
 /**
- * HA-20: the primary's process is down, so skip the failover timeout. Promises must still expire.
+ * HA-20: if the peer whose process is down is the primary, skips the failover timeout. This node's
+ * promise not to seek promotion must still expire first.
  */
 function onGone(turn: Turn, peer: NodeId): void {
   const { s } = turn;

@@ -337,7 +337,7 @@ export class TestCluster {
     return this.node(id).effects.flatMap((one) => (one.kind === "note" ? [one.event] : []));
   }
 
-  /** The node's effects of one kind since the last call of `answers`. */
+  /** The node's effects of one kind since the last call of `responses`. */
   effectsOf<Kind extends HaEffect["kind"]>(id: string, kind: Kind) {
     const isOne = (one: HaEffect): one is Extract<HaEffect, { kind: Kind }> => one.kind === kind;
     return this.node(id).effects.filter(isOne);

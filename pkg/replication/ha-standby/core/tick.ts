@@ -80,8 +80,9 @@ function staggerTicks(turn: Turn): number {
 }
 
 /**
- * HA-4: a stall has an unknown length, so it invalidates all leases and promises requested before
- * it. A primary renews them immediately, so that writes pause for one round trip only.
+ * HA-4: an event loop stall has an unknown length, so it invalidates the lease and the standbys'
+ * promises not to seek promotion. A primary renews both immediately, so that writes pause for one
+ * round trip only.
  */
 export function onStalled(turn: Turn): void {
   const { s, options } = turn;

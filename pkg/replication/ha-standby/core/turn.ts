@@ -7,7 +7,7 @@ import type { HaOptions } from "./options.js";
 import type { Rules } from "./rules.js";
 import type { HaState } from "./state.js";
 
-/** The type parameters of the shared core for hot standby. */
+/** Hot standby's type arguments for the generic core code in `replication/core`. */
 export interface HaCoreTypes {
   readonly state: HaState;
   readonly message: HaMessage;

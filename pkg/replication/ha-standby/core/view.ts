@@ -105,14 +105,18 @@ function leaderCommitOf(deps: CoreDeps, s: HaState): LogIndex | null {
   return followed(deps, s) === null ? null : (s.follow?.commit ?? null);
 }
 
-/** Between two heartbeats only batches arrive, which carry the commit index alone. */
+/**
+ * The primary's last log index, as far as this standby knows. Only heartbeats carry that index, so
+ * the commit index from a later WAL batch may be higher.
+ */
 function primaryEnd({ follow }: HaState): number {
   return follow === null ? 0 : Math.max(follow.last, follow.commit);
 }
 
 /**
- * HA-37: a primary retains the entries that any standby lacks. A standby compacts nothing until its
- * log is aligned with the primary's, because its entries may exist nowhere else.
+ * HA-37: returns the index after which compaction must keep entries. A primary retains the entries
+ * that any standby lacks. A standby compacts nothing until its log is known to be a prefix of the
+ * primary's, because its entries may exist nowhere else.
  */
 function retainFrom({ options }: CoreDeps, s: HaState): LogIndex {
   if (s.lead === null) {

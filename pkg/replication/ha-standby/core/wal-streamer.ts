@@ -10,7 +10,8 @@ export function replicateTo(turn: Turn, to: NodeId): void {
   const peer = leadershipOf(turn).peers.get(to);
   if (peer === undefined || !peer.aligned || !maySend(peer.progress, options.limits)) return;
   if (peer.progress.next > s.log.last) return;
-  // The entries are compacted. The next epoch table makes the standby request a snapshot.
+  // The entries are compacted. The next heartbeat shows that to the standby, which then requests a
+  // snapshot.
   if (!requestEntries(turn, to, peer.progress)) setPeer(turn, to, { aligned: false });
 }
 

@@ -19,8 +19,9 @@ import { releaseLease, stepDown } from "./roles.js";
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 
 /**
- * HA-22, HA-33: manual promotion. Its flags waive specific checks, but never the single-primary
- * rule. All checks come first, so a refused command leaves the node unchanged.
+ * HA-22, HA-33: handles an operator's `promote` command. Its flags waive specific checks, but never
+ * the rule that there is at most one primary. All checks come first, so a refused command leaves
+ * the node unchanged.
  */
 export function onPromoteCommand(turn: Turn, input: Of<"promote">): void {
   const { s } = turn;
@@ -130,8 +131,9 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
 }
 
 /**
- * Unreachable standbys that would block the new primary. Without an arbiter their loss is not
- * recorded, and in `sync` mode a new epoch waits for every standby.
+ * Returns the unreachable standbys that would block writes after a switchover. Without an arbiter,
+ * the new primary does not learn that they left the in-sync set, so in `sync` mode it would wait
+ * for them.
  */
 function blockingStandbys(turn: Turn): readonly NodeId[] {
   const { s, options } = turn;
@@ -224,8 +226,8 @@ export function onPromote(turn: Turn, from: NodeId, message: Promote): void {
     own.index === last.index &&
     own.term === last.term &&
     isReady(turn);
-  // An attempt that is still querying positions has the same goal, so it can be restarted from
-  // here.
+  // A promotion attempt that is still querying log positions has changed nothing yet, so the
+  // switchover's own attempt may replace it.
   const isFree = s.claim === null || s.claim.stage === "asking";
   const ready = fits && s.phase === "ready" && isFree;
   send(turn, from, {

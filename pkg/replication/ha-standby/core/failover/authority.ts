@@ -23,14 +23,18 @@ export function hasArbiter(turn: Turn): boolean {
   return turn.options.arbiter === "peer" || (lead !== null && isUnexpired(turn, lead.leaseAt));
 }
 
-/** While this is true, the arbiter has granted no epoch to another node. */
+/**
+ * Whether this primary holds an unexpired lease from an external arbiter. While it does, the
+ * arbiter cannot have granted a newer epoch to another node.
+ */
 export function holdsLease(turn: Turn): boolean {
   return turn.options.arbiter === "lease" && hasArbiter(turn);
 }
 
 /**
- * Whether the arbiter is known to be unreachable. After a stall, that takes one request timeout to
- * establish.
+ * Whether this primary has failed to renew its lease and so considers the arbiter unreachable. An
+ * event loop stall also invalidates the lease, so the result is false for one request timeout after
+ * a stall.
  */
 export function isArbiterUnreachable(turn: Turn): boolean {
   const { s, options } = turn;
@@ -52,7 +56,10 @@ function hasAllPromises(turn: Turn): boolean {
   return turn.rules.hasAllPromises(promises);
 }
 
-/** HA-11: every in-sync set that the arbiter may hold now or later in this epoch. */
+/**
+ * HA-11: returns every in-sync set that the arbiter may hold now or later in this epoch: the
+ * confirmed set, and those of updates that are in flight or have an unknown outcome.
+ */
 export function setsInForce(turn: Turn): readonly (readonly NodeId[])[] {
   const { lead } = turn.s;
   if (lead === null) return [];

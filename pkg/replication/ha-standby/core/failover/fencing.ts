@@ -24,8 +24,9 @@ import {
 } from "./roles.js";
 
 /**
- * HA-3: persists the candidate's epoch before responding. A fence with a lower or equal epoch is
- * refused.
+ * HA-3: handles a fence request, in which a candidate for primary asks this node to reject all
+ * older epochs. The candidate's epoch is persisted before the response. A request whose epoch is
+ * not newer is refused, unless it repeats the accepted one.
  */
 export function onFence(turn: Turn, from: NodeId, message: Fence): void {
   const { s, options } = turn;
@@ -40,8 +41,8 @@ export function onFence(turn: Turn, from: NodeId, message: Fence): void {
     stepDown(turn, `${message.candidate} fenced this node: ${message.reason}`);
     abortPromotion(turn, `${message.candidate} seeks epoch ${message.epoch}`);
     setEpoch(turn, message.epoch, message.candidate);
-    // Give the candidate one failover timeout and no more: nodes with shorter logs may fence
-    // repeatedly.
+    // Delay this node's own candidacy by one failover timeout only: a candidate with a shorter log
+    // may send fence requests repeatedly, and must not block this node forever.
     s.claimAfter = Math.max(s.claimAfter, s.now + options.ticks.failoverTicks);
     note(turn, "fenced", `${message.candidate} takes over in epoch ${message.epoch}`);
   }
@@ -55,7 +56,11 @@ export function onFence(turn: Turn, from: NodeId, message: Fence): void {
   });
 }
 
-/** HA-39: the candidate read the arbiter's record before this primary was granted the lease. */
+/**
+ * HA-39: whether the candidate has already lost the race for the lease. This primary holds the
+ * lease and the candidate is not in its in-sync set, so the candidate acted on an outdated lease
+ * record.
+ */
 function hasLostRace(turn: Turn, { candidate, reason }: Fence): boolean {
   if (reason !== "standby_promotion" || !holdsLease(turn)) return false;
   return !possiblyInSync(turn).includes(candidate);
@@ -63,8 +68,8 @@ function hasLostRace(turn: Turn, { candidate, reason }: Fence): boolean {
 
 export function onPositionQuery(turn: Turn, from: NodeId, query: PositionQuery): void {
   const { s, options } = turn;
-  // HA-39: a candidate that queries again in the epoch of its own fence has failed to get the
-  // lease.
+  // HA-39: if a candidate queries positions again in the epoch that it asked this node to adopt, it
+  // has failed to get the lease, so the previous holder may reacquire it at once.
   const hasFailed = s.hard.votedFor === from && query.epoch === s.hard.term;
   const mayHoldLease = options.arbiter === "lease" && s.basis?.holder === options.id;
   if (hasFailed && mayHoldLease) promoteWithoutDelay(turn);
@@ -115,7 +120,8 @@ export function decideAfterFencing(
   if (unanswered.length > 0) return failUnreachable(turn, unanswered);
   if (!hasStopped(turn, attempt, old)) return WAIT;
   if (options.syncMode !== "sync") return proceedIfNewestFenced(turn, attempt, promotionReason);
-  // An in-sync standby has every write acknowledged in that epoch, even if other logs are longer.
+  // An in-sync standby has every write acknowledged in the old primary's epoch, so only a log with
+  // a later epoch, not a longer one, can prevent its promotion.
   const epoch = s.follow?.epoch ?? 0;
   const later = [...attempt.fenced].find(([, { last }]) => last.term > epoch)?.[0];
   return later === undefined ? proceed(promotionReason) : failBehind(turn, later, true);
@@ -154,8 +160,8 @@ function missingFenceResponses(
 }
 
 /**
- * HA-20: the old primary has confirmed that it stopped, or this node's last promise to it has
- * expired.
+ * HA-20: whether the old primary can no longer acknowledge writes: it has confirmed that it stepped
+ * down, or this node's promise not to seek promotion has expired.
  */
 function hasStopped(turn: Turn, attempt: PromotionAttempt, old: NodeId | null): boolean {
   const { s, rules, options } = turn;
@@ -166,7 +172,10 @@ function hasStopped(turn: Turn, attempt: PromotionAttempt, old: NodeId | null): 
   return s.now - attempt.since >= fenceTicks + driftTicks;
 }
 
-/** HA-22: a forced promotion may lose writes, but must not create a second primary. */
+/**
+ * HA-22: decides whether a forced promotion proceeds, waits or fails. It may lose writes, but must
+ * not create a second primary.
+ */
 function decideForced(turn: Turn, attempt: PromotionAttempt, settled: boolean): Decision {
   const { s, options, rules } = turn;
   const { record, fenced } = attempt;

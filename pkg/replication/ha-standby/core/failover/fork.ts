@@ -7,15 +7,22 @@ interface OwnEntry {
   readonly payload: Uint8Array;
 }
 
-/** Replica verification, also that of earlier releases, ignores a marker that it does not know. */
+/**
+ * Payload of the log entry that precedes a range of skipped indexes. Entries of kind `marker` are
+ * read by replica verification, which ignores this payload, in earlier releases too.
+ */
 const FORK_MARKER = new TextEncoder().encode('{"id":"fork","ask":"skip"}');
-/** The skipped range grows with the standby's known lag, up to this multiple of `skippedEntries`. */
+/**
+ * A new primary skips `skippedEntries` log indexes plus its known lag behind the old primary, up to
+ * this multiple of `skippedEntries`.
+ */
 const SKIPPED_FACTOR_MAX = 5;
 
 /**
- * HA-40: the first entries of an epoch. A version is the index of the entry that wrote it, so a
- * primary that may lack committed entries skips their indexes: a lost version then matches no
- * later write.
+ * HA-40: returns the entries that a new primary appends first. A record's version is the log index
+ * of the write that produced it. If committed entries may have been lost, the primary fills their
+ * indexes with no-ops, so that a version that a client read from a lost write cannot match a later
+ * write.
  */
 export function openingEntries(turn: Turn, attempt: PromotionAttempt): readonly OwnEntry[] {
   const { s, options } = turn;
@@ -31,7 +38,7 @@ export function openingEntries(turn: Turn, attempt: PromotionAttempt): readonly 
 function mayFork({ s, options }: Turn, { promotionReason, fenced }: PromotionAttempt): boolean {
   if (promotionReason === "founding" || s.follow?.yielded === true || s.log.last === 0)
     return false;
-  // With reason `all`, the former primary may have responded from a wiped disk.
+  // `all` chose the newest log of all nodes, but the former primary's disk may have been wiped.
   if (promotionReason === "order" || promotionReason === "all") return true;
   const maySplit = options.arbiter === "peer" && options.policy === "availability";
   if (maySplit && options.peers.some((id) => !fenced.has(id))) return true;

@@ -7,8 +7,8 @@ import { requestArbiter, type Turn } from "../turn.js";
 import { stepDown } from "./roles.js";
 
 /**
- * Limit on in-sync set updates with an unknown outcome. Beyond it, a new epoch invalidates them
- * all.
+ * Limit on in-sync set updates with an unknown outcome. Beyond it, the primary starts a new epoch,
+ * so that the arbiter rejects any of them that arrive late.
  */
 const UNRESOLVED_UPDATES_MAX = 16;
 
@@ -21,8 +21,8 @@ export function updateInSyncSet(turn: Turn): void {
   if (s.lead === null || s.lead.pending !== null) return;
   const { inSync, unsettled, unsureSince } = s.lead;
   const isEpochCommitted = s.hard.commit >= s.lead.readyIndex;
-  // Without an arbiter, the epoch's first commit may be waiting for a lost standby that only this
-  // primary can remove.
+  // With an arbiter, wait for the epoch's first commit. Without one, do not: that commit may be
+  // waiting for an unreachable standby that only this primary can remove.
   if (!isEpochCommitted && turn.options.arbiter === "lease") return;
   if (
     unsettled.flat().some((id) => mayDrop(turn, id)) ||

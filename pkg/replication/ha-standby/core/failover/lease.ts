@@ -45,7 +45,10 @@ function markUpdateUnresolved(turn: Turn): void {
 export const isSameSet = (a: readonly NodeId[], b: readonly NodeId[]) =>
   a.length === b.length && a.every((id) => b.includes(id));
 
-/** @returns whether the response was for a request of the current primary term */
+/**
+ * Handles the arbiter's response to a lease renewal or an in-sync set update.
+ * @returns false if this node is not primary or has no such request pending
+ */
 export function onLeaseResponse(turn: Turn, { id, answer }: ArbiterOutcome): boolean {
   const { s } = turn;
   if (s.lead === null) return false;

@@ -8,7 +8,10 @@ import type { Turn } from "../turn.js";
 export type Decision =
   | { readonly kind: "go"; readonly promotionReason: PromotionReason }
   | { readonly kind: "wait" }
-  /** `yields`: back off, so that a node with a newer log can be promoted without being fenced. */
+  /**
+   * The attempt fails. If `yields` is set, this node also delays its next attempt, which would
+   * otherwise interrupt the promotion of a node with a newer log.
+   */
   | {
       readonly kind: "fail";
       readonly reason: string;
@@ -34,7 +37,10 @@ export const ARBITER_UNREACHABLE = {
   hint: "bring the arbiter back, then run the command again; no flag overrides this",
 };
 
-/** HA-33: fails the attempt, naming the unreachable nodes and the flags that override them. */
+/**
+ * HA-33: returns a failure that names the unreachable nodes and the `promote` flags for proceeding
+ * without them.
+ */
 export function failUnreachable(turn: Turn, ids: readonly NodeId[]): Decision {
   const [does, is, have] = ids.length === 1 ? ["does", "is", "it has"] : ["do", "are", "they have"];
   const names = formatList(ids);
@@ -49,8 +55,9 @@ const failPrimaryExists = (id: NodeId) =>
   fail(`${id} is primary`, `run nornicctl switchover on ${id}`);
 
 /**
- * HA-19: chooses the promotion reason from the responses of the arbiter and the peers, or waits, or
- * fails.
+ * HA-19: decides from the responses of the arbiter and the peers whether a promotion attempt
+ * proceeds, waits or fails. A decision to proceed names the rule that makes this node eligible
+ * (`PromotionReason`).
  */
 export function decidePromotion(turn: Turn, attempt: PromotionAttempt): Decision {
   const { s, options } = turn;
@@ -71,8 +78,9 @@ export function hasTimedOut(turn: Turn, attempt: PromotionAttempt, ticks: number
 }
 
 /**
- * The lease record from before this node's own acquisitions. Until the node follows another
- * primary, its own grants do not change which nodes are eligible.
+ * Returns the lease record by which eligibility for promotion is judged. Acquiring the lease
+ * overwrites the holder and the in-sync set, even if the promotion then fails. So if `record` names
+ * this node as holder, the record saved in `basis` is used instead, when there is one.
  */
 export function basisOf(turn: Turn, record: LeaseRecord): LeaseRecord {
   const { basis } = turn.s;
@@ -144,7 +152,7 @@ function decideWithoutArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
     if (alone) return proceed("own");
     if (policy === "availability" || attempt.ticket === null) return WAIT;
   } else if (isLastPrimary && isNewest && attempt.ticket === null) {
-    // Another node may have been primary since then without this node's knowledge.
+    // Compare logs: another node may have been primary after this one without its knowledge.
     return proceedIfNewest(turn, attempt, "own");
   }
   const { follow } = s;
@@ -164,10 +172,10 @@ function isOtherPrimary(turn: Turn, primary: NodeId | null): boolean {
 }
 
 /**
- * HA-19: whether the primary has reported this standby as in sync since its start, and the standby
- * has all entries known to be committed. An `async` primary commits before it replicates, so a
- * standby under load always lags: automatic failover then only requires the entries that were
- * committed when it joined the in-sync set.
+ * HA-19: whether this standby is eligible for promotion: the primary has reported it as in sync
+ * since the standby started, and it has all entries known to be committed. An `async` primary
+ * commits before it replicates, so a standby under load always lags. Automatic failover then only
+ * requires the entries that were committed when the standby joined the in-sync set.
  */
 export function isReady(turn: Turn, attempt?: PromotionAttempt): boolean {
   const { s, rules, options } = turn;

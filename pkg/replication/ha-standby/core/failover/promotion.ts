@@ -16,7 +16,10 @@ export const AUTOMATIC: PromotionOptions = { ticket: null, force: false, othersS
 /** Restarts of a promotion attempt after concurrent changes of the in-sync set, before it fails. */
 const ATTEMPT_RESTARTS_MAX = 3;
 
-/** HA-18: starts a promotion attempt: query log positions, fence, acquire the lease, then serve. */
+/**
+ * HA-18: starts an attempt to become primary. The node queries its peers' log positions, fences
+ * them (makes them reject older epochs), acquires the lease, then serves requests.
+ */
 export function startPromotion(turn: Turn, request: PromotionOptions, round = 0): void {
   const { s, options } = turn;
   const id =
@@ -106,7 +109,10 @@ function hasInSyncSetChanged({ ok, record }: LeaseResponse, attempt: PromotionAt
   return record.epoch === epoch && !isSameSet(record.inSync, inSync);
 }
 
-/** HA-4: a grant, like a renewal, is valid from the time the request was sent. */
+/**
+ * HA-4: whether the lease just granted is still valid. As for a renewal, its TTL counts from the
+ * time the request was sent.
+ */
 function isGrantUnexpired(turn: Turn, attempt: PromotionAttempt): boolean {
   const { s, rules, options } = turn;
   const { ttlTicks, driftTicks } = options.ticks;
@@ -146,8 +152,9 @@ export function advancePromotion(turn: Turn): void {
 }
 
 /**
- * HA-21: a fence delays the node with the newer log, so back off until that node has had time to
- * act.
+ * HA-21: delays this node's next promotion attempt after it has found a node with a newer log. Each
+ * attempt postpones that node's own candidacy, so retrying early could keep it from ever being
+ * promoted.
  */
 function backOff(turn: Turn): void {
   const { s, options } = turn;
@@ -182,8 +189,8 @@ function fence(turn: Turn, attempt: PromotionAttempt, promotionReason: Promotion
 const FORCED_EPOCH_GAP = 1000;
 
 /**
- * HA-1: without an arbiter, each node uses its own residue class of epochs, so two nodes never
- * choose the same one.
+ * HA-1: returns the epoch to propose, above `highest`. Without an arbiter, a node only uses epochs
+ * that equal its rank modulo the number of nodes, so two nodes never choose the same one.
  */
 function nextEpoch(turn: Turn, highest: number): Term {
   const { id, peers, arbiter } = turn.options;

@@ -69,7 +69,10 @@ export function becomePrimary(
   advanceCommit(turn);
 }
 
-/** The cause for history and metrics. `nornicctl explain` matches "first " and "handed over". */
+/**
+ * Returns why this node became primary: `cause` is a metric label, and `reason` is the text for the
+ * log of role changes. `nornicctl explain` searches that text for "first " and "handed over".
+ */
 function causeOf(
   turn: Turn,
   { promotionReason, ticket }: PromotionAttempt,
@@ -105,7 +108,7 @@ function describeDataLoss(turn: Turn, { promotionReason, fenced }: PromotionAtte
 
 const NEWEST_LOG_REASON = "no node was primary, and this one has the newest writes";
 
-/** Describes how long the primary has been silent, for the log and the failover history. */
+/** Returns a message that says how long the primary has been silent. */
 export function describeSilence(turn: Turn, { primary, lastContactAt }: FollowedPrimary): string {
   return `${primary} has been silent for ${inSeconds(turn, turn.s.now - lastContactAt)}`;
 }
@@ -134,13 +137,20 @@ export function stepDown(turn: Turn, reason: string): void {
   note(turn, "became_standby", reason);
 }
 
-/** HA-39: no other node is about to be promoted, so the next tick starts a promotion attempt. */
+/**
+ * HA-39: skips the failover timeout, so that the next tick starts a promotion attempt. Used when no
+ * other node is about to be promoted.
+ */
 export function promoteWithoutDelay({ s }: Turn): void {
   s.quietSince = Number.NEGATIVE_INFINITY;
   s.claimAfter = s.now;
 }
 
-/** HA-39: the epoch is obsolete, but no other node can take over. Damping does not count this. */
+/**
+ * HA-39: steps down and immediately seeks promotion again. Used when a peer has a newer epoch but
+ * cannot take over, because this node holds the lease. Unlike other early step-downs, this does not
+ * lengthen the node's failover timeout.
+ */
 export function stepDownToReclaim(turn: Turn, reason: string): void {
   const { backoffCount } = turn.s;
   stepDown(turn, reason);
@@ -180,7 +190,8 @@ export function followPrimary(turn: Turn, primary: NodeId, epoch: Term): void {
   s.claimAfter = s.now;
   s.aligned = false;
   s.early = [];
-  // A snapshot install must finish first. A salvage in progress is redone against the new primary.
+  // A snapshot install must finish first. Saving a divergent log tail is restarted, because the new
+  // primary's log may diverge at another index.
   if (s.rejoin?.kind !== "installing") s.rejoin = null;
   s.follow = {
     primary,

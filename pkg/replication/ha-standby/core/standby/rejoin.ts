@@ -12,7 +12,8 @@ import { acknowledge, followCommit } from "./reported-positions.js";
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 
 /**
- * Handles the epoch table, which the primary sends while it cannot stream from the end of this log.
+ * Handles the primary's epoch table (the first log index of each epoch). The primary sends it while
+ * it cannot stream from the end of this standby's log.
  */
 export function onEpochTable(turn: Turn, table: EpochTable): void {
   const { s } = turn;
@@ -26,20 +27,22 @@ export function onEpochTable(turn: Turn, table: EpochTable): void {
 }
 
 /**
- * HA-15, HA-16: finds where this log diverges from the primary's, salvages the divergent tail, then
- * truncates it or requests a snapshot.
+ * HA-15, HA-16: finds where this log diverges from the primary's and saves the divergent tail to a
+ * salvage file, then truncates the tail or requests a snapshot.
  */
 function alignWith(turn: Turn, table: EpochTable): void {
   const { s, rules } = turn;
   if (s.rejoin !== null || s.follow === null) return;
   const primaryLog: LogTerms = { base: table.base, runs: table.runs, last: table.last };
   const shared = s.lost ? null : commonIndex(s.log, primaryLog);
-  // The table may be stale. Entries of the primary's epoch beyond its end came from that primary.
+  // The table may be stale: if this log continues past the table's end in the primary's own epoch,
+  // those entries came from that primary and do not diverge.
   const isTableStale =
     shared === primaryLog.last && termAt(s.log, (shared + 1) as LogIndex) === s.follow.epoch;
   const common = isTableStale ? s.log.last : shared;
   const needsSnapshot = s.lost || rules.needsSnapshot(common, s.hard.commit);
-  // The histories diverge before the start of the log, so the salvage needs a snapshot too.
+  // If the divergence point is already compacted, the log may lack some divergent writes, so a
+  // snapshot of the state machine is saved too.
   const state = common === null && !s.lost && hasDiverged(s.log, primaryLog);
   const from = ((common ?? s.log.base.index) + 1) as LogIndex;
   const cutFrom = needsSnapshot ? null : from;
@@ -145,7 +148,7 @@ export function onInstalled(turn: Turn, input: Of<"installed">): void {
   s.applied = index;
   s.applying = index;
   s.answered = index;
-  // The snapshot replaces the whole history, so the commit index may decrease here.
+  // The snapshot replaces the log and all applied state, so the commit index may decrease here.
   s.hard = { ...s.hard, commit: index };
   s.aligned = false;
   note(turn, "full_sync_done", `the state is at ${index}`);

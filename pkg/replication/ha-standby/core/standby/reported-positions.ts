@@ -4,9 +4,10 @@ import { setCommit } from "../commit.js";
 import type { Turn } from "../turn.js";
 
 /**
- * HA-12: the received and durable indexes to report to `to`. Responses carry this node's newest
- * epoch. If that is later than the epoch in which the logs were compared, report nothing: `to` may
- * lead the later epoch with another log, and would count these entries as its own.
+ * HA-12: returns the received and durable indexes to report to `to`. Both are 0 unless this log was
+ * verified to be a prefix of that node's log in the current epoch. A match from an earlier epoch is
+ * not enough: `to` may now be primary with a different log, and would count these entries as copies
+ * of its own.
  */
 export function reportedPositions(turn: Turn, to: NodeId) {
   const { s, rules } = turn;

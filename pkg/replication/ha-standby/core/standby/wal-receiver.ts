@@ -12,8 +12,8 @@ import { onEpochTable } from "./rejoin.js";
 import { acknowledge, followCommit, reportedPositions } from "./reported-positions.js";
 
 /**
- * HA-3: accepts the sender as primary if its epoch is newer, or if the current epoch is assigned to
- * it.
+ * HA-3: follows the sender as primary if its epoch is newer, or if this node has not assigned the
+ * current epoch to another node. Returns whether the sender was accepted.
  */
 function acceptPrimary(turn: Turn, from: NodeId, epoch: HaHeartbeat["epoch"]): boolean {
   const { s, rules } = turn;
@@ -49,8 +49,8 @@ function setFollow(turn: Turn, change: Partial<FollowedPrimary>): void {
 export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): void {
   const { s, options } = turn;
   const isAccepted = acceptPrimary(turn, from, message.epoch);
-  // HA-33: keep promising during a promotion attempt. The attempt waits for the promise to expire
-  // anyway, and a primary whose arbiter is unreachable depends on these promises.
+  // HA-33: renew the promise not to seek promotion even during a promotion attempt. The attempt
+  // waits for it to expire anyway, and a primary whose arbiter is unreachable depends on it.
   const promise = isAccepted && s.follow?.yielded !== true;
   if (isAccepted) {
     s.quietSince = s.now;
