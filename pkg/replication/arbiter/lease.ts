@@ -94,7 +94,10 @@ export function sameStored(a: StoredLease | undefined, b: StoredLease | undefine
   return JSON.stringify(a) === JSON.stringify(b);
 }
 
-/** @throws ArbiterError `INVALID` naming the field */
+/**
+ * Validates a lease request against the limits on epoch, TTL and in-sync set size.
+ * @throws ArbiterError `INVALID` naming the field
+ */
 export function checkRequest(request: LeaseRequest): void {
   if (request.kind === "acquire" && request.epoch >= Number.MAX_SAFE_INTEGER) {
     throw bad("epoch", "below 2^53 - 1");

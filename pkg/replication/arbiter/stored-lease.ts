@@ -3,7 +3,7 @@ import type { PayloadFields } from "../wire/index.js";
 import type { StoredLease } from "./lease.js";
 import { ARBITER_LIMITS } from "./limits.js";
 
-/** Encodes a record for the witness's disk and for etcd. */
+/** Encodes a lease record for the witness's disk and for etcd. */
 export function storedJson(stored: StoredLease): JsonObject {
   return {
     epoch: stored.epoch,
@@ -14,7 +14,10 @@ export function storedJson(stored: StoredLease): JsonObject {
   };
 }
 
-/** @throws ReplicationError `INVALID` naming the field */
+/**
+ * Decodes a lease record written by `storedJson`.
+ * @throws ReplicationError `INVALID` naming the field
+ */
 export function toStored(fields: PayloadFields): StoredLease {
   return {
     epoch: fields.term("epoch"),
@@ -25,7 +28,10 @@ export function toStored(fields: PayloadFields): StoredLease {
   };
 }
 
-/** @throws ReplicationError `INVALID` naming the field */
+/**
+ * Decodes the field `name` as a list of node ids.
+ * @throws ReplicationError `INVALID` naming the field
+ */
 export function nodeIds(fields: PayloadFields, name: string): readonly NodeId[] {
   return fields.list(name, ARBITER_LIMITS.inSyncMax).map((value) => {
     const id = typeof value === "string" ? parseNodeId(value) : undefined;

@@ -23,7 +23,10 @@ export interface HaAdminCommandsDeps {
   /** Submits a request to the core. */
   ask(request: CoreRequest<HaInput>, owner: (response: Done | Refusal) => void): void;
   call(to: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
-  /** The handler of a command that is not a single core input; undefined for other actions. */
+  /**
+   * Returns the handler of an admin command that the core does not execute itself, such as a
+   * salvage command; undefined for any other action.
+   */
   work(action: string, args: Args): (() => Promise<JsonValue>) | undefined;
 }
 
@@ -122,7 +125,10 @@ export class HaAdminCommands {
     throw new ReplicationError("CONFLICT", `mode ha_standby does not support "${action}"`);
   }
 
-  /** @throws ReplicationError `NOT_FOUND` */
+  /**
+   * Returns the id of the member named by the command argument `value`.
+   * @throws ReplicationError `NOT_FOUND` if no member has that name
+   */
   nodeOf(value: JsonValue | undefined, field: string): NodeId {
     const name = typeof value === "string" ? parseNodeId(value) : undefined;
     const id = name === undefined ? undefined : this.#deps.idOf(name);

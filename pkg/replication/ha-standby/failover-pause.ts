@@ -46,7 +46,8 @@ export class FailoverPause {
   }
 
   /**
-   * An unreadable file counts as no pause: a missing pause is visible to the operator and is safe.
+   * Loads the stored pause. If its file is unreadable, automatic failover stays on, which is safe,
+   * and the problem is logged.
    */
   static open(deps: FailoverPauseDeps): FailoverPause {
     const path = `${deps.directory}/${FILE}`;
@@ -164,7 +165,10 @@ function toPauseMs(value: JsonValue | undefined): number {
   });
 }
 
-/** Allows one extra day, because the sender's clock may be ahead. */
+/**
+ * Validates and returns a pause deadline sent by another node. It may exceed the longest pause by
+ * one day, because the sender's clock may be ahead.
+ */
 function toUntilMs(value: JsonValue | undefined, clock: Clock): number {
   if (isSafeCount(value) && value <= clock.wallMs() + PAUSE_MS_MAX + DAY_MS) return value;
   throw new ReplicationError("INVALID", "until_ms is invalid or too far in the future", {

@@ -45,7 +45,11 @@ export function haHealth(deps: HealthDeps): HaHealth {
   };
 }
 
-/** Until its log was compared with the primary's, a standby may hold writes of a lost history. */
+/**
+ * Returns this node's replication progress. `obstacle` is set while a standby installs a snapshot
+ * or has not yet compared its log with the primary's, because it may then hold writes that a
+ * failover discarded.
+ */
 export function replicaPosition(state: HaState, view: HaView): ReplicaPosition {
   return {
     term: view.term,

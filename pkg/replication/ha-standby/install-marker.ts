@@ -6,8 +6,8 @@ const FILE = "installing.json";
 const BYTES_MAX = 4_096;
 
 /**
- * A durable marker that a snapshot install is in progress, so that startup can complete it after a
- * crash.
+ * A file that records the log position of a snapshot install in progress, so that startup can
+ * complete the install after a crash.
  */
 export class InstallMarker {
   readonly #fileSystem: FileSystem;
@@ -18,7 +18,10 @@ export class InstallMarker {
     this.#directory = directory;
   }
 
-  /** @throws ReplicationError `STORAGE_FAILED` if the file exists but is corrupt */
+  /**
+   * Returns the position of the interrupted snapshot install; null if there is none.
+   * @throws ReplicationError `STORAGE_FAILED` if the file exists but is corrupt
+   */
   read(): Position | null {
     if (!this.#fileSystem.exists(this.#path)) return null;
     const file = this.#fileSystem.open(this.#path, "read");

@@ -23,9 +23,9 @@ export interface LegacyAdapterDeps {
 
 /**
  * HB-40: adapter for NornicDB peers, whose messages carry neither an epoch nor the preceding log
- * position. Both are filled in from the local log, so the core sees one kind of peer. A NornicDB
- * peer can neither fence this node nor make it promotable, because its messages could be stale
- * duplicates.
+ * position. Both are filled in from the local log, so the core sees one kind of peer. Such messages
+ * could be stale duplicates, so they can neither make this node step down nor make it eligible for
+ * promotion.
  */
 export class LegacyAdapter {
   readonly #deps: LegacyAdapterDeps;
@@ -156,7 +156,8 @@ export class LegacyAdapter {
   }
 
   /**
-   * Builds an epoch table on the assumption that the peer's log extends the local one in `epoch`.
+   * Returns the first index of each epoch in the peer's log. NornicDB sends no epochs, so its log
+   * is assumed to equal the local one, with any further entries in `epoch`.
    */
   #table(index: LogIndex, epoch: Term): EpochTable {
     const { log } = this.#deps;

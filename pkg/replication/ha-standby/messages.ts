@@ -28,9 +28,10 @@ export interface EpochTable {
 }
 
 /**
- * Message type 7; all fields but `WALPosition` (`last.index`) are under `x`. Sent by the primary to
- * each standby at least every `heartbeatTicks`. `at` is the primary's tick. The standby echoes it,
- * and its promise counts from that tick.
+ * Sent by the primary to each standby at least every `heartbeatTicks`. `at` is the primary's tick.
+ * The standby echoes it, and the standby's promise not to seek promotion counts from that tick. On
+ * the wire this is NornicDB message type 7: `last.index` is `WALPosition`, and the other fields are
+ * in the extension field `x`.
  */
 export interface HaHeartbeat {
   readonly kind: "heartbeat";
@@ -39,7 +40,10 @@ export interface HaHeartbeat {
   readonly round: number;
   readonly last: Position;
   readonly commit: LogIndex;
-  /** The primary has write authority, from its lease or from its standbys' promises. */
+  /**
+   * The primary may acknowledge writes: it holds the lease, or its standbys have promised not to
+   * seek promotion.
+   */
   readonly authority: boolean;
   /** The receiving standby, with disk id `disk`, is in the recorded in-sync set. */
   readonly inSync: boolean;
@@ -50,7 +54,8 @@ export interface HaHeartbeat {
 }
 
 /**
- * Message type 8; `WALPosition` is `durable`. An `epoch` above the heartbeat's deposes the primary.
+ * A standby's response to a heartbeat (message type 8; `durable` is sent as `WALPosition`). An
+ * `epoch` above the heartbeat's makes the primary step down.
  */
 export interface HaHeartbeatResponse {
   readonly kind: "heartbeat_response";
@@ -73,7 +78,8 @@ export interface HaHeartbeatResponse {
 }
 
 /**
- * Message type 5; `entries[i].index === prev.index + 1 + i`. The epoch and `prev` are under `x`.
+ * Log entries for a standby (message type 5); `entries[i].index === prev.index + 1 + i`. The epoch
+ * and `prev` are sent in the extension field `x`.
  */
 export interface WalBatch {
   readonly kind: "wal_batch";
@@ -89,9 +95,9 @@ export function toWalBatch(effect: SendEntries, entries: readonly Entry[]): WalB
 }
 
 /**
- * Message type 6, with `ReceivedPosition` and `AckedPosition`. Carries the standby's actual
- * positions even if the batch was rejected. `gapAt` is the `prev.index` of a batch that would have
- * left a gap in the log.
+ * A standby's acknowledgement of a `WalBatch` (message type 6, with `ReceivedPosition` and
+ * `AckedPosition`). Carries the standby's actual positions even if the batch was rejected. `gapAt`
+ * is the `prev.index` of a batch that would have left a gap in the log.
  */
 export interface WalAck {
   readonly kind: "wal_ack";
@@ -140,8 +146,8 @@ export interface Fence {
 }
 
 /**
- * Message type 10, sent only after the epoch is durable. An `epoch` above the request's means
- * refusal.
+ * The response to a `Fence` (message type 10), sent only after the responder's epoch is durable. An
+ * `epoch` above the request's means refusal.
  */
 export interface FenceResponse {
   readonly kind: "fence_response";

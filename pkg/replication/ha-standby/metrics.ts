@@ -67,7 +67,10 @@ export class HaMetrics {
     );
   }
 
-  /** Called after every step of the core. */
+  /**
+   * Updates the lag, the failover counter and the send latency tracking. Called after every step of
+   * the core.
+   */
   follow(lead: HaState["lead"], lagEntries: number): void {
     const { last } = this.#deps.log;
     if (lead === null || lead.inSync.length === 0) this.#sendLatency.skip(last.index);

@@ -29,7 +29,7 @@ export interface HaModeDeps {
   /** Disk id of the data directory. A wiped directory gets a new one. */
   readonly disk: string;
   readonly log: LogStore;
-  /** The state machine's format level, if it has one. */
+  /** Cache of the state machine's data format version, if it has one. */
   readonly level?: FormatLevelCache | undefined;
   readonly transport: Transport;
   readonly arbiter: Arbiter;
@@ -51,7 +51,10 @@ export interface HaModeDeps {
 export interface HaTiming {
   /** One tick of the core. */
   readonly tickMs: number;
-  /** A longer event loop stall invalidates write authority until it is renewed. */
+  /**
+   * After an event loop stall longer than this, a primary acknowledges no writes until it has
+   * reconfirmed its role with the arbiter or its standbys.
+   */
   readonly stallMs: number;
   /** Timeout of one call to a peer. */
   readonly callTimeoutMs: number;

@@ -224,7 +224,10 @@ export class HaMode
     });
   }
 
-  /** HB-2: a log written in standalone mode counts as this node's own epoch. */
+  /**
+   * HB-2: returns the core's startup input, built from the stored log. If the log was written in
+   * standalone mode, this node counts as the primary of its last epoch.
+   */
   recovered(applied: Position): HaInput {
     const { log, own } = this.#deps;
     const { base, last, hardState } = log;
@@ -286,7 +289,10 @@ export class HaMode
     }
   }
 
-  /** HB-30: writes the salvage file. The core truncates the log only after the file is durable. */
+  /**
+   * HB-30: saves the log entries that diverge from the new primary's to a salvage file. The core
+   * truncates them only after the file is durable.
+   */
   async #writeSalvageFile(effect: Extract<HaOwnEffect, { kind: "salvage" }>): Promise<void> {
     const { own, log, salvage, salvageSnapshots, failovers, logger } = this.#deps;
     const { id, from, upTo, epoch, primary, state } = effect;
@@ -450,8 +456,8 @@ export class HaMode
 }
 
 /**
- * HB-12: replica verification treats the primary as the only voter, so a standby that differs is
- * repaired.
+ * HB-12: returns the membership for replica verification, which compares the nodes' data. The
+ * primary is the only voter, so its data is the reference and a standby that differs is repaired.
  */
 export function comparedMembers(
   self: NodeId,

@@ -4,7 +4,10 @@ import type { HaNote } from "./core/effects.js";
 interface NoteText {
   readonly level: LogLevel;
   readonly text: string;
-  /** The event affects roles or writes, so it is also recorded in the failover history. */
+  /**
+   * The event affects roles or writes, so it is also recorded in the node's list of role changes,
+   * which operators can query.
+   */
   readonly inHistory?: true;
 }
 
@@ -58,5 +61,8 @@ const TEXTS: Readonly<Record<HaNote | "node_failed", NoteText>> = {
   node_failed: inHistory(error("[replication] The node has failed")),
 };
 
-/** The log level and message of each core event, and whether the failover history records it. */
+/**
+ * The log level and message of each core event, and whether it is also recorded in the node's list
+ * of role changes.
+ */
 export const NOTES: Readonly<Record<string, NoteText>> = TEXTS;

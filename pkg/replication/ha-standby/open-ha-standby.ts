@@ -64,7 +64,10 @@ export interface OpenHaStandbyDeps {
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly level?: FormatLevelCache | undefined;
-  /** Rewrites version guards during salvage replay. Without it, commands are replayed unchanged. */
+  /**
+   * Rewrites the expected record versions of conditional writes when writes lost in a failover are
+   * replayed. If omitted, commands are replayed unchanged.
+   */
   readonly guards?: VersionGuards | undefined;
   readonly transport: Transport;
   readonly arbiter: Arbiter;

@@ -165,8 +165,8 @@ export class HaPeers {
   }
 
   /**
-   * Detects the peer's protocol.
-   * @param query - a position query to deliver in that protocol
+   * Probes whether the peer supports the protocol extensions or speaks only NornicDB's protocol.
+   * @param query - a log position query to complete once the protocol is known
    */
   async #hello(to: NodeId, connection: PeerConnection, query?: PositionQuery): Promise<void> {
     const { log, callTimeoutMs } = this.#deps;
@@ -301,8 +301,8 @@ export class HaPeers {
   }
 
   /**
-   * A NornicDB peer has no correlation ids, so every request needs a response of the matching type,
-   * even after a failure.
+   * Returns the fallback response to a NornicDB peer's request. That protocol has no correlation
+   * ids, so every request needs a response of the matching type, even after a failure.
    */
   #legacyResponse(message: PeerMessage): PeerMessage {
     if (message.type === MessageType.walBatch) return this.#legacy.batchResponse();
@@ -323,8 +323,8 @@ function lastEntry(body: HaMessage): number {
 }
 
 /**
- * HB-5: a connection in dial backoff repeats its last error, which may be stale, so check when the
- * dial failed.
+ * HB-5: whether `error` is a connection refusal from a dial at or after `sinceMs`. The time matters
+ * because a connection in dial backoff repeats its last error, which may be stale.
  */
 function isRefusedSince(sinceMs: number, error: unknown): boolean {
   if (!(error instanceof TransportError) || error.code !== "DISCONNECTED") return false;

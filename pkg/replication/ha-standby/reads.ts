@@ -16,7 +16,7 @@ export interface HaReadsDeps {
   /** All other nodes. */
   readonly peers: readonly { readonly id: NodeId }[];
   readonly timers: Timers;
-  /** How long a node may take to apply the read index of a read at ALL. */
+  /** How long a node may take to apply the read index of a read at consistency level ALL. */
   readonly applyTimeoutMs: number;
   nameOf(id: NodeId): NodeId;
   primary(): NodeId | null;
@@ -116,7 +116,10 @@ export class HaReads {
     );
   }
 
-  /** @returns false on timeout, or if too many reads are waiting */
+  /**
+   * Resolves with true once `index` is applied locally; with false on timeout, or if too many reads
+   * are waiting.
+   */
   #applied(index: LogIndex): Promise<boolean> {
     const { position, timers, applyTimeoutMs } = this.#deps;
     if (position().index >= index) return Promise.resolve(true);

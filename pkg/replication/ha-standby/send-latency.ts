@@ -40,7 +40,10 @@ export class SendLatency {
     this.#sent = last;
   }
 
-  /** Sends a batch that ends at `last`. */
+  /**
+   * Calls `send` for a batch that ends at index `last`, and records the latency unless the batch is
+   * a retransmission.
+   */
   sending(last: number, send: () => void): void {
     if (last <= this.#sent) {
       send();

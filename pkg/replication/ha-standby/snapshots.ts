@@ -19,14 +19,18 @@ export interface HaSnapshotsDeps extends SnapshotTransfersDeps {
   readonly installing: InstallMarker;
 }
 
-/** Callbacks from snapshot transfers into the mode. Its `term` is the epoch. */
+/** Callbacks from snapshot transfers into `HaMode`. The inherited `term()` returns the epoch. */
 export interface HaSnapshotsHost extends SnapshotTransfersHost {
   input(input: HaInput): void;
   isPrimary(): boolean;
   restored(position: Position): void;
   exclusively(body: () => Promise<void>): Promise<void>;
   fail(error: unknown): void;
-  /** @returns true if replica verification took the snapshot for a repair */
+  /**
+   * Offers an unrequested snapshot to replica verification, which uses snapshots to repair a
+   * corrupt replica.
+   * @returns whether the snapshot was taken
+   */
   takeForced(snapshot: IncomingSnapshot): boolean;
 }
 
@@ -57,8 +61,8 @@ export class HaSnapshots extends SnapshotTransfers {
   }
 
   /**
-   * Every snapshot is forced: whatever a standby has applied beyond it is divergent and must be
-   * replaced.
+   * Returns transfer options that make the standby install the snapshot even if it has applied
+   * later entries. Such entries diverge from the primary's log and must be replaced.
    */
   protected override forced() {
     return { term: this.#host.term(), force: true, configAt: () => null };
@@ -129,8 +133,8 @@ export class HaSnapshots extends SnapshotTransfers {
       await this.#host.exclusively(async () => {
         await log.reset(position, position.index);
         this.#host.restored(position);
-        // Inside the exclusive section: the core's next persist must carry the new log's commit
-        // index.
+        // Notify the core while log writes are still blocked, so that its next persist carries the
+        // commit index of the reset log.
         this.#host.input({ kind: "installed", position });
       });
       await installing.clear();

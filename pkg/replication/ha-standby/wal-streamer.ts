@@ -98,7 +98,7 @@ export class WalStreamer {
   }
 }
 
-/** No batch is sent if its entries have been truncated in the meantime. */
+/** Builds the message for these entries; undefined if they have been truncated in the meantime. */
 function toBatch(effect: SendEntries, entries: readonly Entry[]): WalBatch | undefined {
   return entries.length === 0 ? undefined : toWalBatch(effect, entries);
 }

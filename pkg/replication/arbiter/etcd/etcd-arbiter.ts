@@ -34,7 +34,7 @@ export interface EtcdArbiterDeps extends Omit<EtcdGatewayDeps, "timeoutMs"> {
   readonly timers: Timers;
 }
 
-/** A consistent read of both keys at one revision. */
+/** A consistent read of the lease record key and the holder key at one etcd revision. */
 interface KeyState extends LeaseState {
   readonly record: EtcdValue | undefined;
   readonly holder: EtcdValue | undefined;
@@ -43,8 +43,8 @@ interface KeyState extends LeaseState {
 
 const ABSENT = "0";
 /**
- * Each request gets this fraction of the operation's timeout, so a hung member leaves time to try
- * another.
+ * One etcd request may take the operation's timeout divided by this, so a hung member leaves time
+ * to try another.
  */
 const REQUESTS_PER_OPERATION = 2;
 /** Retry even with one member: a keep-alive connection may turn out to be dead. */
@@ -128,7 +128,10 @@ export class EtcdArbiter implements Arbiter {
     });
   }
 
-  /** @returns undefined if the record was changed concurrently */
+  /**
+   * Reads the lease record and applies the request by compare-and-swap.
+   * @returns the response; undefined if the record was changed concurrently
+   */
   async #attempt(request: LeaseRequest): Promise<LeaseResponse | undefined> {
     const current = await this.#readKeys();
     const next = decide(current, request);
@@ -155,8 +158,8 @@ export class EtcdArbiter implements Arbiter {
   }
 
   /**
-   * Renews by keep-alive. Returns false if the etcd lease must be replaced, because its TTL cannot
-   * be extended.
+   * Renews the existing etcd lease by keep-alive. Returns false if a new etcd lease is needed: the
+   * old one has expired, its TTL is too short, or the lease record changes.
    */
   async #keepAlive({ stored, holder }: KeyState, next: StoredLease): Promise<boolean> {
     if (holder === undefined || !sameStored(stored, next)) return false;

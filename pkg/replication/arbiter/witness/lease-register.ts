@@ -75,7 +75,11 @@ export class LeaseRegister {
     return this.#slots.size;
   }
 
-  /** @throws ArbiterError `INVALID`, `REFUSED` (no effect), `UNREACHABLE` (unknown outcome) */
+  /**
+   * Applies a request to the cluster's lease, and resolves with the outcome once any change is
+   * durable.
+   * @throws ArbiterError `INVALID`, `REFUSED` (no effect), `UNREACHABLE` (unknown outcome)
+   */
   async ask(cluster: string, request: LeaseRequest): Promise<LeaseResponse> {
     checkRequest(request);
     return this.#serialized(cluster, async (slot) => {

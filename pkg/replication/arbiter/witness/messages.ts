@@ -20,7 +20,10 @@ export function requestMessage(request: WitnessRequest): PeerMessage {
   return { type: MessageType.lease, payload: { ...request } };
 }
 
-/** @throws ReplicationError `INVALID` naming the field */
+/**
+ * Decodes a node's request to the witness.
+ * @throws ReplicationError `INVALID` naming the field
+ */
 export function toRequest(message: PeerMessage): WitnessRequest {
   const fields = new PayloadFields(message.payload, "lease");
   const kind = fields.oneOf("kind", KINDS);
@@ -59,7 +62,10 @@ export function responseMessage({ ok, record }: LeaseResponse): PeerMessage {
   return { type: MessageType.leaseResponse, payload: { ok, ...record } };
 }
 
-/** @throws ReplicationError `INVALID` naming the field */
+/**
+ * Decodes the witness's response.
+ * @throws ReplicationError `INVALID` naming the field
+ */
 export function toResponse(message: PeerMessage): LeaseResponse {
   const fields = new PayloadFields(message.payload, "leaseResponse");
   return { ok: fields.flag("ok"), record: toLeaseRecord(fields) };

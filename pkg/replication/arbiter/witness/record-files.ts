@@ -23,7 +23,10 @@ export class RecordFiles {
     this.#fileSystem = fileSystem;
   }
 
-  /** @throws Error naming the corrupt file */
+  /**
+   * Returns the stored lease records by cluster name.
+   * @throws Error naming the corrupt file
+   */
   async readAll(): Promise<ReadonlyMap<string, StoredLease>> {
     await this.#fileSystem.makeDirectory(this.#directory);
     const found = new Map<string, StoredLease>();

@@ -1,19 +1,19 @@
 import type { File, FileSystem } from "../../../runtime/index.js";
 import { LineReader } from "./line-reader.js";
 
-/** Maps a salvaged entry to the index at which its replay was applied. */
+/** Maps a write that was lost in a failover to the log index at which it was replayed. */
 export interface Relocation {
-  /** Its index in the lost log. */
+  /** The write's original index, in the log tail that was truncated. */
   readonly from: number;
   readonly to: number;
-  /** See `VersionGuards.unchanged`. */
+  /** The versions, by key, of the records that the replayed write did not modify. */
   readonly unchanged: Readonly<Record<string, number>>;
 }
 
 /**
- * The relocations of one salvage file, one JSON line each, so that an interrupted replay can resume
- * in the middle of a chain of dependent writes. A lost line makes the rest of its chain fail its
- * guards; it never lets a write through.
+ * Records the old and new log index of each write replayed from one salvage file, one JSON line
+ * each, so that an interrupted replay can resume in the middle of a chain of dependent writes. If a
+ * line is lost, the writes that depend on it fail their version checks; none is applied wrongly.
  */
 export class ReplayJournal {
   readonly #file: File;
@@ -43,7 +43,7 @@ export class ReplayJournal {
   add(relocations: readonly Relocation[]): void {
     if (relocations.length === 0) return;
     for (const one of relocations) this.#relocations.set(one.from, one);
-    // The leading line break ends a torn line.
+    // The leading newline terminates a last line that a crash may have left incomplete.
     const bytes = Buffer.from(`\n${relocations.map((one) => JSON.stringify(one)).join("\n")}\n`);
     this.#file.write(bytes, this.#sizeBytes);
     this.#sizeBytes += bytes.length;

@@ -5,7 +5,10 @@ import type { SalvagedEntry } from "./salvage-files.js";
 
 export interface ReplayDeps {
   readonly journal: ReplayJournal;
-  /** Without it, commands are sent unchanged. */
+  /**
+   * Rewrites the expected record versions of conditional writes. If omitted, commands are sent
+   * unchanged.
+   */
   readonly guards?: VersionGuards | undefined;
   /** Resolves with one final response per payload. */
   offer(payloads: readonly Uint8Array[]): Promise<readonly WriteResult[]>;
@@ -17,16 +20,19 @@ const BATCH_MAX = 256;
 const REFUSED_MAX = 1_000;
 
 /**
- * HB-32: sends the commands of a salvage file to the primary in order, each under its own request
- * id. A guard that names the version of an earlier salvaged entry is rewritten to the version that
- * this entry has produced in the surviving log. Other guards are kept, so a guarded write to a
- * record that has changed since the failover is refused, and so is every write that depends on it.
+ * HB-32: resubmits the writes that a failover discarded, from their salvage file to the primary, in
+ * order and each under its original request id.
+ *
+ * A conditional write names the record version that it expects, and a version is a log index. If
+ * that index belongs to an earlier write of the file, it is replaced by the version that the replay
+ * of that write produced. Other expected versions are kept, so a conditional write to a record that
+ * has changed since the failover is refused, and so is every write that depends on it.
  */
 export class Replay {
   readonly #deps: ReplayDeps;
   #batch: { readonly index: number; readonly payload: Uint8Array }[] = [];
   readonly #refusedIndexes = new Set<number>();
-  /** Relocations of the entries replayed so far, in ascending order. */
+  /** The old and new log indexes of the entries replayed so far, in ascending order. */
   readonly #relocations: Relocation[] = [];
   readonly #report = {
     applied: 0,
@@ -87,8 +93,8 @@ export class Replay {
       const answer = answers[at] as WriteResult;
       if ("refused" in answer) this.#refuse(index, answer.refused);
       else if (!answer.result.ok) this.#refuse(index, answer.result);
-      // A cached result. Unless the journal has the entry, a client retried the request, perhaps
-      // with another effect.
+      // The idempotency cache answered. Either an earlier replay applied the write, and the journal
+      // has its new index, or a client's retry did, perhaps with another effect.
       else if (answer.result.replayed) this.#report.known += 1;
       else {
         const unchanged = guards?.unchanged(answer.result.value) ?? {};

@@ -121,7 +121,10 @@ export class SalvageCommands {
   }
 }
 
-/** @throws ReplicationError `INVALID` naming the argument */
+/**
+ * Returns the integer argument `field`; undefined if it is absent.
+ * @throws ReplicationError `INVALID` if it is not an integer from `min` to `max`
+ */
 function integer(args: Args, field: string, min: number, max: number): number | undefined {
   const given = args[field];
   if (given === undefined) return undefined;

@@ -134,7 +134,10 @@ export class SalvageFiles {
     return found.sort((a, b) => a.at - b.at || a.first - b.first);
   }
 
-  /** @throws ReplicationError `NOT_FOUND`; `STORAGE_FAILED` if the file is corrupt */
+  /**
+   * Returns the description of the salvage file `id`.
+   * @throws ReplicationError `NOT_FOUND`; `STORAGE_FAILED` if the file is corrupt
+   */
   summary(id: string): SalvageSummary {
     this.#check(id);
     return this.#summary(id);
@@ -159,7 +162,7 @@ export class SalvageFiles {
   }
 
   /**
-   * The caller must close the journal.
+   * Opens the journal that records the progress of this file's replay. The caller must close it.
    * @throws ReplicationError `NOT_FOUND`
    */
   openJournal(id: string): ReplayJournal {

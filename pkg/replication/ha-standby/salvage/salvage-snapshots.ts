@@ -95,7 +95,10 @@ export class SalvageSnapshots {
 
 const nameOf = ({ index, term }: Position) => `state-${index}-${term}${SUFFIX}`;
 
-/** The manifest precedes the body but must name its format, so peek at the first chunk. */
+/**
+ * Returns the snapshot's storage format, detected from its first chunk, and the complete body. The
+ * format is needed up front, because the manifest that names it precedes the body.
+ */
 async function withFormat(chunks: AsyncIterable<Uint8Array>) {
   const rest = chunks[Symbol.asyncIterator]();
   const first = await rest.next();

@@ -28,7 +28,10 @@ export function isExtendedBatch(payload: PeerPayload): boolean {
   return first !== null && first !== undefined && toRecord(first, WHERE).x !== undefined;
 }
 
-/** @throws ReplicationError `INVALID` naming the field */
+/**
+ * Decodes a WAL batch that has the extension field `x`.
+ * @throws ReplicationError `INVALID` naming the field
+ */
 export function toWalBatch(payload: PeerPayload): WalBatch {
   if (!Array.isArray(payload) || payload.length === 0) throw badField(WHERE, "a list of entries");
   if (payload.length > HA_WIRE_LIMITS.entriesMax) {

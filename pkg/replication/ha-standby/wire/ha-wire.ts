@@ -88,7 +88,10 @@ function tableToWire({ base, runs, last }: EpochTable): PeerPayload {
   return { base: pair(from), runs: kept.map(({ first, term }) => [first, term]), last };
 }
 
-/** The term of the entry before the first run that is sent. */
+/**
+ * The epoch that precedes `kept`, the newest part of `runs` that fits in a message; 0 if there is
+ * none.
+ */
 function before(runs: EpochTable["runs"], kept: EpochTable["runs"]): number {
   return runs[runs.length - kept.length - 1]?.term ?? 0;
 }
