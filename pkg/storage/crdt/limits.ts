@@ -4,7 +4,7 @@
  */
 export const REGION_LIMITS = {
   othersMax: 15,
-  /** Closed conflicts that stay listed. */
+  /** Maximum number of closed conflicts that are retained for listing. */
   closedConflictsMax: 1_000,
   /** Entities with tombstones that one GC command scans. */
   forgetMax: 500,

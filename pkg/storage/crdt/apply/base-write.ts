@@ -13,7 +13,10 @@ export interface BaseWrite extends HlcTimestamp {
   readonly seq: number;
 }
 
-/** @returns undefined if the graph has no such record */
+/**
+ * Builds the entity for a graph record that has no CRDT metadata, attributed to the base write.
+ * @returns undefined if the graph has no such record
+ */
 export function baseEntity(
   view: GraphView,
   base: BaseWrite | undefined,

@@ -16,12 +16,12 @@ export interface EncodedChange {
 /** The uncommitted result of one command in a bootstrapped region. */
 export interface CommandResult extends Session {
   readonly changes: readonly EncodedChange[];
-  /** The changes that announce an existing index or constraint. */
+  /** The changes that replicate indexes and constraints created before schema replication began. */
   readonly published?: readonly EncodedChange[] | undefined;
   readonly value: JsonValue;
   /** Set if the command changed the region's settings or promotion. */
   readonly region?: Region | undefined;
-  /** Unchanged entities that must also be materialized again. */
+  /** Keys of entities that did not change but whose graph records must be recomputed. */
   readonly keys?: readonly string[] | undefined;
   /** The graph write set of a client command. */
   readonly writeSet?: WriteSet | undefined;

@@ -88,8 +88,8 @@ export class EntityWriteSet implements EntityStore {
   }
 
   /**
-   * Sets the entity's marks. An entity without a row gets one if it is hidden or violates a
-   * constraint.
+   * Sets the entity's `Mark` flags. An entity without a metadata row gets one if it is a hidden
+   * edge or violates a constraint.
    */
   mark(key: string, marks: number): void {
     const staged = this.#load(key);
@@ -97,7 +97,7 @@ export class EntityWriteSet implements EntityStore {
     if (staged.before === undefined && (marks & NEEDS_ROW) !== 0) staged.changed = true;
   }
 
-  /** The keys that the command marked as in conflict or hidden. */
+  /** The keys of the entities that this command flagged `Mark.conflicted` or `Mark.hidden`. */
   conflictedKeys(): readonly string[] {
     return this.#keysWhere(
       ({ marks }) => marks !== UNKNOWN && (marks & (Mark.conflicted | Mark.hidden)) !== 0,

@@ -7,7 +7,7 @@ import type { Session } from "./materialize.js";
 
 /**
  * Converts a client command's graph write set into entity writes. Deleting a node also deletes its
- * hidden edges.
+ * hidden edges, which are absent from the graph because their other endpoint is deleted.
  */
 export function toEntityWrites(writeSet: WriteSet, session: Session): EntityWrite[] {
   const writes: EntityWrite[] = [];
@@ -61,7 +61,7 @@ function withIncrements(
   return { ...write, properties, increments: added };
 }
 
-/** The image of a live edge, even if an endpoint is deleted. */
+/** The merged value of an edge that is not deleted, even if one of its endpoints is. */
 function hiddenImage({ state, entities }: Session, key: string): Image | undefined {
   const entity = entities.get(key);
   const isAlive = entity !== undefined && state.conflictResolver.isAlive(entity);

@@ -20,7 +20,7 @@ export interface Session {
 interface MaterializeOptions {
   /** The graph write set, if the command came from a local client. */
   readonly own: WriteSet | undefined;
-  /** The version given to records that change. */
+  /** The record version (log index) given to the graph records that change. */
   readonly version: number;
 }
 
@@ -75,7 +75,7 @@ export function materialize(
   return writeSet;
 }
 
-/** The marks that follow from the entity alone. */
+/** Returns the `Mark` flags that depend on no other entity: `hasTombstone` and `conflicted`. */
 export function marksOf(entity: Entity | undefined, conflictResolver: ConflictResolver): number {
   return summarize(entity, conflictResolver).marks;
 }
@@ -110,8 +110,8 @@ function edgeOf(
 interface EntitySummary {
   readonly marks: number;
   /**
-   * No register has concurrent versions or counter runs, so the last writer's record is the merged
-   * one.
+   * No field has concurrent versions or increments, so the graph record that a local command wrote
+   * can be used without merging.
    */
   readonly isPlain: boolean;
 }

@@ -36,6 +36,7 @@ export function openSession(
 }
 
 /**
+ * Returns the conflict strategy that the settings name.
  * @throws StateMachineError `STORAGE_FAILED` if the strategy needs a resolver and none was given
  */
 export function strategyOf({ strategy }: RegionSettings, resolver: Resolver | undefined): Strategy {
@@ -47,7 +48,10 @@ export function strategyOf({ strategy }: RegionSettings, resolver: Resolver | un
   );
 }
 
-/** @returns undefined before the region is bootstrapped */
+/**
+ * Decodes the region's metadata from the rows of `region_notes`.
+ * @returns undefined before the region is bootstrapped
+ */
 export function regionOfNotes(
   notes: ReadonlyMap<string, TextRecord>,
   rules: RegionRules,

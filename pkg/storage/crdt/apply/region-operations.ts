@@ -27,7 +27,7 @@ export interface OperationContext {
   readonly counts: Counts;
   readonly rules: RegionRules;
   open(region: Region, slice?: GcRange): Session;
-  /** Writes a change for each index and constraint that none has announced yet. */
+  /** Creates and returns one change for each index and constraint that is not replicated yet. */
   publishSchema(session: Session): readonly EncodedChange[];
 }
 
@@ -83,8 +83,8 @@ function configure(settings: RegionSettings, context: OperationContext): Command
 }
 
 /**
- * Existing data counts as the region's first write. It has no change, so only a snapshot transfers
- * it.
+ * Creates the region's metadata. Existing data counts as the region's first write. No change is
+ * recorded for that write, so other regions can get the data only from a snapshot.
  */
 function bootstrap(settings: RegionSettings, context: OperationContext): CommandResult {
   const hasContent = Object.values(context.counts).some((count) => count > 0);
@@ -145,7 +145,8 @@ function adopt(settings: RegionSettings, context: BootstrappedContext): CommandR
 function receive(operation: Step<"receive">, context: BootstrappedContext): CommandResult {
   const session = context.open(context.region);
   const { from, upTo, contains } = operation;
-  // First, so that a remote definition under the same name is concurrent with the local one.
+  // Replicate the local schema first, so that a remote definition of the same name is concurrent
+  // with the local one.
   const published = context.publishSchema(session);
   const { encoded, stopped, clockAheadMs } = receiveChanges(
     operation,
@@ -234,7 +235,10 @@ function giveUp(region: RegionId, context: BootstrappedContext): CommandResult {
   return { ...session, changes: [], value: { op: "give_up", region } };
 }
 
-/** The highest epoch wins and the greater region name breaks ties, so all regions converge. */
+/**
+ * Records which region is promoted. The highest epoch wins and the greater region name breaks ties,
+ * so all regions converge.
+ */
 function promote({ region, epoch }: Step<"promote">, context: BootstrappedContext): CommandResult {
   const { settings, promotion: before, meta } = context.region;
   if (region !== settings.self && !meta.known.has(region)) {

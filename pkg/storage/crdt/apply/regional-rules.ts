@@ -43,12 +43,15 @@ import { openSession, type RegionalOptions, regionOfNotes } from "./open-session
 import { runRegionOperation } from "./region-operations.js";
 import { schemaKeyOf, schemaWrites, unpublishedSchema } from "./schema-replication.js";
 
-/** Replaces effects that are too large for the change stream. Remote changes cannot be refused. */
+/**
+ * Placeholder for a command's change stream events when they exceed the size limit. The command is
+ * applied anyway, because remote changes cannot be refused.
+ */
 const OMITTED = '[{"kind":"omitted"}]';
 
 /**
- * The graph's state rules in a region: every write also records CRDT metadata, and remote changes
- * are merged in. Before bootstrap, they behave as the plain graph rules.
+ * Applies log entries to the graph of a region: every write also records CRDT metadata, and remote
+ * changes are merged in. Before bootstrap, commands are passed on to `GraphRules`.
  */
 export class RegionalRules implements StateRules {
   readonly #store: RegionStore;
@@ -58,11 +61,16 @@ export class RegionalRules implements StateRules {
   readonly #notifications = new ConflictNotificationBuffer();
   #region: Region | undefined;
   #note: TextRecord | undefined;
-  /** The index of the entry that last changed the region, while its note is not yet re-encoded. */
+  /**
+   * Log index of the last update to the region's metadata; undefined once that update is encoded.
+   */
   #noteDue: number | undefined;
   #closed = new Map<string, TextRecord>();
   #droppedTo: Region["floor"] = new Map();
-  /** Caches an empty `unpublishedSchema`: from then on every schema write is a change. */
+  /**
+   * Set once `unpublishedSchema` finds nothing. Later schema writes are replicated as they happen,
+   * so the scan need not be repeated.
+   */
   #isSchemaPublished = false;
 
   constructor(store: RegionStore, options: RegionalOptions) {
@@ -88,7 +96,7 @@ export class RegionalRules implements StateRules {
     this.#graph.counts = counts;
   }
 
-  /** undefined before bootstrap. */
+  /** The region's metadata; undefined before bootstrap. */
   get region(): Region | undefined {
     return this.#region;
   }
@@ -119,7 +127,10 @@ export class RegionalRules implements StateRules {
     this.#closed = notes;
   }
 
-  /** Writes the buffered changes and the region note. Runs before every commit, after `settle`. */
+  /**
+   * Writes the buffered changes and the region's metadata row. Runs before every commit, after
+   * `settle`.
+   */
   flush(): void {
     this.#writeChanges();
     if (this.#note !== undefined) this.#store.changeNote(undefined, this.#note);
@@ -158,7 +169,10 @@ export class RegionalRules implements StateRules {
     });
   }
 
-  /** @param version - the version given to the records that the command writes */
+  /**
+   * Executes a client command in memory and returns its uncommitted result.
+   * @param version - the record version (log index) given to the records that the command writes
+   */
   prepareCommand(command: DecodedCommand, version: number): Prepared {
     const region = this.#region;
     if (region === undefined) return this.#graph.prepareCommand(command, version);
@@ -187,7 +201,10 @@ export class RegionalRules implements StateRules {
     return writes;
   }
 
-  /** One change each, so that no number of definitions exceeds the size limit of a change. */
+  /**
+   * Returns one change per unreplicated index or constraint, because a single change for all of
+   * them could exceed the size limit.
+   */
   #publishSchema({ state }: Session, wallMs: number): readonly EncodedChange[] {
     return this.#unpublishedSchema().map((write) =>
       encodeLocalChange(state.write([write], wallMs)),
@@ -259,7 +276,9 @@ export class RegionalRules implements StateRules {
   }
 
   /**
-   * Applying a change always alters the region note, so its encoding is then deferred until needed.
+   * Replaces the region's metadata. If the command applied changes, the metadata is certain to
+   * differ and is encoded later, in `settle`. Otherwise it is encoded now, to detect whether it
+   * differs.
    */
   #updateRegion(region: Region, { digest, version, isChanged }: RegionUpdate): void {
     if (this.#region?.meta.closed !== region.meta.closed) {
@@ -271,7 +290,7 @@ export class RegionalRules implements StateRules {
     if (!isChanged) this.settle(digest);
   }
 
-  /** See `StateRules.settle`. */
+  /** Encodes the pending update of the region's metadata and adds its hash to the digest. */
   settle(digest: DigestSums): void {
     const version = this.#noteDue;
     this.#noteDue = undefined;
@@ -315,6 +334,6 @@ function noteOf(entry: ClosedEntry): string {
 interface RegionUpdate {
   readonly digest: DigestSums;
   readonly version: number;
-  /** The region note is known to have changed. */
+  /** The command applied a change, so the region's metadata is certain to differ. */
   readonly isChanged: boolean;
 }

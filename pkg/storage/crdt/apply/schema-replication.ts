@@ -35,7 +35,10 @@ export function isShapeOf(key: string, shape: Readonly<Record<string, unknown>>)
   return isValid && isName(label) && keyOfShape(shape as unknown as SchemaShape) === key;
 }
 
-/** A drop and a create under one name in the same command are one write. */
+/**
+ * Returns the entity writes for a command's index and constraint changes. A drop and a create of
+ * the same name become one write.
+ */
 export function schemaWrites(writeSet: WriteSet): readonly EntityWrite[] {
   const writes = new Map<string, EntityWrite>();
   for (const { before, after } of writeSet.indexes.values()) {
@@ -49,8 +52,9 @@ export function schemaWrites(writeSet: WriteSet): readonly EntityWrite[] {
 }
 
 /**
- * Creations of the indexes and constraints that no change has announced: those from before the
- * region was founded or reached format level 3. Sorted, so that all members number them alike.
+ * Returns a creating write for each index and constraint that is not replicated yet, because it
+ * predates the region's bootstrap or format level 3. The writes are sorted by key, so that all
+ * members assign them the same sequence numbers.
  */
 export function unpublishedSchema(store: RegionStore): readonly EntityWrite[] {
   return [...store.allIndexes()]
@@ -60,9 +64,9 @@ export function unpublishedSchema(store: RegionStore): readonly EntityWrite[] {
 }
 
 /**
- * Makes the local index under that key match the merged definition. A constraint is installed even
- * if local data violates it.
- * @param shape - undefined: it is dropped
+ * Makes the local index under `key` match the merged definition. A constraint is installed even if
+ * local data violates it.
+ * @param shape - the merged definition; undefined drops the index
  */
 export function reconcileSchema(
   writeSet: WriteSet,

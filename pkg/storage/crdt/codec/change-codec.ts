@@ -107,7 +107,7 @@ function toEntityChange(data: unknown, keys: RegExp): EntityChange {
   };
 }
 
-/** @param data - an optional array */
+/** Parses each element of the optional array `data`, appends it to `items` and returns `items`. */
 function addAll<T>(items: T[], data: unknown, field: string, parse: (item: unknown) => T): T[] {
   if (data === undefined || data === null) return items;
   for (const item of toList(data, field)) items.push(parse(item));

@@ -4,11 +4,15 @@ import type { Entity } from "../merge/entity.js";
 import type { CounterRun, Register, Version } from "../merge/register.js";
 
 /**
- * `[origin, seq, ms, counter]`. Versions refer to these by index, since most share a few writes.
+ * The identity and HLC timestamp of one write. An entity stores these in a table that its versions
+ * refer to by position, since most versions come from the same few writes.
  */
 type WriteData = readonly [origin: RegionId, seq: number, ms: number, counter: number];
 type RunData = readonly [write: number, since: number, total: number];
-/** A tombstone omits the value. If it must list runs, a trailing 0 marks it instead. */
+/**
+ * The stored form of a register version. A tombstone omits the value, unless it must list the
+ * increments that it includes: then the value is null and a trailing 0 identifies the tombstone.
+ */
 type VersionData =
   | readonly [write: number]
   | readonly [write: number, value: JsonValue]
@@ -24,7 +28,7 @@ type EntityData = readonly [
   properties: NamedData,
 ];
 
-/** The stored form of an entity. Entities with the same history encode identically. */
+/** The stored form of an entity. Regions that applied the same changes produce the same bytes. */
 export function encodeEntity({ existence, shape, labels, properties }: Entity): string {
   const writer = new EntityEncoder();
   const registers = `${writer.register(existence)},${writer.register(shape)}`;
@@ -44,7 +48,8 @@ export function decodeEntity(key: string, text: string): Entity {
 }
 
 /**
- * Numbers the distinct writes while encoding. Builds the JSON by hand, because every write runs it.
+ * Encodes one entity and collects its table of distinct writes. Concatenates the JSON directly for
+ * speed, because it runs on every write.
  */
 class EntityEncoder {
   readonly #writes: (Version | CounterRun)[] = [];

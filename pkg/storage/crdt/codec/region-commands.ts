@@ -25,8 +25,8 @@ export type RegionOperation =
       readonly op: "receive";
       readonly from: RegionId;
       /**
-       * The sender's own latest sequence number. `contains` takes effect only once it is applied
-       * here.
+       * The sender's own latest sequence number. The vector `contains` is recorded only once the
+       * sender's changes up to this number are applied here.
        */
       readonly upTo: number;
       /** The sender's version vector when it sent the changes. */
@@ -38,7 +38,7 @@ export type RegionOperation =
   | { readonly op: "resolve"; readonly id: string; readonly choice: Choice }
   /** Collects tombstones older than `beforeMs`, scanning from the key `after`. */
   | { readonly op: "forget"; readonly beforeMs: number; readonly after: string }
-  /** Announces the indexes and constraints that the other regions have not been sent. */
+  /** Replicates the indexes and constraints that the other regions have not been sent. */
   | { readonly op: "publish_schema" }
   | { readonly op: "give_up"; readonly region: RegionId }
   /** Records a promotion, made locally or learned from another region. */

@@ -33,7 +33,7 @@ interface RegionData {
   readonly promotion?: Promotion | undefined;
 }
 
-/** Omits the closed conflicts, which are stored in one note each. */
+/** Encodes the region's metadata, except for the closed conflicts, which have one row each. */
 export function encodeRegion({ settings, base, meta, floor, promotion }: Region): string {
   const known = [...meta.known].sort(([a], [b]) => (a < b ? -1 : 1));
   return JSON.stringify({

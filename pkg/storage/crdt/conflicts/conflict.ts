@@ -32,7 +32,11 @@ export interface Conflict {
   readonly id: string;
   /** `n:` or `e:` and the id; `d:` and the name of an index or constraint; `i:` for an unnamed index. */
   readonly key: string;
-  /** `property:NAME`, `shape`, `life`, `end:NODE`, `constraint:NAME` */
+  /**
+   * The subject of the conflict: `property:NAME`, `shape` (an edge's endpoints and type, or a
+   * schema definition), `life` (update against delete), `end:NODE` (deleted endpoint) or
+   * `constraint:NAME`.
+   */
   readonly field: string;
   readonly kind:
     | "value"
@@ -42,7 +46,7 @@ export interface Conflict {
     | "unique_violation"
     | "not_null_violation";
   readonly winner: ConflictVersion;
-  /** In strategy order. */
+  /** The other versions, ranked by the conflict strategy. */
   readonly losers: readonly ConflictVersion[];
 }
 
@@ -76,7 +80,7 @@ export function conflictsOf(
   return found;
 }
 
-/** Whether `conflictsOf` finds any, without the cost of describing them. */
+/** Whether `conflictsOf` would find a conflict, without the cost of building the list. */
 export function hasConflicts(entity: Entity, conflictResolver: ConflictResolver): boolean {
   if (disagrees(entity.existence)) return true;
   if (!conflictResolver.isAlive(entity)) return false;

@@ -13,9 +13,10 @@ import type { Version } from "../merge/register.js";
 import { type Conflict, type ConflictVersion, toConflictVersion } from "./conflict.js";
 
 /**
- * The constraints that a node violates, as conflicts, by constraint name. They are derived from the
- * merged data and schema alone, so regions with the same changes list the same ones. Of the nodes
- * that share a unique value, each but the one with the lowest id is listed against that one.
+ * Returns one conflict for each constraint that a node violates, sorted by constraint name. They
+ * are derived from the merged data and schema alone, so regions with the same changes list the same
+ * ones. Among nodes that share a unique value, the node with the lowest id wins and every other
+ * node is in conflict with it.
  */
 export function violationsOf(nodeId: string, session: Session): readonly Conflict[] {
   const constraints = session.view.definitions().filter(isConstraint);
@@ -30,7 +31,10 @@ export function isViolation({ kind }: Conflict): boolean {
   return kind === "unique_violation" || kind === "not_null_violation";
 }
 
-/** The id names no write, so it stays the same while the node is updated. */
+/**
+ * Returns the id, key and field of a violation. The id does not depend on any write, so it stays
+ * the same when the node is updated.
+ */
 export function violationName(nodeId: string, constraint: IndexRecord) {
   const key = `n:${nodeId}`;
   const field = `constraint:${definitionOf(constraint).name}`;
@@ -53,7 +57,11 @@ function violationOf(
   };
 }
 
-/** The constraint itself if a property is missing, else the first node with the same value. */
+/**
+ * Returns the winning side of a violation: the constraint's definition if a required property is
+ * missing, otherwise the lowest-id node with the same unique value. Undefined if there is no
+ * violation.
+ */
 function opponentOf(
   nodeId: string,
   { missing, key }: Membership,
@@ -61,7 +69,7 @@ function opponentOf(
   session: Session,
 ): ConflictVersion | undefined {
   const { view, entities, state } = session;
-  // A constraint that is not replicated, as below format level 3, has no conflicts.
+  // A constraint that is not replicated (below format level 3, none is) produces no conflicts.
   const replicated = entities.get(schemaKeyOf(constraint));
   const created = replicated && state.conflictResolver.winner(replicated.shape);
   if (created === undefined) return undefined;
@@ -71,7 +79,10 @@ function opponentOf(
   return other && nodeSide(other, constraint, session);
 }
 
-/** The node's constrained values, with the latest write of one of them or of the label. */
+/**
+ * Returns a node's side of a violation: its constrained properties, attributed to the latest write
+ * of those properties or of the label.
+ */
 function nodeSide(
   node: NodeRecord,
   constraint: IndexRecord,

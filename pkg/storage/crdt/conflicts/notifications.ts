@@ -6,7 +6,7 @@ import type { RegionState } from "../merge/region-state.js";
 import type { Dot } from "../merge/version-vector.js";
 import type { Conflict } from "./conflict.js";
 
-/** Announces a new conflict. The details can be read by its id. */
+/** The notification of a new conflict. The details can be read by the conflict's id. */
 export type ConflictNotice = Pick<Conflict, "id" | "key" | "field" | "kind">;
 
 /** Conflicts detected on this node since the file was opened, numbered from 1. */
@@ -14,7 +14,7 @@ export interface ConflictNotifications {
   readonly total: number;
   /** The region's conflict strategy; undefined before bootstrap. */
   readonly strategy: StrategyName | undefined;
-  /** The most recent conflicts after the requested number. */
+  /** The buffered notifications whose number is greater than the one the caller passed. */
   readonly notices: readonly ConflictNotice[];
 }
 

@@ -4,10 +4,12 @@ import { Mark } from "../store/region-store.js";
 import type { Conflict } from "./conflict.js";
 import { violationsOf } from "./constraint-violations.js";
 
-/** Every entity with an open conflict has one of these marks. */
+/** Every entity with an open conflict has at least one of these flags. */
 export const CONFLICT_MARKS = Mark.conflicted | Mark.hidden | Mark.violating;
 
-/** Concurrent writes to the entity, then the constraints that it violates. */
+/**
+ * Returns the entity's open conflicts: those between concurrent writes, then constraint violations.
+ */
 export function openConflictsOf(key: string, session: Session): readonly Conflict[] {
   const entity = session.entities.get(key);
   if (entity === undefined) return [];
@@ -15,7 +17,10 @@ export function openConflictsOf(key: string, session: Session): readonly Conflic
   return isNodeKey(key) ? [...concurrent, ...violationsOf(key.slice(2), session)] : concurrent;
 }
 
-/** The id begins with the key, which may contain slashes itself. */
+/**
+ * Finds an open conflict by id. An id is an entity key, a slash and a suffix. Keys may contain
+ * slashes too, so every slash is tried as the separator.
+ */
 export function findConflict(id: string, session: Session): Conflict | undefined {
   for (let at = id.indexOf("/", 3); at > 0; at = id.indexOf("/", at + 1)) {
     const found = openConflictsOf(id.slice(0, at), session).find((conflict) => conflict.id === id);

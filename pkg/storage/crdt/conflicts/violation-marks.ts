@@ -10,22 +10,23 @@ const PAGE = 1_000;
 
 export interface ViolationMarksDeps {
   readonly store: RegionStore;
-  /** Runs `body` on the committed state and stores the marks that it sets. */
+  /** Runs `body` on the committed state and stores the `Mark` flags that `body` sets. */
   withSession(body: (session: Session) => void): void;
   /** Reports a violation that did not exist before the command. */
   report(notice: ConflictNotice): void;
 }
 
 /**
- * Keeps `Mark.violating` on the nodes that `violationsOf` lists, so that listing conflicts scans no
- * label. Runs after a command is committed, when the indexes include its changes.
+ * Maintains the `Mark.violating` flag on nodes that violate a constraint, so that listing conflicts
+ * needs no label scan. Runs after a command is committed, when the indexes include its changes.
  */
 export class ViolationMarks {
   readonly #deps: ViolationMarksDeps;
   readonly #writeSet: WriteSet;
 
   /**
-   * @param writeSet - the command's graph changes; committing them cleared the mark on its nodes
+   * @param writeSet - the command's graph changes; committing them cleared `Mark.violating` on the
+   * nodes that they wrote
    */
   constructor(deps: ViolationMarksDeps, writeSet: WriteSet) {
     this.#deps = deps;
@@ -33,6 +34,7 @@ export class ViolationMarks {
   }
 
   /**
+   * Recomputes `Mark.violating` for the nodes that the command affected.
    * @param isUnchecked - whether existing nodes have never been checked against a constraint
    * @param isLocal - whether a local client wrote the command, so its new nodes passed the
    * constraint check
@@ -94,7 +96,10 @@ export class ViolationMarks {
     } else if (hasJoined && second !== undefined) this.#markFormerFirst(constraint, is.key);
   }
 
-  /** A node with a lower id took the value, so the one that had it first is now a duplicate. */
+  /**
+   * Flags the previous holder of a unique value as a duplicate, after a node with a lower id took
+   * the same value.
+   */
   #markFormerFirst(constraint: IndexRecord, key: string): void {
     const { nodes } = this.#writeSet;
     const former = this.#deps.store
@@ -103,7 +108,10 @@ export class ViolationMarks {
     if (former !== undefined) this.#mark(former, constraint, "unique_violation");
   }
 
-  /** @param kind - undefined if the violation is not new */
+  /**
+   * Flags the node as violating the constraint, and reports the violation if it is new.
+   * @param kind - the kind to report; undefined if the violation is not new
+   */
   #mark(id: string, constraint: IndexRecord, kind: ConflictNotice["kind"] | undefined): void {
     this.#deps.withSession((session) => setMark(id, Mark.violating, session));
     if (kind !== undefined) this.#deps.report({ ...violationName(id, constraint), kind });

@@ -18,7 +18,8 @@ export interface EntityChange {
   readonly key: string;
   readonly existence: boolean;
   /**
-   * Starts a new incarnation: drops the versions of the previous one that the writer had observed.
+   * The write creates the entity anew: field versions from before the delete are dropped if the
+   * writer had observed them.
    */
   readonly fresh?: boolean | undefined;
   readonly shape?: JsonValue | undefined;

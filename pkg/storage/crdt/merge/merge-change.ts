@@ -71,12 +71,18 @@ function assign(
   return addVersion(register ?? EMPTY_REGISTER, version, seen, rules);
 }
 
-/** `new Map(iterable)` is slow even for an empty one, and new entities have only those. */
+/**
+ * Copies a map of registers. The empty case, which every new entity hits, avoids the slow `new
+ * Map(iterable)`.
+ */
 function copyOf(registers: Registers): Map<string, Register> {
   return registers.size === 0 ? new Map() : new Map(registers);
 }
 
-/** Starts a new incarnation by dropping the versions that the writer had observed. */
+/**
+ * Returns the entity without the field versions that the writer had observed, so that a recreated
+ * entity does not inherit its old fields.
+ */
 function withoutObserved(entity: Entity, change: Change, rules: RegionRules): Entity {
   if (entity.existence.versions.length === 0) return entity;
   const drop = (register: Register) => dropObserved(register, change, change.seen, rules);

@@ -92,7 +92,9 @@ export class RegionState {
   readonly conflictResolver: ConflictResolver;
   #clock: ClockReading = CLOCK_START;
   #have: VersionVector = new Map();
-  /** Vectors that no caller has seen yet. A batch of changes advances them in place. */
+  /**
+   * Version vectors not yet exposed to a caller, which can therefore be updated without copying.
+   */
   readonly #unshared = new Set<VersionVector>();
   #known = new Map<RegionId, VersionVector>();
   #lost: ReadonlySet<RegionId> = new Set();
@@ -175,8 +177,8 @@ export class RegionState {
   }
 
   /**
-   * Records another region's version vector. It takes effect only after that region's earlier
-   * changes are applied here: any change still to come from it then causally follows the vector.
+   * Records another region's version vector, but only if that region's changes up to `upTo` are
+   * applied here. Every change still to come from that region then causally follows the vector.
    * @param upTo - the region's own sequence number when it reported the vector
    * @returns false if some of those changes are missing
    */
@@ -188,15 +190,17 @@ export class RegionState {
   }
 
   /**
-   * Stops retaining changes for the region and refuses its messages until `readmit`. Its changes
-   * are still accepted when relayed, and it blocks tombstone GC until it is removed from the
-   * settings.
+   * Stops retaining changes for `region` and refuses its messages until `readmit`. Changes of that
+   * region are still accepted when a third region relays them. Tombstone GC keeps waiting for that
+   * region until it is removed from the settings.
    */
   giveUp(region: RegionId): void {
     if (this.#known.has(region)) this.#lost = new Set([...this.#lost, region]);
   }
 
-  /** The caller must check that the region needs no change that has been dropped. */
+  /**
+   * Reverses `giveUp`. The caller must check that the region needs no change that has been dropped.
+   */
   readmit(region: RegionId): void {
     this.#lost = new Set([...this.#lost].filter((other) => other !== region));
   }
@@ -205,7 +209,10 @@ export class RegionState {
     return this.#lost.has(region);
   }
 
-  /** The changes that every region has, ignoring given-up regions. */
+  /**
+   * Returns the version vector of the changes that every region has, ignoring regions excluded by
+   * `giveUp`.
+   */
   stable(): VersionVector {
     return stableVector(this.#have, this.#known, this.#lost);
   }

@@ -7,7 +7,7 @@ import type { Dot, VersionVector } from "./version-vector.js";
 /** The value that one write assigned to a register. An undefined `value` is a tombstone. */
 export interface Version extends Dot, ClockReading {
   readonly value: JsonValue | undefined;
-  /** The counter runs that `value` already includes, if any. */
+  /** The per-region increment totals (`CounterRun`) that `value` already includes, if any. */
   readonly contains?: readonly CounterRun[] | undefined;
 }
 
@@ -46,8 +46,9 @@ export function addVersion(
 }
 
 /**
- * Marks every run that the writer had fully observed as included, even if the change does not list
- * it: the writer may have collected a run that still exists here.
+ * Returns the version with `runs`, the increments that its writer had observed, recorded as
+ * included in its value. The change may not list them all: the writer's region may have
+ * garbage-collected a run that still exists here.
  */
 function containing(version: Version, runs: readonly CounterRun[]): Version {
   if (runs.length === 0) return version;

@@ -26,7 +26,8 @@ export function stableVector(
 }
 
 /**
- * Removes the collectable tombstones of an entity. Returns undefined if the whole entity can go.
+ * Returns the entity without its collectable tombstones, or undefined if the whole entity can be
+ * removed.
  * @param isReferenced - whether an edge still references the entity
  */
 export function withoutStableTombstones(

@@ -13,7 +13,7 @@ export interface EntityWrite {
   readonly key: string;
   /** false deletes the entity. */
   readonly existence: boolean;
-  /** Restores a deleted entity with its fields, instead of starting a new incarnation. */
+  /** Restores a deleted entity with its previous fields, instead of recreating it empty. */
   readonly revive?: boolean | undefined;
   readonly shape?: JsonValue | undefined;
   readonly labels?: ReadonlyMap<string, boolean> | undefined;
@@ -23,7 +23,10 @@ export interface EntityWrite {
   readonly increments?: ReadonlyMap<string, number> | undefined;
 }
 
-/** Diffs two images into a write. An undefined image means that the entity does not exist. */
+/**
+ * Returns the write that turns `before` into `after`. Undefined means that the entity does not
+ * exist.
+ */
 export function diffImages(
   key: string,
   before: Image | undefined,
@@ -76,7 +79,10 @@ export function makeChange(writes: readonly EntityWrite[], context: WriteContext
   return { origin: dot.origin, seq: dot.seq, ms, counter, seen, entities, closed };
 }
 
-/** Every write assigns the existence register, and a delete closes all conflicts of the entity. */
+/**
+ * Whether the write closes a conflict on `field`. Any write closes a conflict on existence
+ * (`life`), and a delete closes all conflicts of the entity.
+ */
 function closesConflict(write: EntityWrite, field: string): boolean {
   if (!write.existence || field === "life") return true;
   if (field === "shape") return write.shape !== undefined;
@@ -107,7 +113,10 @@ function toEntityChange(write: EntityWrite, entity: Entity, context: WriteContex
   };
 }
 
-/** Cancels the increments of an earlier incarnation, so that they do not show in the new one. */
+/**
+ * Returns property removals that cancel the increments made before the entity was deleted, so that
+ * they do not reappear in the recreated entity.
+ */
 function cancelEarlierRuns(entity: Entity, write: EntityWrite): PropertyWrite[] {
   return [...entity.properties]
     .filter(([name, { runs }]) => runs !== undefined && !write.properties?.has(name))
@@ -115,8 +124,9 @@ function cancelEarlierRuns(entity: Entity, write: EntityWrite): PropertyWrite[] 
 }
 
 /**
- * Once every version includes a run, the next increment starts a new one. Otherwise a region that
- * has collected the old run would count it twice.
+ * Returns this region's increment total (`CounterRun`) after adding `by`. Once every version's
+ * value includes the current run, a new run starts from zero. Otherwise a region that has
+ * garbage-collected the old run would count its increments twice.
  */
 function advanceRun(register: Register, by: number, { dot, reading }: WriteContext): CounterRun {
   invariant(Number.isSafeInteger(by), "an increment is a safe integer");

@@ -26,7 +26,10 @@ import {
 } from "./region-store.js";
 import { ENTITY_COLUMNS, NOTE_COLUMNS, type SqliteRegionStore } from "./sqlite-regions.js";
 
-/** A record covered by the digest: a graph record, an entity's CRDT metadata or a region note. */
+/**
+ * A record covered by the state digest: a graph record, an entity's CRDT metadata or a row of
+ * region metadata.
+ */
 export type RegionRecord =
   | { readonly kind: "graph"; readonly graph: GraphThing }
   | { readonly kind: "entity" | "note"; readonly row: TextRecord };
@@ -68,7 +71,7 @@ function textKindOf(key: string): TextKind | undefined {
   return key.startsWith("r:") ? "entity" : key.startsWith("s:") ? "note" : undefined;
 }
 
-/** Reads the records visible to a connection. No statement is left open when a slice is yielded. */
+/** Reads the records visible to a connection. No SQLite statement stays open between batches. */
 export class RegionContent implements ContentSource<RegionRecord> {
   readonly shape = regionShape;
   readonly #connection: Connection;
@@ -145,7 +148,7 @@ export class RegionContent implements ContentSource<RegionRecord> {
   }
 }
 
-/** See `ModelStore.repair`. */
+/** Overwrites records of the graph or its CRDT metadata to repair them; see `ModelStore.repair`. */
 export function repairRegion(
   connection: Connection,
   store: SqliteRegionStore,

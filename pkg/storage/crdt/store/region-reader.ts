@@ -35,7 +35,7 @@ export class RegionFileReader extends SqliteReader {
     this.#options = options;
   }
 
-  /** undefined before bootstrap. */
+  /** The region's metadata; undefined before bootstrap. */
   region(): Region | undefined {
     const { rules } = this.#options;
     const notes = [...this.#store().notes()].map((note) => [note.id, note] as const);

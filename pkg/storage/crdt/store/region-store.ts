@@ -6,14 +6,14 @@ import type { IndexRecord } from "../../graph/records.js";
 export interface TextRecord {
   readonly id: string;
   readonly text: string;
-  /** Index of the entry that wrote it. */
+  /** Index of the log entry that wrote the row. */
   readonly version: number;
   readonly hash: number;
 }
 
 /**
- * Flags by which entities are indexed. They are derived from the entities and may be set
- * spuriously, but are never missing.
+ * Flags by which entities are indexed. A flag may be set when its condition no longer holds, but is
+ * always set when it does.
  */
 export const Mark = {
   /** Contains a tombstone, so it is a candidate for GC. */
@@ -55,14 +55,19 @@ export interface RegionStore extends GraphStore {
     after: TextRecord | undefined,
     place: EntityIndexing,
   ): void;
-  /** Runs `body`, which changes each entity once at most, reads none and changes no index. */
+  /**
+   * Runs `body` with its inserts batched. `body` must change each entity at most once, read no
+   * entity and change no index.
+   */
   batchInserts?(body: () => void): void;
   markEntity(key: string, marks: number): void;
   /**
    * Keys of the edges, including deleted and hidden ones, with a version that references the node.
    */
   edgeKeysAt(nodeId: string): readonly string[];
-  /** Keys greater than `after` that have any of the marks, ascending. */
+  /**
+   * Returns the keys greater than `after` that have any of the `Mark` flags in `marks`, ascending.
+   */
   markedKeys(marks: number, after: string, limit: number): readonly string[];
   notes(): Iterable<TextRecord>;
   changeNote(before: TextRecord | undefined, after: TextRecord | undefined): void;
