@@ -12,11 +12,14 @@ export interface ForkedTerm {
   readonly skipped: number;
 }
 
-/** Terms that a store records. A position before the oldest is accepted unchecked. */
+/**
+ * Maximum number of terms that a store records. A position before the oldest is accepted unchecked.
+ */
 const FORKED_TERMS_MAX = 32;
 
 /**
- * Only the primary of a forked history begins its term with a marker.
+ * Tracks the terms of a forked log. Recording starts at the first term that opens with an entry of
+ * kind `marker`, which a primary writes at the start of its term only if its log has forked.
  * @param before - position of the previous entry
  * @returns the recorded terms after `entry` is applied
  */
@@ -36,14 +39,17 @@ export function recordTerm(
   return [...terms.slice(0, -1), { ...last, skipped: last.skipped + 1 }];
 }
 
-/** @returns the term of the entry; undefined when it precedes the recorded terms */
+/**
+ * @returns the term of the entry at `index`; undefined if that entry precedes the recorded terms
+ */
 export function recordedTermAt(index: number, terms: readonly ForkedTerm[]): number | undefined {
   return terms.findLast(({ first }) => first <= index)?.term;
 }
 
 /**
- * Whether the position names an entry that a failover has lost. A position of a term that this store
- * has not reached cannot be judged yet. An index without a term is recognised in skipped ranges only.
+ * Whether the position names an entry that was lost in a failover. False for a term that this store
+ * has not reached yet. An index without a term counts as lost only if it lies in a range that a new
+ * primary filled with no-op entries.
  */
 export function isLost(at: Position | number, terms: readonly ForkedTerm[]): boolean {
   if (typeof at === "number") {

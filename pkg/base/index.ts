@@ -1,7 +1,7 @@
 /**
  * Types and helpers shared by all packages: branded ids and log positions, assertions, small
- * collections, and the rules that assign a position to a history. This package imports no other,
- * and uses no I/O, clock or randomness.
+ * collections, and the checks of whether a log position survived a restore or failover. This
+ * package imports no other, and uses no I/O, clock or randomness.
  */
 
 export { andThen, isPromiseLike } from "./awaitable.js";

@@ -1,8 +1,8 @@
 /**
  * Integer literals above 2^53 in JSON. They are stored as doubles, and a double can have two
  * literals: its exact digits (9223372036854775808) and the shortest digits padded with zeros, which
- * JavaScript writes (9223372036854776000). The stored form does not record which one was sent, so
- * each double has one canonical literal: output uses it.
+ * JavaScript writes (9223372036854776000). The stored form does not record which literal the client
+ * sent, so output always uses one canonical literal per double.
  */
 
 const POWERS_OF_TWO_MAX = 4;
@@ -10,9 +10,10 @@ const POWERS_OF_TWO_MAX = 4;
 const EXPONENT_FROM = 1e21;
 
 /**
- * The canonical literal. Sums and differences of a few powers of two are limits and bit masks of
- * 64-bit clients, and get their exact digits. Other doubles, such as timestamps in nanoseconds,
- * come from decimal input and get the shortest digits.
+ * Returns the canonical JSON literal of a number. A large integer that is a sum or difference of a
+ * few powers of two is probably a 64-bit limit or bit mask, and gets its exact digits. Any other,
+ * such as a timestamp in nanoseconds, probably came from decimal input and gets the shortest
+ * digits.
  */
 export function numberLiteral(value: number): string {
   const size = Math.abs(value);
@@ -40,8 +41,8 @@ export function stringifyJson(value: unknown): string {
 }
 
 /**
- * What JavaScript writes for a double is always accepted, since it denotes that double.
- * @returns the first integer literal of a JSON text that would be read back as another number
+ * Returns the first integer literal in `json` that would be read back with different digits, if
+ * any. The literal that JavaScript itself writes for a double is never reported.
  */
 export function findRoundedInteger(json: string): string | undefined {
   return longIntegers(json).find(({ literal }) => {

@@ -1,7 +1,8 @@
 import type { Position, Term } from "./ids.js";
 
 /**
- * Only histories that began with a restore have terms this high: the first is a Unix time in ms.
+ * Lowest term of a log that continues from a restore (see `NewHistory`). The first such term is
+ * normally the Unix time in milliseconds, far above any term that elections reach.
  */
 const NEW_HISTORY_TERM_MIN = 1_000_000_000_000;
 /** A gap between terms that elections and promotions never produce. */
@@ -18,7 +19,7 @@ export interface NewHistory {
   readonly term: number;
 }
 
-/** @returns the first term of a new history, which no entry of another history has */
+/** @returns the first term of a `NewHistory`, chosen so that no entry of another timeline has it */
 export function termOfNewHistory(known: Term, nowMs: number): Term {
   return Math.max(known + NEW_HISTORY_TERM_GAP, nowMs, NEW_HISTORY_TERM_MIN) as Term;
 }
@@ -27,15 +28,18 @@ export function isTermOfNewHistory(term: number): boolean {
   return term >= NEW_HISTORY_TERM_MIN;
 }
 
-/** @param before - position of the previous entry */
+/**
+ * Whether an entry with this term is the first of a `NewHistory`.
+ * @param before - position of the previous entry
+ */
 export function beginsHistory({ term }: Pick<Position, "term">, before: Position): boolean {
   return term >= NEW_HISTORY_TERM_MIN && term - before.term >= NEW_HISTORY_TERM_GAP;
 }
 
 /**
- * Whether a position belongs to this log's history. A bare index has term 0, and so belongs to the
- * original history.
- * @param histories - the histories that began in this log, oldest first
+ * Whether a position lies on this log's timeline (see `NewHistory`). An index given without a term
+ * has term 0, and so belongs to the original timeline.
+ * @param histories - the timeline switches in this log, oldest first
  */
 export function belongsToHistory(
   { index, term }: Position,

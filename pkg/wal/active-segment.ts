@@ -24,7 +24,8 @@ export interface ActiveSegment {
   /** End offset of the last complete append, where the next record is written. */
   sizeBytes: number;
   /**
-   * Bytes covered by the last completed sync; 0 until the head and earlier segments are durable.
+   * Bytes covered by the last completed sync; 0 until this segment's header and initial hard state,
+   * and all earlier segments, are durable.
    */
   durableBytes: number;
 }
@@ -57,7 +58,10 @@ export function segmentHead(start: SegmentStart): Uint8Array {
   return head;
 }
 
-/** Creates the next segment in a rotation. The file may be visible before its head is durable. */
+/**
+ * Creates the next segment in a rotation. The file may be visible before its header and initial
+ * hard state are durable.
+ */
 export function createNextSegment(
   fileSystem: FileSystem,
   directory: string,
@@ -79,8 +83,9 @@ export function createNextSegment(
 }
 
 /**
- * Creates a segment without a predecessor: the first one, or one after a reset. It is renamed into
- * place only after its head is durable, so an invalid head always means corruption.
+ * Creates a segment without a predecessor: the first one, or one after a reset. The file is renamed
+ * into place only after its header and initial hard state are durable, so finding either invalid
+ * always means corruption.
  * @throws LogError `LOG_FULL`: the log is unchanged
  */
 export async function createInitialSegment(

@@ -8,7 +8,10 @@ import type { LogMap } from "./log-map.js";
 import { corruptLogError } from "./log-scan.js";
 import { ScanBuffer, scanRecords } from "./segment-scan.js";
 
-/** The entries collected by a read. The first entry may take `bytesLeft` below zero. */
+/**
+ * The entries collected by a read. The first entry is returned even if it exceeds the byte limit,
+ * which makes `bytesLeft` negative.
+ */
 export interface ReadBatch {
   readonly entries: Entry[];
   bytesLeft: number;
@@ -31,7 +34,8 @@ export class EntryReader {
   }
 
   /**
-   * Reads entries from `from` until `to`, the end of their run, or the byte limit.
+   * Reads entries from `from` until `to`, the end of the consecutive entries in that segment, or
+   * the byte limit.
    * @returns the next index to read; undefined if the byte limit was reached
    * @throws LogError `LOG_DAMAGED`
    */

@@ -34,7 +34,10 @@ const KINDS: readonly (EntryKind | undefined)[] = [
   "level",
 ];
 
-/** @returns the entry kind of a record type; undefined for hard state, truncate and seal records */
+/**
+ * @returns the entry kind of a record type; undefined for hard state, truncation and clean-shutdown
+ * records
+ */
 export function entryKind(type: number): EntryKind | undefined {
   return KINDS[type];
 }
@@ -153,7 +156,10 @@ export class RecordView {
   type = 0;
   index = 0;
   term = 0;
-  /** Bytes of the segment that were durable when the record was written; 0 if its head was not. */
+  /**
+   * Bytes of the segment that were durable when the record was written; 0 if not even the header
+   * was.
+   */
   durableBytes = 0;
   /** Offset in the file. */
   offset = 0;
@@ -192,8 +198,8 @@ export function decodeRecord(
 }
 
 /**
- * Encodes the epoch and the vote. The record's index and term fields hold the commit index and
- * term.
+ * Encodes the payload of a hard state record: the fencing epoch and the vote. The commit index and
+ * the term go in the record's index and term fields.
  */
 export function encodeHardState(state: HardState): Uint8Array {
   const vote = state.votedFor ?? "";

@@ -13,7 +13,10 @@ interface Run {
 
 type TermRun = LogOutline["terms"][number];
 
-/** The offset at which to start scanning for an entry, and the last index of its run. */
+/**
+ * The offset at which to start scanning for an entry, and the last consecutive index in that
+ * segment.
+ */
 export interface EntryLocation {
   readonly sequence: number;
   /** Index of the entry at `offset`, at or before the requested one. */
@@ -24,8 +27,8 @@ export interface EntryLocation {
 
 /**
  * In-memory index of the live entries: their locations and terms. It holds one item per segment,
- * per term and per 64 KiB of log. Runs ascend by both index and segment, so truncation only pops
- * from the end.
+ * per term and per 64 KiB of log. Items ascend by both log index and segment, so truncation only
+ * pops from the end.
  */
 export class LogMap {
   #base: Position = NO_POSITION;

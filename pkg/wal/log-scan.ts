@@ -22,7 +22,10 @@ export interface Segment {
   readonly name: string;
   readonly path: string;
   sizeBytes: number;
-  /** Bytes that the segment's own records prove to have been synced. */
+  /**
+   * The highest durable offset stored in this segment's records. Bytes before it are known to be
+   * synced.
+   */
   provenBytes: number;
 }
 
@@ -51,7 +54,10 @@ export interface Problem {
   /** Offset of the first invalid byte; 0 if the header is invalid. */
   readonly offset: number;
   readonly reason: string;
-  /** Evidence that the bytes had been durable, and so are corrupt. Undefined for a torn tail. */
+  /**
+   * Evidence that the invalid bytes had been synced, which makes them corruption. Undefined for a
+   * torn tail.
+   */
   readonly proof?: string | undefined;
 }
 
@@ -249,7 +255,8 @@ class LogScanner {
   }
 
   /**
-   * Applies a record with a valid checksum. @returns the reason if it violates the log's invariants
+   * Replays a record with a valid checksum.
+   * @returns a description of the log invariant that the record violates, if any
    */
   #replayRecord(segment: Segment, record: RecordView): string | undefined {
     const scan = this.#result;
@@ -284,8 +291,8 @@ class LogScanner {
   }
 
   /**
-   * Looks for a later write proving that the invalid bytes had been synced. Without one they are a
-   * torn tail.
+   * Looks for a later write proving that the invalid bytes had been synced.
+   * @returns a description of that write; undefined if there is none, so the bytes are a torn tail
    */
   #findProof(at: number, offset: number): string | undefined {
     const { segments } = this.#result;

@@ -3,7 +3,10 @@ import type { Entry, HardState } from "../replication/ports/index.js";
 import { RECORD_BYTES } from "./format.js";
 import { LOG_LIMITS } from "./limits.js";
 
-/** @param segmentBytes - current size of the segment that would receive the entries */
+/**
+ * Asserts that the entries continue the log and respect the size limits.
+ * @param segmentBytes - current size of the segment that would receive the entries
+ */
 export function assertEntries(
   entries: readonly Entry[],
   last: Position,

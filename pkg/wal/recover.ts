@@ -30,7 +30,8 @@ export async function recoverLog(
     await fileSystem.syncDirectory(directory);
   }
   if (problem !== undefined) await truncateTornTail(fileSystem, directory, scan, problem, logger);
-  // A durable mark in the last segment covers all earlier ones, so at most two need a rewrite.
+  // A nonzero durable offset in the last segment proves all earlier segments synced. Without one,
+  // only the preceding segment is also in doubt.
   const unproven = scan.segments.at(-1)?.provenBytes === 0 ? 2 : 1;
   for (const segment of scan.segments.slice(-unproven)) await rewriteTail(fileSystem, segment);
   await fileSystem.syncDirectory(directory);

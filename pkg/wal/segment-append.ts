@@ -46,7 +46,10 @@ export class SegmentAppend {
     return this.#end + batch.add(type, index, term, this.#segment.durableBytes, payload);
   }
 
-  /** @throws the file system's error. The segment's logical size is then unchanged. */
+  /**
+   * Writes the remaining records and completes the append.
+   * @throws the file system's error. The segment's logical size is then unchanged.
+   */
   finish(): void {
     const isBegun = this.#end > this.#segment.sizeBytes;
     if (isBegun || this.#records > 1) {
@@ -72,8 +75,9 @@ export class SegmentAppend {
   }
 
   /**
-   * A real ENOSPC leaves a partial write. On NFS a complete write can report the ENOSPC of an
-   * earlier one. That is treated as a failed sync, because the written records might survive.
+   * Writes bytes at `position`. ENOSPC normally leaves a partial write, but on NFS a complete write
+   * can report the ENOSPC of an earlier one. That case is treated as a failed sync, because the
+   * written records might survive.
    */
   #put(bytes: Uint8Array, position: number): void {
     const { file } = this.#segment;
@@ -105,7 +109,8 @@ export function addHardState(
 }
 
 /**
- * Adds a hard state that only advances the commit index, which is valid without the entries too.
+ * Adds a hard state that only advances the commit index. It stays valid even if the entries of the
+ * same append are refused.
  */
 export function carryCommit(to: SegmentAppend, state: HardState): void {
   to.carry(RECORD_TYPES.hardState, state.commit, state.term, encodeHardState(state));

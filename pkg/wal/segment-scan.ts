@@ -75,6 +75,7 @@ export function scanRecords(
 /**
  * Searches every byte offset from `from` for a valid record that was written after at least
  * `durable` bytes of this segment had been synced.
+ * @returns the record's offset; undefined if there is none
  */
 export function findDurabilityProof(
   file: File,

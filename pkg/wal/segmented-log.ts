@@ -79,7 +79,10 @@ export class SegmentedLog implements LogStore {
   /** The index that the sync in flight will make durable. A concurrent truncation lowers it. */
   #syncing = 0;
   readonly #syncs = new SyncQueue(() => this.#syncOnce());
-  /** A failed write was truncated. Appends are refused until a later sync makes that durable. */
+  /**
+   * A failed write was truncated from the file. Appends are refused until a sync makes the
+   * truncation durable.
+   */
   #rollbackPending = false;
   #failure: LogError | undefined;
   #sealed: boolean;
@@ -384,7 +387,10 @@ export class SegmentedLog implements LogStore {
     return this.#clock.monotonicMs() - atMs >= ROTATION_INTERVAL_MS_MIN;
   }
 
-  /** @returns the previous segment; undefined if the disk has no space for a new one */
+  /**
+   * Starts a new segment.
+   * @returns the previous segment; undefined if the disk has no space for a new one
+   */
   #rotate(): ActiveSegment | undefined {
     const before = this.#active;
     try {

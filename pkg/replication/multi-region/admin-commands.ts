@@ -12,9 +12,9 @@ export interface RegionAdminDeps {
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   facts(): RegionInfo | undefined;
   regions(): readonly RegionHealth[];
-  /** A region's own sequence number, as it last reported. */
+  /** The latest sequence number that another region reported for its own changes. */
   reportedSeq(region: RegionId): number | undefined;
-  /** Why this region is not open. */
+  /** The error that explains why this region does not accept writes yet, if known. */
   obstacle(): ReplicationError | undefined;
   /** Fetches another region's version vector. */
   probe(region: RegionId): Promise<Vector>;
@@ -39,7 +39,10 @@ export class RegionAdminCommands {
     };
   }
 
-  /** @returns undefined if the action is not a region command */
+  /**
+   * Returns the function that executes the command; undefined if the action is not a region
+   * command.
+   */
   work({ action, args }: AdminCommand): (() => Promise<JsonValue>) | undefined {
     const work = Object.hasOwn(this.#handlers, action) ? this.#handlers[action] : undefined;
     if (work === undefined) return undefined;
@@ -83,7 +86,10 @@ export class RegionAdminCommands {
     };
   }
 
-  /** Missing remote changes are reported but do not block the promotion, since they may be lost. */
+  /**
+   * Promotes this region. Remote changes not yet received are reported but do not block the
+   * promotion, since they may never arrive.
+   */
   async #promote(args: AdminCommand["args"]): Promise<JsonValue> {
     const { settings, reportedSeq: heard, obstacle } = this.#deps;
     const { self } = settings;
@@ -119,7 +125,10 @@ export class RegionAdminCommands {
     return { region, given_up: true };
   }
 
-  /** Fetches the region's version vector. The state machine decides whether it is recent enough. */
+  /**
+   * Resumes replication with a region that was given up. Fetches its version vector, from which the
+   * state machine decides whether all changes that it lacks are still retained.
+   */
   async #readmit(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);
     const { facts: info, probe: ask } = this.#deps;

@@ -13,7 +13,7 @@ export interface RegionBootstrapDeps {
   append(writes: readonly Write[]): void;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   applied(): LogIndex;
-  /** Requests a fresh poll of the state. */
+  /** Requests a fresh poll of the state machine's `RegionInfo`. */
   lookAgain(): void;
   note(
     event: "region_settled" | "region_foreign" | "region_unsettled" | "region_waits",
@@ -49,7 +49,7 @@ export class RegionBootstrap {
     return this.#phase === "open";
   }
 
-  /** The reason why the region is not open, if known. */
+  /** The error that explains why the region does not accept writes yet, if known. */
   get obstacle(): ReplicationError | undefined {
     if (this.#phase === "closed") return this.#obstacle;
     if (this.#phase === "following" || this.#waitsFor === undefined) return undefined;
@@ -71,7 +71,10 @@ export class RegionBootstrap {
     else for (const write of writes) this.#early.push(write);
   }
 
-  /** Called after every step. */
+  /**
+   * Tracks this node's Raft role after every step. A new leader starts by polling the stored
+   * settings.
+   */
   follow({ leads, serves }: { readonly leads: boolean; readonly serves: boolean }): void {
     if (!leads) {
       this.#phase = "following";
@@ -97,7 +100,10 @@ export class RegionBootstrap {
     }
   }
 
-  /** MR-53: checks the members first, since one in another mode could not apply region commands. */
+  /**
+   * MR-53: bootstraps the region after checking that all members run `multi_region`, since a member
+   * in another mode could not apply region commands.
+   */
   async #bootstrap(): Promise<void> {
     this.#phase = "asking";
     const objection = await this.#deps.objection();

@@ -6,7 +6,7 @@ export interface RegionInfoPollerDeps {
   readonly log: Pick<RegionLog, "facts">;
   readonly clock: Clock;
   applied(): LogIndex;
-  /** Minimum interval between polls; 0 while a write waits for the result. */
+  /** Minimum interval between polls; 0 while a write waits for the next poll. */
   pauseMs(): number;
   /** Delivers a result that reflects at least the entry at `index`. */
   seen(info: RegionInfo | undefined, index: LogIndex): void;
@@ -29,7 +29,7 @@ export class RegionInfoPoller {
     this.#deps = deps;
   }
 
-  /** Called after every step. */
+  /** Starts a poll if one is due. Called after every step of the Raft core. */
   poll(): void {
     const { applied, clock, pauseMs } = this.#deps;
     if (this.#inFlight || this.#closed || applied() === this.#polledIndex) return;

@@ -13,6 +13,6 @@ export const REGION_STREAM_LIMITS = {
   relayMs: 5_000,
   /** Minimum interval between vector-only messages. */
   reportMs: 1_000,
-  /** Groups of writes that wait for another region. */
+  /** Maximum number of write groups that wait for another region's acknowledgement. */
   waitsMax: 4_096,
 } as const;

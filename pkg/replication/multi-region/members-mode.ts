@@ -3,7 +3,7 @@ import type { RaftMode } from "../raft/index.js";
 
 /**
  * Checks that all other members respond and run `multi_region`, as bootstrap requires.
- * @returns the reason if they do not
+ * @returns a message naming the members that do not; undefined if all do
  */
 export async function checkMemberModes(
   raft: Pick<RaftMode, "callMembers">,

@@ -25,7 +25,7 @@ export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "for
   readonly encode: EncodeRegionOperation;
   /** One tick of the region's core, in milliseconds. */
   readonly tickMs: number;
-  /** Every write waits for another region. */
+  /** Every write waits for another region's acknowledgement. */
   readonly semiSync: boolean;
   /** Timeout for a remote acknowledgement. */
   readonly waitMs: number;

@@ -319,7 +319,10 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#follow();
   }
 
-  /** Reacts to the core's state. A reentrant call causes another iteration. */
+  /**
+   * Updates bootstrap, streaming and polling after the Raft state changed. A reentrant call
+   * schedules another iteration instead of recursing.
+   */
   #follow(): void {
     this.#wanted = true;
     if (!this.#started || this.#following) return;
@@ -353,7 +356,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#metrics.measure(this.#regions());
     this.#tombstoneGc.tick();
     this.#promotions.tick();
-    // Idempotent, and repeated here until it has been applied.
+    // `publish_schema` is idempotent, so it is proposed repeatedly until it has been applied.
     if (this.#info?.hasUnpublishedSchema) this.#propose({ op: "publish_schema" }, () => {});
   }
 
@@ -393,7 +396,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     return { agreement, promotion: this.#info?.promotion, format };
   }
 
-  /** Given-up regions are skipped. */
+  /** Requests the supported format levels of each other region, except those that were given up. */
   #surveyFormats(timeoutMs: number): ReturnType<LinkedClusters> {
     const { self, others } = this.#deps.settings;
     const message = { from: self, contains: this.#info?.have ?? new Map(), runs: [] };

@@ -26,7 +26,10 @@ export interface MultiRegionSettings {
   readonly driftMsMax: number;
   /** Minimum age of a collected tombstone. */
   readonly tombstoneMs: number;
-  /** A region is given up once more changes than this are retained for it. 0 disables the limit. */
+  /**
+   * Replication to a region stops (`give_up`) once more changes than this are retained for it. 0
+   * disables the limit.
+   */
   readonly keptChangesMax: number;
 }
 

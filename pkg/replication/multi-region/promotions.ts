@@ -13,8 +13,9 @@ export interface PromotionsDeps {
 }
 
 /**
- * MR-50: propagates the latest promotion, which every region stores. Each message carries it, and
- * the leader sends an extra message to regions that it has not yet notified.
+ * MR-50: propagates the latest promotion (the promoted region and its epoch), which every region
+ * stores. Every cross-region message carries the promotion, and the leader sends an extra message
+ * to regions that it has not yet notified.
  */
 export class Promotions {
   readonly #deps: PromotionsDeps;
@@ -41,12 +42,18 @@ export class Promotions {
     });
   }
 
-  /** A new leader does not know which regions its predecessor notified. */
+  /**
+   * Resets the notified set on election, because a new leader does not know which regions its
+   * predecessor notified.
+   */
   begin(): void {
     this.#notified.clear();
   }
 
-  /** Called periodically on the leader. */
+  /**
+   * Notifies the regions that have not been sent the current promotion. Called periodically on the
+   * leader.
+   */
   tick(): void {
     const info = this.#deps.facts();
     if (info === undefined) return;

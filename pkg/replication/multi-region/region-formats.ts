@@ -29,7 +29,7 @@ export class RegionFormats {
     return reason;
   }
 
-  /** Why changes are held back. */
+  /** The format level mismatch for which changes are withheld from the region, if any. */
   held(region: RegionId): string | undefined {
     return this.#held.get(region);
   }

@@ -25,8 +25,9 @@ interface Group {
 }
 
 /**
- * MR-47: holds write responses until another region acknowledges them. A result does not name its
- * change, so a write waits for all local changes seen by the first poll after it was applied.
+ * MR-47: delays write responses until another region acknowledges the writes. A write's result does
+ * not include its sequence number, so the write waits for the latest local sequence number reported
+ * by the first poll after it was applied.
  */
 export class RegionWaits {
   readonly #deps: RegionWaitsDeps;
@@ -55,7 +56,10 @@ export class RegionWaits {
     return { payload, durability, onResult: wait };
   }
 
-  /** @param seq - the local sequence number at or after `index` */
+  /**
+   * Starts the wait for a remote acknowledgement for the writes applied up to `index`.
+   * @param seq - the region's latest sequence number, read at or after `index`
+   */
   appliedUpTo(index: LogIndex, seq: number): void {
     if (this.#fresh.length === 0) return;
     const answers = this.#fresh.filter(({ result }) => result.index <= index);
@@ -79,7 +83,7 @@ export class RegionWaits {
     } else this.#giveUp(group.answers, "the leader of the region changed, or too many wait");
   }
 
-  /** Called at every tick. */
+  /** Fails the waits that have timed out. Called at every tick. */
   tick(): void {
     if (this.#groups.size === 0) return;
     const nowMs = this.#deps.clock.monotonicMs();

@@ -43,7 +43,9 @@ export class RequestHandler {
     this.#deps = deps;
   }
 
-  /** The region's own sequence number as it last reported to this node, if ever. */
+  /**
+   * The latest sequence number that the region reported to this node for its own changes, if any.
+   */
   reportedSeq(region: RegionId): number | undefined {
     return this.#reported.get(region);
   }
@@ -85,7 +87,10 @@ export class RequestHandler {
     return this.#deps.take(message);
   }
 
-  /** MR-49: regions that merge under different settings would diverge permanently. */
+  /**
+   * MR-49: whether the other region's settings differ from the local ones. Regions that merge under
+   * different settings would diverge permanently.
+   */
   #disagrees(region: RegionId, info: RegionInfo, theirs: RegionAgreement | undefined): boolean {
     const reason = theirs && difference(info, theirs);
     if (reason === undefined) this.#objections.delete(region);

@@ -30,7 +30,7 @@ export class TombstoneGc {
     this.#dueMs = deps.clock.monotonicMs() + this.#passMs;
   }
 
-  /** Called periodically on the leader. */
+  /** Proposes the next GC command if one is due. Called periodically on the leader. */
   tick(): void {
     const { clock, retentionMs, propose } = this.#deps;
     if (this.#inFlight || clock.monotonicMs() < this.#dueMs) return;

@@ -37,7 +37,7 @@ export type RegionInput =
     }
   | { readonly kind: "unreachable"; readonly region: RegionId; readonly ticket: number }
   | { readonly kind: "proposed"; readonly ticket: number; readonly outcome: Proposed }
-  /** Holds a client's response until another region has the local change `seq`. */
+  /** Delays a client's response until another region has acknowledged the local change `seq`. */
   | { readonly kind: "wait"; readonly request: RequestId; readonly seq: number }
   /** Cancels a `wait`. */
   | { readonly kind: "cancel_wait"; readonly request: RequestId };
@@ -84,7 +84,7 @@ export type RegionEffect =
   | { readonly kind: "retarget"; readonly region: RegionId; readonly leader: string | null }
   | { readonly kind: "propose"; readonly ticket: number; readonly operation: RegionProposal }
   | { readonly kind: "answer"; readonly call: number; readonly answer: ChangesResponse }
-  /** If `reached` is false, it is unknown whether another region has the write. */
+  /** Ends a `wait`. If `reached` is false, it is unknown whether another region has the write. */
   | { readonly kind: "release"; readonly request: RequestId; readonly reached: boolean }
   | {
       readonly kind: "note";

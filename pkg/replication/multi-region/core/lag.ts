@@ -13,7 +13,10 @@ export interface RegionLag {
   readonly state: "asking" | "streaming" | "waiting" | "refused" | "needs_copy" | "given_up";
 }
 
-/** MR-39: the lag of each region. A follower has only the version vectors in the applied state. */
+/**
+ * MR-39: returns the replication lag of each other region. A follower does not stream, so it
+ * computes the lag from the version vectors in its applied state.
+ */
 export function lagOf(state: RegionState, self: RegionId): ReadonlyMap<RegionId, RegionLag> {
   const { view, senders, marks, now } = state;
   const own = seqOf(view.have, self);

@@ -20,7 +20,9 @@ export interface ChangesMessage {
 }
 
 /**
- * `stranger`: unknown region. `lost`: given up. `settings`: the strategies or region lists differ.
+ * Why the receiver refuses the sender. `stranger`: the sender is not in its region list. `lost`: it
+ * has stopped replicating with the sender (`give_up`). `settings`: their strategies or region lists
+ * differ.
  */
 export type Refusal = "stranger" | "lost" | "settings";
 

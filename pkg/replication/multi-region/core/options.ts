@@ -2,7 +2,7 @@ import { invariant, type RegionId } from "../../../base/index.js";
 
 export interface RegionCoreOptions {
   readonly self: RegionId;
-  /** All times are in ticks of the driver. */
+  /** Maximum delay of a partial batch. All times in these options are in ticks of the driver. */
   readonly batchTicks: number;
   /** A batch of this size is sent without waiting for `batchTicks`. */
   readonly batchChanges: number;
@@ -23,7 +23,10 @@ export interface RegionCoreOptions {
   readonly reportTicks: number;
   /** Maximum waits for a remote acknowledgement. */
   readonly waitsMax: number;
-  /** A region is given up once more changes than this are retained for it. 0 disables the limit. */
+  /**
+   * Replication to a region stops (`give_up`) once more changes than this are retained for it. 0
+   * disables the limit.
+   */
   readonly keptChangesMax: number;
 }
 

@@ -45,8 +45,8 @@ function newTexts({ origin, firstSeq, texts }: ChangesRun, planned: Vector): rea
 }
 
 /**
- * Handles a message whose changes are all applied or in flight. Its version vector gets a log entry
- * of its own at a limited rate, since it only allows retained changes to be dropped.
+ * Handles a message whose changes are all applied or in flight. Recording the sender's version
+ * vector costs a log entry and only serves to drop retained changes, so it is rate-limited.
  */
 function onNothingNew(turn: Turn, call: number, message: ChangesMessage, receiver: Receiver): void {
   const { s, options } = turn;

@@ -36,7 +36,10 @@ export function advanceSender(turn: Turn, region: RegionId): void {
     sendMessage(turn, region, []);
 }
 
-/** Finds a given-up region whose last changes the receiver lacks and can get only by relay. */
+/**
+ * Finds a third region that was given up and whose last changes the receiver lacks. The receiver
+ * can get those changes only by relay.
+ */
 function orphanOf({ s }: Turn, position: Vector): RegionId | undefined {
   return [...s.view.lost].find((lost) => seqOf(s.view.have, lost) > seqOf(position, lost));
 }
@@ -109,7 +112,10 @@ function sendMessage(turn: Turn, region: RegionId, runs: readonly ChangesRun[]):
   turn.effects.push({ kind: "send", region, ticket, message });
 }
 
-/** Drops changes beyond the view, because a message's version vector must cover its changes. */
+/**
+ * Sends the loaded changes, except those beyond the core's version vector (`view.have`), because a
+ * message's version vector must cover its changes.
+ */
 export function onLoaded(turn: Turn, region: RegionId, ticket: number, run: ChangesRun): void {
   if (senderOf(turn, region).loading?.ticket !== ticket) return;
   setSender(turn, region, { loading: null });
@@ -120,7 +126,10 @@ export function onLoaded(turn: Turn, region: RegionId, ticket: number, run: Chan
   else sendMessage(turn, region, [{ origin, firstSeq, texts }]);
 }
 
-/** MR-37: changes are never skipped. The region is probed again in case it has been reseeded. */
+/**
+ * MR-37: handles a read of changes that are no longer retained. They are never skipped: the
+ * receiver is probed again, in case it has been reseeded from a snapshot.
+ */
 export function onNotKept(turn: Turn, region: RegionId, ticket: number): void {
   const { loading } = senderOf(turn, region);
   if (loading?.ticket !== ticket) return;
@@ -189,8 +198,9 @@ function isSameWait({ held, position }: Sender, missing: Vector): boolean {
 }
 
 /**
- * Detects that the receiver has more of this region's changes than exist here. This region was then
- * restored from an old snapshot and would reuse sequence numbers, which others drop as duplicates.
+ * Whether the receiver has more of this region's changes than exist here. If so, this region was
+ * restored from an old snapshot and would reuse sequence numbers, and other regions would drop
+ * those changes as duplicates.
  */
 function isAhead(turn: Turn, region: RegionId, have: Vector): boolean {
   const { self } = turn.options;

@@ -27,14 +27,14 @@ export interface Sender {
   readonly inFlight: readonly SentMessage[];
   /** The `load` in flight, if any. */
   readonly loading: { readonly ticket: number; readonly origin: RegionId } | null;
-  /** Nothing is sent before that tick. */
+  /** Nothing is sent before this tick. */
   readonly retryAt: number;
   readonly failures: number;
   /** The tick at which the current batch started. */
   readonly waitingSince: number | null;
   /** The dependencies that block the receiver, and since which tick. */
   readonly held: { readonly missing: Vector; readonly since: number } | null;
-  /** The version vector that the receiver has recorded, and the tick of the last send. */
+  /** This region's version vector as the receiver last recorded it. */
   readonly reported: Vector;
   readonly reportedAt: number;
   readonly needsCopy: boolean;
@@ -73,7 +73,8 @@ export interface RegionState {
   /** The ticket of the `give_up` proposal in flight. */
   readonly givingUp: number | null;
   /**
-   * The earliest tick for the next `give_up`, since the view reflects the last one with a delay.
+   * The earliest tick for the next `give_up` proposal. The result of the previous one reaches
+   * `view` with a delay, and must not be proposed twice.
    */
   readonly giveUpAt: number;
 }

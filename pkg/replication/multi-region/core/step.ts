@@ -109,7 +109,10 @@ function onApplied(turn: Turn, view: RegionView): void {
   s.marks = [...thinned, { seq, at: s.now }];
 }
 
-/** MR-41: optionally gives up an unreachable region before its backlog fills the disk. */
+/**
+ * MR-41: stops replicating to a region (`give_up`) whose backlog exceeds `keptChangesMax`, before
+ * the backlog fills the disk.
+ */
 function enforceRetentionLimit(turn: Turn): void {
   const { s, options } = turn;
   if (options.keptChangesMax === 0 || s.givingUp !== null || s.now < s.giveUpAt) return;

@@ -10,7 +10,7 @@ type MutableState = { -readonly [Key in keyof RegionState]: RegionState[Key] };
 export interface Turn {
   readonly options: RegionCoreOptions;
   readonly rules: StreamRules;
-  /** Handlers replace fields and never mutate their values. */
+  /** A shallow copy of the state. Handlers replace its fields and never mutate their values. */
   readonly s: MutableState;
   readonly effects: RegionEffect[];
 }
