@@ -29,7 +29,7 @@ export interface HaModeDeps {
   /** Disk id of the data directory. A wiped directory gets a new one. */
   readonly disk: string;
   readonly log: LogStore;
-  /** Cache of the state machine's data format version, if it has one. */
+  /** Caches the version of the rules by which the state machine applies entries, if it has one. */
   readonly level?: FormatLevelCache | undefined;
   readonly transport: Transport;
   readonly arbiter: Arbiter;

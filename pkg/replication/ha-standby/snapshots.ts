@@ -133,7 +133,7 @@ export class HaSnapshots extends SnapshotTransfers {
       await this.#host.exclusively(async () => {
         await log.reset(position, position.index);
         this.#host.restored(position);
-        // Notify the core while log writes are still blocked, so that its next persist carries the
+        // Queue this input while the core is still paused, so that its next persist carries the
         // commit index of the reset log.
         this.#host.input({ kind: "installed", position });
       });
