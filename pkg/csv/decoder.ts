@@ -198,8 +198,7 @@ class Scanner {
     }
     this.#end = endOfPlainText(text, start, delimiter, delimiter);
     const field = text.slice(start, this.#end);
-    // // An earlier `\"` was probably meant as an escaped quote, but CSV reads it as the closing
-    // quote.
+    // An earlier `\"` was probably meant as an escaped quote, but it closed the quoted field.
     if (this.#quotedEndsInBackslash && field.includes('"')) throw this.#strayQuote(this.#end);
     const isOnlyField = start === this.#start && text[this.#end] !== delimiter;
     return (isOnlyField ? field.trim() && field : field) || null;

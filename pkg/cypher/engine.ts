@@ -133,8 +133,7 @@ export class PreparedQuery {
     const warnings: Notice[] = [];
     this.#notices = this.#notices.filter((notice) => {
       const has = names.has(notice);
-      // // The transaction's uncommitted writes may contain the name, so warn only if it has
-      // written nothing.
+      // The transaction's own writes may contain the name, so warn only if it has written nothing.
       if (has === false && (isClean || notice.kind === "CartesianProduct"))
         warnings.push({ ...notice, nearest: names.nearest(notice) });
       return has !== true;

@@ -202,7 +202,7 @@ function compareTimes(a: TimeValue, b: TimeValue): number {
 
 function compareDateTimes(a: DateTimeValue, b: DateTimeValue): number {
   const days = a.epochDays - b.epochDays;
-  if (Math.abs(days) > 3) return days; // // UTC offsets cannot make up a difference of more than 3 days
+  if (Math.abs(days) > 3) return days; // too far apart for UTC offsets to matter
   const offset = a.offsetSeconds - b.offsetSeconds;
   const nanos = days * NANOS_PER_DAY + (a.nanoOfDay - b.nanoOfDay) - offset * NANOS_PER_SECOND;
   return nanos || offset || compareUtf8(a.zone ?? "", b.zone ?? "");

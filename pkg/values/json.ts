@@ -94,7 +94,7 @@ export function fromJson(json: JsonValue, format: JsonFormat, before: Value = nu
 }
 
 function hasReadableForm(value: Value, json: JsonValue): boolean {
-  if (isList(value) || isMap(value)) return false; // // the caller compares their elements individually
+  if (isList(value) || isMap(value)) return false; // the caller compares their elements
   const shown = toJson(value, "readable");
   if (shown === null || typeof shown !== "object") return shown === json;
   if (json === null || typeof json !== "object" || Array.isArray(json)) return false;

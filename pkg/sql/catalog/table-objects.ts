@@ -18,7 +18,7 @@ const BTREE = 403;
 const PG_CLASS_OID = 1259;
 
 /**
- * Returns the indexes, constraints and sequences of tables as catalog objects.
+ * Returns a table's indexes, constraints and sequences as catalog objects.
  * @param oidOf - assigns an OID to each of them
  */
 export function objectsOf(

@@ -14,8 +14,8 @@ import type { SqlType } from "../types/types.js";
 
 export interface ConstraintContext {
   /**
-   * Generates a keyspace name that has never been used: `t` for a table's rows, `u` for the entries
-   * of a unique index or foreign key.
+   * Generates a name that no keyspace has ever had. The kind is `t` for tables and sequences, and
+   * `u` for the entries of a unique index or foreign key.
    */
   readonly newKeyspace: (kind: "t" | "u") => string;
   /**

@@ -109,7 +109,7 @@ function resolveTarget(
   const known = schemas.find((one) => one.schema === schema);
   if (known === undefined)
     throw new SqlError("3F000", `schema "${schema}" does not exist`, { position });
-  // // Make the commit fail if a concurrent transaction drops the schema.
+  // Make the commit fail if a concurrent transaction drops the schema.
   changes.guardVersion(TABLES, known.name, known.version);
   return { name: storedName(schema, localName), schema };
 }
@@ -282,7 +282,7 @@ function createView(command: CreateView, ddl: DdlContext): void {
       hint: "drop the view first",
     });
   putTable(before, after, ddl.changes);
-  // // Make the commit fail if a relation that the view reads is dropped or altered concurrently.
+  // Make the commit fail if a relation that the view reads is dropped or altered concurrently.
   for (const used of after.view?.dependencies ?? []) {
     const table = ddl.tables.find((one) => one.name === used);
     if (table !== undefined) ddl.changes.guardVersion(TABLES, used, table.version);
@@ -315,8 +315,7 @@ function dropTables(command: DropCommand, ddl: DdlContext): void {
     const hint = "Use DROP ... CASCADE to drop the dependent objects too.";
     throw new SqlError("2BP01", message, { detail, hint });
   }
-  // // Make the commit fail if any definition changes concurrently: it could be a new dependent
-  // object.
+  // Fail the commit if any definition changes concurrently: it could be a new dependent object.
   const { changes, source } = ddl;
   if (named.length > 0)
     changes.rangeGuards.push({ space: TABLES, prefix: "", ...source.many(TABLES, "") });

@@ -42,8 +42,9 @@ export interface WriteSet {
   /** Scanned key ranges, which must have no inserted, updated or deleted rows. */
   readonly rangeGuards: readonly RangeGuard[];
   /**
-   * Key ranges that the statement inserts into. They are locked in shared mode against range
-   * guards.
+   * Key ranges that the statement inserts into. Each is locked in shared mode, so inserts do not
+   * block each other but wait for a transaction that has scanned the range and locked it
+   * exclusively.
    */
   readonly insertedRanges: readonly Pick<RangeGuard, "space" | "prefix">[];
   readonly drop: readonly string[];

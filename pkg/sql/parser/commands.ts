@@ -150,7 +150,7 @@ class CommandParser extends DdlParser {
         if (level === undefined) throw this.unexpected();
         modes.push(["transaction_isolation", level]);
       } else if (this.takeWord("not", "deferrable") || this.takeWord("deferrable")) {
-        // // DEFERRABLE is accepted and ignored: taking a snapshot never waits here.
+        // DEFERRABLE is accepted and ignored: taking a snapshot never waits here.
       } else return modes;
     }
   }
