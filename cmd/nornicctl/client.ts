@@ -103,7 +103,10 @@ export class Client {
     throw new Failure(last.exit, last.code, message, last.next, { cause: last });
   }
 
-  /** The timeout also covers `read`. */
+  /**
+   * Sends one request to one endpoint. The timeout covers both the request and `read`, which
+   * consumes the response.
+   */
   async #requestOne<T>(
     endpoint: URL,
     path: string,
@@ -165,7 +168,10 @@ function badEndpoint(text: string, reason: string): Failure {
   );
 }
 
-/** A bearer token cannot contain a colon, so a colon means user:password. */
+/**
+ * Builds the `Authorization` header. A bearer token cannot contain a colon, so a value with a colon
+ * is treated as user:password.
+ */
 function authorization(token: string): string {
   return token.includes(":")
     ? `Basic ${Buffer.from(token, "utf8").toString("base64")}`

@@ -60,7 +60,9 @@ function parseOptions(args: readonly string[]): CliOptions | string {
   return { data, snapshot, nodes: nodes === 1 ? undefined : nodes, boltPort, httpPort };
 }
 
-/** The given port, else the default port, else any free port. */
+/**
+ * Returns `given` if it is set, otherwise the default port if it is free, otherwise any free port.
+ */
 async function portOr(given: number | undefined, defaultPort: number): Promise<number> {
   return given ?? ((await isFree(defaultPort)) ? defaultPort : ((await freePorts(1))[0] ?? 0));
 }

@@ -9,7 +9,10 @@ export interface NodeRequest extends Omit<NodeOptions, "env"> {
   readonly temporary: string | undefined;
 }
 
-/** Sent by the parent over the IPC channel. */
+/**
+ * A command that the parent process sends over IPC: partition the node, reconnect it, or shut it
+ * down.
+ */
 export type NodeCommand = "cut" | "heal" | "close";
 
 const request = JSON.parse(process.argv[2] ?? "") as NodeRequest;

@@ -5,7 +5,10 @@ import type { NodeRequest } from "./node-process.js";
 import { closeNode, explainStartError, nodeProgram } from "./node-program.js";
 import type { StartTestServerOptions, TestServer } from "./test-server.js";
 
-/** @param remove - deletes the folder if it is temporary */
+/**
+ * Starts a single-node test server.
+ * @param remove - deletes the data directory if it is temporary
+ */
 export async function startOne(
   options: StartTestServerOptions,
   folder: string,

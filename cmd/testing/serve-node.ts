@@ -2,7 +2,9 @@ import { type LoadOptions, loadConfig } from "../../pkg/config/index.js";
 import { type Network, silentLogger } from "../../pkg/runtime/index.js";
 import { type RunningServer, startServer } from "../../pkg/server/index.js";
 
-/** Plain data, so that it can be passed to a child process. */
+/**
+ * The options of a test node. They are serializable, so that they can be passed to a child process.
+ */
 export interface NodeOptions {
   readonly settings?: LoadOptions["overrides"];
   /** The environment variables to read settings from. None by default. */

@@ -13,7 +13,10 @@ import {
 import { closeNode, explainStartError, nodeProgram, sendCommand } from "./node-program.js";
 import type { Disturbance, StartTestClusterOptions, TestCluster } from "./test-server.js";
 
-/** Shorter than the production defaults, so that tests do not wait long for a failover. */
+/**
+ * Raft timing settings, shorter than the production defaults so that tests do not wait long for a
+ * failover.
+ */
 const TIMING = {
   NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "500ms",
   NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT: "50ms",
@@ -22,7 +25,10 @@ const TIMING = {
 const POLL_MS = 10;
 const SIZES: readonly number[] = [3, 5, 7];
 
-/** @param remove - deletes the folder if it is temporary */
+/**
+ * Starts a Raft test cluster.
+ * @param remove - deletes the data directory if it is temporary
+ */
 export async function startCluster(
   options: StartTestClusterOptions,
   folder: string,
@@ -70,7 +76,10 @@ export async function startCluster(
   }
 }
 
-/** The stored membership contains addresses, so a cluster with a data directory reuses its ports. */
+/**
+ * Returns the cluster's ports, saved in `ports.json` on first use. A restart must reuse them
+ * because the stored membership contains addresses.
+ */
 async function persistentPorts(folder: string, nodes: number): Promise<readonly number[]> {
   const file = path.join(folder, "ports.json");
   if (existsSync(file)) {

@@ -103,7 +103,8 @@ async function edgesAt(storage: SqliteStorage, nodeId: string): Promise<readonly
       cursor = page.cursor;
     } while (cursor !== undefined);
   } catch {
-    // A corrupt edge ends the scan; it is dropped in the same pass.
+    // A corrupt edge ends the scan early. The caller deletes that edge with the other corrupt
+    // records.
   }
   return ids;
 }

@@ -29,7 +29,11 @@ export async function memberList(client: Client): Promise<CommandResult> {
   };
 }
 
-/** @param learner - stay a non-voting member instead of becoming a voter after catch-up */
+/**
+ * Adds a node to the cluster.
+ * @param learner - keep the node a non-voting member instead of promoting it to voter after
+ * catch-up
+ */
 export function memberAdd(
   client: Client,
   id: string,
@@ -66,7 +70,10 @@ export async function reseed(client: Client, id: string): Promise<CommandResult>
   };
 }
 
-/** @param target - defaults to the most up-to-date member */
+/**
+ * Transfers leadership to another member.
+ * @param target - the new leader; defaults to the most up-to-date member
+ */
 export async function transferLeader(
   client: Client,
   target: string | undefined,
@@ -100,7 +107,7 @@ async function runAdminCommand(
   };
 }
 
-/** Polling for the new leader, which is normally elected within about 1 s. */
+/** Maximum number of polls for the new leader, which is normally elected within about 1 s. */
 const POLLS_MAX = 25;
 const POLL_INTERVAL_MS = 200;
 
@@ -133,7 +140,10 @@ export async function leaderOf(client: Client, successor: unknown): Promise<Json
   }
 }
 
-/** Longer than the node's own timeout for forwarding an admin command to the leader. */
+/**
+ * Request timeout for admin commands. It exceeds the node's own timeout for forwarding one to the
+ * leader.
+ */
 const ADMIN_TIMEOUT_MS = 15_000;
 
 async function post(client: Client, path: string, body: Json): Promise<Json> {

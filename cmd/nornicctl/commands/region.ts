@@ -3,7 +3,7 @@ import type { Client, Json } from "../client.js";
 import { bytesText, type CommandResult, table } from "../output.js";
 import { list, show, unexpected } from "../response-fields.js";
 
-/** Allows for a round trip to another region. */
+/** Request timeout for region commands, long enough for a round trip to another region. */
 const REGION_TIMEOUT_MS = 15_000;
 
 /**
@@ -49,7 +49,10 @@ export async function regionStatus(client: Client): Promise<CommandResult> {
   };
 }
 
-/** Promotes the region of the contacted node. */
+/**
+ * Records the contacted node's region as the promoted region after a regional failover. The other
+ * regions are not fenced and still accept writes.
+ */
 export async function regionPromote(client: Client): Promise<CommandResult> {
   const result = await post(client, "promote", {});
   const missing = list(result.missing).map(

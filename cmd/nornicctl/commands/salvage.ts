@@ -90,7 +90,10 @@ function moreText(id: string, { more, after }: Json): string {
   return `next page: nornicctl salvage show ${id} --after ${after}\n`;
 }
 
-/** Exit 2 if the state machine refused any of the writes. */
+/**
+ * Replays the unreplicated writes saved in a salvage file; exit 2 if the state machine rejects any
+ * of them.
+ */
 export async function salvageReplay(client: Client, id: string): Promise<CommandResult> {
   const options = { method: "POST", body: {}, timeoutMs: SLOW_REQUEST_TIMEOUT_MS } as const;
   const body = await client.json(`${salvagePath(id)}/replay`, options);

@@ -4,7 +4,10 @@ import { type CommandResult, timeText } from "../output.js";
 import { list, show } from "../response-fields.js";
 import { leaderOf } from "./member.js";
 
-/** Longer than the node's own wait for lease expiry and in-flight writes. */
+/**
+ * Request timeout for standby commands. It exceeds the node's own wait for lease expiry and
+ * in-flight writes.
+ */
 const PAIR_TIMEOUT_MS = 15_000;
 
 export interface PromoteOptions {
@@ -25,7 +28,10 @@ export async function promote(client: Client, options: PromoteOptions): Promise<
   return done(client, result, `this node is ${already}primary, in epoch ${show(result.term)}`);
 }
 
-/** @param target - defaults to the most up-to-date standby */
+/**
+ * Moves the primary role to a standby without losing writes.
+ * @param target - the new primary; defaults to the most up-to-date standby
+ */
 export async function switchOver(
   client: Client,
   target: string | undefined,

@@ -3,7 +3,9 @@ import type { Client, Json } from "../client.js";
 import { type CommandResult, table } from "../output.js";
 import { list, show, unexpected } from "../response-fields.js";
 
-/** Longer than the node's own timeout for polling every member. */
+/**
+ * Request timeout for upgrade commands. It exceeds the node's own timeout for polling every member.
+ */
 const UPGRADE_TIMEOUT_MS = 15_000;
 
 /**

@@ -77,7 +77,10 @@ function read(directories: DataDirectories, io: Io): LogInfo {
   );
 }
 
-/** Checked first, because reading would create a lock file in a directory that has no WAL. */
+/**
+ * Throws `NO_LOG` if the directory has no WAL segment. Call it before reading the WAL, which would
+ * create a lock file there.
+ */
 export function requireLog(directory: string): void {
   const fileSystem = nodeFileSystem();
   const names = fileSystem.exists(directory) ? fileSystem.list(directory) : [];

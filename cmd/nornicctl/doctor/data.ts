@@ -15,7 +15,7 @@ const SYNC_COUNT = 50;
 const SYNC_BYTES = 4096;
 /** Above this fsync latency a single client notices every write. */
 const SYNC_WARN_MS = 100;
-/** No disk is this fast: the file system is probably in memory. */
+/** An fsync faster than this suggests an in-memory file system, because no disk is that fast. */
 const SYNC_SUSPECT_MS = 0.01;
 
 export function checkConfiguration(load: () => LoadedConfig): {
@@ -47,7 +47,10 @@ function nearestExistingDirectory(directory: string): string {
   return path;
 }
 
-/** @param reserveBytes - free space below which the node refuses writes */
+/**
+ * Checks the permissions and free space of the node's directories.
+ * @param reserveBytes - free space below which the node refuses writes
+ */
 export function checkDirectories(directories: DataDirectories, reserveBytes: number): Finding[] {
   const { dataDir, replicationDir } = directories;
   const paths = new Set([dataDir, replicationDir].map(nearestExistingDirectory));

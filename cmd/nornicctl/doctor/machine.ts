@@ -12,7 +12,7 @@ const MIB = 1024 * 1024;
 const MEMORY_FAIL_BYTES = 128 * MIB;
 const MEMORY_WARN_BYTES = 512 * MIB;
 const OPEN_FILES_WARN = 4096;
-/** Predates every release, so an earlier wall clock is wrong. */
+/** A date before every release. A wall clock that shows an earlier time must be wrong. */
 const WALL_MS_MIN = Date.UTC(2026, 0, 1);
 /** Tolerated difference between the wall clock and file modification times. */
 const CLOCK_TOLERANCE_MS = 2_000;
@@ -71,7 +71,10 @@ function processLimits(): string | undefined {
   }
 }
 
-/** The wall clock must not be earlier than the node's last write. */
+/**
+ * Checks that the wall clock is plausible and not earlier than the database file's modification
+ * time.
+ */
 export function checkClock(
   directories: DataDirectories,
   nowMs: number = systemClock.wallMs(),

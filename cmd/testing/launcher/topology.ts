@@ -17,7 +17,10 @@ export type Topology =
       /** The node ids. The first is configured as the primary. */
       readonly members: readonly string[];
       readonly witness?: string | undefined;
-      /** Configures the peer by address only, without its id. For two members. */
+      /**
+       * If true, each node is configured with only its peer's address, not the peer's id. Requires
+       * exactly two members.
+       */
       readonly isAnonymous?: boolean;
     }
   | {

@@ -6,12 +6,15 @@ import { createSandbox } from "./simulated-globals.js";
 
 const CLIENTS = 3;
 const ATTEMPT_TIMEOUT_MS = 1_500;
-/** The simulated faults end after seconds; a command that takes this long never completes. */
+/** Simulated time after which a command is considered stuck. Injected faults last only seconds. */
 const COMMAND_TIMEOUT_MS = 300_000;
 
 /** Clients that send commands to random nodes and retry under the same request id. */
 export class Workload {
-  /** The result as JSON, empty for undefined, by request id. */
+  /**
+   * The JSON result of each acknowledged command, by request id. An undefined result is stored as
+   * an empty string.
+   */
   readonly acknowledged = new Map<string, string>();
   readonly #context: RunContext;
   readonly #hosts: readonly SimHost[];
@@ -50,7 +53,10 @@ export class Workload {
     }
   }
 
-  /** @returns whether the outcome is known */
+  /**
+   * Sends the command once, to a random node.
+   * @returns true if the command was acknowledged or rejected; false if it must be retried
+   */
   async #attempt(command: unknown, requestId: string): Promise<boolean> {
     const context = this.#context;
     const { name, process } = context.random.pick(this.#hosts);

@@ -13,7 +13,10 @@ const EXPLAIN = {
   writes: explainWrites,
 } satisfies Readonly<Record<Topic, (cluster: ClusterDiagnostics) => Explanation>>;
 
-/** @param topic - undefined explains all topics */
+/**
+ * Prints a diagnosis of the cluster's leader, last failover, replication lag or write latency.
+ * @param topic - the topic to explain; undefined selects all topics
+ */
 export async function explain(
   client: Client,
   topic: Topic | undefined,

@@ -11,7 +11,7 @@ import {
 import { durationText, type Explanation } from "./explanation.js";
 
 const RECENT_MS = 5 * 60_000;
-/** Thresholds above which a write or an fsync is slow on any current hardware. */
+/** Latency thresholds above which a write or an fsync is reported as slow. */
 const SLOW_WRITE_MS = 250;
 const SLOW_SYNC_MS = 50;
 /** How far before and after a slow write to search for its cause. */

@@ -42,7 +42,10 @@ export class RestoreTarget {
     ];
   }
 
-  /** The staging directories: same layout and same file systems, so that the swap is a rename. */
+  /**
+   * The staging directories in which the restored node is built. They mirror the node's directories
+   * on the same file systems, so that files can be moved into place by rename.
+   */
   get stage(): DataDirectories {
     const [data, replication] = this.#directories;
     return {

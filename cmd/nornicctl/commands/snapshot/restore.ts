@@ -127,7 +127,10 @@ interface StageOptions {
   readonly file: string;
   readonly stage: DataDirectories;
   readonly wanted: string | null;
-  /** The node joins a running cluster, and the snapshot only shortens its catch-up. */
+  /**
+   * True if the restored node will join a running cluster, in which case the snapshot only shortens
+   * its catch-up.
+   */
   readonly joins: boolean;
   readonly bootstrap: NewCluster | undefined;
 }

@@ -63,7 +63,7 @@ export class BoltConnection {
     return this.#transaction !== undefined;
   }
 
-  /** Lazy: execution starts when the first record is requested. */
+  /** Returns the statement's lazy result: execution starts when the first record is requested. */
   run(statement: string, parameters: Parameters): Result {
     this.#isCancelled = false;
     return (this.#transaction ?? this.#open()).run(statement, parameters);

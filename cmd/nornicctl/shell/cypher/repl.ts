@@ -115,7 +115,7 @@ class Shell {
       const [found, prefix] = complete(this.#splitter.open + line, await session.names());
       return [found, prefix];
     } catch {
-      return [[], line]; // The next statement reports the connection error.
+      return [[], line]; // The next statement will report any connection error.
     }
   }
 }
