@@ -2,7 +2,7 @@ import type { LoadedConfig } from "./load.js";
 import { Secret } from "./secret.js";
 import { SETTING_NAMES, type SettingName, settingOf } from "./settings.js";
 
-/** The names of the settings that a reload changes, in table order. */
+/** The settings that a configuration reload changes, in the order of `SETTINGS`. */
 export interface ChangedSettings {
   /** Applied to the running node. */
   readonly live: readonly SettingName[];

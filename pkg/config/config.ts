@@ -34,24 +34,36 @@ export interface ClientTlsConfig {
 export interface ClusterConfig {
   readonly clusterId: string;
   readonly bind: HostPort;
-  /** Never a wildcard in a clustered mode. */
+  /**
+   * The address that other nodes use to connect to this node. Never a wildcard address in a
+   * clustered mode.
+   */
   readonly advertise: HostPort;
   /** Directory of the replication log. */
   readonly dataDir: string;
   readonly secret: Secret | null;
-  /** Read at startup and on reload. Mutually exclusive with `secret`. */
+  /**
+   * File that contains the cluster secret, read at startup and on reload. Mutually exclusive with
+   * `secret`.
+   */
   readonly secretFile: string | null;
-  /** Also accepted during a rolling rotation of the secret. */
+  /** The previous cluster secret, still accepted from peers during a rolling rotation. */
   readonly previousSecret: Secret | null;
   readonly previousSecretFile: string | null;
   readonly insecure: boolean;
-  /** Maximum lag in entries for a read at `ONE`; null means unlimited. */
+  /**
+   * Maximum replication lag, in entries, at which the node serves reads at consistency level `ONE`;
+   * null means unlimited.
+   */
   readonly maxLagEntries: number | null;
   readonly verifyIntervalMs: number;
   readonly verifySampleRatio: number;
-  /** Null: the default, which depends on the state machine. */
+  /**
+   * Time without state machine progress after which the node reports not ready. Null selects a
+   * default that depends on the state machine.
+   */
   readonly applyTimeoutMs: number | null;
-  /** Where storage and queries run. */
+  /** Whether storage and queries run in worker threads or in the calling thread. */
   readonly threads: "worker" | "single";
   /** True if replication runs in a worker thread instead of the calling thread. */
   readonly isReplicationApart: boolean;
@@ -70,7 +82,7 @@ export interface RaftConfig {
   readonly electionTimeoutMs: number;
   readonly heartbeatMs: number;
   readonly leaderLeaseMs: number;
-  /** Infinity if not set. */
+  /** Maximum entries per append request to a follower; Infinity if not configured. */
   readonly maxAppendEntries: number;
   readonly maxInflight: number;
 }

@@ -19,11 +19,14 @@ export type OptionValue = string | number | boolean | readonly string[];
 
 export interface LoadOptions {
   readonly env?: Readonly<Record<string, string | undefined>>;
-  /** By flag name without dashes: `mode`, `node-id`, `data-dir`. */
+  /**
+   * Command-line flag values, keyed by name without the leading dashes: `mode`, `node-id`,
+   * `data-dir`.
+   */
   readonly flags?: Readonly<Record<string, string | undefined>>;
   /** The YAML file's contents, and its path for error messages. */
   readonly file?: { readonly text: string; readonly path: string };
-  /** By setting name: `{ "cluster.mode": "raft" }`. */
+  /** Values set in code, keyed by setting name: `{ "cluster.mode": "raft" }`. */
   readonly overrides?: { readonly [Name in SettingName]?: OptionValue };
   /**
    * The machine's external addresses. If there is exactly one, it is advertised instead of a
@@ -34,7 +37,7 @@ export interface LoadOptions {
 
 export interface Origin {
   readonly source: "option" | "flag" | "environment" | "file" | "default";
-  /** The variable, the flag, or the line and key in the file. */
+  /** Where the value was set: the variable name, the flag, or the line and key in the file. */
   readonly detail: string;
 }
 

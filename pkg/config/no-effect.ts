@@ -20,7 +20,10 @@ export function whyNoEffect(name: SettingName, v: Values): string | undefined {
   return modes.length > 2 ? undefined : "has no effect on a witness: set it on the nodes";
 }
 
-/** A write consistency weaker than the mode's own has no effect. */
+/**
+ * Returns a warning if the configured write consistency is weaker than the mode already guarantees,
+ * and so has no effect.
+ */
 function whyWeaker(v: Values): string | undefined {
   const level = v["cluster.write_consistency"];
   if (level !== "ONE" && level !== "LOCAL_ONE") return undefined;

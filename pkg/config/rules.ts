@@ -10,9 +10,9 @@ export interface Violation {
 
 /** Minimum length of the cluster secret; the transport enforces the same. */
 export const SECRET_BYTES_MIN = 16;
-/** Not counting the local region. */
+/** Maximum number of regions, excluding the local one. */
 const REMOTE_REGIONS_MAX = 15;
-/** Counting the primary and its standbys. */
+/** Maximum number of nodes in mode `ha_standby`: the primary plus its standbys. */
 const HA_NODES_MAX = 15;
 
 type Report = (setting: SettingName, sentence: string, warning?: true) => void;

@@ -26,14 +26,16 @@ import {
  */
 export interface Setting<T> {
   readonly kind: Kind<T>;
-  /** Unparsed; null if the setting is optional and has no default. */
+  /**
+   * The default value as an unparsed string; null if the setting is optional and has no default.
+   */
   readonly default: string | null;
   /** Documented instead of `default` when the real default depends on other settings. */
   readonly defaultNote?: string;
   readonly doc: string;
   readonly flag?: string;
   readonly secret?: true;
-  /** Reloaded on SIGHUP, together with the file it refers to. */
+  /** If true, SIGHUP reloads the setting and any file that it names. */
   readonly live?: true;
   /** The modes that use the setting; all if omitted. */
   readonly modes?: readonly Mode[];

@@ -3,7 +3,7 @@ import type { Random } from "./random.js";
 import type { Clock } from "./time.js";
 
 const HEX_3 = Array.from({ length: 4096 }, (_, i) => i.toString(16).padStart(3, "0"));
-/** Variant bits `10` and the two bits after them. */
+/** The possible values of a UUID's variant hex digit: the bits `10` followed by any two bits. */
 const VARIANT = ["8", "9", "a", "b"] as const;
 /** The counter within one millisecond: 12 bits of `rand_a` and 14 of `rand_b`. */
 const COUNTER_MAX = 2 ** 26 - 1;

@@ -248,7 +248,7 @@ async function openOn(
     return {
       send: (message) => host.onMessage(message),
       close: async () => {
-        // The node closed only its message port, not the state machine behind it.
+        // The node closed only its message port, so the state machine must be closed here.
         if (port !== undefined) await stateMachine.close();
       },
     };

@@ -80,7 +80,9 @@ export async function openWitness(
   }
 }
 
-/** Per cluster: a primary and its standbys with two connections each, plus headroom. */
+/**
+ * Maximum connections to the witness. Each cluster needs two per primary or standby, plus headroom.
+ */
 const CONNECTIONS_MAX = 8 * ARBITER_LIMITS.clustersMax;
 
 function explainListening(cause: NodeJS.ErrnoException): never {

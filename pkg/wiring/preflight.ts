@@ -21,7 +21,10 @@ const ADDRESS_ERRORS: readonly unknown[] = ["EADDRINUSE", "EACCES", "EADDRNOTAVA
 export interface PreflightOptions {
   /** The client listeners that startup requires; undefined if no clients are served. */
   readonly listeners: readonly (keyof typeof PROTOCOLS)[] | undefined;
-  /** False if the cluster port is on an injected network. */
+  /**
+   * Whether to check that the cluster port can be bound. False if the application supplies its own
+   * network.
+   */
   readonly bindsClusterPort: boolean;
 }
 

@@ -12,7 +12,7 @@ export interface ReplicationSetup {
 
 /** The `workerData` of the replication worker. */
 export interface ReplicationWorkerData extends ReplicationSetup {
-  /** The other end serves the state machine. */
+  /** The port to the thread that runs the state machine. */
   readonly stateMachine: MessagePort;
   readonly applyAheadMax: number;
   readonly members: OptionalMembers;

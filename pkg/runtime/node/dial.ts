@@ -50,7 +50,8 @@ class Dialer {
     this.#isResolving = isIP(this.#address.host) === 0;
     const socket = openSocket(this.#address, secured);
     /**
-     * One failed attempt does not end the others, except that a refused connection applies to all.
+     * A failed connection attempt leaves the parallel attempts running, unless the connection was
+     * refused.
      */
     const onError = (error: Error) => {
       this.#open.delete(socket);

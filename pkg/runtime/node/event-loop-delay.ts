@@ -14,7 +14,10 @@ export interface EventLoopDelay {
   stop(): void;
 }
 
-/** Coarse, because every sample wakes the thread and costs an idle node CPU time. */
+/**
+ * Default sampling interval. It is long because every sample wakes the thread and costs an idle
+ * node CPU time.
+ */
 const RESOLUTION_MS = 100;
 
 /**

@@ -28,14 +28,19 @@ const MISSING = "missing";
 const ALWAYS_LIVE_PID = process.platform === "win32" ? process.pid : 1;
 const NO_LINKS: readonly (string | undefined)[] = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
 
-/** `start` and `boot` detect pid reuse. */
+/**
+ * Identifies a process. Its start time and the machine's boot id distinguish it from a later
+ * process that reuses the pid.
+ */
 interface Process {
   readonly pid: number;
   readonly start: string;
   readonly boot: string;
 }
 
-/** Adds the pid's namespace, and the host name for error messages. */
+/**
+ * The process that holds the lock, with its pid namespace and, for error messages, its host name.
+ */
 interface Holder extends Process {
   readonly namespace: string;
   readonly host: string;

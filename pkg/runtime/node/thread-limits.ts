@@ -8,11 +8,12 @@ import type { ResourceLimits } from "node:worker_threads";
  */
 export const THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeMb: 6 };
 
-/** For the worker that runs both the log and the state machine. */
+/** Heap limits of the worker that runs both the log and the state machine. */
 export const NODE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeMb: 12 };
 
 /**
- * For workers whose batches combine hundreds of commands; a smaller limit cost 7 % more CPU time.
+ * Heap limits of workers whose batches combine hundreds of commands. A smaller young generation
+ * cost 7 % more CPU time.
  */
 export const WIDE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeMb: 24 };
 

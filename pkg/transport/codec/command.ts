@@ -5,7 +5,10 @@ import { type ExactValue, parseExact } from "./exact-json.js";
 import { foldKeys, toCount, toText } from "./schema.js";
 import { canonicalTime, isCanonicalTime, ZERO_TIME } from "./timestamp.js";
 
-/** NornicDB's Command. `data` null and empty are different on the wire. */
+/**
+ * A replicated command in NornicDB's wire format, which distinguishes a null `data` from an empty
+ * one.
+ */
 export interface WireCommand {
   readonly type: number;
   readonly data: Uint8Array | null;

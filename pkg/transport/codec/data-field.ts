@@ -38,7 +38,10 @@ export function writeDataField(writer: ByteWriter, payload: PeerPayload, data: U
   writer.text('"}');
 }
 
-/** @returns undefined unless the encoding is canonical */
+/**
+ * Fast path that decodes a payload ending in a base64 `data` field.
+ * @returns the payload, or undefined if it needs the general JSON parser
+ */
 export function scanDataField(bytes: Uint8Array, from: number, end: number) {
   const body = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (body[end - 1] !== CLOSE || body[end - 2] !== QUOTE) return undefined;

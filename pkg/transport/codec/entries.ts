@@ -45,7 +45,11 @@ const WAL_TERM = ascii(',"Term":');
 const WAL_KIND = ascii(',"Kind":');
 const WAL_COMMAND = ascii(',"Command":');
 
-/** @returns undefined unless the encoding is canonical */
+/**
+ * Fast path that decodes an AppendEntries payload in canonical JSON, the exact form that the
+ * encoder writes.
+ * @returns the message, or undefined if it needs the general JSON parser
+ */
 export function scanAppendEntries(
   bytes: Uint8Array,
   from: number,
@@ -78,7 +82,11 @@ export function scanAppendEntries(
   return x === undefined ? message : Object.assign(message, { x });
 }
 
-/** @returns undefined unless the encoding is canonical */
+/**
+ * Fast path that decodes a WALBatch payload in canonical JSON, the exact form that the encoder
+ * writes.
+ * @returns the batch, or undefined if it needs the general JSON parser
+ */
 export function scanWALBatch(bytes: Uint8Array, from: number, end: number): WALBatch | undefined {
   const cursor = new ByteCursor(bytes, from, end);
   const batch = scanList(cursor, scanWALEntry);

@@ -43,7 +43,10 @@ export type AppendEntriesResponse = Extra & {
   readonly conflict_term?: number;
   readonly responder_id: string;
 };
-/** `Term`, `Kind` and `x` are extensions. The first entry's `x` applies to the whole batch. */
+/**
+ * A log entry sent to a standby. `Term`, `Kind` and `x` are extensions to NornicDB's format. The
+ * `x` of a batch's first entry applies to the whole batch.
+ */
 export type WALEntry = Extra & {
   readonly Position: number;
   readonly Timestamp: Nanoseconds;

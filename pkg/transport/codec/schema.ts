@@ -15,7 +15,8 @@ interface Field {
   /** The field name qualified by its message, for errors. */
   readonly where: string;
   /**
-   * The bytes before the value, starting at the brace or comma. The first field is never optional.
+   * The encoded bytes that precede the field's value: `{` or `,`, then the quoted name and a colon.
+   * Which of the two applies is fixed, because a message's first field is never optional.
    */
   readonly before: Uint8Array;
   readonly kind: FieldKind;
@@ -154,7 +155,10 @@ export function fromSchema(type: number, value: ExactValue, integers: Integers):
   return message;
 }
 
-/** @returns the same as `fromSchema`, or undefined unless the encoding is canonical */
+/**
+ * Fast-path equivalent of `fromSchema` for canonical JSON, the exact form that the encoder writes.
+ * @returns the payload, or undefined if it needs the general JSON parser
+ */
 export function scanSchema(
   type: number,
   bytes: Uint8Array,
@@ -225,7 +229,10 @@ export function writeExtra(writer: ByteWriter, extra: PeerPayload | undefined): 
   writer.text(JSON.stringify(extra as JsonValue));
 }
 
-/** @param before - the field's name with its punctuation */
+/**
+ * Writes a field whose value is a non-negative integer.
+ * @param before - the encoded field name with its separators
+ */
 export function writeCount(
   writer: ByteWriter,
   before: Uint8Array,

@@ -27,7 +27,10 @@ export class Acceptor {
     this.#handler = handler;
   }
 
-  /** A repeated call binds the same address with the context's current certificates. */
+  /**
+   * Starts listening and returns the bound address. A repeated call rebinds the same address with
+   * the current certificates.
+   */
   async listen(): Promise<{ readonly host: string; readonly port: number }> {
     const { network, listen } = this.#context.options;
     const options = {

@@ -29,8 +29,9 @@ export class ConnectionSlots {
   readonly #slots = new Map<string, Slot>();
 
   /**
-   * Registers the link and closes its predecessor.
-   * @returns false for a displaced process
+   * Registers a connection and closes the previous one for the same peer and lane.
+   * @returns false, without registering it, if a newer process with the same node id has replaced
+   * its sender
    */
   claim({ peer, cluster, lane, instance }: Claim, link: SlotLink): boolean {
     const key = `${cluster}/${peer}/${lane}`;

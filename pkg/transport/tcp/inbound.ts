@@ -22,7 +22,10 @@ export class Inbound {
   readonly #cluster: string;
   #running = 0;
   #runningBytes = 0;
-  /** The previous response, for a NornicDB peer, which needs responses in request order. */
+  /**
+   * Resolves when the previous response has been sent. A NornicDB peer needs responses in request
+   * order.
+   */
   #previous: Promise<void> = Promise.resolve();
 
   /** `session` is omitted for a NornicDB peer, which has no handshake. */

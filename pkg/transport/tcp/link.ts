@@ -18,7 +18,8 @@ const WRITE_NOW_BYTES = 16 * 1024;
 const HANDSHAKE_FRAME_BYTES_MAX = 16 * 1024;
 const HANDSHAKE_FRAMES_MAX = 8;
 /**
- * A NornicDB peer has no handshake, so many of its requests may arrive before the first is handled.
+ * Maximum frames buffered during the handshake phase. A NornicDB peer sends no handshake, so many
+ * of its requests may arrive before the first is handled.
  */
 const LEGACY_FRAMES_MAX = 1024;
 const SILENT_INTERVALS_MAX = 3;
@@ -272,8 +273,8 @@ export class Link {
   }
 
   /**
-   * Builds the next record: one frame in place, or as many small frames as fit in a chunk, copied
-   * together.
+   * Builds the next record, the unit that one MAC authenticates. A single frame is used in place;
+   * several small frames are copied into one buffer.
    */
   #nextRecord(): Buffer {
     let count = 0;

@@ -32,7 +32,10 @@ export interface TransportLimits {
   readonly queueBytesMax: number;
   /** Maximum concurrently handled requests per inbound connection. */
   readonly inboundCallsMax: number;
-  /** Maximum total size of those requests. A single request of any size is accepted. */
+  /**
+   * Maximum total bytes of the requests being handled per inbound connection. A single request of
+   * any size is accepted.
+   */
   readonly inboundBytesMax: number;
   readonly connectionsMax: number;
   readonly connectionsPerAddressMax: number;
@@ -65,14 +68,16 @@ export interface TransportOptions {
   readonly nodeId: NodeId;
   readonly clusterId: string;
   /**
-   * Accept nodes of any cluster, each under the cluster id that it claims and its certificate
-   * allows.
+   * If true, accepts peers from any cluster. Each peer keeps the cluster id that it sends, provided
+   * its certificate permits that id.
    */
   readonly everyCluster?: boolean | undefined;
   readonly listen: Address;
   /** At least 16 bytes. With a secret, all traffic is authenticated with a MAC. */
   readonly secret?: Uint8Array | undefined;
-  /** Also accepted during a rotation. Requires `secret`. */
+  /**
+   * The previous cluster secret, still accepted from peers during a rotation. Requires `secret`.
+   */
   readonly previousSecret?: Uint8Array | undefined;
   readonly tls?: TlsOptions | undefined;
   /**

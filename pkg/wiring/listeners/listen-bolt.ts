@@ -14,7 +14,10 @@ const ROUTES_TTL_SECONDS = 10;
 export interface BoltDeps {
   readonly service: Service;
   readonly queries: Queries;
-  /** Without a routing table, drivers stay on this node, which forwards writes to the leader. */
+  /**
+   * Supplies the routing table for drivers. If omitted, drivers stay on this node, which forwards
+   * writes to the leader.
+   */
   readonly routes?: (() => Promise<Omit<RoutingTable, "ttlSeconds">>) | undefined;
   readonly tls: ServerTls | undefined;
 }

@@ -1,7 +1,10 @@
 import type { Config } from "../../config/index.js";
 import type { OriginPolicy } from "../../frontend/socket/index.js";
 
-/** The same policy applies to HTTP, to Bolt over WebSocket and to a witness. */
+/**
+ * Builds the policy for allowed `Origin` and `Host` headers, shared by HTTP, Bolt over WebSocket
+ * and the witness.
+ */
 export function originPolicyOf({ http, bolt, cluster }: Config): OriginPolicy {
   const advertised = [http.advertise, bolt.advertise, cluster.advertise];
   return {

@@ -12,7 +12,8 @@ export function toHaSetup(config: Config, identity: StoredIdentity): NodeSetup {
   const directory = config.cluster.dataDir;
   const { reconnectIntervalMs: minMs, maxReconnectBackoffMs: maxMs } = config.ha;
   const port = toPort(config);
-  // NornicDB nodes neither authenticate nor send their node id.
+  // Allow NornicDB peers only on an unauthenticated port: they neither authenticate nor send a node
+  // id.
   const isOpen = port.secret === undefined && port.tls === undefined;
   return {
     identity,

@@ -11,7 +11,10 @@ import type { HaSetup, NodeSetup } from "./node-setup.js";
 
 const HANDSHAKE_MS_MIN = 1_000;
 
-/** The mode takes ownership of the transport and the arbiter. */
+/**
+ * Opens replication for a primary or standby. The returned mode takes ownership of the transport
+ * and the lease arbiter.
+ */
 export function openHaMode(
   deps: {
     readonly setup: NodeSetup;

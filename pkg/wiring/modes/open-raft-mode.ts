@@ -18,7 +18,7 @@ export interface OpenRaftModeDeps {
   readonly system: NodeSystem;
 }
 
-/** The mode takes ownership of the transport. */
+/** Opens replication for a Raft member. The returned mode takes ownership of the transport. */
 export function openRaftMode(deps: OpenRaftModeDeps, setup: RaftSetup, log: LogStore) {
   return openRaft(memberDeps(deps, setup, log, {}));
 }

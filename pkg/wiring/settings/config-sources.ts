@@ -14,8 +14,9 @@ import { loadSettings } from "./load-settings.js";
 /** Where an embedded node takes its settings from. `dataDir` and `settings` override `env`. */
 export interface ConfigSources {
   /**
-   * Usually `process.env`: its `NORNICDB_` variables and the file that `NORNICDB_CONFIG` names are
-   * read as by `nornicd`. Without it none is read, and a warning names those that are set.
+   * Usually `process.env`. Its `NORNICDB_` variables and the file named by `NORNICDB_CONFIG` are
+   * read as `nornicd` reads them. If omitted, the environment is ignored, and a warning lists the
+   * `NORNICDB_` variables that are set.
    */
   readonly env?: Environment | undefined;
   /** The data directory; created if missing. */

@@ -10,7 +10,10 @@ import { readText } from "./read-text.js";
 
 export interface SettingsSources {
   readonly env: Environment;
-  /** By flag name without dashes: `mode`, `node-id`, `data-dir`. */
+  /**
+   * Command-line flag values, keyed by name without the leading dashes: `mode`, `node-id`,
+   * `data-dir`.
+   */
   readonly flags?: LoadOptions["flags"];
   /** The value of `--config`; defaults to `NORNICDB_CONFIG`. */
   readonly file?: string | undefined;
