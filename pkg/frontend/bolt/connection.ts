@@ -54,7 +54,10 @@ export class BoltConnection {
   #lastReceivedMs: number;
   #lastSentMs: number;
   readonly #openedMs: number;
-  /** When the send buffer filled up; undefined while the client keeps reading. */
+  /**
+   * The time at which the send buffer became full, for the send timeout; undefined while the client
+   * keeps reading.
+   */
   #stalledSinceMs: number | undefined;
   #isClosed = false;
   #revoked: { readonly error: ReplicationError; readonly atMs: number } | undefined;

@@ -34,11 +34,15 @@ const SUCCESS = 0x70;
 const IGNORED = 0x7e;
 const FAILURE = 0x7f;
 
-/** The official drivers reject a server whose agent string does not start with `Neo4j/`. */
+/**
+ * The server agent string. The official drivers reject a server whose agent string does not start
+ * with `Neo4j/`.
+ */
 const SERVER_NAME = `Neo4j/${NEO4J_VERSION}-nornicdb`;
 
 /**
- * Connection hints. After the receive timeout a driver treats the server as down and tries another.
+ * Configuration hints sent to the driver in the HELLO response. After the receive timeout, a driver
+ * treats the server as down and tries another server.
  */
 const HINTS = new Map<string, Value>([
   ["telemetry.enabled", false],
@@ -229,7 +233,10 @@ export class BoltProtocol {
     this.#unsubscribe = authenticator.grantOf(principal).onRevoked(onRevoked);
   }
 
-  /** Reports rate limiting as a client error, not as overload, so that drivers do not retry it. */
+  /**
+   * Authenticates the client and returns its principal. Rate limiting is reported as a client
+   * error, not as overload, so that drivers do not retry.
+   */
   #authenticate(extra: ValueMap): Principal {
     const { authenticator, remote } = this.#deps;
     try {
@@ -297,7 +304,10 @@ export class BoltProtocol {
     this.success(this.#database(extra));
   }
 
-  /** From Bolt 5.8, the response names the home database if the client did not select one. */
+  /**
+   * Returns the response metadata that names the home database. It is sent from Bolt 5.8 on, and
+   * only if the client did not select a database.
+   */
   #database(extra: ValueMap | null): Map<string, Value> {
     const reportsDatabase = extra !== null && isAtLeast(this.#version, 5, 8) && !extra.get("db");
     return new Map<string, Value>(reportsDatabase ? [["db", "neo4j"]] : []);
@@ -343,7 +353,7 @@ export class BoltProtocol {
     this.success(new Map([["has_more", true]]));
   }
 
-  /** @returns the number of rows written */
+  /** Writes one RECORD message per row and returns the number of rows. */
   #write({ rows }: RowBatch): number {
     if ("ends" in rows) {
       const { bytes, ends } = rows;

@@ -101,8 +101,9 @@ class Session implements QuerySession {
   }
 
   /**
-   * Contended writes keep failing validation on a follower, so redirect routing drivers to the
-   * leader. All other writes are forwarded transparently.
+   * Awaits `work`, and turns a write conflict on a follower into `NotALeader`, so that a routing
+   * driver retries on the leader. Contended writes would keep failing validation on a follower,
+   * whose reads lag.
    */
   async #redirectOnConflict<T>(work: Promise<T>): Promise<T> {
     try {

@@ -38,7 +38,10 @@ export class BoltServer {
   readonly #http: HttpServer;
   readonly #webSockets: WebSocketServer;
   readonly #connections = new Set<BoltConnection>();
-  /** Cancels the handshake timeout of a socket, by its remote address and port. */
+  /**
+   * For each socket in its handshake, the function that cancels the handshake timeout. Keyed by
+   * remote address and port.
+   */
   readonly #handshakeTimeouts = new Map<string, Cancel>();
   #opened = 0;
 

@@ -29,11 +29,14 @@ export interface SessionClient {
 
 /** A routing table of advertised Bolt addresses (`host:port`). */
 export interface RoutingTable {
-  /** null while there is no leader. */
+  /** The leader's Bolt address; null while there is no leader. */
   readonly writer: string | null;
   /** False if the writer is another node. */
   readonly writesHere?: boolean | undefined;
-  /** Empty on a standalone node, which returns the address that the client connected to. */
+  /**
+   * The Bolt addresses that serve reads. Empty on a standalone node, whose routing table then lists
+   * the address that the client connected to.
+   */
   readonly readers: readonly string[];
   readonly ttlSeconds: number;
   /** Members that serve routing tables, including ones that may be down. Defaults to `readers`. */

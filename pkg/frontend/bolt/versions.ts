@@ -7,8 +7,8 @@ export interface BoltVersion {
 }
 
 /**
- * Supported versions, newest first. `back` is the number of earlier minor versions in the range.
- * 5.5 must never be negotiated.
+ * Supported Bolt versions, newest first. Each range covers `minor` and the `back` minor versions
+ * before it. Bolt 5.5 must never be negotiated.
  */
 export const VERSION_RANGES: readonly (BoltVersion & { readonly back: number })[] = [
   { major: 5, minor: 8, back: 2 },
@@ -33,7 +33,10 @@ function isSupported({ major, minor }: BoltVersion): boolean {
 
 export type Negotiation =
   | { readonly kind: "version"; readonly version: BoltVersion; readonly response: Buffer }
-  /** The response lists the supported versions, and the client picks one. */
+  /**
+   * Manifest negotiation: the server's response lists the supported versions, and the client then
+   * picks one.
+   */
   | { readonly kind: "manifest"; readonly response: Buffer }
   | { readonly kind: "none"; readonly response: Buffer };
 

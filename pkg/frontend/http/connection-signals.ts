@@ -12,7 +12,10 @@ export class ClientDisconnected extends Error {
 }
 
 interface Connection {
-  /** A proxy sends the requests of several principals over one connection. */
+  /**
+   * One abort controller per principal, because a proxy may send the requests of several principals
+   * over one connection.
+   */
   readonly controllers: Map<Principal | undefined, AbortController>;
   readonly unsubscribes: (() => void)[];
 }

@@ -2,7 +2,7 @@
 export interface HttpLimits {
   /** Maximum size of a request body. */
   readonly bodyBytesMax: number;
-  /** Larger bodies reserve memory from admission control while they are read. */
+  /** A request body above this size reserves memory from admission control while it is read. */
   readonly largeBodyBytes: number;
   /** Maximum nesting depth of arrays and objects in a body. */
   readonly jsonDepthMax: number;

@@ -30,7 +30,10 @@ export function toStoredData(operations: unknown, jsonFormat: JsonFormat): unkno
   });
 }
 
-/** The top level is always a property map, never a tagged value. Only its values may be tagged. */
+/**
+ * Validates a property map sent with `types=exact` and returns its stored form. The map itself is
+ * never read as a tagged value; only its values may carry type tags.
+ */
 function typed(properties: unknown, field: string): unknown {
   if (!isMap(properties)) return properties;
   const stored: Record<string, unknown> = {};
@@ -48,8 +51,9 @@ function typed(properties: unknown, field: string): unknown {
 }
 
 /**
- * Preserves the type of each value that is written back unchanged. Plain JSON shows a date as a
- * string and 1.0 as 1.
+ * Converts plain JSON properties to their stored form. A value that the client writes back
+ * unchanged keeps its stored type, which plain JSON hides: a date appears as a string, and 1.0 as
+ * 1.
  * @param before - the stored properties that the client read
  */
 export function withTypesOf(before: JsonObject, properties: Fields): JsonObject {

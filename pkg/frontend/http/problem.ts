@@ -119,7 +119,10 @@ export function toProblem(
   };
 }
 
-/** Seconds for `Retry-After`. Every 503 response has the header. */
+/**
+ * Returns the value of the `Retry-After` header in seconds, or undefined to omit the header. Every
+ * 503 response has one.
+ */
 export function retryAfterSeconds(problem: Problem): number | undefined {
   if (problem.retryAfterMs !== undefined)
     return Math.max(1, Math.ceil(problem.retryAfterMs / 1000));

@@ -11,15 +11,18 @@ import {
 } from "../../service/index.js";
 import { type JsonFormat, storedName } from "../../values/index.js";
 
-/** Runs of percent-encoded bytes. A lone `%` is a literal. */
+/**
+ * Matches consecutive percent-encoded bytes. A `%` without two hex digits is a literal character.
+ */
 const ENCODED = /(?:%[0-9a-f]{2})+/gi;
 
 /** The parsed query string of a request, with keys already validated against the route. */
 export type Query = Readonly<Record<string, string | readonly string[]>>;
 
 /**
- * @throws ReplicationError `INVALID` for bytes that are not UTF-8, which would silently match a
- * different string
+ * Checks that the percent-encoded bytes of a query string are valid UTF-8. Otherwise a filter would
+ * silently match a different string.
+ * @throws ReplicationError `INVALID`
  */
 export function checkEncoding(query: string): void {
   const encoded = query.match(ENCODED);

@@ -10,8 +10,8 @@ import { HttpError, retryAfterSeconds, toProblem, toReplicationError } from "./p
 const JSON_TYPE = "application/json; charset=utf-8";
 
 /**
- * Caches may store a response but must revalidate it. Without the header they may cache
- * heuristically.
+ * The `Cache-Control` header of responses: caches may store a response but must revalidate it.
+ * Without the header they may serve stale data.
  */
 export const CACHE_CONTROL = "no-cache";
 

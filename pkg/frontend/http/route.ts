@@ -118,8 +118,8 @@ function admit(
 }
 
 /**
- * Reserves memory while the body is read. After that, admission control counts the command built
- * from it.
+ * Reserves memory from admission control until the request body has been read. From then on,
+ * admission control counts the size of the command built from the body.
  */
 function reserveBody(
   { service: { admission } }: HttpContext,

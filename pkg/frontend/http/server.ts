@@ -58,7 +58,9 @@ export interface HttpServerDeps extends OriginPolicy {
 export interface HttpServer {
   /** @throws the operating system's error, such as `EADDRINUSE` */
   listen(): Promise<Address>;
-  /** Applies to new connections. Open connections are not affected. */
+  /**
+   * Replaces the TLS certificate and key for new connections. Open connections are not affected.
+   */
   reloadTls(tls: HttpTls): void;
   /**
    * Shuts down gracefully: stops accepting connections, refuses new requests with `SHUTTING_DOWN`,
@@ -287,7 +289,10 @@ function tlsOptions({ cert, key, ca, minVersion }: HttpTls) {
   };
 }
 
-/** Synchronous for an uncompressed body. A compressed one is first inflated on the thread pool. */
+/**
+ * Parses a request body and passes the result to `done`: synchronously if the body is uncompressed,
+ * otherwise after decompression on the thread pool.
+ */
 function readBody(
   { limits }: HttpContext,
   request: FastifyRequest,

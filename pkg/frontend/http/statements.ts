@@ -13,7 +13,7 @@ import { ANY } from "./schemas.js";
 
 /** A Cypher request, parsed from the body of `/query` or of Neo4j's Query API. */
 export interface StatementRequest {
-  /** Empty if the request only begins, keeps alive or ends a transaction. */
+  /** The Cypher text. Empty if the request only begins, keeps alive or ends a transaction. */
   readonly statement: string;
   readonly parameters: JsonObject;
   readonly readOnly: boolean;
@@ -69,7 +69,7 @@ export function transactionOptions(
   const { level, timeoutMs, signal, after } = readOptions(context, request, query);
   const { requestId } = writeOptions(context, request, query);
   const allBookmarks = [...(after === undefined ? [] : [after]), ...parsed.bookmarks];
-  // Compare terms first, because a restore can lower the index.
+  // // placeholder
   const latest = allBookmarks
     .map((text) => parseBookmark(text))
     .sort((a, b) => a.term - b.term || a.index - b.index)

@@ -99,7 +99,9 @@ export class SocketServer {
     this.#tls?.emit("connection", socket);
   }
 
-  /** Applies to new connections. Open connections are not affected. */
+  /**
+   * Replaces the TLS certificate and key for new connections. Open connections are not affected.
+   */
   reloadTls(tls: ServerTls): void {
     this.#tls?.setSecureContext(tlsOptions(tls));
   }

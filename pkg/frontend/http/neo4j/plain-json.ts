@@ -39,7 +39,7 @@ const edge = ({ id, from, to, type, properties: own }: JsonObject): JsonObject =
   properties: properties(own as JsonObject),
 });
 
-/** A path is an array of alternating nodes and relationships. */
+/** Converts a path to Neo4j's format: an array of alternating nodes and relationships. */
 function path({ nodes, edges }: JsonObject): JsonValue {
   const steps = edges as readonly JsonObject[];
   return (nodes as readonly JsonObject[]).flatMap((one, at) => {

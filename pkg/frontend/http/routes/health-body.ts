@@ -101,8 +101,8 @@ export function clusterStatus(health: Health) {
 }
 
 /**
- * Reports this node's lag, as the larger of its own and the leader's figure, and the lag of its
- * peers.
+ * Returns the replication lag of this node and its peers. This node's lag is the larger of two
+ * values: the one it measures and the one the leader reports for it.
  */
 export function replicationLag(own: Health, cluster: Health) {
   const all = members(cluster);

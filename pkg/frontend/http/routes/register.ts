@@ -8,7 +8,10 @@ import { addCypherRoutes } from "./cypher.js";
 import { addGraphRoutes } from "./graph.js";
 import { addHealthRoutes } from "./health.js";
 
-/** No-op compilers, which keep Fastify from loading its own. The service validates requests. */
+/**
+ * No-op schema compilers, which keep Fastify from loading its default ones. Requests are validated
+ * by the service layer instead.
+ */
 export const NO_SCHEMAS = {
   compilersFactory: {
     buildValidator: () => () => () => true,

@@ -11,7 +11,10 @@ interface WriteBack {
 
 interface StoredOperations {
   readonly operations: unknown;
-  /** True if the operations depend on the stored data, so a retry may encode them differently. */
+  /**
+   * True if converting the operations required reading stored properties, so a retry may produce
+   * different operations.
+   */
   readonly depends: boolean;
 }
 
