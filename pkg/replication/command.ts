@@ -18,7 +18,9 @@ export const CommandType = {
   rows: 9,
 } as const;
 
-/** One byte: a `CommandType`, or 128 and above for a user-defined state machine. */
+/**
+ * A command's type, one byte: a `CommandType`, or 128 and above for a user-defined state machine.
+ */
 export type CommandTypeCode = number;
 
 /** One write to replicate. The caller may reuse `data` once the call has returned. */

@@ -40,7 +40,10 @@ export type Outcome = "not_applied" | "unknown" | "applied" | "partial";
 export interface ErrorDetails {
   readonly leader?: { readonly id: NodeId; readonly address: string } | undefined;
   readonly retryAfterMs?: number | undefined;
-  /** Set when the error follows a commit. */
+  /**
+   * Set if the error occurred after all (`applied`) or some (`partial`) of the statement's writes
+   * were committed.
+   */
   readonly outcome?: "applied" | "partial" | undefined;
   /** The suggested next command or setting. */
   readonly hint?: string | undefined;
@@ -59,7 +62,8 @@ export interface ErrorDetails {
   /** The invalid request field. */
   readonly field?: string | undefined;
   /**
-   * This is the cached error of an earlier request with the same id. The retry was not evaluated.
+   * Set if this error is the cached result of an earlier request with the same id. The retry was
+   * not evaluated.
    */
   readonly replayed?: true | undefined;
 }
@@ -76,7 +80,10 @@ export class ReplicationError extends Error {
     super(message, options);
   }
 
-  /** Use this, not the code, to decide whether a retry is safe. */
+  /**
+   * Whether the failed write took effect. Use the outcome, not `code`, to decide whether a retry is
+   * safe.
+   */
   get outcome(): Outcome {
     if (this.details.outcome !== undefined) return this.details.outcome;
     return this.code === "COMMIT_UNKNOWN" ? "unknown" : "not_applied";

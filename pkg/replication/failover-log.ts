@@ -48,7 +48,10 @@ export class FailoverLog {
   #unwritten: readonly FailoverEvent[] = [];
   #lines = 0;
   #sizeBytes = 0;
-  /** The file may be incomplete or corrupt, so the next write replaces it. */
+  /**
+   * True if the history file may be incomplete or corrupt, so that the next write replaces the
+   * file.
+   */
   #needsRewrite = true;
   #writing: Promise<void> | undefined;
 
@@ -66,7 +69,7 @@ export class FailoverLog {
     return log;
   }
 
-  /** Oldest first. */
+  /** Returns the recorded role changes, oldest first. */
   list(): readonly FailoverEvent[] {
     return this.#events;
   }

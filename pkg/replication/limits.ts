@@ -36,7 +36,10 @@ export interface ReplicationLimits {
    * while no request waits for them.
    */
   readonly applyGatherMs: number;
-  /** Entries retained in the log behind the durable applied position. */
+  /**
+   * Number of entries retained in the log behind the durable applied position, so that a lagging
+   * follower can catch up without a snapshot.
+   */
   readonly trailingEntries: number;
   /** Minimum number of removable entries that triggers log compaction. */
   readonly compactionThresholdEntries: number;

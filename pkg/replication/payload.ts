@@ -29,7 +29,9 @@ const CHUNK_BYTES = 48 * 1024;
 export interface PackedPayloads {
   readonly bytes: Uint8Array;
   readonly ends: Uint32Array;
-  /** `[payload index, durability]` for each write that requests a durability. */
+  /**
+   * `[payload index, durability level]` for each write that requests a specific durability level.
+   */
   readonly wants?: readonly (readonly [number, Durability])[];
 }
 
@@ -94,7 +96,10 @@ export class PayloadPacker {
     this.#buffer = grown;
   }
 
-  /** Transfers a large buffer instead of copying it, which also avoids retaining it. */
+  /**
+   * Returns the packed bytes. A large internal buffer is handed to the caller and replaced, which
+   * avoids both copying and retaining it. A small one is copied.
+   */
   #takeBytes(): Uint8Array {
     if (this.#buffer.length > RETAINED_BYTES_MAX) {
       const { buffer, byteOffset } = this.#buffer;

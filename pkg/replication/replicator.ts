@@ -47,8 +47,8 @@ export interface ReadOptions extends ApplyOptions {
    */
   readonly maxLagEntries?: number | undefined;
   /**
-   * The key of a single-record read, in the format of `ComparableContent`. On the leader, the read
-   * waits for uncommitted writes of that key.
+   * The key of a single-record read, such as `n:ID` for a graph node. On the leader, the read waits
+   * for uncommitted writes of that key.
    */
   readonly key?: string | undefined;
 }
@@ -101,7 +101,9 @@ export interface RegionHealth {
   readonly lagBytes: number | null;
   /** Age of the oldest unacknowledged change. */
   readonly lagMs: number;
-  /** How far the remote region's clock exceeded the allowed skew at the last contact. */
+  /**
+   * Milliseconds by which the remote region's clock exceeded the allowed skew at the last contact.
+   */
   readonly clockAheadMs: number;
 }
 

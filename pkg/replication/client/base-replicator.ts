@@ -9,8 +9,8 @@ export interface ReplicatorDeps extends Omit<ClientDeps, "mode"> {
 
 export interface OperationOptions {
   /**
-   * In milliseconds; the default depends on the operation. A timeout rejects with `COMMIT_UNKNOWN`
-   * and does not cancel the operation.
+   * Timeout in milliseconds; the default depends on the operation. On timeout the call rejects with
+   * `COMMIT_UNKNOWN`, and the operation is not cancelled.
    */
   readonly timeoutMs?: number | undefined;
 }
@@ -27,13 +27,16 @@ export interface CompactionResult extends Position {
 }
 
 export interface UpgradeStatus {
-  /** The format level in force. */
+  /** The format level (the version of the state machine's apply behavior) that is in effect. */
   readonly level: number;
   /** The newest format level that this node supports. */
   readonly newest: number;
   readonly members: readonly {
     readonly node: string;
-    /** `old`: runs an older version. `silent`: did not respond. */
+    /**
+     * Whether the member can be upgraded. `ready`: yes. `old`: it runs an older release. `silent`:
+     * it did not respond.
+     */
     readonly state: "ready" | "old" | "silent";
     readonly level: number | null;
     readonly newest: number | null;

@@ -14,7 +14,7 @@ export interface PromoteOptions extends OperationOptions {
 }
 
 export interface PromotionResult extends Position {
-  /** This node was the primary before the call. */
+  /** True if this node was already the primary before the call. */
   readonly already: boolean;
 }
 
@@ -44,7 +44,7 @@ export interface SalvagedWrite {
   readonly index: number;
   readonly term: number;
   readonly requestId: string | undefined;
-  /** `Command.type` */
+  /** The write's command type code, as in `Command.type`. */
   readonly type: number;
   /** `Command.data` parsed as JSON; undefined if it is not JSON. */
   readonly json: JsonValue | undefined;
@@ -67,7 +67,7 @@ export interface SalvagePage {
 
 export interface SalvageReplayResult {
   readonly applied: number;
-  /** Writes whose request id had been applied before. */
+  /** Number of writes that were skipped because their request id had already been applied. */
   readonly duplicates: number;
   readonly refusedCount: number;
   /** The first 1,000 replayed writes that were refused, with their errors. */

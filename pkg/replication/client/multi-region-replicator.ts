@@ -9,11 +9,11 @@ import { RaftGroupReplicator } from "./raft-replicator.js";
 export interface ConflictSide {
   /** The region that accepted the write. */
   readonly origin: string;
-  /** Its sequence number in that region. */
+  /** The write's sequence number in its origin region. */
   readonly seq: number;
-  /** Its HLC timestamp. */
+  /** The write's hybrid logical clock timestamp. */
   readonly clock: string;
-  /** Missing for a deletion. */
+  /** The value written. Absent for a deletion. */
   readonly value?: JsonValue | undefined;
 }
 
@@ -37,11 +37,11 @@ export interface RegionConflict {
 export type ConflictChoice =
   | { readonly keep: "winner" }
   | { readonly keep: "loser"; readonly origin: string; readonly seq: number }
-  /** A new value; for properties only. */
+  /** Replaces the conflicting values with a new one. Valid only for a conflict on a property. */
   | { readonly value: JsonValue };
 
 export interface ConflictPageOptions {
-  /** Default: `open`. */
+  /** Selects whether open or ended conflicts are listed. Default: `open`. */
   readonly state?: "open" | "ended" | undefined;
   /** Pagination cursor: the `next` value of the previous page. */
   readonly after?: string | undefined;
@@ -63,7 +63,7 @@ export interface ResolveConflictOptions extends WriteOptions {
 export interface RegionPromotionResult {
   readonly promoted: string;
   readonly epoch: number;
-  /** The region that was promoted before. */
+  /** The previously promoted region; null if there was none. */
   readonly was: string | null;
   /** For each region, how many of its changes are known to exist and have not arrived here. */
   readonly missing: readonly { readonly region: string; readonly missing: number }[];
@@ -72,7 +72,9 @@ export interface RegionPromotionResult {
 type StoredPage = Awaitable<Pick<RegionConflictPage, "conflicts"> & { next: string | undefined }>;
 
 export interface MultiRegionDeps extends ReplicatorDeps {
-  /** undefined: the storage does not list conflicts. */
+  /**
+   * Lists the conflicts recorded in the storage. Undefined if the storage cannot list conflicts.
+   */
   readonly conflictStore:
     | {
         conflicts(after: string, limit: number): StoredPage;
@@ -128,7 +130,10 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     return this.admin("adopt region", {}, options);
   }
 
-  /** Conflicts in this node's state: open ones by key, ended ones newest first. */
+  /**
+   * Returns one page of the conflicts recorded on this node: open conflicts in key order, or ended
+   * conflicts newest first.
+   */
   async listConflicts(options: ConflictPageOptions = {}): Promise<RegionConflictPage> {
     const { state = "open", after = "", limit = PAGE_DEFAULT } = options;
     if (state !== "open" && state !== "ended") throw invalid("state", "must be open or ended");

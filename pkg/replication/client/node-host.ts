@@ -22,7 +22,10 @@ export interface HostDeps<State, I extends Kind, E extends Kind>
   readonly deliver: (message: FromNode) => void;
 }
 
-/** The node's end of a channel: starts the node and translates between its calls and messages. */
+/**
+ * The node's end of a client channel: starts the node, turns client messages into calls on the
+ * node, and sends the results back as messages.
+ */
 export class NodeHost<State, I extends Kind, E extends Kind> {
   readonly #deps: HostDeps<State, I, E>;
   #node: ReplicationNode<State, I, E> | undefined;

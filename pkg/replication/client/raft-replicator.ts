@@ -10,7 +10,7 @@ import {
 
 export interface RaftMember {
   readonly id: string;
-  /** `host:port` of its cluster port. */
+  /** The `host:port` at which the member accepts peer connections. */
   readonly address: string;
   readonly role: "leader" | "follower" | "learner";
   /** True if the leader is in contact with this member. */

@@ -5,7 +5,10 @@ import type { Health, Mode, RegionHealth } from "../replicator.js";
 export interface ReplicaProgress {
   readonly name: string;
   readonly isReachable: boolean;
-  /** A node's durable log index, or the number of this region's changes that a region contains. */
+  /**
+   * For a node, its durable log index. For a remote region, the number of this region's changes
+   * that it has applied.
+   */
   readonly reached: number;
 }
 
@@ -13,9 +16,9 @@ export interface ReplicaProgress {
 export interface ReplicaStatus {
   readonly term: number;
   readonly durableIndex: number;
-  /** The other voters, or the standbys. */
+  /** The progress of the other voters, or of the standbys. */
   readonly nodes: readonly ReplicaProgress[];
-  /** Excludes the regions that were declared lost. */
+  /** The progress of the remote regions, except those that were declared lost. */
   readonly regions: readonly ReplicaProgress[];
   /** The number of changes that this region has made. */
   readonly regionSeq: number;

@@ -37,7 +37,7 @@ import { WriteConsistency, type WritePolicy } from "./write-consistency.js";
 
 export interface ClientDeps {
   readonly mode: Mode;
-  /** Null if the id is known only after startup. */
+  /** This node's id; null if the id is known only after startup. */
   readonly nodeId: NodeId | null;
   readonly open: OpenChannel;
   readonly clock: Clock;
@@ -66,7 +66,9 @@ const STOP_POLL_MS = 250;
 
 /** Maximum number of times that a rejected request can be resubmitted under one id. */
 const ROUNDS_MAX = 32;
-/** The longest request id that leaves space for a `~N` suffix. */
+/**
+ * Maximum length of a request id that still leaves space for the `~N` suffix added on resubmission.
+ */
 const SUFFIXED_ID_LENGTH_MAX = 125;
 
 type NodeResponse = Position | Health | JsonValue;

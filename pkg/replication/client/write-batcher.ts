@@ -35,7 +35,11 @@ export class WriteBatcher {
     this.#send = send;
   }
 
-  /** @param call - must follow the previous write's number, unless `flush` was called in between */
+  /**
+   * Adds a write to the current batch.
+   * @param call - the write's call number, which must be the previous write's plus 1 unless `flush`
+   * was called in between
+   */
   add(call: number, { type, data, timestamp, requestId, durability }: Write): void {
     if (this.#packer.count === 0) this.#firstCall = call;
     this.#packer.add(type, data, timestamp, requestId, durability);
@@ -72,7 +76,8 @@ export class WriteBatcher {
   }
 
   /**
-   * Sends the batch at the end of this turn, together with the writes that the responses trigger.
+   * Called when a response arrives. Sends the batch at the end of this event loop turn, so that it
+   * includes the writes that callers submit in reaction to the response.
    */
   onResponse(): void {
     this.#inFlight = 0;

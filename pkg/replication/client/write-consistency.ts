@@ -14,7 +14,7 @@ import { fetchReplicaStatus, type ReplicaProgress, type ReplicaStatus } from "./
 
 /** The write consistency required of every write, in addition to the mode's own rule. */
 export interface WritePolicy {
-  /** The configured level, for messages. */
+  /** The name of the configured write consistency level, for error messages. */
   readonly level: string;
   /** The minimum durability of each write. */
   readonly durability: Durability;
@@ -191,7 +191,11 @@ export class WriteConsistency {
     this.#isPolling = false;
   }
 
-  /** @returns true if the wait is over */
+  /**
+   * Ends a write's wait for replicas if `status` confirms the write or shows that it can no longer
+   * be confirmed.
+   * @returns true if the wait is over
+   */
   #settle(waiter: Waiter, status: ReplicaStatus): boolean {
     const { call, receipt } = waiter;
     if (!this.#waiters.has(waiter)) return true;

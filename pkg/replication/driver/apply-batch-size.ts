@@ -1,6 +1,11 @@
-/** Size of the first batch, and of every batch of a slow state machine. */
+/**
+ * Entries in the first batch, and the lower bound to which batches shrink for a slow state machine.
+ */
 const ENTRIES_MIN = 64;
-/** A batch grows only while it is expected to take less than this. */
+/**
+ * The batch size grows only while applying a batch is expected to take less than this many
+ * milliseconds.
+ */
 const TARGET_MS = 20;
 
 /**

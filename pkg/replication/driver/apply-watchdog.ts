@@ -30,7 +30,7 @@ interface PendingCall {
  */
 export class ApplyWatchdog extends ForwardingStateMachine {
   readonly #deps: ApplyWatchdogDeps;
-  /** Oldest first. */
+  /** The state machine calls in progress, oldest first. */
   readonly #pending = new Set<PendingCall>();
   #progressMs = 0;
   #timer: Cancel | undefined;

@@ -21,7 +21,10 @@ export interface CompactorDeps {
   detectRollback(): Promise<void>;
 }
 
-/** A smaller log is not compacted to free disk space. */
+/**
+ * Minimum log size for compaction on a nearly full disk. Compacting a smaller log would free too
+ * little space.
+ */
 const RECLAIM_LOG_BYTES_MIN = 1024 * 1024;
 
 /** Drops the log's oldest segments once the state machine holds them durably (FC-039). */

@@ -34,7 +34,7 @@ export interface DriverDeps<E> extends WalApplierDeps {
   readonly carryOut: (effect: E) => void;
 }
 
-/** Inputs that go to the front of the queue. */
+/** Input kinds that the core must handle before any input that is already queued. */
 const PRIORITY_INPUTS: ReadonlySet<string> = new Set(["persist_refused", "sent", "installed"]);
 
 type EffectOf<Kind extends Effect["kind"]> = Extract<Effect, { kind: Kind }>;
@@ -124,7 +124,10 @@ export class Driver<
     this.#report();
   }
 
-  /** Runs `body` between two steps. Inputs are queued until it ends. */
+  /**
+   * Runs `body` between two steps of the core (the protocol state machine). Inputs are queued until
+   * `body` ends.
+   */
   async exclusively(body: () => Promise<void>): Promise<void> {
     invariant(!this.#paused, "exclusive sections must not overlap");
     this.#paused = true;
@@ -279,8 +282,9 @@ function save(log: LogStore, hard: HardState | undefined, entries: readonly Entr
 }
 
 /**
- * True if a full log rejected only entries, which is recoverable. The commit index can be saved
- * later, but failing to save a term, vote or epoch is fatal.
+ * Returns true if the error is `LOG_FULL` and no change of term, vote or epoch was left unsaved.
+ * Entries can be refused and the commit index can be saved later, but failing to save a term, vote
+ * or epoch is fatal.
  */
 function isRecoverableLogFull(
   error: unknown,

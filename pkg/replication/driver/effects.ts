@@ -15,7 +15,7 @@ export interface Proposal {
    */
   readonly kind?: "marker" | "level" | undefined;
   readonly payload: Uint8Array;
-  /** A durability stronger than the mode's default. */
+  /** The durability level that this write requires, if it is stronger than the mode's default. */
   readonly durability?: Durability | undefined;
 }
 
@@ -29,8 +29,9 @@ export type Input =
   /** Every `persist` up to `seq` is durable, and so is the log up to `upTo`. */
   | { readonly kind: "persisted"; readonly seq: number; readonly upTo: LogIndex }
   /**
-   * The log had no space for the entries of `seq`, which start at `from`. The rest of that
-   * `persist` was accepted, and `persisted` follows for it.
+   * The log had no space for the entries of the `persist` effect numbered `seq`, which start at
+   * index `from`. The effect's truncation and hard state were accepted, so a `persisted` input
+   * still follows.
    */
   | { readonly kind: "persist_refused"; readonly seq: number; readonly from: LogIndex }
   | { readonly kind: "applied"; readonly upTo: Position }
@@ -67,8 +68,9 @@ export type Effect =
       readonly durability: Durability;
     }
   /**
-   * The write was applied but cannot be acknowledged yet. Its result is available only in the
-   * `applied` step, so the driver keeps it until `settle` or `refuse`.
+   * The write was applied but cannot be acknowledged yet. The state machine's result is available
+   * only while the core handles the `applied` input, so the driver keeps the result until a
+   * `settle` or `refuse` effect for this ticket.
    */
   | {
       readonly kind: "hold";

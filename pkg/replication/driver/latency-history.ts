@@ -43,7 +43,7 @@ export class LatencyHistory {
     minute.syncMsMax = Math.max(minute.syncMsMax, ms);
   }
 
-  /** Oldest first. */
+  /** Returns the per-minute latencies, oldest first. */
   minutes(): readonly LatencyMinute[] {
     const since = this.#clock.wallMs() - MINUTES_MAX * MINUTE_MS;
     return this.#minutes.filter(({ at }) => at > since).map((minute) => ({ ...minute }));

@@ -11,7 +11,7 @@ import type { TicketBook, Write } from "./tickets.js";
 export type SettleRead = (outcome: Position | ReplicationError) => void;
 export type SettleAdminCommand = (outcome: JsonValue | ReplicationError) => void;
 
-/** The node's services for its mode. */
+/** The services that a replication node provides to its replication mode. */
 export interface ModeHost<State, I> {
   readonly tickets: TicketBook;
   input(input: Input | I): void;
@@ -53,7 +53,7 @@ export interface AdminCommand {
 export interface Mode<State, I, E> {
   readonly core: Core<State, I, E>;
   bind(host: ModeHost<State, I>): void;
-  /** Builds the core's first input from the state on disk. */
+  /** Builds the first input of the core (the protocol state machine) from the state on disk. */
   recovered(applied: Position): I;
   /** Starts communicating with peers. Rejects if the mode cannot serve. */
   started(): Promise<void>;
@@ -64,14 +64,17 @@ export interface Mode<State, I, E> {
   explain?(refusal: ReplicationError): ReplicationError;
   /** @param key - the key that is read, for a single-key read */
   read(level: ReadLevel, key: string | undefined, settle: SettleRead): void;
-  /** Called after inputs were handled and entries may have been applied. */
+  /** Called after the core has handled inputs, when more entries may have been applied. */
   stepped?(): void;
   /**
    * Called when a verification marker (a log entry at which replicas are compared) was applied.
    * Later entries wait until the promise resolves. A rejection is fatal to the node.
    */
   atMarker?(marker: Entry): Promise<void>;
-  /** Reports corruption that cannot be repaired locally, or undefined once it is gone. */
+  /**
+   * Called with the scrub result when this node has corruption that it cannot repair locally, and
+   * with undefined once the corruption is gone.
+   */
   damaged?(found: ContentCheck | undefined): void;
   /**
    * Describes a state machine bug that replica verification found, such as nondeterministic apply.

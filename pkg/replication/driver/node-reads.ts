@@ -20,7 +20,10 @@ export interface NodeReadsDeps {
 /** Tracks each read from its arrival until this node has applied the position it must see. */
 export class NodeReads {
   readonly #deps: NodeReadsDeps;
-  /** Reads that the mode has not settled yet. */
+  /**
+   * Number of reads for which the replication mode has not yet determined the required log
+   * position.
+   */
   #unsettledCount = 0;
   readonly #waiting: WaitingReads;
 

@@ -38,12 +38,15 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> {
   readonly mode: Mode<State, I, E>;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
-  /** The state machine's format level, if it has one. */
+  /**
+   * Caches the state machine's format level (the version of its apply behavior). Undefined if the
+   * state machine has no format levels.
+   */
   readonly level?: FormatLevelCache | undefined;
-  /** If undefined, applies have no timeout. */
+  /** Detects a stalled state machine. If undefined, applies have no timeout. */
   readonly watchdog?: Pick<ApplyWatchdog, "stall"> | undefined;
   readonly fileSystem: FileSystem;
-  /** The free space of its volume is monitored. */
+  /** The WAL directory. The node monitors the free space of the volume that holds it. */
   readonly logDirectory: string;
   /** The state machine's directory. If given, its volume is monitored too. */
   readonly dataDirectory?: string | undefined;
@@ -77,13 +80,19 @@ export interface NodeListener {
 
 /** Assumed write amplification: the log, the state machine's journal and its data file. */
 const DISK_BYTES_PER_BYTE = 3;
-/** With less free space, even a delete could be logged and then fail to apply. */
+/**
+ * Minimum free disk space for accepting a delete. With less, the delete could be logged and then
+ * fail to apply.
+ */
 const DELETE_BYTES_MIN = 1024 * 1024;
 /**
  * Free space is rechecked after this many written bytes, since other processes use the disk too.
  */
 const DISK_CHECK_BYTES = 1024 * 1024;
-/** An entry that stalls every replica must not cause an election each second. */
+/**
+ * Minimum interval between leadership transfers caused by a stalled state machine. Without it, an
+ * entry that stalls every replica would cause an election each second.
+ */
 const ABDICATION_INTERVAL_MS = 5_000;
 
 /**
@@ -99,7 +108,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #scrubber: Scrubber;
   #pendingCount = 0;
   #pendingBytes = 0;
-  /** Number of requests from other nodes that wait for the local state. */
+  /**
+   * Number of requests from other nodes that need committed entries applied without the batching
+   * delay.
+   */
   #urgentCount = 0;
   readonly #tickets = new TicketBook();
   /** Responses buffered for the client, which receives them in one message. */
@@ -111,9 +123,12 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #retry: Cancel | undefined;
   /** Free space at the last check. Starts at 0, so that the first write triggers a check. */
   #freeBytes = 0;
-  /** The state machine's reusable space, refreshed only while disk space is low. */
+  /**
+   * Free bytes inside the state machine's files that new writes can reuse. Refreshed only while
+   * disk space is low.
+   */
   #reusableBytes = 0;
-  /** Payload written since the last free space check. */
+  /** Payload bytes written since the last free space check. */
   #bytesSinceCheck = 0;
   /**
    * Free bytes above the disk reserve that the largest refused write needed. Disk space counts as

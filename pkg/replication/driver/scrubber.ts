@@ -30,7 +30,8 @@ export interface ScrubberDeps {
 /** Delay before the first scrub, and between scrubs while corruption is known, in milliseconds. */
 const SHORT_INTERVAL_MS = 2_000;
 /**
- * While corruption is known, the pause after a scrub also includes this multiple of its duration.
+ * While corruption is known, the pause after a scrub is extended by this factor times the scrub's
+ * duration.
  */
 const PAUSE_FACTOR = 4;
 

@@ -17,9 +17,12 @@ export interface Applied {
 /** The result of one write. */
 export type WriteResult = Applied | Refusal;
 
-/** A write before it enters the core, where a ticket replaces `onResult`. */
+/**
+ * A write before it enters the protocol core. On entry, the `onResult` callback is replaced by a
+ * ticket, a number that identifies the callback.
+ */
 export interface Write extends Omit<Proposal, "ticket"> {
-  /** Called once, unless the node stops first. */
+  /** Called once with the write's result, unless the node stops first. */
   readonly onResult: (result: WriteResult) => void;
 }
 

@@ -5,7 +5,7 @@ import type { ReadLevel } from "../replicator.js";
 /** A read barrier request from the client. */
 export interface ReadRequest {
   readonly level: ReadLevel;
-  /** A bookmark: the index that must be applied first, or 0. */
+  /** The log index that must be applied before the read (the client's bookmark); 0 for none. */
   readonly after: number;
   /** Read level `ONE` only: the read fails if this node lags by more than this many entries. */
   readonly maxLagEntries: number | null;
@@ -34,7 +34,10 @@ export class WaitingReads {
     return this.#waiters.length;
   }
 
-  /** @returns an `OVERLOADED` error if too many reads are waiting */
+  /**
+   * Registers a read that waits until `index` is applied.
+   * @returns an `OVERLOADED` error if too many reads are waiting, otherwise undefined
+   */
   add(call: number, index: number, deadlineMs: number): ReplicationError | undefined {
     if (this.#waiters.length >= this.#max) {
       return new ReplicationError("OVERLOADED", `${this.#max} reads are already waiting`, {
@@ -45,7 +48,7 @@ export class WaitingReads {
     return undefined;
   }
 
-  /** Removes and returns the reads whose index is applied. */
+  /** Removes the reads whose required index is applied, and returns their call numbers. */
   reached(applied: LogIndex): readonly number[] {
     if (this.#waiters.length === 0) return [];
     const ready = this.#waiters.filter(({ index }) => index <= applied);
@@ -54,7 +57,7 @@ export class WaitingReads {
     return ready.map(({ call }) => call);
   }
 
-  /** Removes and returns the reads whose deadline has passed. */
+  /** Removes the reads whose deadline has passed, and returns their call numbers. */
   expired(nowMs: number): readonly number[] {
     const late = this.#waiters.filter(({ deadlineMs }) => deadlineMs <= nowMs);
     if (late.length > 0) {

@@ -31,7 +31,10 @@ export interface WalApplierDeps {
    * Later entries wait until the promise resolves.
    */
   readonly atMarker?: ((marker: Entry) => Promise<void>) | undefined;
-  /** The state machine's format level, if it has one. */
+  /**
+   * Caches the state machine's format level (the version of its apply behavior). Undefined if the
+   * state machine has no format levels.
+   */
   readonly level?: FormatLevelCache | undefined;
 }
 

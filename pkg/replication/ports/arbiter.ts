@@ -15,8 +15,8 @@ export interface LeaseRecord {
 }
 
 /**
- * If `ok` is false, the arbiter refused the request without a change. `record` is the current
- * state.
+ * The arbiter's response. If `ok` is false, the request was refused and nothing changed. `record`
+ * is the current lease record.
  */
 export interface LeaseResponse {
   readonly ok: boolean;

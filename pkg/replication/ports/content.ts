@@ -72,7 +72,10 @@ export interface ContentCheck {
 
 export type ContentQuery =
   | { readonly kind: "sums" }
-  /** The first `keysMax` keys of each shard, in a pseudo-random order determined by `seed`. */
+  /**
+   * Requests up to `keysMax` keys of each shard, taken in a pseudo-random order determined by
+   * `seed`.
+   */
   | {
       readonly kind: "sample";
       readonly shards: readonly number[];
@@ -80,7 +83,10 @@ export type ContentQuery =
       readonly seed: number;
     }
   | { readonly kind: "buckets"; readonly shards: readonly number[] }
-  /** Each of `places` identifies a bucket within a shard, as `bucket * 1024 + shard`. */
+  /**
+   * Requests the keys in the given buckets. Each element of `places` identifies a bucket within a
+   * shard, as `bucket * 1024 + shard`.
+   */
   | { readonly kind: "keys"; readonly places: readonly number[]; readonly keysMax: number }
   | { readonly kind: "records"; readonly keys: readonly string[] }
   | { readonly kind: "commands"; readonly indexes: readonly number[] };
@@ -90,7 +96,9 @@ export interface ContentResults {
   readonly sample: readonly ShardSample[];
   /** The 1,024 bucket sums of each requested shard, in request order. */
   readonly buckets: readonly (readonly number[])[];
-  /** In ascending order; null if there are more than `keysMax`. */
+  /**
+   * The keys in the requested buckets, in ascending order; null if there are more than `keysMax`.
+   */
   readonly keys: readonly ContentKey[] | null;
   readonly records: readonly ContentRecord[];
   /**
@@ -115,7 +123,7 @@ export interface ShardSample {
   readonly count: number;
   /** 48-bit hashes of the keys. */
   readonly keys: readonly number[];
-  /** CRC32 of the first 8 bytes of the id. */
+  /** For each record, the CRC32 of the first 8 bytes of its id. */
   readonly prefixHashes: readonly number[];
   /** 48-bit hashes of the whole records. */
   readonly checksums: readonly number[];

@@ -10,7 +10,10 @@ import type { LogIndex, Term } from "../../base/index.js";
  */
 export type EntryKind = "command" | "noop" | "config" | "marker" | "level";
 
-/** The kinds that are named on the wire. An entry without a kind is a command. */
+/**
+ * The entry kinds that are encoded explicitly in peer messages. An entry without a kind is a
+ * command.
+ */
 export const NAMED_KINDS: readonly EntryKind[] = ["noop", "config", "marker", "level"];
 
 /**
@@ -25,7 +28,7 @@ export interface Entry {
   readonly payload: Uint8Array;
 }
 
-/** For messages: `entry 7` or `entries 7 to 9`. */
+/** Formats the index range of the entries for messages: `entry 7` or `entries 7 to 9`. */
 export function describeRange(entries: readonly Entry[]): string {
   const [first, last] = [entries[0]?.index, entries.at(-1)?.index];
   return first === last ? `entry ${first}` : `entries ${first} to ${last}`;

@@ -35,7 +35,10 @@ export interface RaisedLevel {
   readonly command?: Uint8Array;
 }
 
-/** @returns undefined if the payload has no valid level */
+/**
+ * Decodes the payload of a `level` entry, which raises the format level.
+ * @returns undefined if the payload has no valid level
+ */
 export function decodeLevel(payload: Uint8Array): RaisedLevel | undefined {
   try {
     const { level, command } = JSON.parse(Buffer.from(payload).toString("utf8"));

@@ -20,7 +20,10 @@ export interface RegionInfo {
   readonly driftMsMax: number;
   /** The changes applied from each region, including this one. */
   readonly have: Vector;
-  /** Changes up to this vector have been compacted. */
+  /**
+   * The compaction point: for each origin region, the changes up to this sequence number are no
+   * longer retained.
+   */
   readonly floor: Vector;
   /** The changes that each remote region is known to have applied. */
   readonly known: ReadonlyMap<RegionId, Vector>;
@@ -37,7 +40,10 @@ export interface RegionInfo {
   readonly hasUnpublishedSchema?: boolean | undefined;
 }
 
-/** Both limits must be at least 1. At least one change is returned if any exists. */
+/**
+ * Limits the number and total length of the changes returned by one read. Both limits must be at
+ * least 1. At least one change is returned if any exists.
+ */
 export interface ChangeLimits {
   readonly countMax: number;
   readonly charsMax: number;
@@ -48,7 +54,8 @@ export interface RetainedChanges {
   /** Sequence number of the first change. */
   readonly firstSeq: number;
   /**
-   * May be a prefix of the retained changes. Empty if there are none after the requested position.
+   * The serialized changes, possibly fewer than are retained. Empty if there are none after the
+   * requested sequence number.
    */
   readonly texts: readonly string[];
 }

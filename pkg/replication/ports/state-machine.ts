@@ -8,7 +8,7 @@ import type { RegionLog } from "./regions.js";
 /** The result of one command. A rejection is also a result, and is identical on every node. */
 export type ApplyResult = {
   readonly index: LogIndex;
-  /** The request id was already applied, and this is its cached result. */
+  /** True if the request id had already been applied and this is the cached result. */
   readonly replayed: boolean;
 } & (
   | { readonly ok: true; readonly value: JsonValue }

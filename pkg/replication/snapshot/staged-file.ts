@@ -117,7 +117,7 @@ export class StagedFile {
     return this.#sum;
   }
 
-  /** The SHA-256 matched and the trailer is written. */
+  /** True once the content has matched the sender's SHA-256 and the trailer is written. */
   get isComplete(): boolean {
     return this.#isComplete;
   }
@@ -170,7 +170,7 @@ export class StagedFile {
     if (trailer === undefined || !trailer.equals(hash.digest())) throw corruptError();
   }
 
-  /** Idempotent. Does not delete the file. */
+  /** Closes the staging file without deleting it. Idempotent. */
   close(): void {
     this.#file.close();
   }

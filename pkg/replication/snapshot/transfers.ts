@@ -27,7 +27,7 @@ export interface SnapshotTransfersHost {
 /** The parameters of a snapshot offer. */
 export interface OfferOptions {
   readonly term: Term;
-  /** The receiver accepts the snapshot even if it has applied a later index. */
+  /** If true, the receiver accepts the snapshot even if it has applied a later index. */
   readonly force: boolean;
   readonly configAt: (position: Position) => JsonValue;
 }
@@ -89,7 +89,7 @@ export abstract class SnapshotTransfers {
     return this.#receiver.handle(from, message);
   }
 
-  /** Call about every 100 ms. */
+  /** Advances the timers of snapshot transfers. Call about every 100 ms. */
   tick(): void {
     const term = this.#host.term();
     if (term > this.#term) {

@@ -45,7 +45,10 @@ export function offerToJson(offer: SnapshotOffer): { readonly [key: string]: Jso
   };
 }
 
-/** @throws ReplicationError `INVALID` naming the field */
+/**
+ * Decodes and validates a snapshot offer.
+ * @throws ReplicationError `INVALID` naming the invalid field
+ */
 export function offerFromJson(value: PeerPayload): SnapshotOffer {
   const fields = new PayloadFields(value, "snapshot_offer");
   const chunkBytes = fields.count("chunkBytes");
@@ -65,7 +68,11 @@ export function offerFromJson(value: PeerPayload): SnapshotOffer {
   };
 }
 
-/** @throws ReplicationError `INVALID` naming the field; the whole message must then be discarded */
+/**
+ * Decodes and validates a snapshot transfer request.
+ * @throws ReplicationError `INVALID` naming the invalid field; the whole message must then be
+ * discarded
+ */
 export function requestFromPeer(message: PeerMessage): SnapshotRequest {
   if (message.type !== MessageType.installSnapshot) {
     throw badField("type", `${MessageType.installSnapshot}, install snapshot`);
@@ -91,7 +98,11 @@ export function requestFromPeer(message: PeerMessage): SnapshotRequest {
   };
 }
 
-/** @throws ReplicationError `INVALID` naming the field; the whole message must then be discarded */
+/**
+ * Decodes and validates a snapshot transfer response.
+ * @throws ReplicationError `INVALID` naming the invalid field; the whole message must then be
+ * discarded
+ */
 export function replyFromPeer(message: PeerMessage): SnapshotReply {
   if (message.type !== MessageType.installSnapshotResponse) {
     throw badField("type", `${MessageType.installSnapshotResponse}, install snapshot response`);

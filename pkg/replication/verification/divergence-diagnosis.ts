@@ -7,7 +7,7 @@ import { differences } from "./core/judge.js";
  * log index.
  */
 export interface RepairDigests {
-  /** Undefined if the replica had no usable state. */
+  /** The checksums before the repair. Undefined if the replica had no usable state. */
   readonly before: readonly number[] | undefined;
   readonly after: readonly number[];
   readonly correct: readonly number[];

@@ -1,12 +1,12 @@
 import type { FileSystem } from "../../runtime/index.js";
 import type { RoundReport } from "./report.js";
 
-/** Report files retained. The oldest is deleted first. */
+/** Maximum number of verification report files retained. The oldest is deleted first. */
 const DUMPS_MAX = 16;
 const PREFIX = "difference-";
 
 /**
- * Writes a round's report to a durable file.
+ * Writes the report of a verification round to a durable file.
  * @returns the file's path
  */
 export async function writeDump(

@@ -14,7 +14,9 @@ import {
 
 interface Lost {
   readonly reason: string;
-  /** The last entry that was skipped. */
+  /**
+   * The position of the last entry that was skipped instead of applied because the data is lost.
+   */
   position: Position;
   /** The last durable position before the data was lost. A restart needs the log from here. */
   readonly durable: Position;
@@ -64,7 +66,7 @@ export class ReplaceableState implements StateMachine {
     return this.#lost?.reason;
   }
 
-  /** While the data is lost, returns the last known format. */
+  /** Returns the state machine's format levels, or the last known ones while its data is lost. */
   async format(): Promise<FormatInfo | undefined> {
     if (this.#lost === undefined) this.#format = await this.#inner.format?.();
     return this.#format;

@@ -89,7 +89,7 @@ export class Replica {
   #barrier: Promise<void> = Promise.resolve();
   /** The status of this replica's latest repair. */
   #progress: { readonly index: LogIndex; state: VerifyAnswers["progress"] } | undefined;
-  /** The marker index of the snapshot being sent, if any. */
+  /** The log index at which the snapshot being sent was taken; undefined if none is being sent. */
   #outgoing: LogIndex | undefined;
   #incoming: IncomingSnapshot | undefined;
   #arrival: Deferred<void> | undefined;
@@ -119,7 +119,7 @@ export class Replica {
     return this.#quarantined || this.#deps.stateMachine.lost !== undefined;
   }
 
-  /** The replica must not lead, and needs a full verification. */
+  /** True if the replica must not be leader and needs a full verification. */
   get isUnfit(): boolean {
     return this.quarantined || this.#corruption !== undefined;
   }

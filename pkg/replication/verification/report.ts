@@ -26,7 +26,7 @@ export interface NodeReport {
   readonly action: "none" | "repair" | "recount" | "sync" | "hand_over" | "wait" | "report";
   /** The first differing records, sorted by key. */
   readonly mismatches: readonly NamedMismatch[];
-  /** There are more differences than `mismatches` lists. */
+  /** True if there are more differences than `mismatches` lists. */
   readonly more: boolean;
 }
 

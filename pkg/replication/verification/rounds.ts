@@ -379,7 +379,7 @@ function differ(replies: readonly Reply<"digest">[]): boolean {
   });
 }
 
-/** The replica diverged earlier and has not been verified as correct since. */
+/** Returns true if the replica diverged earlier and has not been verified as correct since. */
 function isQuarantined([, reply]: Reply<"digest">): boolean {
   return reply.status === "ready" && reply.quarantined;
 }

@@ -45,7 +45,10 @@ export interface VerificationHost {
   applied(): LogIndex;
   append(write: Write): void;
   connection(id: NodeId): PeerConnection | undefined;
-  /** Sends a forced snapshot and closes it. Resolves when the transfer has succeeded or failed. */
+  /**
+   * Sends a snapshot that overwrites the receiver's state regardless of its applied index, then
+   * closes the snapshot. Resolves when the transfer has succeeded or failed.
+   */
   sendSnapshot(to: NodeId, snapshot: SnapshotReader): Promise<void>;
   handOver(): void;
   /** Asks the leader to run a full verification. */
@@ -163,7 +166,7 @@ export class Verification {
     });
   }
 
-  /** Call once peers are reachable. */
+  /** Enables verification on this node. Call once peers are reachable. */
   start(): void {
     this.#replica.start();
   }
@@ -178,7 +181,7 @@ export class Verification {
     return this.#replica.atMarker(entry, replayedUpTo);
   }
 
-  /** See `Replica.setCorruption`. */
+  /** Records corruption that this node cannot repair locally. Undefined clears the record. */
   setCorruption(found: ContentCheck | undefined): void {
     this.#replica.setCorruption(found);
   }
@@ -196,7 +199,10 @@ export class Verification {
     );
   }
 
-  /** See `Replica.defect`. */
+  /**
+   * Describes the state machine bug, such as nondeterministic apply, that repairs cannot fix;
+   * undefined if none was found.
+   */
   get defect(): string | undefined {
     return this.#replica.defect;
   }
@@ -210,7 +216,7 @@ export class Verification {
     return this.#replica.acceptSnapshot(snapshot);
   }
 
-  /** Call about every 100 ms. */
+  /** Runs the periodic verification work that is due. Call about every 100 ms. */
   tick(): void {
     const nowMs = this.#deps.clock.monotonicMs();
     if (!this.#host.leads()) {

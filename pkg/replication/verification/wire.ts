@@ -25,7 +25,10 @@ export function encodeMarker(marker: Marker): Uint8Array {
   return new Uint8Array(Buffer.from(JSON.stringify(stored), "utf8"));
 }
 
-/** @returns undefined for a marker that this version does not understand */
+/**
+ * Decodes the payload of a marker, the log entry at which replicas are compared or repaired.
+ * @returns undefined for a marker that this release does not understand
+ */
 export function decodeMarker(payload: Uint8Array): Marker | undefined {
   try {
     const fields = new PayloadFields(JSON.parse(Buffer.from(payload).toString("utf8")), "marker");
@@ -50,7 +53,10 @@ function encodeQuery(query: VerifyQuery): PeerPayload {
   return query as never as PeerPayload;
 }
 
-/** @throws ReplicationError `INVALID` naming the field */
+/**
+ * Decodes and validates a verification request.
+ * @throws ReplicationError `INVALID` naming the invalid field
+ */
 export function requestFromPeer({ payload }: PeerMessage): VerifyRequest {
   const fields = new PayloadFields(payload, "verify");
   return { index: fields.index("index"), query: toQuery(fields.fields("query")) };
@@ -113,7 +119,10 @@ export function replyToPeer(reply: VerifyReply): PeerMessage {
   return { type: MessageType.verifyResponse, payload: reply as never as PeerPayload };
 }
 
-/** @throws ReplicationError `INVALID` naming the field */
+/**
+ * Decodes and validates a verification response.
+ * @throws ReplicationError `INVALID` naming the invalid field
+ */
 export function replyFromPeer<Kind extends keyof VerifyAnswers>(
   { payload }: PeerMessage,
   query: VerifyQuery & { readonly kind: Kind },

@@ -22,11 +22,11 @@ export interface PeerModeDeps {
   readonly failovers: FailoverLog;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** All in milliseconds. */
+  /** The mode's timing parameters, in milliseconds. */
   readonly timing: {
     /** Tick length. */
     readonly tickMs: number;
-    /** An event loop stall longer than this revokes the lease. */
+    /** An event loop stall longer than this revokes the leader's lease. */
     readonly stallMs: number;
     /** How long a leader that is shutting down waits for another node to take over. */
     readonly handOverMs: number;
@@ -200,7 +200,10 @@ export abstract class PeerMode<State extends PeerState, I> {
     return { at, health: host.health(), failovers: failovers.list(), pace: host.latencyHistory() };
   }
 
-  /** @returns false if the command is not an upgrade command */
+  /**
+   * Starts an admin command that concerns format upgrades, and passes its result to `settle`.
+   * @returns false, without starting anything, for any other command
+   */
   protected beginUpgrade(command: AdminCommand, settle: SettleAdminCommand): boolean {
     const leader = this.leader();
     const isRemoteLeader = leader !== null && leader !== this.#deps.own.id;

@@ -10,7 +10,7 @@ export const EMPTY_ACK: PeerMessage = { type: MessageType.taken, payload: null }
 
 interface PendingRequest {
   readonly response: Deferred<PeerMessage>;
-  /** The last index that the request carried; 0 if it had no entries. */
+  /** The index of the last log entry in the request; 0 if the request had no entries. */
   readonly upTo: number;
   readonly sinceMs: number;
 }

@@ -4,7 +4,10 @@ export interface TickClockDeps {
   readonly clock: Clock;
   /** Tick length in milliseconds. */
   readonly tickMs: number;
-  /** A longer gap between two calls of `advance` is a stall, in milliseconds. */
+  /**
+   * If two calls of `advance` are more than this many milliseconds apart, the process counts as
+   * stalled.
+   */
   readonly stallMs: number;
 }
 
@@ -29,7 +32,10 @@ export class TickClock {
     this.#tickedMs = this.#lastCallMs;
   }
 
-  /** Returns the ticks since the last call. Call before anything that depends on time. */
+  /**
+   * Returns the number of ticks since the last call, or `stalled` if more than `stallMs` has
+   * passed. Call before anything that depends on time.
+   */
   advance(): number | "stalled" {
     const { clock, tickMs, stallMs } = this.#deps;
     const nowMs = clock.monotonicMs();

@@ -56,9 +56,9 @@ export function differences(one: readonly number[], other: readonly number[]): r
 export interface ReplicaChecksums {
   readonly node: NodeId;
   readonly isVoter: boolean;
-  /** Maintained incrementally during apply. */
+  /** The checksums that were maintained incrementally while entries were applied. */
   readonly incremental: readonly number[];
-  /** Recomputed from the stored data. */
+  /** The checksums recomputed from the stored data. */
   readonly stored: readonly number[];
 }
 

@@ -5,9 +5,15 @@ export const VERIFY_LIMITS = {
   sampleRounds: 10,
   /** Keys sampled per shard. */
   sampleKeysMax: 100,
-  /** Records repaired individually. With more differences, the replica installs a snapshot. */
+  /**
+   * Maximum number of records repaired individually. With more differences, the replica installs a
+   * snapshot.
+   */
   repairKeysMax: 10,
-  /** A divergent replica that lags by more entries than this installs a snapshot too. */
+  /**
+   * A divergent replica that lags by more entries than this is repaired with a snapshot instead of
+   * record by record.
+   */
   gapEntriesMax: 1_000,
   /**
    * Maximum number of differing shards, and then of buckets within them, that are searched for the
@@ -28,9 +34,15 @@ export const VERIFY_LIMITS = {
   pollFailuresMax: 20,
   /** A pinned read snapshot is released after this long without a query. */
   idleMsMax: 15_000,
-  /** Queries that may wait for this replica to reach their marker. */
+  /**
+   * Maximum number of queries that may wait for this replica to apply the log entry at which they
+   * compare it.
+   */
   waitingMax: 256,
-  /** Rounds that one `verify` command may run to complete and confirm repairs. */
+  /**
+   * Maximum number of verification rounds that one `verify` command runs to complete and confirm
+   * repairs.
+   */
   commandRoundsMax: 4,
   /** Delay before the round that confirms a repair. */
   recheckMs: 1_000,
