@@ -55,7 +55,8 @@ export class Workload {
 
   /**
    * Sends the command once, to a random node.
-   * @returns true if the command was acknowledged or rejected; false if it must be retried
+   * @returns true if the command was acknowledged, was rejected or failed the simulation; false if
+   * it must be retried
    */
   async #attempt(command: unknown, requestId: string): Promise<boolean> {
     const context = this.#context;
