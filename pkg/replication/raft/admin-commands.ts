@@ -25,8 +25,8 @@ export interface RaftAdminCommandsDeps {
   readonly waitMs: number;
   forward(leader: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
   /**
-   * Returns the function that executes `command`, if it is one that runs outside the Raft core;
-   * otherwise undefined.
+   * Returns the handler for an admin command that runs outside the Raft core; undefined for any
+   * other command.
    */
   work(command: AdminCommand): (() => Promise<JsonValue>) | undefined;
   /**

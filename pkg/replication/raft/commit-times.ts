@@ -8,8 +8,9 @@ interface CommitSample {
 const SAMPLES_MAX = 1_024;
 
 /**
- * Records when this node learned of each commit index, at tick resolution, to convert a lag in
- * entries to milliseconds. Older samples are progressively downsampled.
+ * Records when this node learned of each commit index, so that replication lag can be reported in
+ * milliseconds as well as in entries. Times are accurate to one timer tick, and older samples are
+ * progressively downsampled.
  */
 export class CommitTimes {
   #samples: CommitSample[] = [];
@@ -23,7 +24,7 @@ export class CommitTimes {
 
   /**
    * @returns the milliseconds since this node first learned that an entry after `index` was
-   * committed; 0 if none is
+   * committed; 0 if no later entry is committed
    */
   behindMs(index: LogIndex, nowMs: number): number {
     const sample = this.#samples[this.#firstAfter(index)];

@@ -14,7 +14,10 @@ import { MembersFile } from "./membership/members-file.js";
 export interface RecoveryInfo {
   readonly last: Position;
   readonly term: Term;
-  /** The locally known commit index. Later entries may or may not have been acknowledged. */
+  /**
+   * The commit index known to this node. Later entries may or may not have been committed and
+   * acknowledged to clients.
+   */
   readonly commit: LogIndex;
   /** Null if the log has no configuration, as in mode `standalone`. */
   readonly members: ConfigEntry | null;
@@ -22,7 +25,9 @@ export interface RecoveryInfo {
 
 export interface RecoveryInfoDeps {
   readonly log: Pick<LogStore, "base" | "last" | "hardState" | "outline" | "read">;
-  /** The directory of the members file. */
+  /**
+   * The directory of the members file, which stores the configurations compacted out of the log.
+   */
   readonly directory: string;
   readonly fileSystem: FileSystem;
 }

@@ -24,13 +24,13 @@ export interface RaftModeDeps {
   readonly openSnapshots: (host: SnapshotsHost) => Promise<RaftSnapshots>;
   readonly openVerification: (host: VerificationHost) => Verification;
   /**
-   * The state machine's format level (the version of the rules by which it applies entries), if it
-   * has one.
+   * Cache of the state machine's format level, which gates new behavior during a rolling upgrade.
+   * Undefined if the state machine has no format levels.
    */
   readonly level?: FormatLevelCache | undefined;
   /**
-   * Decodes the keys that a command writes. If undefined, reads never wait for uncommitted writes
-   * of their key, and writes are never refused because of them.
+   * Extracts the keys that a command writes, so that reads and writes can be checked against
+   * uncommitted writes of the same key. If undefined, those checks are skipped.
    */
   readonly keysOf?: KeysOf | undefined;
   /**
@@ -39,12 +39,12 @@ export interface RaftModeDeps {
    */
   readonly work?: ((command: AdminCommand) => (() => Promise<JsonValue>) | undefined) | undefined;
   /**
-   * Queries the other clusters that receive this one's writes, which must also support a format
-   * level before it is raised.
+   * Asks the clusters that replicate from this one, such as other regions, which format level they
+   * support. A rolling upgrade raises the level only if they support it too.
    */
   readonly neighbours?: LinkedClusters | undefined;
   readonly failovers: FailoverLog;
-  /** See `RaftSettings.learner`. */
+  /** If true, this node asks the leader to demote it to learner whenever it is a voter. */
   readonly isLearner?: boolean | undefined;
   readonly logger: Logger;
   readonly clock: Clock;
@@ -52,11 +52,11 @@ export interface RaftModeDeps {
   readonly timing: RaftTiming;
 }
 
-/** All in milliseconds. */
+/** The timeouts and intervals of Raft mode, in milliseconds. */
 export interface RaftTiming {
-  /** Tick length. */
+  /** Interval of the timer that drives the Raft core. */
   readonly tickMs: number;
-  /** An event loop stall longer than this revokes the lease. */
+  /** If the event loop is blocked for longer than this, the leader gives up its read lease. */
   readonly stallMs: number;
   /** Timeout of a call to a peer. */
   readonly callTimeoutMs: number;

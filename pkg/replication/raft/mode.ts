@@ -86,7 +86,10 @@ export class RaftMode
   protected readonly upgrade: Upgrade;
   #snapshots: RaftSnapshots | undefined;
   #configs: readonly ConfigEntry[] | undefined;
-  /** Log index of the newest configuration already considered for a `members` event. */
+  /**
+   * Log index of the newest configuration already processed, so that each membership change is
+   * reported at most once.
+   */
   #announced: LogIndex | undefined;
   readonly #membershipCheckpoint: MembershipCheckpoint;
   #leader: NodeId | null = null;
@@ -367,7 +370,10 @@ export class RaftMode
     return Math.min(compactable, this.#snapshots?.neededAfter() ?? compactable) as LogIndex;
   }
 
-  /** Waits for the leadership transfer that the core started on `stop`. */
+  /**
+   * At shutdown, waits for this node's leadership transfer to finish, if it is the leader and there
+   * are other voters.
+   */
   async leaving(): Promise<void> {
     this.#writes.close();
     const isCluster = this.#membership().voters.length > 1;

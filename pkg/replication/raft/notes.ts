@@ -38,7 +38,7 @@ const TEXTS: Readonly<Record<RaftNote, NoteText>> = {
   stopping: { level: "info", text: "[replication] Stopping" },
 };
 
-/** The log level and message for each core event. */
+/** The log level and message for each event that the Raft core reports to the server log. */
 export const NOTES: Readonly<Record<string, NoteText>> = TEXTS;
 
 const RECORDED: readonly (RaftNote | "node_failed")[] = [
@@ -56,7 +56,7 @@ const RECORDED: readonly (RaftNote | "node_failed")[] = [
   "node_failed",
 ];
 
-/** Region events, in mode `multi_region`. */
+/** Names of the server log events about regions, which occur only in mode `multi_region`. */
 const REGION_EVENTS = ["region_promoted", "region_given_up", "region_needs_copy", "region_refuses"];
 
 /** The events that are kept in this node's list of recent failovers and role changes. */

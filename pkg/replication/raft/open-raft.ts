@@ -24,7 +24,10 @@ import { RaftSnapshots } from "./snapshots.js";
 /** Operator settings. Times are in milliseconds. */
 export interface RaftSettings {
   readonly bootstrap: boolean;
-  /** The voters at bootstrap, including this node. Later used as fallback addresses of members. */
+  /**
+   * The voters at bootstrap, including this node. After bootstrap, these addresses are tried when a
+   * member is unreachable at the address in the log.
+   */
   readonly initialVoters: readonly { readonly id: NodeId; readonly address: string }[];
   /** This node's advertised address. */
   readonly address: string;
@@ -34,12 +37,12 @@ export interface RaftSettings {
   readonly inflightMessagesMax: number;
   /** How long a write with an unknown outcome is retried. */
   readonly retryMs: number;
-  /** Interval between replica verifications. Defaults to 30 s. */
+  /** Interval between the checks that all replicas hold the same data. Defaults to 30 s. */
   readonly verifyIntervalMs?: number | undefined;
   readonly verifySampleRatio?: number | undefined;
   /** Maximum entries per append request. By default only the byte limit applies. */
   readonly appendEntriesMax?: number | undefined;
-  /** This node asks to be demoted whenever it is a voter. */
+  /** If true, this node asks the leader to demote it to learner whenever it is a voter. */
   readonly learner?: boolean | undefined;
 }
 
@@ -48,7 +51,9 @@ export interface OpenRaftDeps {
   /** Identifies the data directory. Wiping the directory changes it. */
   readonly diskId: string;
   readonly settings: RaftSettings;
-  /** Holds the members file and incoming snapshots. */
+  /**
+   * The directory for the stored cluster configurations (the members file) and incoming snapshots.
+   */
   readonly directory: string;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
@@ -61,11 +66,14 @@ export interface OpenRaftDeps {
   readonly logger: Logger;
   readonly metrics?: Metrics | undefined;
   /**
-   * Decodes the keys that a command writes. If undefined, reads never wait for uncommitted writes
-   * of their key, and writes are never refused because of them.
+   * Extracts the keys that a command writes, so that reads and writes can be checked against
+   * uncommitted writes of the same key. If undefined, those checks are skipped.
    */
   readonly keysOf?: KeysOf | undefined;
-  /** See `RaftModeDeps`. */
+  /**
+   * Returns the handler for an additional admin command that runs on the leader; undefined for an
+   * unknown action.
+   */
   readonly work?: RaftModeDeps["work"];
   readonly neighbours?: RaftModeDeps["neighbours"];
 }
@@ -160,7 +168,10 @@ async function recoverInterruptedInstall(
 
 const VERIFY_INTERVAL_MS = 30_000;
 const TICK_MS_MAX = 50;
-/** Kept low because timer wake-ups are most of an idle node's CPU cost. */
+/**
+ * Timer ticks per heartbeat interval. Kept low because timer wake-ups are most of an idle node's
+ * CPU cost.
+ */
 const TICKS_PER_HEARTBEAT = 2;
 /**
  * Heartbeat intervals without quorum contact after which the leader refuses writes to keys that
@@ -192,7 +203,10 @@ function toTiming(settings: RaftSettings): RaftTiming {
   };
 }
 
-/** Assumes that two clocks drift apart by less than a tenth of an election timeout. */
+/**
+ * The election timeout divided by this value is the clock drift that the leader lease allows for
+ * between two nodes.
+ */
 const DRIFT_DIVISOR = 10;
 
 function toTicks(settings: RaftSettings, tickMs: number): RaftTicks {

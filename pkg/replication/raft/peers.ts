@@ -139,7 +139,10 @@ export class RaftPeers {
     return made;
   }
 
-  /** False while the limit of in-flight entries to the peer is reached. */
+  /**
+   * True if more entries may be sent to the peer; false while the limit on bytes in flight is
+   * reached.
+   */
   hasCapacity(to: NodeId): boolean {
     return this.#inFlightBytes.hasCapacity(to);
   }

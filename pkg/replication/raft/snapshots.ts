@@ -27,8 +27,8 @@ export interface SnapshotsHost extends SnapshotTransfersHost {
   exclusively(body: () => Promise<void>): Promise<void>;
   fail(error: unknown): void;
   /**
-   * Offers replica verification a snapshot that was sent to replace this node's diverged state.
-   * @returns true if verification takes ownership of the snapshot
+   * Passes a snapshot to the replica consistency checker, in case it was sent to repair this node's
+   * diverged data. @returns true if the checker takes ownership of the snapshot
    */
   takeForced(snapshot: IncomingSnapshot): boolean;
 }
@@ -110,8 +110,8 @@ export class RaftSnapshots extends SnapshotTransfers {
       await this.#host.exclusively(async () => {
         if (!keepTail) await log.reset(position);
         this.#host.restored(position);
-        // Notify the core before the log is unlocked, so that its next persist has the new log's
-        // commit index.
+        // Notify the core before the log is unlocked. Otherwise its next log write could carry the
+        // commit index from before the snapshot.
         this.#host.input({ kind: "installed", position });
       });
       await members.write({ configs: neededFrom(configs, position.index), installing: null });

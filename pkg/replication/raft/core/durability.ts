@@ -25,14 +25,17 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   }
   const { electionTicks } = options.ticks;
   s.sinceLeader = isBootstrapLog(s) ? electionTicks : rules.leaderSilenceAtRestart(electionTicks);
-  // After a conversion from HA standby, `votedFor` names the last primary and is not a Raft vote.
+  // // placeholder
   const hasVoted = s.hard.votedFor !== null && s.hard.epoch < s.hard.term;
   if (!options.bootstrap || s.configs.length > 0 || hasVoted || s.lost) return;
   if (last.index === 0 && s.hard.term <= 1) bootstrapCluster(turn);
   else if (options.initialVoters.length === 1) bootstrapOverLog(turn);
 }
 
-/** RA-18: all initial voters write the same first entry, so any start order yields one cluster. */
+/**
+ * RA-18: writes the initial configuration as log entry 1. Every initial voter writes an identical
+ * entry, so they form one cluster whatever order they start in.
+ */
 function bootstrapCluster(turn: Turn): void {
   const { s, options } = turn;
   const membership = bootstrapMembership(options.initialVoters);
@@ -60,8 +63,8 @@ function bootstrapOverLog(turn: Turn): void {
 }
 
 /**
- * RA-2, RA-8: the persist request `seq` is durable, so the messages that waited for its hard state
- * or entries can be sent.
+ * RA-2, RA-8: handles the completion of log write number `seq`. Its term, vote and entries are now
+ * durable, so the messages that depend on them can be sent.
  */
 export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   const { s } = turn;
@@ -79,8 +82,8 @@ export function onPersisted(turn: Turn, input: Of<"persisted">): void {
 }
 
 /**
- * RA-28: the log had no space for the entries from `from` on, so they are rolled back. A term or
- * vote in the same persist request is kept.
+ * RA-28: handles a log write that failed for lack of disk space by rolling back the entries from
+ * index `from` on. A change of term or vote in the same write is kept.
  */
 export function onPersistRefused(turn: Turn, { from }: Of<"persist_refused">): void {
   const { s } = turn;

@@ -118,7 +118,10 @@ export type RaftEffect =
   | Extract<Effect, { kind: "persist" | "apply" | "answer" | "refuse" }>
   | { readonly kind: "send"; readonly to: NodeId; readonly body: RaftMessage }
   | SendEntries
-  /** Send a snapshot at or above `minIndex`, then report `snapshot_sent`. */
+  /**
+   * Tells the driver to send a snapshot that covers the log at least up to `minIndex`, and then to
+   * report `snapshot_sent`.
+   */
   | {
       readonly kind: "send_snapshot";
       readonly to: NodeId;
@@ -138,7 +141,7 @@ export type RaftEffect =
     }
   /** Discard the received snapshot, which is not needed. */
   | { readonly kind: "discard_snapshot"; readonly position: Position }
-  /** The local state has reached `index`, so the read can be served. */
+  /** The state machine has applied the read index `index`, so the read can be served. */
   | { readonly kind: "read_ready"; readonly ticket: number; readonly index: LogIndex }
   /** A membership change, leadership transfer or step-down has completed. */
   | {

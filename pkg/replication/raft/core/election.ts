@@ -29,8 +29,8 @@ export function mayCampaign(turn: Turn): boolean {
   if (s.phase !== "ready" || s.quiet || s.lost || s.installing !== null) return false;
   const oldest = s.persists[0];
   if (oldest !== undefined && s.now - oldest.at >= options.ticks.electionTicks) return false;
-  // A node that an uncommitted configuration removes may have to become leader to commit that
-  // entry.
+  // A node removed by an uncommitted configuration may be the only one able to commit that entry,
+  // so it may campaign until the removal is committed.
   const since = committedConfig(s)?.index ?? 0;
   const activeConfigs = s.configs.filter((config) => config.index >= since);
   if (activeConfigs.some((item) => isVoter(item.membership, options.id, options.disk))) return true;
@@ -111,8 +111,8 @@ export function onVoteRequest(turn: Turn, from: NodeId, request: VoteRequest): v
   const { s } = turn;
   const blocked = rejectionBeforeTerm(turn, from, request);
   if (blocked !== null) {
-    // Under leader stickiness the request's term is ignored, because adopting it would depose the
-    // leader.
+    // A vote request rejected because of leader stickiness must not raise this node's term, since a
+    // higher term would depose the current leader.
     if (blocked !== "leader_active" || request.preVote)
       sendVoteResponse(turn, from, request, blocked);
     return;
@@ -241,9 +241,9 @@ function tally(turn: Turn): void {
 }
 
 /**
- * RA-18: the first bootstrap attempt waits for every initial voter, so that a member of an existing
- * cluster can reject a second bootstrap. Later attempts need only a quorum, so an unreachable node
- * cannot block startup.
+ * RA-18: true if a candidate may complete the bootstrap election. The first attempt waits for every
+ * initial voter, so that a member of an existing cluster can reject a second bootstrap. Later
+ * attempts need only a quorum, so an unreachable node cannot block startup.
  */
 function mayBootstrap(state: RaftState, voters: readonly Member[]): boolean {
   return state.bootstrapAttempts > 1 || voters.every((member) => state.votes.has(member.id));

@@ -12,7 +12,8 @@ import { recordLeaderContact } from "./roles.js";
 import { appendAll, type Turn } from "./turn.js";
 
 /**
- * RA-6, RA-7: appends entries that pass the log consistency check. Only a term conflict truncates.
+ * RA-6, RA-7: handles AppendEntries on a follower. The entries must pass the log consistency check.
+ * The local log is truncated only where an existing entry has a different term than the leader's.
  */
 export function onAppend(turn: Turn, from: NodeId, message: Append): void {
   const { s, rules } = turn;
@@ -67,7 +68,8 @@ function mergeEntries(turn: Turn, entries: readonly Entry[], prevIndex: LogIndex
     truncateLog(turn, from);
     s.verified = Math.min(s.verified, from - 1) as LogIndex;
     const configs = s.configs.filter((config) => rules.keepsConfig(config.index, from));
-    // Observers compare the array by identity, so replace it only if it changed.
+    // Other code detects membership changes by comparing `configs` by reference, so replace the
+    // array only if a configuration was dropped.
     if (configs.length !== s.configs.length) s.configs = configs;
     note(turn, "tail_replaced", `entries from ${from} on were never committed`);
   }
@@ -135,7 +137,10 @@ function reject(turn: Turn, to: NodeId, prevIndex: LogIndex): void {
   });
 }
 
-/** RA-14, RA-25: records leader contact, and detects the loss of acknowledged entries. */
+/**
+ * RA-14, RA-25: handles a heartbeat on a follower. Records the leader contact, and checks that the
+ * log still has the entries that this node previously acknowledged.
+ */
 export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void {
   const { s, rules, options } = turn;
   if (rules.acceptsLeaderTerm(message.term, s.hard.term)) {

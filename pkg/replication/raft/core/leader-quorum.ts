@@ -6,8 +6,8 @@ import { configIndexOf, membershipOf, type Turn } from "./turn.js";
 
 /**
  * RA-17, RA-18: returns the highest value, such as a match index, that a quorum of the current
- * configuration has reached. `own` is the leader's value and `of` returns a peer's. A peer that
- * lost entries or has the wrong disk id does not count.
+ * configuration has reached. `own` is the leader's value and `of` returns a peer's. A peer does not
+ * count if it lost acknowledged entries or its data directory was replaced.
  */
 export function reachedByQuorum(turn: Turn, own: number, of: (peer: Peer) => number): number {
   const { s, options, rules } = turn;
@@ -21,7 +21,10 @@ export function reachedByQuorum(turn: Turn, own: number, of: (peer: Peer) => num
   });
 }
 
-/** Ticks since the last quorum contact or the election, whichever is later. */
+/**
+ * Returns the ticks since a quorum last responded to this leader, or since its election if that is
+ * more recent.
+ */
 export function quorumSilence(turn: Turn): number {
   const { now } = turn.s;
   const lastContactAt = reachedByQuorum(turn, now, (peer) => peer.lastContactAt);

@@ -65,13 +65,19 @@ export function findVoter(membership: Membership, id: NodeId): Member | undefine
   );
 }
 
-/** True if this id and disk id identify a voter. An unknown (null) disk id matches only null. */
+/**
+ * True if the configuration has a voter with this node id and disk id (data directory identity). An
+ * unknown (null) disk id matches only null.
+ */
 export function isVoter(membership: Membership, id: NodeId, disk: string | null): boolean {
   const has = (member: Member) => member.id === id && member.disk === disk;
   return membership.voters.some(has) || membership.outgoing.some(has);
 }
 
-/** The bootstrap configuration. Sorted and without disk ids, so all nodes encode the same bytes. */
+/**
+ * Builds the initial configuration. The voters are sorted and have no disk ids (data directory
+ * identities), so that all nodes encode the same bytes.
+ */
 export function bootstrapMembership(
   initialVoters: readonly { readonly id: NodeId; readonly address: string }[],
 ): Membership {

@@ -10,7 +10,7 @@ export interface RaftTicks {
   readonly leaseTicks: number;
   /** Maximum clock drift between two nodes within one election timeout. */
   readonly driftTicks: number;
-  /** A leader steps down when a sync has been pending for this long. */
+  /** A leader steps down when an fsync of its log has been pending for this long. */
   readonly diskStallTicks: number;
   /** A leadership transfer is aborted after this long. */
   readonly transferTicks: number;
@@ -20,7 +20,8 @@ export interface RaftLimits extends SendingLimits {
   /** Maximum number of reads waiting for a heartbeat round or for the state machine. */
   readonly readsMax: number;
   /**
-   * Maximum number of messages waiting for a sync. Further ones are dropped, as a network may do.
+   * Maximum number of outgoing messages held until a change of term or vote is durable. Further
+   * ones are dropped, which Raft tolerates like network loss.
    */
   readonly heldMessagesMax: number;
   /** A learner within this many entries of the end of the log has caught up. */
@@ -29,7 +30,10 @@ export interface RaftLimits extends SendingLimits {
 
 export interface RaftOptions {
   readonly id: NodeId;
-  /** The disk id, generated when the data directory is created. */
+  /**
+   * The identity of this node's data directory, generated when the directory is created. Peers use
+   * it to detect a wiped node.
+   */
   readonly disk: string;
   /** Seeds the election jitter. Must differ between nodes. */
   readonly seed: number;
@@ -37,7 +41,10 @@ export interface RaftOptions {
   readonly bootstrap: boolean;
   readonly initialVoters: readonly { readonly id: NodeId; readonly address: string }[];
   readonly ticks: RaftTicks;
-  /** Tick length in milliseconds, used only in messages. Defaults to that of `DEFAULT_TICKS`. */
+  /**
+   * Tick length in milliseconds, used only to format durations in log and error messages. Defaults
+   * to the tick length that `DEFAULT_TICKS` assumes.
+   */
   readonly tickMs?: number;
   readonly limits: RaftLimits;
 }

@@ -51,7 +51,8 @@ export function onEntriesSent(turn: Turn, input: EntriesSent): void {
 }
 
 /**
- * RA-24: in-flight entries may be lost, so pauses replication until the next heartbeat response.
+ * RA-24: handles a failed connection to a follower. Its in-flight entries may be lost, so
+ * replication to it pauses until its next heartbeat response.
  */
 export function onUnreachable(turn: Turn, id: NodeId): void {
   const peer = turn.s.lead?.peers.get(id);

@@ -7,8 +7,9 @@ import { isBootstrapLog, randomBelow, setTerm, type Turn } from "./turn.js";
 export const ELECTION_BACKOFF_MAX = 2;
 
 /**
- * The Raft paper randomizes between one and two timeouts (section 9.3). Pre-vote makes a split vote
- * cheap, so half that range is used to elect a leader sooner.
+ * The random part of the election timeout is at most the minimum timeout divided by this value. The
+ * Raft paper uses a full timeout (section 9.3), but pre-vote makes a split vote cheap, so half is
+ * enough and elects a leader sooner.
  */
 const ELECTION_JITTER_DIVISOR = 2;
 
@@ -24,7 +25,8 @@ export function restartElectionTimer(turn: Turn): void {
 }
 
 /**
- * RA-1: becomes a follower in `term`, ending any leadership or campaign. `leader` may be unknown.
+ * RA-1: becomes a follower in `term`, ending any leadership or campaign. `leader` is null if the
+ * leader is unknown.
  */
 export function becomeFollower(
   turn: Turn,
@@ -54,7 +56,10 @@ export function becomeFollower(
   }
 }
 
-/** RA-12: completes every pending request of this leadership exactly once. */
+/**
+ * RA-12: clears the leader state, and fails the pending requests that can no longer complete now
+ * that this node is not the leader.
+ */
 function endLeadership(turn: Turn, reason: string): void {
   const { s, rules } = turn;
   const { lead } = s;

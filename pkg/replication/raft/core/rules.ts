@@ -12,19 +12,31 @@ export interface Rules {
   upToDate(candidate: Position, own: Position): boolean;
   /** RA-4: at most one vote per term. */
   mayVote(votedFor: NodeId | null, candidate: NodeId): boolean;
-  /** RA-4: the vote is cleared only when the term increases. */
+  /**
+   * RA-4: returns `votedFor` after a term update. The vote is cleared only when the term increases.
+   */
   voteAfter(votedFor: NodeId | null, termIncreased: boolean): NodeId | null;
   /** RA-5: leader stickiness. A voter with recent leader contact rejects vote requests. */
   hasLiveLeader(sinceLeader: number, electionTicks: number): boolean;
-  /** RA-5: the ticks since the last leader contact that a restarted node must assume. */
+  /**
+   * RA-5: returns how many ticks ago a restarted node assumes it last had leader contact. Must be
+   * 0: the leader may hold a lease that relies on a heartbeat this node acknowledged just before
+   * the restart.
+   */
   leaderSilenceAtRestart(electionTicks: number): number;
   /**
    * RA-2: true if outgoing messages must wait because a change of term or vote is not yet durable.
    */
   mustHold(isHardStatePending: boolean): boolean;
-  /** RA-8: the match index that a follower acknowledges. */
+  /**
+   * RA-8: returns the match index that a follower may acknowledge: the highest index that both
+   * matches the leader's log and is durable.
+   */
   acknowledged(verified: LogIndex, durable: LogIndex): number;
-  /** RA-8: the leader's own match index. */
+  /**
+   * RA-8: returns the index up to which the leader counts itself toward a quorum. Only its durable
+   * entries count.
+   */
   ownMatch(durable: LogIndex, last: LogIndex): LogIndex;
   /** RA-9: only entries of the leader's own term are committed by counting replicas. */
   commitsByCounting(entryTerm: Term | undefined, term: Term): boolean;
@@ -35,11 +47,17 @@ export interface Rules {
    * term that the leader expects.
    */
   matchesPrevEntry(ownTerm: Term | undefined, prevTerm: Term): boolean;
-  /** RA-6: the index from which the log is truncated, or null. */
+  /**
+   * RA-6: returns the index from which a follower truncates its log: the first entry that conflicts
+   * with the leader's, or null if none does.
+   */
   cutFrom(firstConflict: LogIndex | null, afterPrev: LogIndex): LogIndex | null;
   /** RA-1: a leader's message from an older term is rejected. */
   acceptsLeaderTerm(messageTerm: Term, term: Term): boolean;
-  /** RA-10: a response counts only in the term in which it was sent. */
+  /**
+   * RA-10: true if the response was sent in the current term. Responses from other terms are not
+   * counted.
+   */
   isCurrentTermResponse(responseTerm: Term, term: Term): boolean;
   /** RA-17: the voter sets that form quorums. */
   electorate(membership: Membership): Electorate<Member>;
@@ -59,9 +77,15 @@ export interface Rules {
     readonly readyIndex: LogIndex;
     readonly joint: boolean;
   }): boolean;
-  /** RA-20: whether a configuration survives a log truncation. */
+  /**
+   * RA-20: true if the configuration entry at `configIndex` remains after the log is truncated from
+   * `cutFrom` on.
+   */
   keepsConfig(configIndex: LogIndex, cutFrom: LogIndex): boolean;
-  /** RA-13: reads wait for the first commit of the term. */
+  /**
+   * RA-13: true once the leader may serve reads, that is, once the first entry of its term
+   * (`readyIndex`) is committed.
+   */
   mayRead(commit: LogIndex, readyIndex: LogIndex): boolean;
   /**
    * RA-14: true if the acknowledged heartbeat round confirms leadership for a read. The round must

@@ -13,7 +13,8 @@ type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 export function onSnapshotReceived(turn: Turn, input: Of<"snapshot_received">): void {
   const { s, rules } = turn;
   const { position, config } = input;
-  // A received snapshot can survive a crash that loses this node's update to the sender's term.
+  // This node can be behind the sender's term if it crashed after storing the snapshot but before
+  // persisting that term.
   if (input.term > s.hard.term) {
     becomeFollower(turn, input.term, null, `${input.from} sent a snapshot in a newer term`);
   }
@@ -31,7 +32,10 @@ export function onSnapshotReceived(turn: Turn, input: Of<"snapshot_received">): 
   startInstall(turn);
 }
 
-/** RA-21: install and apply never overlap. */
+/**
+ * RA-21: starts installing the received snapshot, unless the state machine is still applying
+ * entries. The two must never overlap.
+ */
 export function startInstall(turn: Turn): void {
   const { s } = turn;
   const { installing } = s;
@@ -89,7 +93,10 @@ function failWritesCoveredBySnapshot(turn: Turn, index: LogIndex): void {
   s.waiting = kept;
 }
 
-/** Moves the log base after the driver has compacted the log. */
+/**
+ * Drops the compacted prefix from the core's in-memory log state after the driver has compacted the
+ * log on disk.
+ */
 export function onCompacted(turn: Turn, input: Of<"compacted">): void {
   const { s } = turn;
   if (input.base.index > s.applied) return;

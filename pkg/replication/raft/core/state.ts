@@ -60,7 +60,7 @@ export interface Leadership {
   readonly peers: ReadonlyMap<NodeId, Peer>;
   /** Index of the first entry of this term. The leader serves no requests until it is committed. */
   readonly readyIndex: LogIndex;
-  /** Tick of the election. */
+  /** The tick at which this node was elected leader. */
   readonly since: number;
   /** Tick of the last contact with the previous leader; null if unknown. */
   readonly pausedSince: number | null;
@@ -69,7 +69,10 @@ export interface Leadership {
   readonly sentCommit: LogIndex;
   /** Responses to heartbeats sent before this tick do not grant a lease. */
   readonly leaseFloor: number;
-  /** TimeoutNow was sent, which revokes the lease for the rest of the term. */
+  /**
+   * True once this leader has sent TimeoutNow to transfer leadership. The target may then be
+   * elected at any moment, so lease reads are disabled for the rest of the term.
+   */
   readonly leaseForfeited: boolean;
   readonly queuedReads: readonly Reader[];
   readonly readRound: ReadRound | null;
@@ -91,7 +94,10 @@ export interface Installing {
   readonly position: Position;
   readonly config: ConfigEntry;
   readonly keepTail: boolean;
-  /** The `install` effect was emitted. It is deferred until any apply in flight has finished. */
+  /**
+   * True once the driver has been told to install the snapshot. That is deferred while the state
+   * machine is applying entries.
+   */
   readonly requested: boolean;
 }
 
@@ -122,12 +128,13 @@ export interface RaftState extends LogState<RaftMessage> {
   readonly lastLeader: NodeId | null;
   readonly lastLeaderAt: number;
   readonly votes: ReadonlyMap<NodeId, Vote>;
-  /** The campaign was started by a leadership transfer. */
+  /** True if the current campaign was started by a leadership transfer. */
   readonly handedOver: boolean;
   /** Number of bootstrap campaigns so far. The first one waits for all initial voters. */
   readonly bootstrapAttempts: number;
   /**
-   * This node was told that it is not a member. It does not campaign until a leader makes contact.
+   * True if this node was told that it is no longer a member. It then does not campaign until a
+   * leader makes contact.
    */
   readonly quiet: boolean;
   /**

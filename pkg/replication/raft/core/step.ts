@@ -201,7 +201,8 @@ function onMessage(turn: Turn, from: NodeId, body: RaftMessage): void {
 }
 
 /**
- * RA-22: a newer configuration removed this node. It stays detached until a leader makes contact.
+ * RA-22: handles the leader's notice that the configuration at `configIndex` removed this node. The
+ * node stops campaigning until a leader contacts it again. A stale notice is ignored.
  */
 function onForget(turn: Turn, configIndex: number): void {
   if (configIndex <= configIndexOf(turn.s)) return;

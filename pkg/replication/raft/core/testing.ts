@@ -25,7 +25,10 @@ export interface TestNode {
   state: RaftState;
   entries: Entry[];
   effects: RaftEffect[];
-  /** Persist sequence numbers not yet reported as durable. Used only while `syncs` is off. */
+  /**
+   * Sequence numbers of the log writes not yet reported as durable. Used only while a test has
+   * turned `syncs` off to simulate a slow disk.
+   */
   unsynced: number[];
   syncs: boolean;
 }
@@ -206,7 +209,10 @@ export class TestCluster {
     }
   }
 
-  /** Expires leader stickiness on all nodes, then makes `id` campaign. */
+  /**
+   * Advances time until no node rejects votes because of recent leader contact, then makes `id`
+   * campaign.
+   */
   elect(id: string): void {
     for (const node of this.nodes.values()) {
       node.state = { ...node.state, sinceLeader: ELECTION, electionTimeout: 1_000 };

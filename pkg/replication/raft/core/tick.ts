@@ -38,14 +38,18 @@ function leaderTick(turn: Turn): void {
     return;
   }
   const due = lead.heartbeatElapsed + 1 >= heartbeatTicks;
-  // Otherwise an idle follower would learn the last commit index one heartbeat interval late.
+  // Send a heartbeat early when the commit index has advanced, or an idle follower would learn of
+  // the commit up to one heartbeat interval late.
   if (due || s.hard.commit > lead.sentCommit) broadcastHeartbeat(turn);
   expireTransfer(turn);
   transferIfDiskFull(turn);
   reconcileMembership(turn);
 }
 
-/** RA-42: names the silent peers, as the reason for stepping down. */
+/**
+ * RA-42: returns a message that lists the unresponsive peers, logged as the reason why the leader
+ * steps down.
+ */
 function describeSilentPeers(turn: Turn): string {
   const { s, options } = turn;
   const { electionTicks } = options.ticks;

@@ -104,7 +104,10 @@ function startTransfer(turn: Turn, target: NodeId, ticket: number | null): void 
   advanceTransfer(turn);
 }
 
-/** RA-15: sends TimeoutNow once the target has caught up, which revokes the lease for this term. */
+/**
+ * RA-15: sends TimeoutNow once the transfer target has caught up. The leader then gives up its
+ * lease for the rest of the term, because the target may be elected at any moment.
+ */
 export function advanceTransfer(turn: Turn): void {
   const { s } = turn;
   const { transfer, peers } = leadershipOf(turn);

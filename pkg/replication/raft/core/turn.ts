@@ -9,7 +9,10 @@ import type { RaftOptions } from "./options.js";
 import type { Rules } from "./rules.js";
 import type { RaftState } from "./state.js";
 
-/** The type parameters of the Raft core. */
+/**
+ * Binds the generic types of the shared replication core (state, messages, effects) to those of
+ * Raft.
+ */
 export interface Raft {
   readonly state: RaftState;
   readonly message: RaftMessage;

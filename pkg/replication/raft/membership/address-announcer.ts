@@ -13,10 +13,10 @@ export interface AddressAnnouncerDeps {
 const RETRY_MS = 2_000;
 
 /**
- * Gets the membership updated when this node starts at a new address. The node sends the address to
- * every member, including itself, until the membership has it. The node cannot send it to the
- * leader alone: the leader still dials the old address, so this node does not learn which member
- * leads.
+ * Updates the cluster configuration when this node restarts at a new address. The node sends the
+ * address to every member, including itself, until the configuration has it. Sending only to the
+ * leader is impossible: the leader still dials the old address, so this node cannot learn which
+ * member leads.
  */
 export class AddressAnnouncer {
   readonly #deps: AddressAnnouncerDeps;

@@ -4,7 +4,10 @@ import type { ConfigEntry } from "../core/membership.js";
 import type { RaftState } from "../core/state.js";
 import { type MembersFile, neededFrom } from "./members-file.js";
 
-/** Saves to the members file the configurations that log compaction would remove. */
+/**
+ * Copies configuration entries to a separate file (the members file) before log compaction removes
+ * them.
+ */
 export class MembershipCheckpoint {
   readonly #file: MembersFile;
   readonly #log: LogStore;

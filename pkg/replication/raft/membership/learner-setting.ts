@@ -15,8 +15,9 @@ export interface LearnerSettingDeps {
 const RETRY_MS = 1_000;
 
 /**
- * RB-16: keeps a node that is configured as a learner out of the voters. Only the log decides who
- * votes, so the node asks the leader to demote it, and votes until that change is committed.
+ * RB-16: enforces the setting that makes this node a learner. Voting rights come only from the
+ * configuration in the log, so the node asks the leader to demote it, and keeps voting until that
+ * change is committed.
  */
 export class LearnerSetting {
   readonly #deps: LearnerSettingDeps;

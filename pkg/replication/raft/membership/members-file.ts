@@ -10,7 +10,7 @@ const BYTES_MAX = 1024 * 1024;
 
 /** The membership state that a compacted log no longer holds. */
 export interface StoredMembers {
-  /** In ascending index order. */
+  /** The stored cluster configurations, by ascending log index. */
   readonly configs: readonly ConfigEntry[];
   /** Position of a snapshot whose install has started but not finished. */
   readonly installing: Position | null;

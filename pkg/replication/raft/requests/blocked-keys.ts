@@ -9,7 +9,10 @@ export interface WrittenKeys {
   readonly keys: readonly string[];
 }
 
-/** Must be pure. Returns no keys for a payload that it cannot decode. */
+/**
+ * Extracts the keys that a command payload writes. Must be pure, and returns no keys for a payload
+ * that it cannot decode.
+ */
 export type KeysOf = (payload: Uint8Array) => WrittenKeys;
 
 export interface BlockedKeysDeps {

@@ -8,11 +8,14 @@ import { BlockedWrites } from "./blocked-writes.js";
 export interface LeaderWritesDeps {
   readonly log: LogStore;
   /**
-   * Decodes the keys that a command writes. If undefined, reads never wait for uncommitted writes
-   * of their key, and writes are never refused because of them.
+   * Extracts the keys that a command writes, so that reads and writes can be checked against
+   * uncommitted writes of the same key. If undefined, those checks are skipped.
    */
   readonly keysOf: KeysOf | undefined;
-  /** See `BlockedWritesDeps`. */
+  /**
+   * Time without quorum contact after which the leader refuses writes to keys that have an
+   * uncommitted write, in milliseconds.
+   */
   readonly outageMs: number;
   silentMs(): number;
   state(): RaftState;

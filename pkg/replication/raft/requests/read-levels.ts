@@ -5,7 +5,10 @@ import type { ReadLevel } from "../../replicator.js";
 import type { Membership } from "../core/membership.js";
 import type { RaftReads } from "./reads.js";
 
-/** The admin action that makes a voter run a quorum read and return its position. */
+/**
+ * The admin action that makes a voter run a quorum read and return its applied log position. Used
+ * for reads at consistency level `ALL`.
+ */
 export const READ_HERE = "read here";
 
 export interface ReadLevelsDeps {

@@ -32,7 +32,7 @@ interface Read {
 }
 
 /**
- * A read for which leadership is confirmed, but which waits for an uncommitted write of its key.
+ * A read that has its read index, but waits until an uncommitted write to the same key is applied.
  */
 interface BlockedRead {
   readonly read: Read;

@@ -43,7 +43,10 @@ export function toEntries(
 
 const EMPTY = new Uint8Array(0);
 
-/** Called only for an error: building the name for every entry would cost as much as decoding it. */
+/**
+ * Builds a field path for an error message. Called only on error, because building it for every
+ * entry would cost as much as decoding the entry.
+ */
 const fieldOf = (at: number, member = ""): string => `${FIELD}[${at}]${member}`;
 
 function toEntry(item: PeerPayload, at: number): Entry {

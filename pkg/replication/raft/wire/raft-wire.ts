@@ -19,14 +19,16 @@ import type {
 import { toEntries, toWireEntries } from "./entries.js";
 import { WIRE_LIMITS } from "./limits.js";
 
-/** The sending node, which NornicDB's messages name in their payload. */
+/**
+ * The identity of the sending node. NornicDB's wire format repeats it inside the message payload.
+ */
 export interface WireSender {
   readonly id: NodeId;
   /** The advertised address, sent as `leader_addr`. */
   readonly address: string;
 }
 
-/** The wire name of each reason. */
+/** The string sent on the wire for each reason for rejecting a vote. */
 const VOTE_REFUSALS: Readonly<Record<VoteRefusal, string>> = {
   log_behind: "behind",
   leader_active: "loyal",
@@ -195,7 +197,10 @@ export function toRaftMessage(from: NodeId, message: PeerMessage): RaftMessage {
   return read(from, message.payload);
 }
 
-/** Returns the extension fields. NornicDB's own messages have none. */
+/**
+ * Returns the fields under `x`, which this implementation adds to NornicDB's wire format; undefined
+ * if the message has none.
+ */
 function extensions(fields: PayloadFields): PayloadFields | undefined {
   return fields.value("x") === undefined ? undefined : fields.fields("x");
 }
