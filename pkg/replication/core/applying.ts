@@ -3,7 +3,10 @@ import { type DiskConditions, diskPressureReason } from "../driver/disk-conditio
 import type { PendingBatch } from "./state.js";
 import { type LogTurn, note } from "./turn.js";
 
-/** Requests an apply up to `upTo`, which must be committed and durable, unless one is in flight. */
+/**
+ * Asks the state machine to apply the entries up to `upTo`, which must be committed and durable.
+ * Does nothing while an earlier apply is in flight.
+ */
 export function applyUpTo({ s, effects }: LogTurn, upTo: LogIndex): void {
   if (s.applying !== s.applied || s.obstacles.storageFull || upTo <= s.applied) return;
   s.applying = upTo;
@@ -57,7 +60,8 @@ export function releaseReads(
 }
 
 /**
- * The state machine ran out of space and rolled back. The entries are replayed from the log later.
+ * Handles an apply that the state machine rolled back for lack of disk space. Resets the applied
+ * index, so that the entries are replayed from the log later.
  */
 export function onApplyRefused(turn: LogTurn, { position }: { readonly position: Position }): void {
   const { s } = turn;

@@ -70,7 +70,10 @@ export function appendEntries({ s, persist }: LogTurn, entries: readonly Entry[]
   persist.entries = persist.entries.length === 0 ? entries : [...persist.entries, ...entries];
 }
 
-/** Truncates the in-memory log state from `from` on, including pending persists. */
+/**
+ * Drops the entries from index `from` on from the in-memory log state, and from the log writes that
+ * are not yet durable.
+ */
 export function truncateState({ s }: Pick<LogTurn, "s">, from: LogIndex): void {
   const end = (from - 1) as LogIndex;
   s.log = truncated(s.log, from);
@@ -88,7 +91,10 @@ export function truncateLog(turn: LogTurn, from: LogIndex): void {
   persist.cutFrom = persist.cutFrom === null || from < persist.cutFrom ? from : persist.cutFrom;
 }
 
-/** Marks the persists up to `seq` as durable. Returns false for a stale `seq`. */
+/**
+ * Marks the log writes with sequence numbers up to `seq` as durable. Returns false if `seq` was
+ * already handled.
+ */
 export function markPersisted({ s }: Pick<LogTurn, "s">, seq: number): boolean {
   if (seq <= s.persistedSeq) return false;
   invariant(seq <= s.persistSeq, "only a requested persist can complete");

@@ -26,7 +26,10 @@ export interface SendEntries {
   readonly commit: LogIndex;
 }
 
-/** The synchronous result of `send_entries`. Nothing was sent if `upTo` is below `from`. */
+/**
+ * The driver's synchronous report of which entries it sent for a `send_entries` effect. Nothing was
+ * sent if `upTo` is below `from`.
+ */
 export interface EntriesSent {
   readonly kind: "sent";
   readonly to: NodeId;
@@ -39,7 +42,7 @@ export interface EntriesSent {
 /** Limits on the size of one append message and on the in-flight window. */
 export interface SendingLimits extends WindowLimits {
   readonly appendBytesMax: number;
-  /** Unlimited if undefined. */
+  /** Maximum number of entries in one append message. Unlimited if undefined. */
   readonly batchEntriesMax?: number;
 }
 
@@ -52,8 +55,9 @@ interface SendingTurn {
 }
 
 /**
- * Requests the next entries for `to`. The caller must have checked `maySend`.
- * @returns false if the preceding entry was compacted
+ * Asks the driver to send the next entries to the follower `to`. The caller must have checked
+ * `maySend`. @returns false if the entry before them was compacted, so that the follower needs a
+ * snapshot
  */
 export function requestEntries(turn: SendingTurn, to: NodeId, progress: Progress): boolean {
   const { s, options } = turn;
@@ -76,7 +80,10 @@ export function requestEntries(turn: SendingTurn, to: NodeId, progress: Progress
   return true;
 }
 
-/** @returns true if entries were sent, so that more may follow immediately */
+/**
+ * Updates a follower's progress after the driver's attempt to send it entries. @returns true if
+ * entries were sent, so that more may follow immediately
+ */
 export function markSent(turn: SendingTurn, input: EntriesSent): boolean {
   const { s } = turn;
   const progress = s.lead?.peers.get(input.to)?.progress;

@@ -36,7 +36,8 @@ export interface PendingBatch {
   readonly term: Term;
   readonly tickets: readonly number[];
   /**
-   * The durability that each write requested, or null. Undefined if the mode has no such option.
+   * The durability level that each write requested, or null for the default. Undefined in
+   * replication modes without per-write durability.
    */
   readonly wants?: readonly (Durability | null)[] | undefined;
 }
@@ -64,7 +65,10 @@ export interface LogState<Message = unknown> {
   readonly held: readonly HeldMessage<Message>[];
   readonly applying: LogIndex;
   readonly applied: LogIndex;
-  /** The highest index ever applied. Writes up to it have been acknowledged. */
+  /**
+   * The highest index ever applied; unlike `applied`, it does not decrease when the state machine
+   * rolls back. Writes up to it have been acknowledged.
+   */
   readonly answered: LogIndex;
   readonly waiting: readonly PendingBatch[];
   readonly readyReads: readonly ReadyRead[];
@@ -75,7 +79,7 @@ export interface LogState<Message = unknown> {
 
 const ZERO = 0 as LogIndex;
 
-/** The state before recovery. */
+/** The initial log state, before the log is read from disk at startup. */
 export const EMPTY_LOG_STATE: LogState<never> = {
   phase: "starting",
   now: 0,

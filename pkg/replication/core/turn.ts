@@ -3,7 +3,7 @@ import type { Effect, Step } from "../driver/effects.js";
 import type { Entry } from "../ports/index.js";
 import type { HeldMessage, LogState } from "./state.js";
 
-/** The type parameters of one mode's core. */
+/** The types that a replication mode (Raft or HA standby) supplies to the shared core functions. */
 export interface CoreTypes {
   readonly state: LogState;
   readonly message: unknown;
@@ -14,11 +14,15 @@ export interface CoreTypes {
 }
 
 export interface CoreOptions {
-  /** Tick length in milliseconds, used only in messages. Defaults to `DEFAULT_TICK_MS`. */
+  /**
+   * Tick length in milliseconds, used only to format durations in log and error messages. Defaults
+   * to `DEFAULT_TICK_MS`.
+   */
   readonly tickMs?: number;
   readonly limits: {
     /**
-     * Maximum number of messages waiting for a sync. Further ones are dropped, as a network may do.
+     * Maximum number of outgoing messages held until a change of term or vote is durable. Further
+     * ones are dropped, which the protocol tolerates like network loss.
      */
     readonly heldMessagesMax: number;
   };
@@ -80,7 +84,11 @@ export interface LogTurn {
   readonly notes: Sink<Note<LogNote>>;
 }
 
-/** @param s - the step's own copy of the state, or a state that is only read */
+/**
+ * Creates the working state for one step of the core. @param s - a copy of the core's state,
+ * because handlers assign its fields. Callers that only compute a read-only view may pass the
+ * original.
+ */
 export function beginTurn<K extends CoreTypes>(deps: SharedCoreDeps<K>, s: K["state"]): Turn<K> {
   return {
     options: deps.options,
@@ -128,7 +136,10 @@ export function inSeconds({ options }: { readonly options: CoreOptions }, ticks:
   return `${Number(seconds.toFixed(seconds < 10 ? 1 : 0))} s`;
 }
 
-/** A turn whose state has `lead` set exactly while the node is the leader. */
+/**
+ * The working state of a step. `s.lead` holds the leader state, and is null on a node that is not
+ * the leader.
+ */
 interface Leading<Leadership> {
   readonly s: { lead: Leadership | null };
 }
@@ -160,8 +171,8 @@ export function setPeer<Peer>(
 }
 
 /**
- * Ends the step and orders its effects: persist, messages, other effects, then notes (events for
- * the server log).
+ * Ends the step and returns the new state and the effects in execution order: the log write,
+ * outgoing messages, other effects, then server log events.
  */
 export function finishTurn<K extends CoreTypes>(
   turn: Turn<K>,

@@ -24,11 +24,17 @@ export interface ForwarderDeps {
 /** The fields of a write that are sent to the leader. */
 export type ForwardedWrite = Pick<Write, "payload" | "durability">;
 
-/** A write across its retries. `onResult` receives the result of each attempt. */
+/**
+ * A write that is tracked until its last retry ends. `onResult` receives the result of each
+ * attempt.
+ */
 interface PendingWrite extends Write {
   readonly onFinalResult: Write["onResult"];
   readonly sinceMs: number;
-  /** An earlier attempt may have been appended, so a later refusal no longer proves failure. */
+  /**
+   * True if an earlier attempt may have reached the leader's log. A later refusal then does not
+   * prove that the write had no effect.
+   */
   mayBeAppended: boolean;
 }
 
@@ -87,8 +93,8 @@ export class Forwarder {
     if (error.details.committed !== undefined) return false;
     const unknown = error.code === "COMMIT_UNKNOWN";
     if (unknown) write.mayBeAppended = true;
-    // The key may be blocked by this write's own earlier attempt, which will commit or be
-    // truncated.
+    // The uncommitted write that blocks the key may be this write's own earlier attempt, so retry
+    // until that attempt is committed or truncated.
     const blockedByItself = write.mayBeAppended && error.code === "KEY_BLOCKED";
     if (!unknown && !blockedByItself && !ROUTING_ERRORS.has(error.code)) return false;
     return !this.#hasTimedOut(write);

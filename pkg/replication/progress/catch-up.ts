@@ -24,7 +24,7 @@ export interface ReplicaPosition {
  */
 export class CatchUp {
   #position: ReplicaPosition | undefined;
-  /** Term of the current leader contact; null if there is none. */
+  /** The term in which the current leader made contact; null while no leader is in contact. */
   #contactTerm: Term | null = null;
   #target: LogIndex | null = null;
   #progressMs = 0;

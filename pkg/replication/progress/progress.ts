@@ -26,11 +26,12 @@ export interface Progress {
   readonly inflightBytes: number;
   /** A probe is in flight, or the driver has not yet reported the result of `send_entries`. */
   readonly paused: boolean;
-  /** The sender's tick at the last `send_entries`. */
+  /** The tick at which the sender last asked its driver to send entries to this receiver. */
   readonly requestedAt: number;
   /**
-   * The highest index that the receiver has reported as matching, durable or not, and the send tick
-   * of the heartbeat whose response first reported it.
+   * The highest index that the receiver has reported as matching, durable or not, and the tick at
+   * which the heartbeat that prompted this report was sent. Used to tell a slow receiver from lost
+   * appends.
    */
   readonly lastAdvance: { readonly verified: LogIndex; readonly at: number };
   /** The receiver rejected a pipelined append, so an earlier one was lost or reordered. */

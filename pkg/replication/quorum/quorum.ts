@@ -51,7 +51,10 @@ export function hasQuorum<Member>(
   return quorumReached(electorate, (member) => (has(member) ? 1 : 0)) === 1;
 }
 
-/** Tallies an election. `voteOf` returns undefined for a member that has not responded. */
+/**
+ * Tallies an election and returns `won`, `lost` or `pending`. `voteOf` returns undefined for a
+ * member that has not responded.
+ */
 export function countVotes<Member>(
   electorate: Electorate<Member>,
   voteOf: (member: Member) => boolean | undefined,

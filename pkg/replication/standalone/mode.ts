@@ -28,8 +28,8 @@ export interface StandaloneDeps {
   readonly nodeId: NodeId;
   readonly log: LogStore;
   /**
-   * The state machine's format level (the version of the rules by which it applies entries), if it
-   * has one.
+   * Cache of the state machine's format level, which gates new behavior during an upgrade.
+   * Undefined if the state machine has no format levels.
    */
   readonly level?: FormatLevelCache | undefined;
 }

@@ -18,12 +18,18 @@ export class FormatLevelCache {
     return level;
   }
 
-  /** Undefined if the state machine has no format levels. */
+  /**
+   * The format level in effect and the highest that this release supports; undefined if the state
+   * machine has no format levels.
+   */
   get current(): FormatInfo | undefined {
     return this.#format;
   }
 
-  /** Call after a `level` entry is applied or a snapshot is installed. */
+  /**
+   * Re-reads the format level from the state machine. Call after a `level` entry is applied or a
+   * snapshot is installed.
+   */
   async refresh(): Promise<void> {
     this.#format = await this.#machine.format?.();
   }

@@ -23,7 +23,7 @@ export type LinkedClusters = (
 export interface UpgradeDeps {
   /** This node's display name. */
   readonly self: string;
-  /** Undefined if the state machine has no format levels. */
+  /** This node's cached format level; undefined if the state machine has no format levels. */
   readonly level: Pick<FormatLevelCache, "current"> | undefined;
   /** Runs an admin command on every other member and collects the responses. */
   others(command: AdminCommand): Promise<readonly MemberResponse[]>;
@@ -48,7 +48,10 @@ const BOOTSTRAP_INDEX_MAX = 2;
 
 interface MemberFormat {
   readonly node: string;
-  /** `silent`: the member did not respond, so its version is unknown. */
+  /**
+   * Whether the member supports the new format level (`ready`), runs an older release (`old`) or
+   * did not respond (`silent`).
+   */
   readonly state: "ready" | "old" | "silent";
   readonly level: number | null;
   readonly newest: number | null;
@@ -65,7 +68,10 @@ export class Upgrade {
   #lastAttemptMs = Number.NEGATIVE_INFINITY;
   #isDeclined = false;
   #isRaising = false;
-  /** The highest level that a linked cluster has raised. */
+  /**
+   * The highest format level that a linked cluster, such as another region, is known to use. This
+   * cluster raises its own level to match.
+   */
   #followed = 0;
 
   constructor(deps: UpgradeDeps) {
@@ -145,7 +151,10 @@ export class Upgrade {
       });
   }
 
-  /** UP-1: appends the entry from which all nodes apply at the new level. */
+  /**
+   * UP-1: appends a log entry that raises the format level. Every node applies later entries at the
+   * new level.
+   */
   async raise(level: number): Promise<void> {
     const response = await new Promise<WriteResult>((onResult) =>
       this.#deps.append({ kind: "level", payload: encodeLevel(level), onResult }),

@@ -29,7 +29,9 @@ export function isRecord(value: PeerPayload | undefined): boolean {
   );
 }
 
-/** @throws ReplicationError `INVALID` if the value is not an object */
+/**
+ * Returns the value as a payload object. @throws ReplicationError `INVALID` if it is not an object
+ */
 export function toRecord(value: PeerPayload | undefined, where: string): PayloadRecord {
   if (!isRecord(value)) throw badField(where, "an object");
   return value as PayloadRecord;

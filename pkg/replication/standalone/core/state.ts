@@ -21,7 +21,10 @@ export interface StandaloneState {
   /** The index requested from the state machine; equal to `applied` when no apply is in flight. */
   readonly applying: LogIndex;
   readonly applied: LogIndex;
-  /** The highest index ever applied. Writes up to it have been acknowledged. */
+  /**
+   * The highest index ever applied; unlike `applied`, it does not decrease when the state machine
+   * rolls back. Writes up to it have been acknowledged.
+   */
   readonly answered: LogIndex;
   readonly waiting: readonly PendingBatch[];
   readonly obstacles: DiskConditions;

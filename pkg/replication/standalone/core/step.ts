@@ -166,7 +166,10 @@ function onApplied(state: StandaloneState, input: Of<"applied">): StandaloneStep
   return { state: more.state, effects: [...effects, ...caughtUp.effects, ...more.effects] };
 }
 
-/** SA-8: the state machine rolled back. The log is replayed once there is free space. */
+/**
+ * SA-8: handles an apply that the state machine rolled back for lack of disk space. The entries are
+ * replayed from the log once there is free space.
+ */
 function onApplyRefused(state: StandaloneState, input: Of<"apply_refused">): StandaloneStep {
   const applied = input.position.index;
   return withDiskConditions(
