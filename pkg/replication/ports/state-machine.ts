@@ -32,7 +32,7 @@ export interface Digest {
 export interface SnapshotReader {
   readonly position: Position;
   readonly sizeBytes: number;
-  /** May be read once. */
+  /** Streams the snapshot's bytes. The stream can be read only once. */
   chunks(): AsyncIterable<Uint8Array>;
   close(): Promise<void>;
 }
@@ -50,11 +50,20 @@ export interface StateMachine {
    * Once one throws `STORAGE_FULL`, so do those queued behind it.
    */
   readonly applyAheadMax?: number;
-  /** If undefined, replicas are compared only by digest. */
+  /**
+   * Record-level access for comparing and repairing replicas. If undefined, replicas are compared
+   * only by their shard checksums (`digest`).
+   */
   readonly content?: ComparableContent | undefined;
-  /** If set, the reason why the state is unreadable until `restore` installs a snapshot. */
+  /**
+   * Set while the state is unreadable, to a description of the cause. Cleared when `restore`
+   * installs a snapshot.
+   */
   readonly lost?: string | undefined;
-  /** Undefined if the state machine does not support multi-region replication. */
+  /**
+   * The multi-region change log. Undefined if the state machine does not support multi-region
+   * replication.
+   */
   readonly regions?: RegionLog | undefined;
   /**
    * Reports the format level. If the method or its result is undefined, the state machine is
@@ -93,7 +102,7 @@ export interface StateMachine {
    * returned position differs.
    */
   restore(chunks: AsyncIterable<Uint8Array>, expected?: Position): Promise<Position>;
-  /** Idempotent. */
+  /** Closes the state machine. Idempotent. */
   close(): Awaitable<void>;
 }
 

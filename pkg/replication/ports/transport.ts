@@ -52,7 +52,10 @@ export interface Transport {
 export interface PeerAddress {
   readonly id?: NodeId | undefined;
   readonly address: string;
-  /** The peer applies no entries (a witness), so it need not support the current format level. */
+  /**
+   * True if the peer is a witness, which applies no log entries and so need not support the state
+   * machine's current format level.
+   */
   readonly appliesNothing?: true | undefined;
 }
 
@@ -60,8 +63,10 @@ export interface PeerConnection {
   readonly address: string;
   isConnected(): boolean;
   /**
+   * Sends a request to the peer and resolves with the response.
    * @throws TransportError `DISCONNECTED` | `TIMEOUT` | `BACKPRESSURE` | `REMOTE` (the peer's
-   * handler failed; its reason is in the message) | `REFUSED` (handshake; names what differed)
+   * handler failed; the message has the cause) | `REFUSED` (the handshake failed; the message names
+   * the mismatch)
    */
   call(message: PeerMessage, options: CallOptions): Promise<PeerMessage>;
   close(): Promise<void>;

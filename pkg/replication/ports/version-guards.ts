@@ -7,8 +7,8 @@ import type { JsonValue } from "../../base/index.js";
 export interface VersionGuard {
   readonly version: number;
   /**
-   * The record that must have exactly `version`. Null for a range precondition: no record in the
-   * range may be newer than `version`.
+   * The key of the record whose version must equal `version`. Null for a range precondition: no
+   * record in the range may be newer than `version`.
    */
   readonly key: string | null;
 }

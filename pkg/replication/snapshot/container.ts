@@ -22,7 +22,7 @@ export interface SnapshotManifest {
   readonly clusterId: string;
   readonly nodeId: string;
   readonly position: Position;
-  /** Wall clock, milliseconds since 1970. */
+  /** Creation time, in Unix milliseconds. */
   readonly createdAt: number;
   /** Format of the body, such as `sqlite`. */
   readonly storage: string;
@@ -40,7 +40,10 @@ function u32(...values: number[]): Buffer {
   return bytes;
 }
 
-/** Encodes a snapshot as a container. The buffers of `body` are passed through without copying. */
+/**
+ * Encodes a snapshot in the snapshot file format: header, checksummed chunks and trailer. The
+ * buffers of `body` are passed through without copying.
+ */
 export async function* encodeSnapshot(
   manifest: SnapshotManifest,
   body: AsyncIterable<Uint8Array>,
@@ -68,7 +71,9 @@ export async function* encodeSnapshot(
   yield Buffer.concat([tail, hash.update(tail).digest()]);
 }
 
-/** An opened container. The manifest is verified; the body is verified as it is read. */
+/**
+ * An opened snapshot file. The manifest is already verified; the body is verified as it is read.
+ */
 export interface DecodedSnapshot {
   readonly manifest: SnapshotManifest;
   /**
@@ -79,7 +84,7 @@ export interface DecodedSnapshot {
 }
 
 /**
- * Opens a container.
+ * Opens a stream in the snapshot file format and verifies its manifest.
  * @throws StateMachineError `SNAPSHOT_INVALID`, here or while the chunks are read, if the data is
  * truncated, corrupt or followed by extra bytes
  */

@@ -57,8 +57,9 @@ export interface SnapshotReceiverDeps {
   /** The node's applied index. Snapshots that are not newer are refused unless forced. */
   applied(): LogIndex;
   /**
-   * Install or reject the snapshot, then call `installed` or `installFailed`. No other snapshot is
-   * accepted until then. Called again after a restart if neither call was made.
+   * Called with a complete snapshot. The callee installs or rejects it, then calls `installed` or
+   * `installFailed`; no other snapshot is accepted until then. Called again after a restart if
+   * neither call was made.
    */
   onReceived(snapshot: ReceivedSnapshot): void;
 }
@@ -87,7 +88,8 @@ export class SnapshotReceiver {
   #state: ReceiverState;
   #staged: StagedFile | undefined;
   /**
-   * One request is handled per event loop turn, because disk writes and checksums block the loop.
+   * Requests waiting to be handled. Only one is handled per event loop turn, because disk writes
+   * and checksums block the loop.
    */
   readonly #queue: BoundedQueue<QueuedRequest>;
   readonly #responses = new Map<number, Deferred<SnapshotReply>>();
@@ -140,7 +142,10 @@ export class SnapshotReceiver {
     return replyToPeer(await this.receive(from, requestFromPeer(message)));
   }
 
-  /** @throws ReplicationError `CLOSED` | `OVERLOADED` */
+  /**
+   * Queues a decoded snapshot transfer request and resolves with its response.
+   * @throws ReplicationError `CLOSED` | `OVERLOADED`
+   */
   async receive(from: NodeId, request: SnapshotRequest): Promise<SnapshotReply> {
     if (this.#closed) throw closedError();
     const response = deferred<SnapshotReply>();

@@ -58,8 +58,8 @@ export type TransferOutcome =
 /** Progress of an outgoing transfer, for status reports and log retention. */
 export interface SenderProgress {
   /**
-   * Null while the snapshot is being taken. The log after this position must be retained until the
-   * transfer ends.
+   * The snapshot's log position; null while the snapshot is being taken. The log after this
+   * position must be retained until the transfer ends.
    */
   readonly position: Position | null;
   readonly ackedBytes: number;

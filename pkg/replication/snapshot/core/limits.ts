@@ -13,17 +13,20 @@ export interface SnapshotLimits {
   readonly chunkBytesMax: number;
   /** Unacknowledged bytes in flight; also the sender's memory limit. */
   readonly windowBytes: number;
-  /** Attempts to send a chunk that keeps arriving corrupt. */
+  /** Maximum number of attempts to send a chunk that keeps arriving corrupt. */
   readonly attemptsMax: number;
-  /** Restarts of one transfer with a new snapshot. */
+  /** Maximum number of times that one transfer restarts with a new snapshot. */
   readonly restartsMax: number;
-  /** Delay before an offer or a finish request is repeated. */
+  /**
+   * Delay, in ticks, before the sender repeats the request that starts a transfer (`offer`) or ends
+   * it (`finish`).
+   */
   readonly retryTicks: number;
   /** The sender fails after this long without progress. */
   readonly stallTicksMax: number;
   /** The receiver discards a partial snapshot after this long without a message. */
   readonly idleTicksMax: number;
-  /** Responses that the receiver may hold until an fsync. */
+  /** Maximum number of responses that the receiver may defer until the next fsync. */
   readonly waitingMax: number;
   /**
    * Free disk space required, in multiples of the snapshot size: the staged file and the restored

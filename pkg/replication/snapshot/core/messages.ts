@@ -1,6 +1,9 @@
 import type { JsonValue, LogIndex, Position, Term } from "../../../base/index.js";
 
-/** Announces a snapshot. Two offers with the same id denote the same bytes. */
+/**
+ * The first message of a snapshot transfer, which describes the snapshot so that the receiver can
+ * accept or refuse it. Two offers with the same id denote the same bytes.
+ */
 export interface SnapshotOffer {
   readonly id: string;
   /** The sender's term or fencing epoch. A receiver that knows a higher one refuses the offer. */
@@ -22,7 +25,7 @@ export type SnapshotRequest =
   | {
       readonly kind: "chunk";
       readonly id: string;
-      /** Zero-based. */
+      /** The zero-based index of the chunk within the snapshot. */
       readonly index: number;
       /** CRC32 of `bytes`. */
       readonly crc: number;
@@ -68,7 +71,7 @@ export type Refusal = (typeof REFUSALS)[number];
 export type SnapshotReply =
   /** Chunks below `next` are durable at the receiver. */
   | { readonly kind: "ack"; readonly id: string; readonly next: number }
-  /** Resend from chunk `next`. This acknowledges nothing. */
+  /** Asks the sender to resend from chunk `next`. Does not acknowledge the earlier chunks. */
   | {
       readonly kind: "resend";
       readonly id: string;

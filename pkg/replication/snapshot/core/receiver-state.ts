@@ -15,7 +15,7 @@ export type ReceiverInput =
       readonly chunks: number;
       readonly isComplete: boolean;
     }
-  /** The node has learned of this term. */
+  /** The node has learned of a term, so transfers from senders with an older term are refused. */
   | { readonly kind: "term"; readonly term: Term }
   | {
       readonly kind: "offer";
@@ -36,7 +36,7 @@ export type ReceiverInput =
       readonly index: number;
       readonly check: "intact" | "corrupt" | "foreign";
     }
-  /** Chunks below `chunks` are durable. */
+  /** An fsync completed: the first `chunks` chunks are durable. */
   | { readonly kind: "synced"; readonly id: string; readonly chunks: number }
   | { readonly kind: "finish"; readonly ticket: Ticket; readonly id: string }
   /** The SHA-256 has been checked. If it matched, the snapshot is durable. */
@@ -56,7 +56,10 @@ export type ReceiverEffect =
   | { readonly kind: "sync"; readonly id: string; readonly chunks: number }
   /** Check the snapshot against the SHA-256 of the current request, and make it durable. */
   | { readonly kind: "verify"; readonly id: string }
-  /** The snapshot is ready to install. Feed back `installed` or `install_failed`. */
+  /**
+   * The snapshot is ready to install. The caller reports the outcome with an `installed` or
+   * `install_failed` input.
+   */
   | { readonly kind: "received"; readonly offer: SnapshotOffer }
   /** Delete the staging file. */
   | { readonly kind: "discard"; readonly reason: Refusal | "installed" | "expired" }
@@ -71,7 +74,10 @@ interface Waiting {
   readonly index: number;
 }
 
-/** 0 <= durable <= written <= chunks of the offer. */
+/**
+ * The state of the incoming snapshot transfer. Its chunk counts satisfy 0 <= `durable` <= `written`
+ * <= the snapshot's total.
+ */
 export interface Transfer {
   readonly offer: SnapshotOffer;
   readonly phase: "receiving" | "verifying" | "installing";
@@ -82,7 +88,7 @@ export interface Transfer {
   readonly waiting: readonly Waiting[];
   /** Finish requests that wait for the checksum verification. */
   readonly finishRequests: readonly Ticket[];
-  /** How often the chunk at `written` has arrived corrupt. */
+  /** Number of times that the next expected chunk has arrived corrupt. */
   readonly attempts: number;
   /** Ticks since the last message. */
   readonly idleTicks: number;
@@ -106,7 +112,10 @@ export function newReceiver(term: Term, limits: SnapshotLimits): ReceiverState {
   return { limits, term, transfer: null, last: null };
 }
 
-/** @throws InvariantViolation */
+/**
+ * Checks the invariants of the receiver's state.
+ * @throws InvariantViolation
+ */
 export function assertReceiver({ limits, term, transfer }: ReceiverState): void {
   if (transfer === null) return;
   const { offer, written, durable, waiting, finishRequests, attempts } = transfer;

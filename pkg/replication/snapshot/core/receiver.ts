@@ -138,7 +138,10 @@ function onOffer(state: ReceiverState, input: InputOf<"offer">): ReceiverStep {
   };
 }
 
-/** A repeated offer: the sender lost its connection or the response. Tell it where to resume. */
+/**
+ * Handles an offer that the sender repeated after losing its connection or the response. The
+ * response names the chunk at which to resume.
+ */
 function onRepeatedOffer(state: ReceiverState, transfer: Transfer, ticket: Ticket): ReceiverStep {
   const { id } = transfer.offer;
   const active = { ...state, transfer: { ...transfer, idleTicks: 0 } };

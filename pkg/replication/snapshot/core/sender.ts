@@ -50,15 +50,24 @@ export interface SenderState {
   readonly phase: "new" | "offering" | "streaming" | "finishing" | "ended";
   readonly chunks: number;
   readonly limits: SnapshotLimits;
-  /** Incremented each time the sender rewinds. */
+  /**
+   * Incremented each time the sender rewinds to resend chunks, so that responses to earlier
+   * requests can be recognized as stale.
+   */
   readonly round: number;
-  /** 0 <= acked <= sent <= loaded <= chunks. Chunks below `acked` are durable at the receiver. */
+  /**
+   * Number of chunks that the receiver has acknowledged as durable. Invariant: 0 <= `acked` <=
+   * `sent` <= `loaded` <= the snapshot's total.
+   */
   readonly acked: number;
   readonly sent: number;
   readonly loaded: number;
-  /** The chunk at `loaded` is being read. */
+  /** True while the next chunk (index `loaded`) is being read from the snapshot. */
   readonly loading: boolean;
-  /** Chunks of any round that have no response yet; at most one window. */
+  /**
+   * Number of sent chunks that have no response yet, including those sent before a rewind. Never
+   * exceeds the window size.
+   */
   readonly inFlight: number;
   /** Ticks until the offer or the finish request is repeated; 0 if no retry is scheduled. */
   readonly waitTicks: number;
@@ -120,8 +129,8 @@ function completeRequest(state: SenderState, to: SentMessage): SenderState {
 }
 
 /**
- * Starts a new round by repeating the offer, to learn where to resume. Requests in flight become
- * stale.
+ * Repeats the snapshot offer to learn from the receiver where to resume. Increments `round`, so
+ * requests in flight become stale.
  */
 function offerAgain(state: SenderState, waitTicks: number): SenderState {
   return { ...state, phase: "offering", round: state.round + 1, sent: state.acked, waitTicks };
@@ -259,7 +268,10 @@ function pump(state: SenderState, effects: SenderEffect[]): SenderStep {
   return { state: { ...after, phase: "finishing", waitTicks: 0 }, effects };
 }
 
-/** @throws InvariantViolation */
+/**
+ * Checks the invariants of the sender's state.
+ * @throws InvariantViolation
+ */
 export function assertSender(state: SenderState): void {
   const { acked, sent, loaded, chunks, inFlight, limits } = state;
   const window = windowChunks(limits);
