@@ -25,7 +25,8 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   }
   const { electionTicks } = options.ticks;
   s.sinceLeader = isBootstrapLog(s) ? electionTicks : rules.leaderSilenceAtRestart(electionTicks);
-  // // placeholder
+  // In a data directory converted from HA standby mode, `votedFor` names the last primary. That is
+  // not a Raft vote, so it must not prevent bootstrap.
   const hasVoted = s.hard.votedFor !== null && s.hard.epoch < s.hard.term;
   if (!options.bootstrap || s.configs.length > 0 || hasVoted || s.lost) return;
   if (last.index === 0 && s.hard.term <= 1) bootstrapCluster(turn);

@@ -209,10 +209,7 @@ export class TestCluster {
     }
   }
 
-  /**
-   * Advances time until no node rejects votes because of recent leader contact, then makes `id`
-   * campaign.
-   */
+  /** Makes `id` campaign, after clearing the recent leader contact that would block votes. */
   elect(id: string): void {
     for (const node of this.nodes.values()) {
       node.state = { ...node.state, sinceLeader: ELECTION, electionTimeout: 1_000 };
