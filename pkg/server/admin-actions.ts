@@ -43,7 +43,7 @@ const DIAGNOSTICS_TIMEOUT_MS = 8_000;
 /** Timeout of log compaction. Flushing the store first may take as long as a full snapshot. */
 const COMPACT_TIMEOUT_MS = 120_000;
 
-/** The actions of every mode. */
+/** Returns the admin commands available in every replication mode. */
 export function nodeActions(replicator: ReplicatorClient): AdminActions {
   const command = (action: string, timeoutMs: number) => () =>
     replicator.order(action, {}, { timeoutMs });
@@ -61,7 +61,7 @@ export function nodeActions(replicator: ReplicatorClient): AdminActions {
  */
 const RESEED_TIMEOUT_MS = 240_000;
 
-/** The actions of every replicated mode, accepted on any node. */
+/** Returns the admin commands available in every mode except standalone. Any node accepts them. */
 function replicaActions(replicator: ReplicatorClient): AdminActions {
   return {
     reseed: (args) => replicator.order("reseed", args, { timeoutMs: RESEED_TIMEOUT_MS }),

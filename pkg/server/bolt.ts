@@ -16,7 +16,10 @@ export interface BoltOptions {
   readonly routesDrivers?: boolean | undefined;
 }
 
-/** Whether a start fails if the Bolt port is in use. */
+/**
+ * Whether startup must fail if the Bolt port is in use: true if Bolt is enabled and the node is
+ * embedded or uses a non-default port.
+ */
 export function isBoltRequired({ bolt }: Config, { isEmbedded = false }: BoltOptions): boolean {
   return bolt.enabled && (isEmbedded || bolt.address.port !== DEFAULT_PORT);
 }

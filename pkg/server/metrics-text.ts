@@ -47,7 +47,7 @@ export class MetricsText {
     const thread = (await request.catch(() => undefined)) as ThreadMetrics | undefined;
     this.#known = thread?.registry ?? this.#known;
     const main = loopDelay.read();
-    // Without a replication thread, replication has the main thread's delay.
+    // If replication runs on the main thread, report the main thread's event loop delay for it.
     const delays = { main, replication: thread && (thread.loopDelay ?? main) };
     for (const [name, summary] of Object.entries(delays)) {
       if (summary === undefined) continue;

@@ -8,8 +8,9 @@ interface Waiter {
 }
 
 /**
- * A FIFO semaphore, weighted by bytes, for large commands. Run all at once, they would starve small
- * commands and miss their own timeouts. One command is always admitted, whatever its size.
+ * A FIFO semaphore, weighted by bytes, that limits concurrent large commands. Without a limit they
+ * would starve small commands and exceed their own timeouts. A command is admitted regardless of
+ * its size when no other holds the semaphore.
  */
 export class ByteSemaphore {
   readonly #bytesMax: number;

@@ -86,7 +86,7 @@ export interface ServiceDeps {
   readonly limits?: Partial<ServiceLimits> | undefined;
   /** Free bytes on the data volume, for the `disk` check. */
   readonly freeBytes?: (() => Awaitable<number>) | undefined;
-  /** Overrides the storage's `snapshot`. */
+  /** Opens a snapshot for a backup. Defaults to the storage's `snapshot` method. */
   readonly snapshot?: (() => Promise<SnapshotReader>) | undefined;
   /** The admin commands of this replication mode. Others fail with `CONFLICT`. */
   readonly adminActions?: AdminActions | undefined;

@@ -30,8 +30,8 @@ export interface WriteOptions {
   /** The idempotency key: 1 to 128 printable ASCII characters. */
   readonly requestId?: string | undefined;
   /**
-   * True if the request id identifies a query. A retry then counts as the same request even if the
-   * query produces different operations.
+   * True if the operations were produced by a query. A retry with the same request id then counts
+   * as the same request, even if running the query again produces different operations.
    */
   readonly isQuery?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
@@ -62,7 +62,7 @@ export interface ReadOptions {
 
 export interface ReadResult<T> {
   readonly value: T;
-  /** Pass it to a later read on any node for monotonic reads. */
+  /** The bookmark of this read. Pass it to a later read on any node for monotonic reads. */
   readonly bookmark: string;
 }
 
@@ -85,7 +85,9 @@ export type ServiceEvent =
       readonly kind: "conflict";
       readonly conflict: ConflictNotice["kind"];
       readonly id: string;
-      /** `n:` or `e:`, followed by the entity id. */
+      /**
+       * The key of the conflicting entity: `n:` for a node or `e:` for an edge, followed by the id.
+       */
       readonly key: string;
       readonly field: string;
       readonly at: number;

@@ -128,7 +128,10 @@ export class DirectReplicator implements Replicator {
     return this.shutdown();
   }
 
-  /** The first write on a new node also raises the format level. */
+  /**
+   * Builds the log entry for a command. If the storage is below the newest format level, the entry
+   * also raises the level.
+   */
   async #entry(index: LogIndex, payload: Uint8Array): Promise<Entry> {
     const format = await this.#machine.format?.();
     if (format === undefined || format.level === format.newest) {

@@ -12,7 +12,7 @@ export class GrowingBytes {
     return this.#size;
   }
 
-  /** The content itself, not a copy. */
+  /** Returns a view of the buffer's content, without copying. */
   bytes(): Uint8Array {
     return this.#buffer.subarray(0, this.#size);
   }

@@ -10,10 +10,10 @@ port2.on("message", () => {
 port2.unref();
 
 /**
- * Resolves when every promise reaction that could run has run, however long the chains are: the
- * message is a task of its own, and the engine empties the microtask queue before it starts the
- * next task. No timer or clock takes part, so it ends at the same point in every run as long as
- * the code under test waits on nothing but promises and simulated ports.
+ * Resolves once the microtask queue is empty, however long the promise chains are. It waits for a
+ * posted message, which the engine delivers only after draining all microtasks. No timer or clock
+ * is involved, so the result is deterministic if the code under test awaits only promises and
+ * simulated I/O.
  */
 export function settle(): Promise<void> {
   return new Promise((resolve) => {

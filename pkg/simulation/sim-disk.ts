@@ -34,9 +34,9 @@ const UNLIMITED_BYTES = 2 ** 50;
 const CHANCES: CrashChances = { keepPercent: 50, tornPercent: 10 };
 
 /**
- * A disk with a page cache that a power cut empties. Paths are absolute. It is the file system of
- * one machine; after `crash` or `kill` every file handle and lock of the ended process is dead, and
- * syncs in flight never complete, so the code that awaits them never resumes.
+ * The simulated file system of one machine, with a page cache that is lost on power failure. Paths
+ * are absolute. After `crash` or `kill`, the process's file handles and locks are invalid and its
+ * in-flight syncs never complete, so code that awaits them never resumes.
  */
 export class SimDisk implements FileSystem {
   readonly hits: DiskHits = {
@@ -226,7 +226,7 @@ export class SimDisk implements FileSystem {
     this.#time.trace.note("disk.crash", this.#generation, lostNames, lostData);
   }
 
-  /** The process ends, the machine stays up: handles and locks are gone, the page cache is not. */
+  /** Simulates a process kill: file handles and locks are released, but the page cache survives. */
   kill(): void {
     this.#endProcess();
     this.hits.kill += 1;
@@ -324,7 +324,7 @@ export class SimDisk implements FileSystem {
     this.#time.trace.note("disk.sync", path, mark);
   }
 
-  /** Resolves when a sync that starts now is over, or never if the process ends before. */
+  /** Resolves after the simulated fsync latency. Never resolves if the process exits first. */
   #syncTime(): Promise<void> {
     if (this.syncDelayMs === 0 && !this.#stalled) return Promise.resolve();
     const generation = this.#generation;

@@ -24,7 +24,10 @@ export class SimFolders {
   #changes: Pending[] = [];
   #made = 0;
 
-  /** The number of changes so far. A sync captures it when it starts. */
+  /**
+   * The number of directory changes so far. A sync records this count when it starts and persists
+   * only those changes.
+   */
   get mark(): number {
     return this.#made;
   }

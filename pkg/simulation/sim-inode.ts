@@ -36,7 +36,10 @@ export class SimInode {
     return this.#disk.bytes();
   }
 
-  /** The number of changes so far. A sync captures it when it starts. */
+  /**
+   * The number of changes to the file so far. A sync records this count when it starts and persists
+   * only those changes.
+   */
   get mark(): number {
     return this.#forgotten + this.#changes.length;
   }
@@ -95,8 +98,9 @@ export class SimInode {
   }
 
   /**
-   * File size is journaled metadata, so a prefix of the size changes persists. Sectors persist
-   * independently, so a grown file may contain zeros and a truncation may be undone.
+   * Persists a random subset of unsynced changes, and returns whether any data was lost. File size
+   * is journaled metadata, so a prefix of the size changes persists. Sectors persist independently,
+   * so a grown file may contain zeros and a truncation may be undone.
    */
   #settleByChance(
     changes: readonly Change[],

@@ -54,7 +54,7 @@ export class SimNetwork {
     this.#defaults = { ...HEALTHY_STREAM_LINK, ...options.defaults };
   }
 
-  /** The network as the host of that name sees it. */
+  /** Returns the `Network` interface for the named host. */
   host(name: string): Network {
     return {
       connect: (address, options) => this.#connect(name, address, options),

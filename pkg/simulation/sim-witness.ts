@@ -15,7 +15,10 @@ interface SimContext {
   readonly network: SimNetwork;
 }
 
-/** The witness of an HA pair, on its own host and without authentication. */
+/**
+ * A simulated witness: the lease arbiter of a primary/standby pair. It runs on its own host,
+ * without authentication.
+ */
 export class SimWitness {
   readonly #name: string;
   readonly #context: SimContext;

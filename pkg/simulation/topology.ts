@@ -10,11 +10,15 @@ interface Site {
 export const MODES = ["standalone", "ha_standby", "raft", "multi_region"] as const;
 export type ModeName = (typeof MODES)[number];
 
-/** The host of a pair's witness. */
+/** The host name of the witness, which arbitrates failover in a primary/standby pair. */
 export const WITNESS = "w";
 const PORT = 7688;
 
-/** @param syncMode - the sync mode of an HA pair */
+/**
+ * Returns the simulated clusters for a replication mode: one per region in `multi_region`,
+ * otherwise a single one.
+ * @param syncMode - the sync mode of a primary/standby pair
+ */
 export function sitesOf(mode: ModeName, syncMode: "sync" | "semi_sync"): readonly Site[] {
   switch (mode) {
     case "standalone":

@@ -1,4 +1,7 @@
-/** Running hash over what happened in a simulated run: equal runs end in equal digests. */
+/**
+ * A running hash of the events of a simulation. Identical runs produce the same digest, which
+ * verifies determinism.
+ */
 export class TraceHash {
   #high = 0x6a09e667;
   #low = 0xbb67ae85;

@@ -26,7 +26,10 @@ export interface DefinedStateMachineDeps {
   readonly onClosed?: (() => void) | undefined;
 }
 
-/** The `StateMachine` of a definition: a state in memory that is durable through snapshots. */
+/**
+ * The `StateMachine` built from a `defineStateMachine` definition. It keeps the state in memory and
+ * persists it in snapshots.
+ */
 export class DefinedStateMachine<State extends object> implements StateMachine {
   /**
    * Maximum batches submitted ahead. Applying is synchronous, so queued batches hide the message
@@ -38,7 +41,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   #state: MachineState<State>;
   /** Position of the newest snapshot on disk. */
   #saved: Position;
-  /** The log may be truncated up to here. */
+  /** The durable position: the log may be truncated up to this entry. */
   #durable: Position;
   #stateBytes: number;
   /** Work accumulated since the last attempt to save a snapshot. */
@@ -49,7 +52,10 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
    */
   #isUnchecked = false;
   #snapshotDefect: string | undefined;
-  /** Saves, restores and the close run one at a time. Never rejects. */
+  /**
+   * The tail of the queue that serializes snapshot saves, restores and `close`. This promise never
+   * rejects.
+   */
   #queue: Promise<unknown> = Promise.resolve();
   /**
    * Progress callback of the last batch. It is called while a snapshot is taken, so that batches

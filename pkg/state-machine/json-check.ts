@@ -1,4 +1,7 @@
-/** Far beyond real data, and well within the call stack. A cycle exceeds it. */
+/**
+ * Maximum nesting depth: far above that of real data, yet low enough to avoid a stack overflow. A
+ * circular value is detected by exceeding this depth.
+ */
 const DEPTH_MAX = 1_000;
 
 /**

@@ -1,4 +1,7 @@
-/** Bounds of machines made by `defineStateMachine`. The first three affect results: never change them. */
+/**
+ * Limits of state machines created by `defineStateMachine`. Never change the three `remembered…`
+ * limits: they affect command results, which must be equal on all replicas.
+ */
 export const MACHINE_LIMITS = {
   /** The idempotency window: log entries whose request ids are retained. */
   rememberedRequestsMax: 200_000,

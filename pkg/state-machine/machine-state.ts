@@ -156,7 +156,10 @@ function parseCommand({ type, data }: DecodedEntry): unknown {
   }
 }
 
-/** The value stays JSON text until it reaches the caller: no thread on the way has to parse it. */
+/**
+ * Converts a command's outcome to an `ApplyResult`. The value stays JSON text until it reaches the
+ * caller, so that intermediate threads need not parse it.
+ */
 function toResult(index: LogIndex, { kind, text }: Outcome, replayed: boolean): ApplyResult {
   if (kind === OutcomeKind.applied) return { index, replayed, ok: true, value: text };
   if (kind === OutcomeKind.unavailable) return resultUnavailable(index, text);

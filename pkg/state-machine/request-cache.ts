@@ -3,7 +3,10 @@ import { MACHINE_LIMITS } from "./limits.js";
 
 const WINDOW = MACHINE_LIMITS.rememberedRequestsMax;
 
-/** The numbers are stored in snapshots. */
+/**
+ * The kinds of command outcome in the idempotency cache. The numeric values are stored in snapshots
+ * and must not change.
+ */
 export const OutcomeKind = {
   /** `text` is the result as JSON, or empty for undefined. */
   applied: 0,

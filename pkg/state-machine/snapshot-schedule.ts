@@ -16,8 +16,9 @@ export interface SnapshotBacklog {
 }
 
 /**
- * SM-5. Saving a large state at every threshold would make the cost of a write proportional to the
- * state, so the log must first outgrow it (Ongaro's dissertation, section 5.1.2).
+ * Whether a snapshot should be saved now (SM-5). Saving a large state at every entry threshold
+ * would make the cost of a write proportional to the state's size, so that threshold applies only
+ * once the log has outgrown the state (Ongaro's dissertation, section 5.1.2).
  */
 export function isSnapshotDue(backlog: SnapshotBacklog, settings: SnapshotSettings): boolean {
   const { entries, commandBytes, elapsedMs, stateBytes } = backlog;

@@ -3,8 +3,8 @@ import { ReplicationError } from "../replication/errors.js";
 const HINT = "fix the state machine and restart the node; the log holds every acknowledged write";
 
 /**
- * Wraps an exception of application code. The stack travels as data, so it survives the way to the
- * replication thread and back.
+ * Wraps an exception thrown by application code. The stack trace is stored as plain data, so that
+ * it survives being posted to the replication thread and back.
  * @param context - such as `apply() threw at entry 7`
  */
 export function userCodeError(context: string, cause: unknown, index?: number): ReplicationError {
@@ -19,7 +19,7 @@ export function userCodeError(context: string, cause: unknown, index?: number): 
   );
 }
 
-/** Application code returned something that its interface does not allow. */
+/** Builds the error for application code that returned a value its interface does not allow. */
 export function contractError(problem: string, index?: number): ReplicationError {
   const message = `the state machine's ${problem}`;
   return new ReplicationError("STORAGE_FAILED", message, { index, hint: HINT });

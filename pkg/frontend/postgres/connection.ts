@@ -20,7 +20,7 @@ import { runProtocol } from "./protocol.js";
 export interface ConnectionDeps {
   readonly sql: Sql;
   readonly authenticator: Authenticator;
-  /** Whether another node is the leader. */
+  /** Resolves to true if another node is the leader, so that reads on this node may be stale. */
   readonly isReplica: () => Promise<boolean>;
   /** Whether this node currently believes it is the leader. */
   readonly isLeader: () => boolean;
@@ -107,7 +107,7 @@ export class PostgresConnection {
     this.close();
   }
 
-  /** Idempotent. */
+  /** Closes the connection. Idempotent. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

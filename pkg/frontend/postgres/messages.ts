@@ -2,7 +2,10 @@ import { Writer } from "pg-protocol/dist/buffer-writer.js";
 import { type Encoding, type SqlColumn, type SqlNotice, UTF8 } from "../../session/index.js";
 import type { Failure } from "./failures.js";
 
-/** Each message is built and flushed in one synchronous call, so all connections share the writer. */
+/**
+ * The encoding buffer shared by all connections. Sharing is safe because each message is encoded in
+ * one synchronous call.
+ */
 const writer = new Writer(64);
 
 /**

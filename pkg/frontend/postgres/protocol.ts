@@ -321,7 +321,10 @@ class PostgresProtocol {
     yield* perform({ kind: "begin" });
   }
 
-  /** The first query of a transaction, explicit or implicit, puts its isolation level into effect. */
+  /**
+   * On the first query of a transaction whose isolation level uses one snapshot throughout, pins
+   * that snapshot.
+   */
   *#startQuery({ action }: SqlStatement): Routine {
     if (!TAKES_SNAPSHOT.includes(action.kind) || !this.#settings.startQuery()) return;
     yield* this.#beginImplicit();
@@ -487,7 +490,8 @@ class PostgresProtocol {
     const statement = portal.statement as SqlStatement;
     const { isReadOnly } = this.#settings;
     const { action } = statement;
-    // NOTIFY and calls do not depend on rows read, so any node may run them.
+    // NOTIFY and function calls do not depend on previously read rows, so a follower may accept
+    // them.
     const runsOnAnyNode =
       action.kind === "write" && (action.what === "notify" || action.what === "call");
     if (isReadOnly === true && action.kind === "write" && action.needsWriteAccess)
@@ -666,7 +670,10 @@ class PostgresProtocol {
     yield* send(commandComplete(kind.toUpperCase()));
   }
 
-  /** Earlier statements of an implicit transaction become part of the block. */
+  /**
+   * Handles BEGIN. Statements already run in an implicit transaction become part of the new
+   * transaction block.
+   */
   *#begin({ modes }: Extract<SqlAction, { readonly kind: "begin" }>): Routine {
     if (this.#state !== "I")
       yield* this.#warn({ code: "25001", message: "there is already a transaction in progress" });

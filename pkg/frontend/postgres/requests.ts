@@ -38,8 +38,9 @@ export class FieldReader {
   }
 
   /**
-   * @throws PostgresError `08P01`, as do all readers here; SqlError for bytes that are invalid in
-   * the encoding
+   * Reads a null-terminated string.
+   * @throws PostgresError `08P01` for a malformed message, as do all methods of this class;
+   * SqlError for bytes that are invalid in the client's encoding
    */
   text(): string {
     const end = this.#bytes.indexOf(0, this.#at);
@@ -57,7 +58,7 @@ export class FieldReader {
     return this.bytes(this.#bytes.length - this.#at);
   }
 
-  /** Unsigned, as PostgreSQL reads counts. */
+  /** Reads a 16-bit integer as unsigned, as PostgreSQL does for counts. */
   int16(): number {
     return this.#take(2).int16() & 0xffff;
   }

@@ -13,7 +13,10 @@ interface Setting {
   readonly value: string;
   /** The values a client may set. */
   readonly allowed?: RegExp;
-  /** In place of `allowed`: gives the canonical form of a value, or undefined for an invalid one. */
+  /**
+   * An alternative to `allowed`: returns the canonical form of a value, or undefined if the value
+   * is invalid.
+   */
   readonly parse?: (value: string) => string | undefined;
   /** Changes are sent to the client in a ParameterStatus message. */
   readonly isReported?: boolean;
@@ -148,7 +151,7 @@ export class Settings {
     for (const [name, value] of given) this.#defaults.set(name.toLowerCase(), value);
   }
 
-  /** Records the current values as those of the startup message. */
+  /** Ends the startup phase: saves the current settings as the values that RESET restores. */
   start(): void {
     this.#startup = this.#state.session;
     this.end(true);
@@ -161,7 +164,8 @@ export class Settings {
     if (value !== undefined) return value;
     if (key === ISOLATION) return this.#committed.get(ISOLATION_DEFAULT);
     if (key !== READ_ONLY) return undefined;
-    // Forwarding writes to the leader can be enabled in the transaction that needs it.
+    // Setting `default_transaction_read_only = off` enables write forwarding even in the open
+    // transaction.
     const isForwarding = this.#clientValue(READ_ONLY_DEFAULT) === "off";
     return this.#committed.get(READ_ONLY_DEFAULT) ?? (isForwarding ? "off" : undefined);
   }
@@ -176,7 +180,10 @@ export class Settings {
     return this.#text;
   }
 
-  /** Sent as ParameterStatus at startup and after each change. */
+  /**
+   * The names and values of the settings that ParameterStatus reports at startup and after each
+   * change.
+   */
   get reported(): readonly (readonly [name: string, value: string])[] {
     const own = SETTINGS.filter(({ isReported }) => isReported).map(({ name }) => name);
     return [...own, ...REPORTED_READ_ONLY].map((name) => [name, this.#get(name.toLowerCase())]);
@@ -193,7 +200,10 @@ export class Settings {
     return name === undefined ? UTF8 : (encodingNamed(name) as Encoding);
   }
 
-  /** The client's read-only setting. If undefined, the node's role decides. */
+  /**
+   * Whether the client set the transaction to read-only. Undefined if the client did not choose;
+   * the transaction is then read-only unless this node is the leader.
+   */
   get isReadOnly(): boolean | undefined {
     const value = this.#clientValue(READ_ONLY);
     return value === undefined ? undefined : value === "on";
@@ -203,7 +213,10 @@ export class Settings {
     return this.#get("client_min_messages").toLowerCase() !== "error";
   }
 
-  /** The characteristics that the next transaction inherits with `AND CHAIN`. */
+  /**
+   * The transaction characteristics, such as the isolation level, that the next transaction
+   * inherits with `AND CHAIN`.
+   */
   get characteristics(): Values {
     return new Map(
       [ISOLATION, READ_ONLY].flatMap((key) => {

@@ -5,16 +5,19 @@ import { type Authenticator, ReplicationError } from "../../service/index.js";
 export interface OriginPolicy {
   /** Origins whose pages are trusted, such as `https://app.example`; `*` for all. */
   readonly corsOrigins?: readonly string[] | undefined;
-  /** Names accepted in `Host`; `*` for all. If there are any, every request is checked. */
+  /**
+   * Host names accepted in the `Host` header; `*` accepts all. A non-empty list turns on the `Host`
+   * check for every request.
+   */
   readonly allowedHosts?: readonly string[] | undefined;
   /** Names that the node advertises for itself. They are always accepted in `Host`. */
   readonly ownHosts?: readonly string[] | undefined;
 }
 
 /**
- * Keeps web pages away from a listener that speaks HTTP or WebSocket. CORS does not stop simple
- * requests or WebSockets, so `Origin` is checked. A page whose name was pointed at 127.0.0.1 (DNS
- * rebinding) is same-origin, so `Host` is checked too.
+ * Protects an HTTP or WebSocket listener from cross-site requests. CORS does not block simple
+ * requests or WebSockets, so the `Origin` header is checked. After DNS rebinding to 127.0.0.1 a
+ * foreign page counts as same-origin, so the `Host` header is checked too.
  */
 export class OriginGuard {
   readonly #authenticator: Pick<Authenticator, "required">;
@@ -74,7 +77,10 @@ export class OriginGuard {
     });
   }
 
-  /** HTTP/1.0 health checks send no `Host`, and a browser always sends one. */
+  /**
+   * Returns the `FORBIDDEN` error if the `Host` header is not allowed. A missing header is
+   * accepted: HTTP/1.0 health checks omit it, and browsers never do.
+   */
   #checkHost(host: string | undefined): ReplicationError | undefined {
     if (host === undefined || this.#hosts.has("*")) return undefined;
     const [, bracketed, plain] = /^(?:\[([^\]]+)\]|([^:]+))(?::\d*)?$/.exec(host) ?? [];
@@ -87,7 +93,10 @@ export class OriginGuard {
   }
 }
 
-/** PowerShell and uptime monitors also begin their `User-Agent` with `Mozilla/`. */
+/**
+ * Matches a browser's `User-Agent`. Excludes PowerShell and uptime monitors, whose agent strings
+ * also begin with `Mozilla/`.
+ */
 const BROWSER_AGENT = /^Mozilla\/(?!.*(?:PowerShell\/|\(compatible; (?!MSIE)))/;
 
 /**

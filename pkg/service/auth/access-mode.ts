@@ -1,9 +1,10 @@
 import { ReplicationError } from "../../replication/index.js";
 
 /**
- * Reads the fields of a request that restrict its rights. Names match in any case, with or without
- * `_` and `-`: a restriction that is ignored would let a write through.
- * @returns whether the request must not write
+ * Parses the access mode and impersonation fields of a request. Field names match
+ * case-insensitively and ignoring `_` and `-`, because overlooking a read-only flag would allow a
+ * write.
+ * @returns whether the request is read-only
  * @throws ReplicationError `INVALID` for an unknown value; `FORBIDDEN` for impersonation
  */
 export function isReadOnlyRequest(fields: object): boolean {

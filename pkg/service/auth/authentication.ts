@@ -13,8 +13,8 @@ import {
 
 const ROLES = ["monitor", "read", "write", "admin"] as const;
 /**
- * Each role includes the rights of those before it. `monitor` can read health and metrics, but no
- * data.
+ * An access role. In ascending order: `monitor`, `read`, `write`, `admin`; each includes the rights
+ * of the lower ones. `monitor` can read health and metrics, but no data.
  */
 export type Role = (typeof ROLES)[number];
 
@@ -154,8 +154,8 @@ export function parseTokens(text: string, salts?: ScramSalts): AuthenticationPol
 type ParsedToken = TokenEntry & { readonly text?: string | undefined };
 
 /**
- * Derives the SCRAM verifiers. A name with a hashed token gets none, so its clients use cleartext
- * authentication.
+ * Derives the SCRAM verifiers for each token name. A name whose token is stored only as a hash gets
+ * no verifier, so its clients use cleartext authentication.
  */
 function keysOfTokens(tokens: readonly ParsedToken[], salts: ScramSalts): Scram["keys"] {
   const keys = new Map<string, readonly ScramEntry[]>();
