@@ -15,7 +15,8 @@ const positionsOf = ({ received, progress }: StandbyProgress) => ({
 });
 
 /**
- * HA-7, HA-8: advances the commit index as far as the sync mode allows. Requires write authority.
+ * HA-7, HA-8: advances the commit index as far as the sync mode allows. Does nothing unless this
+ * primary may currently acknowledge writes.
  */
 export function advanceCommit(turn: Turn): void {
   const { s, rules, options } = turn;
@@ -113,7 +114,7 @@ export function onApplied(turn: Turn, input: Of<"applied">): void {
   applyCommitted(turn);
 }
 
-/** Acknowledges the deferred writes that have reached their requested durability. */
+/** Sends the deferred acknowledgements of writes that have reached their requested durability. */
 export function releaseDeferredAcks(turn: Turn): void {
   const { s, rules } = turn;
   if (s.owed.length === 0 || s.lead === null || !rules.mayAcknowledge(hasAuthority(turn))) return;

@@ -34,8 +34,8 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
 }
 
 /**
- * HA-2, HA-12: the hard state and entries up to `seq` are durable. Sends the messages that waited
- * for them.
+ * HA-2, HA-12: handles a completed fsync of the hard state and entries up to sequence number `seq`,
+ * and sends the messages that waited for it.
  */
 export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   const { s } = turn;
@@ -64,8 +64,8 @@ function isAckCoveredByNextSync({ s, options }: Turn): boolean {
 }
 
 /**
- * HA-26: the log is full. Drops the entries from `from` on; the hard state of the same step is
- * still persisted.
+ * HA-26: handles an append that the log refused for lack of space. Drops the entries from index
+ * `from` on; the hard state of the same step is still persisted.
  */
 export function onPersistRefused(turn: Turn, { from }: Of<"persist_refused">): void {
   const { s } = turn;

@@ -29,7 +29,7 @@ export type HaInput =
       | "stop"
     >
   | { readonly kind: "propose"; readonly proposals: readonly Proposal[] }
-  /** The durable state at startup. `terms` lists the runs of equal term after `base`. */
+  /** The durable state at startup. `terms` lists the first log index of each term after `base`. */
   | {
       readonly kind: "recovered";
       readonly hard: HardState;
@@ -41,8 +41,8 @@ export type HaInput =
   /** One timer tick. Late ticks are dropped, so ticks never arrive in bursts. */
   | { readonly kind: "tick" }
   /**
-   * The event loop stalled for longer than a tick may last. Delivered before any other input after
-   * the stall.
+   * The event loop stalled for longer than the configured threshold. Delivered before any other
+   * input after the stall.
    */
   | { readonly kind: "stalled" }
   | { readonly kind: "message"; readonly from: NodeId; readonly body: HaMessage }
@@ -71,13 +71,13 @@ export type HaInput =
       readonly epoch: Term;
       readonly position: Position;
     }
-  /** The transfer requested by `full_sync` ended without a snapshot. */
+  /** The snapshot transfer requested by the `full_sync` effect failed. */
   | { readonly kind: "copy_failed"; readonly from: NodeId; readonly epoch: Term }
   /** The `install` is complete: the state machine and the new log base are durable. */
   | { readonly kind: "installed"; readonly position: Position }
   /** The log was compacted up to `base`. */
   | { readonly kind: "compacted"; readonly base: Position }
-  /** A linearizable read. Only a primary with write authority can serve it. */
+  /** A linearizable read. Only a primary that may currently acknowledge writes can serve it. */
   | { readonly kind: "read"; readonly ticket: number }
   /**
    * An operator promotes this node. `force` accepts the loss of writes that the node lacks.
@@ -96,7 +96,10 @@ export type HaInput =
       readonly kind: "switchover";
       readonly ticket: number;
       readonly target: NodeId | null;
-      /** The primary cannot apply entries: switch over as soon as the standby has the whole log. */
+      /**
+       * Set if the primary cannot apply entries. The switchover then waits only until the standby
+       * has the whole log, not until the primary has applied it.
+       */
       readonly isApplyStalled?: true;
     };
 
@@ -156,7 +159,10 @@ export type HaEffect =
   | Extract<Effect, { kind: "persist" | "apply" | "answer" | "refuse" }>
   | { readonly kind: "send"; readonly to: NodeId; readonly body: HaMessage }
   | SendEntries
-  /** Feed back `echoed` with this number, after any immediate result of this step's `persist`. */
+  /**
+   * A barrier: the driver feeds back an `echoed` input with the same `seq`, after reporting whether
+   * the log refused this step's entries.
+   */
   | { readonly kind: "echo"; readonly seq: number }
   /**
    * Call the arbiter and feed back at most one `arbiter` input per id. `release` needs no response.

@@ -4,9 +4,9 @@ import type { EpochTable } from "../messages.js";
 
 /**
  * Returns the first index of each of the log's newest `runsMax` epochs, from which a standby finds
- * where its log diverges. Older epochs are included back to index `applied`, because a standby that
- * installs a snapshot starts at that position and must find it in the table. This is needed when a
- * primary started many epochs without a standby and committed none of them.
+ * where its log diverges. The table also reaches back to index `applied`, because a standby that
+ * installs a snapshot starts there and must find that position in the table. It then exceeds
+ * `runsMax` epochs if the primary has started more than that many without committing an entry.
  */
 export function epochTableOf(log: LogTerms, runsMax: number, applied: LogIndex): EpochTable {
   const { runs, base, last } = log;

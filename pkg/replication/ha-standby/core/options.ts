@@ -4,7 +4,7 @@ import type { SendingLimits } from "../../core/sending.js";
 /** Timeouts and intervals of the core, in ticks of the driver's timer. */
 export interface HaTicks {
   readonly heartbeatTicks: number;
-  /** A standby or primary that is silent for this long is not in contact. */
+  /** A peer counts as disconnected after it has been silent for this long. */
   readonly contactTicks: number;
   /** A standby that is silent for this long is removed from the in-sync set. */
   readonly lostTicks: number;
@@ -15,7 +15,10 @@ export interface HaTicks {
   readonly renewTicks: number;
   /** Safety margin for clock drift between two nodes within one lease TTL. */
   readonly driftTicks: number;
-  /** A candidate's timeout for position responses, and again for fence responses. */
+  /**
+   * How long a candidate for primary waits for its peers to report their log positions, and then
+   * again for them to confirm that they reject older epochs.
+   */
   readonly fenceTicks: number;
   /** Timeout of an arbiter request. After it, the outcome is unknown. */
   readonly requestTicks: number;
@@ -32,22 +35,25 @@ export interface HaTicks {
 
 export interface HaLimits extends SendingLimits {
   readonly batchEntriesMax: number;
-  /** Out-of-order batches that a standby buffers. */
+  /** Maximum number of out-of-order WAL batches that a standby buffers. */
   readonly earlyBatchesMax: number;
-  /** Reads waiting for the state machine. */
+  /** Maximum number of reads that wait for the state machine to apply their read index. */
   readonly readsMax: number;
-  /** Messages waiting for an fsync. Further messages are dropped, as on a lossy network. */
+  /**
+   * Maximum number of outgoing messages that wait for an fsync. Further messages are dropped, as on
+   * a lossy network.
+   */
   readonly heldMessagesMax: number;
   /** In `async` mode, the largest lag in entries at which a standby joins the in-sync set. */
   readonly inSyncLagMax: number;
   /**
-   * Log indexes that a new primary fills with no-ops when committed entries may have been lost, so
-   * that new writes do not reuse the indexes of lost ones.
+   * Number of log indexes that a new primary fills with no-ops when committed entries may have been
+   * lost, so that new writes do not reuse the indexes of lost ones.
    */
   readonly skippedEntries: number;
   /**
-   * Epochs whose first log index a heartbeat lists, so that a standby can find where its log
-   * diverges.
+   * Number of recent epochs whose first log index a heartbeat lists, so that a standby can find
+   * where its log diverges.
    */
   readonly tableRunsMax: number;
 }
@@ -60,11 +66,17 @@ export interface HaOptions {
   readonly disk: string;
   /** All other nodes. Every node must be configured with the same membership. */
   readonly peers: readonly NodeId[];
-  /** The configured role. Only used at bootstrap, before any epoch is known. */
+  /**
+   * Whether this node is configured as the primary. Only used at bootstrap, before any epoch is
+   * known.
+   */
   readonly startsAsPrimary: boolean;
   /** `lease`: a witness or etcd. `peer`: no external arbiter. */
   readonly arbiter: "lease" | "peer";
-  /** Behaviour during a partition. Only used with the `peer` arbiter. */
+  /**
+   * Whether a network partition blocks writes (`consistency`) or may produce two primaries
+   * (`availability`). Only used without an external arbiter.
+   */
   readonly policy: "consistency" | "availability";
   readonly syncMode: SyncMode;
   readonly autoFailover: boolean;

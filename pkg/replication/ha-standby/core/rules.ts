@@ -7,8 +7,8 @@ interface StandbyPositions {
 }
 
 /**
- * The primary's durable index, and the standbys' positions in each in-sync set that may be in
- * force.
+ * Inputs of the commit index calculation: the primary's durable index, and the standbys' log
+ * positions for each in-sync set that the arbiter may hold.
  */
 export interface ReplicationPositions {
   readonly durable: LogIndex;
@@ -91,9 +91,12 @@ export interface Rules {
    * epochs. In `semi_sync` mode this is required of all other in-sync standbys.
    */
   haveAllResponded(others: readonly NodeId[], hasResponded: (id: NodeId) => boolean): boolean;
-  /** HA-32: the in-sync set on which the lease acquisition is conditional. Undefined: any set. */
+  /**
+   * HA-32: the in-sync set that the arbiter must still hold for a lease acquisition to succeed.
+   * Undefined skips this check.
+   */
   expectedInSyncSet(inSync: readonly NodeId[]): readonly NodeId[] | undefined;
-  /** HA-22: this node was the primary of the arbiter's current epoch. */
+  /** HA-22: whether this node was the primary of the arbiter's current epoch. */
   isLastPrimary(own: {
     readonly id: NodeId;
     readonly holder: NodeId | null;
@@ -106,9 +109,15 @@ export interface Rules {
   startsAsPrimary(configured: boolean, epoch: Term): boolean;
   /** HA-23: a primary steps down when a lease renewal is refused. */
   mustStepDown(granted: boolean): boolean;
-  /** HA-14: how far a standby may follow the primary's commit index. */
+  /**
+   * HA-14: the highest index that a standby may commit: the minimum of the primary's commit index,
+   * the last index known to match the primary's log, and the local durable index.
+   */
   commitBound(reported: LogIndex, verified: LogIndex, durable: LogIndex): number;
-  /** HA-24: a node that returns with another disk id is a new standby. */
+  /**
+   * HA-24: whether a standby still has the same data directory. With another disk id it counts as a
+   * new standby.
+   */
   isSameDisk(known: string | null, disk: string): boolean;
 }
 

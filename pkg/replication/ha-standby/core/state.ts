@@ -5,7 +5,8 @@ import type { Progress } from "../../progress/index.js";
 import type { HaMessage, PositionAnswer, WalBatch } from "../messages.js";
 
 /**
- * An applied write whose acknowledgement waits for write authority or for its requested durability.
+ * An applied write that is not acknowledged yet, because the primary must first reconfirm its role
+ * or the write lacks its requested durability.
  */
 export interface DeferredAck {
   readonly ticket: number;
@@ -40,7 +41,10 @@ export interface PendingInSyncUpdate {
 }
 
 export interface Switchover {
-  /** Do not wait until this node has applied its log. */
+  /**
+   * Set if this primary cannot apply entries. The switchover then does not wait for it to apply its
+   * whole log.
+   */
   readonly isApplyStalled?: true;
   readonly target: NodeId;
   readonly ticket: number | null;
@@ -65,8 +69,8 @@ export interface PrimaryState {
   readonly renewAt: number;
   readonly renewal: { readonly id: number; readonly sentAt: number } | null;
   /**
-   * The promotable standbys: the set that the arbiter has confirmed or, without one, the primary's
-   * own.
+   * The standbys that are eligible for promotion, as confirmed by the arbiter. Without an arbiter,
+   * the primary decides this set alone.
    */
   readonly inSync: readonly NodeId[];
   readonly pending: PendingInSyncUpdate | null;
@@ -102,8 +106,8 @@ export interface FollowedPrimary {
   /** The primary's last index, from its latest heartbeat. */
   readonly last: LogIndex;
   /**
-   * `gone`: the primary's process is down. `yielded`: it has stepped down and asked this node to
-   * take over.
+   * The primary's process is down. By contrast, `yielded` means that the primary has stepped down
+   * and asked this node to take over.
    */
   readonly gone: boolean;
   readonly yielded: boolean;
@@ -121,7 +125,7 @@ export type PromotionReason = "founding" | "own" | "follow" | "all" | "order";
 
 export interface PromotionAttempt {
   readonly stage: "asking" | "fencing" | "acquiring";
-  /** Restarts of this attempt caused by changes of the in-sync set. */
+  /** How many times this promotion attempt has restarted because the in-sync set changed. */
   readonly round: number;
   readonly since: number;
   readonly ticket: number | null;
@@ -174,20 +178,27 @@ export interface HaState extends LogState<HaMessage> {
   /** No promotion attempt starts before this tick. */
   readonly claimAfter: number;
   readonly failedClaims: number;
-  /** Recent short-lived terms as primary. Each one lengthens this node's failover timeout. */
+  /**
+   * How many times this node has recently stepped down soon after its promotion. Each time
+   * lengthens its failover timeout, to damp flapping.
+   */
   readonly backoffCount: number;
   /**
-   * The lease record that decides whether this node may be promoted, kept because its own lease
-   * acquisitions overwrite the arbiter's copy. Saved before acquiring the lease and replaced on
-   * becoming primary. Null once this node follows another primary.
+   * A copy of the arbiter's lease record, which decides whether this node may be promoted. It is
+   * saved before the node acquires the lease, because that overwrites the arbiter's record even if
+   * the promotion then fails. Replaced on becoming primary; null once the node follows another
+   * primary.
    */
   readonly basis: LeaseRecord | null;
   /**
-   * This node was deposed, or its stored epoch belongs to another node, and it has not heard from a
-   * primary since.
+   * This node has been deposed as primary and has not heard from a primary since. Also set at
+   * startup on the configured primary if its stored epoch is not its own.
    */
   readonly fenced: boolean;
-  /** Tick of the last event loop stall. Leases and promises requested before it are invalid. */
+  /**
+   * Tick of the last event loop stall. A lease, or a standby's promise not to seek promotion, is
+   * invalid if it was requested before this tick.
+   */
   readonly floor: number;
   readonly seen: Term;
   /** An operator has paused automatic failover. */

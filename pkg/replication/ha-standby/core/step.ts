@@ -59,7 +59,7 @@ export interface HaCore {
 export function createHaCore(options: HaOptions, rules: Rules = RULES): HaCore {
   checkHaOptions(options);
   const deps = { options, rules };
-  // Cache the view: callers request it several times after each step.
+  // Cache the status view of the latest state: callers request it several times after each step.
   let seen: { readonly state: HaState; readonly view: HaView } | undefined;
   return {
     initial: INITIAL_HA_STATE,

@@ -38,7 +38,10 @@ function primaryTick(turn: Turn): void {
   }
 }
 
-/** Without write authority, fail pending reads rather than risk a stale result. */
+/**
+ * Fails the pending reads of a primary that cannot confirm its role, because their results could be
+ * stale.
+ */
 function failPendingReads(turn: Turn): void {
   const { s } = turn;
   const tickets = s.readyReads.map(({ ticket }) => ticket);
@@ -71,8 +74,8 @@ function standbyTick(turn: Turn): void {
 }
 
 /**
- * Staggers the failover timeout by node, so that standbys do not become candidates in the same
- * tick.
+ * Returns the extra ticks that this node adds to its failover timeout. They differ by node, so that
+ * standbys do not become candidates in the same tick.
  */
 function staggerTicks(turn: Turn): number {
   const { id, peers } = turn.options;

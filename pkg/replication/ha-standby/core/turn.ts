@@ -31,7 +31,10 @@ export function requestArbiter(turn: Turn, request: ArbiterRequest): number {
   return id;
 }
 
-/** HA-1: the epoch never decreases, and each epoch is assigned to one node only. */
+/**
+ * HA-1: sets the current epoch and records `to` as this node's vote for its primary. The epoch
+ * never decreases, and a node votes at most once per epoch.
+ */
 export function setEpoch(turn: Turn, epoch: Term, to: NodeId | null): void {
   const { hard } = turn.s;
   invariant(epoch >= hard.term, "an epoch never decreases");

@@ -33,8 +33,8 @@ export function onPropose(turn: Turn, input: Of<"propose">): void {
 }
 
 /**
- * HA-30: refuses writes that request durability on a standby while no standby is in contact.
- * Returns the others.
+ * HA-30: refuses writes that request durability on a standby while no standby is connected. Returns
+ * the remaining writes.
  */
 function refuseUnattainable(turn: Turn, proposals: readonly Proposal[]): readonly Proposal[] {
   const needsStandby = ({ durability }: Proposal) =>
@@ -88,7 +88,10 @@ function diskFullRefusal(turn: Turn): Refusal | undefined {
   return reason === null ? undefined : { code: "OVERLOADED", reason };
 }
 
-/** HA-8: refuses writes while the sync mode's durability guarantee cannot be met. */
+/**
+ * HA-8: returns the error for new writes if there are too few standbys to meet the sync mode's
+ * durability guarantee; otherwise undefined.
+ */
 function noStandbyRefusal(turn: Turn): Refusal | undefined {
   const { s, options } = turn;
   const { syncMode, ticks } = options;
@@ -109,8 +112,8 @@ function noStandbyRefusal(turn: Turn): Refusal | undefined {
 }
 
 /**
- * Serves a linearizable read. Only a primary with write authority is sure to have every
- * acknowledged write.
+ * Serves a linearizable read. Only a primary that may currently acknowledge writes is sure to have
+ * every acknowledged write.
  */
 export function onRead(turn: Turn, input: Of<"read">): void {
   const { s, options } = turn;

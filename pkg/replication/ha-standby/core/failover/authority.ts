@@ -6,8 +6,9 @@ import type { Turn } from "../turn.js";
 const NEVER = Number.NEGATIVE_INFINITY;
 
 /**
- * HA-4, HA-5: write authority, the right to acknowledge writes at this tick. It comes from the
- * arbiter's lease, or from a promise of every promotable standby not to seek promotion.
+ * HA-4, HA-5: whether this primary has write authority, the right to acknowledge writes now. It
+ * comes from the arbiter's lease, or from a promise of every promotable standby not to seek
+ * promotion.
  */
 export function hasAuthority(turn: Turn): boolean {
   const { s, options } = turn;
@@ -71,14 +72,17 @@ export function setsInForce(turn: Turn): readonly (readonly NodeId[])[] {
 }
 
 /**
- * Standbys that are in the arbiter's in-sync set under at least one outcome of the unresolved
- * updates.
+ * The standbys that the arbiter may list as in sync, given that each unconfirmed update of the
+ * in-sync set may or may not take effect.
  */
 export function possiblyInSync(turn: Turn): readonly NodeId[] {
   return [...new Set(setsInForce(turn).flat())];
 }
 
-/** Standbys that are in the arbiter's in-sync set under every outcome of the unresolved updates. */
+/**
+ * The standbys that the arbiter lists as in sync whether or not the unconfirmed updates of the
+ * in-sync set take effect.
+ */
 export function definitelyInSync(turn: Turn): readonly NodeId[] {
   const { lead } = turn.s;
   if (lead === null) return [];
@@ -95,7 +99,10 @@ export function peersOf(turn: Turn, ids: readonly NodeId[]): StandbyProgress[] {
   return ids.flatMap((id) => turn.s.lead?.peers.get(id) ?? []);
 }
 
-/** Logs the loss and the recovery of write authority. Returns whether the node has it. */
+/**
+ * Logs when this primary loses or regains the right to acknowledge writes. Returns whether it has
+ * that right now.
+ */
 export function noteAuthority(turn: Turn): boolean {
   const { s } = turn;
   if (s.lead === null) return false;

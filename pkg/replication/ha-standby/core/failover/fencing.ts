@@ -68,8 +68,9 @@ function hasLostRace(turn: Turn, { candidate, reason }: Fence): boolean {
 
 export function onPositionQuery(turn: Turn, from: NodeId, query: PositionQuery): void {
   const { s, options } = turn;
-  // HA-39: if a candidate queries positions again in the epoch that it asked this node to adopt, it
-  // has failed to get the lease, so the previous holder may reacquire it at once.
+  // HA-39: a candidate that asked this node to adopt an epoch, and now queries log positions again
+  // in that epoch, has failed to get the lease. The previous lease holder may then reacquire it at
+  // once.
   const hasFailed = s.hard.votedFor === from && query.epoch === s.hard.term;
   const mayHoldLease = options.arbiter === "lease" && s.basis?.holder === options.id;
   if (hasFailed && mayHoldLease) promoteWithoutDelay(turn);
@@ -141,7 +142,10 @@ function proceedIfNewestFenced(
   return newer === undefined ? proceed(promotionReason) : failBehind(turn, newer, true);
 }
 
-/** The nodes whose fence response is required and still missing. */
+/**
+ * The nodes that must still confirm that they reject older epochs before this node can become
+ * primary.
+ */
 function missingFenceResponses(
   turn: Turn,
   attempt: PromotionAttempt,

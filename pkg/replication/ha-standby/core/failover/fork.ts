@@ -38,7 +38,8 @@ export function openingEntries(turn: Turn, attempt: PromotionAttempt): readonly 
 function mayFork({ s, options }: Turn, { promotionReason, fenced }: PromotionAttempt): boolean {
   if (promotionReason === "founding" || s.follow?.yielded === true || s.log.last === 0)
     return false;
-  // `all` chose the newest log of all nodes, but the former primary's disk may have been wiped.
+  // Even if this log is the newest of all nodes (`all`), committed entries may be lost: the former
+  // primary's disk may have been wiped.
   if (promotionReason === "order" || promotionReason === "all") return true;
   const maySplit = options.arbiter === "peer" && options.policy === "availability";
   if (maySplit && options.peers.some((id) => !fenced.has(id))) return true;

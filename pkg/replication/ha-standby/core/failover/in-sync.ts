@@ -7,8 +7,8 @@ import { requestArbiter, type Turn } from "../turn.js";
 import { stepDown } from "./roles.js";
 
 /**
- * Limit on in-sync set updates with an unknown outcome. Beyond it, the primary starts a new epoch,
- * so that the arbiter rejects any of them that arrive late.
+ * Limit on in-sync set updates with an unknown outcome. Beyond this limit the primary starts a new
+ * epoch, so that the arbiter rejects such updates if they arrive late.
  */
 const UNRESOLVED_UPDATES_MAX = 16;
 
@@ -65,7 +65,10 @@ function startNewEpoch(turn: Turn): void {
 interface Contact {
   readonly peer: StandbyProgress;
   readonly silent: number;
-  /** Ticks without replication: the standby was silent, or responded without following the log. */
+  /**
+   * Ticks since the standby last replicated from this primary. Unlike `silent`, this also counts
+   * time in which the standby responded but its log was not known to match.
+   */
   readonly missing: number;
 }
 

@@ -28,8 +28,8 @@ export function renewLease(turn: Turn): void {
 }
 
 /**
- * HA-11: marks the pending in-sync set update as unresolved: it may have taken effect, or still
- * may.
+ * HA-11: records that the outcome of the pending in-sync set update is unknown: the arbiter may
+ * have applied the update, or may apply it later.
  */
 function markUpdateUnresolved(turn: Turn): void {
   const { pending, unsettled } = leadershipOf(turn);

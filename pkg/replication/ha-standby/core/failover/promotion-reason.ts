@@ -9,8 +9,8 @@ export type Decision =
   | { readonly kind: "go"; readonly promotionReason: PromotionReason }
   | { readonly kind: "wait" }
   /**
-   * The attempt fails. If `yields` is set, this node also delays its next attempt, which would
-   * otherwise interrupt the promotion of a node with a newer log.
+   * The promotion attempt fails. If `yields` is set, this node also delays its next attempt, so as
+   * not to interrupt the promotion of a node with a newer log.
    */
   | {
       readonly kind: "fail";
@@ -78,9 +78,10 @@ export function hasTimedOut(turn: Turn, attempt: PromotionAttempt, ticks: number
 }
 
 /**
- * Returns the lease record by which eligibility for promotion is judged. Acquiring the lease
- * overwrites the holder and the in-sync set, even if the promotion then fails. So if `record` names
- * this node as holder, the record saved in `basis` is used instead, when there is one.
+ * Returns the lease record that decides whether this node is eligible for promotion. Normally that
+ * is `record`, the arbiter's current one. But a failed promotion of this node may have overwritten
+ * its holder and in-sync set, so if `record` names this node as holder, the copy saved before that
+ * promotion is returned, if there is one.
  */
 export function basisOf(turn: Turn, record: LeaseRecord): LeaseRecord {
   const { basis } = turn.s;
@@ -136,7 +137,7 @@ function decideWithoutArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
   }
   const lastTerm = lastPosition(s.log).term;
   const unbroken = s.basis !== null;
-  // A node that only sought this epoch, without leading it, does not count as its last primary.
+  // A node that was only a candidate in the current epoch does not count as that epoch's primary.
   const led = unbroken || lastTerm === s.hard.term;
   const isLastPrimary = rules.isLastPrimary({
     id: options.id,
@@ -152,7 +153,7 @@ function decideWithoutArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
     if (alone) return proceed("own");
     if (policy === "availability" || attempt.ticket === null) return WAIT;
   } else if (isLastPrimary && isNewest && attempt.ticket === null) {
-    // Compare logs: another node may have been primary after this one without its knowledge.
+    // Compare logs: this node may not know that another node was primary after it.
     return proceedIfNewest(turn, attempt, "own");
   }
   const { follow } = s;
@@ -205,7 +206,7 @@ function isAllowed(turn: Turn, attempt: PromotionAttempt): boolean {
  */
 function decideBootstrap(turn: Turn, attempt: PromotionAttempt): Decision {
   const { s, options, rules } = turn;
-  // Ignore an epoch that only this node used: a bootstrap failed, or the node was standalone.
+  // Ignore a stored epoch that this node chose itself, in a failed bootstrap or in standalone mode.
   const known = s.hard.votedFor === options.id ? (0 as Term) : s.hard.term;
   const configured = rules.startsAsPrimary(options.startsAsPrimary, known);
   if (!configured && attempt.ticket === null) return fail("there has been no primary yet");

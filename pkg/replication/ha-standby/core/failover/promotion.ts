@@ -13,7 +13,10 @@ import { abortPromotion, becomePrimary, releaseLease } from "./roles.js";
 type PromotionOptions = Pick<PromotionAttempt, "ticket" | "force" | "othersStopped">;
 export const AUTOMATIC: PromotionOptions = { ticket: null, force: false, othersStopped: false };
 
-/** Restarts of a promotion attempt after concurrent changes of the in-sync set, before it fails. */
+/**
+ * How many times a promotion attempt restarts because the in-sync set changed concurrently. After
+ * that, the attempt fails.
+ */
 const ATTEMPT_RESTARTS_MAX = 3;
 
 /**
@@ -170,7 +173,7 @@ function fence(turn: Turn, attempt: PromotionAttempt, promotionReason: Promotion
     s.aligned = false;
   }
   const known = [...attempt.answers.values()].map((answer) => answer.epoch);
-  // An unreachable node may have reached epochs that no responding node knows.
+  // An unreachable node may have used higher epochs than any responding node knows of.
   const hasUnreachablePeers =
     attempt.ticket !== null && attempt.answers.size < options.peers.length;
   const needsEpochGap =
@@ -205,8 +208,8 @@ export function sendFences(turn: Turn): void {
   const { s, options } = turn;
   const { claim: attempt } = s;
   if (attempt?.stage !== "fencing" || attempt.promotionReason === "founding") return;
-  // An arbiter grants each epoch once. Without one, another node may have become primary since its
-  // position response, so fencing is required.
+  // The last lease holder need not fence its peers, because the arbiter grants each epoch once.
+  // Without an arbiter it must: a peer may have become primary since reporting its log position.
   if (attempt.promotionReason === "own" && options.arbiter === "lease") return;
   for (const to of options.peers) {
     if (attempt.fenced.has(to)) continue;

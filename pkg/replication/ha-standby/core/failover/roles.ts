@@ -190,8 +190,8 @@ export function followPrimary(turn: Turn, primary: NodeId, epoch: Term): void {
   s.claimAfter = s.now;
   s.aligned = false;
   s.early = [];
-  // A snapshot install must finish first. Saving a divergent log tail is restarted, because the new
-  // primary's log may diverge at another index.
+  // A snapshot install in progress must finish. Any other reconciliation with the old primary's log
+  // is abandoned, because the new primary's log may diverge at another index.
   if (s.rejoin?.kind !== "installing") s.rejoin = null;
   s.follow = {
     primary,

@@ -20,7 +20,7 @@ export function onEpochTable(turn: Turn, table: EpochTable): void {
   if (!s.aligned) alignWith(turn, table);
   else if (table.base.index > s.log.last) {
     // HA-16: the primary has compacted the entries that this standby needs next. The logs have not
-    // diverged, so there is nothing to salvage.
+    // diverged, so no entries need to be saved before the snapshot replaces the log.
     s.aligned = false;
     fetchSnapshot(turn);
   }
@@ -35,8 +35,8 @@ function alignWith(turn: Turn, table: EpochTable): void {
   if (s.rejoin !== null || s.follow === null) return;
   const primaryLog: LogTerms = { base: table.base, runs: table.runs, last: table.last };
   const shared = s.lost ? null : commonIndex(s.log, primaryLog);
-  // The table may be stale: if this log continues past the table's end in the primary's own epoch,
-  // those entries came from that primary and do not diverge.
+  // The primary's epoch table may be stale: local entries that follow its end and have the
+  // primary's epoch came from that primary, so they do not diverge.
   const isTableStale =
     shared === primaryLog.last && termAt(s.log, (shared + 1) as LogIndex) === s.follow.epoch;
   const common = isTableStale ? s.log.last : shared;

@@ -12,8 +12,8 @@ import { onEpochTable } from "./rejoin.js";
 import { acknowledge, followCommit, reportedPositions } from "./reported-positions.js";
 
 /**
- * HA-3: follows the sender as primary if its epoch is newer, or if this node has not assigned the
- * current epoch to another node. Returns whether the sender was accepted.
+ * HA-3: follows the sender as primary if its epoch is newer, or if it has the current epoch and
+ * this node has not voted for another node in that epoch. Returns whether the sender was accepted.
  */
 function acceptPrimary(turn: Turn, from: NodeId, epoch: HaHeartbeat["epoch"]): boolean {
   const { s, rules } = turn;
@@ -22,8 +22,8 @@ function acceptPrimary(turn: Turn, from: NodeId, epoch: HaHeartbeat["epoch"]): b
     const { votedFor } = s.hard;
     if (s.lead !== null || (votedFor !== null && votedFor !== from)) {
       note(turn, "message_refused", `${from} claims epoch ${epoch}, which belongs to ${votedFor}`);
-      // This node assigned the epoch to one node, perhaps itself, but the arbiter granted it to
-      // another. Move to a later epoch: the response then makes the primary start a new one.
+      // This node voted for another node in this epoch, perhaps itself, but the arbiter granted the
+      // epoch to the sender. Respond with a later epoch, which makes the sender start a new one.
       if (s.lead === null) leaveEpoch(turn);
       return false;
     }
@@ -49,8 +49,8 @@ function setFollow(turn: Turn, change: Partial<FollowedPrimary>): void {
 export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): void {
   const { s, options } = turn;
   const isAccepted = acceptPrimary(turn, from, message.epoch);
-  // HA-33: renew the promise not to seek promotion even during a promotion attempt. The attempt
-  // waits for it to expire anyway, and a primary whose arbiter is unreachable depends on it.
+  // HA-33: renew the promise not to seek promotion even during a promotion attempt. This is safe,
+  // because the attempt waits for the promise to expire, and a primary without an arbiter needs it.
   const promise = isAccepted && s.follow?.yielded !== true;
   if (isAccepted) {
     s.quietSince = s.now;
