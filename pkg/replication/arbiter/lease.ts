@@ -35,8 +35,8 @@ export type LeaseRequest =
   | ({ readonly kind: "release" } & ReleaseRequest);
 
 /**
- * The lease rules for all arbiters.
- * @returns the next record, or undefined if the request is refused
+ * Decides a lease request. The witness and the etcd backend share these rules.
+ * @returns the next lease record, or undefined if the request is refused
  */
 export function decide(state: LeaseState, request: LeaseRequest): StoredLease | undefined {
   if (request.kind === "acquire") return acquired(state, request);

@@ -11,11 +11,11 @@ export interface ArbiterSettings {
   readonly clusterId: string;
   /** `host:port`: the one witness, or the members of etcd. */
   readonly addresses: readonly string[];
-  /** The timeout of an operation is a third of this. */
+  /** The lease TTL. An arbiter operation times out after a third of it. */
   readonly leaseTtlMs: number;
-  /** For etcd with authentication. */
+  /** User and password, if etcd requires authentication. */
   readonly login?: EtcdLogin | undefined;
-  /** For etcd over https. */
+  /** TLS options, if etcd is reached over HTTPS. */
   readonly tls?: TlsOptions | undefined;
 }
 

@@ -1,6 +1,9 @@
 import { type Arbiter, ArbiterError } from "../ports/index.js";
 
-/** The arbiter of a cluster that has none: every call fails with `NONE`. */
+/**
+ * Returns the stub for a cluster without an external arbiter: every call fails with the error code
+ * `NONE`.
+ */
 export function peerArbiter(): Arbiter {
   const none = () =>
     Promise.reject(

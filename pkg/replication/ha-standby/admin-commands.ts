@@ -14,13 +14,13 @@ import type { HaEffect, HaInput } from "./core/effects.js";
 
 export interface HaAdminCommandsDeps {
   readonly self: NodeId;
-  /** The id of the member with this name. */
+  /** Returns the id of the member with this name; undefined if there is none. */
   idOf(name: NodeId): NodeId | undefined;
   /** The name of a member, as shown to operators. */
   nameOf(id: NodeId): NodeId;
   primary(): NodeId | null;
   term(): Term;
-  /** Submits a request to the core. */
+  /** Submits a request to the protocol state machine, which later calls `owner` with the result. */
   ask(request: CoreRequest<HaInput>, owner: (response: Done | Refusal) => void): void;
   call(to: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
   /**

@@ -6,9 +6,15 @@ import { ReplicationError } from "../errors.js";
 const FILE = "failover-pause.json";
 const BYTES_MAX = 1_024;
 const DAY_MS = 86_400_000;
-/** For a longer pause, set NORNICDB_CLUSTER_HA_AUTO_FAILOVER=false. */
+/**
+ * The longest pause of automatic failover. For a longer one, set
+ * NORNICDB_CLUSTER_HA_AUTO_FAILOVER=false.
+ */
 const PAUSE_MS_MAX = 7 * DAY_MS;
-/** Internal admin command that pauses only the receiving node. The string is sent between nodes. */
+/**
+ * Internal admin command that pauses automatic failover on the receiving node only. The string is
+ * part of the wire protocol.
+ */
 const PAUSE_LOCAL_ACTION = "pause failover here";
 
 export interface FailoverPauseDeps {
@@ -99,8 +105,8 @@ export class FailoverPause {
   }
 
   /**
-   * Applies the pause on the other nodes first, then on this one. The result lists the nodes that
-   * failed.
+   * Sets the deadline of the failover pause on the other nodes first, then on this one. The result
+   * lists the nodes where that failed.
    */
   async #setOnAllNodes(untilMs: number): Promise<JsonValue> {
     const host = this.#host;

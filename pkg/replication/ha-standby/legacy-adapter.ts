@@ -10,7 +10,10 @@ import { PayloadFields, type PayloadRecord, toRecord } from "../wire/index.js";
 import type { EpochTable, HaMessage, WalBatch } from "./messages.js";
 import { HA_WIRE_LIMITS } from "./wire/index.js";
 
-/** Placeholder disk id: NornicDB nodes send none. */
+/**
+ * Placeholder for the disk id (the id of a node's data directory) of a NornicDB peer, which sends
+ * none.
+ */
 const NO_DISK = "nornicdb";
 const EMPTY = new Uint8Array(0);
 
@@ -42,7 +45,8 @@ export class LegacyAdapter {
   }
 
   /**
-   * Replaces internal entries with no-ops, because a NornicDB peer would apply them as commands.
+   * Returns the batch with replication control entries replaced by no-ops, because a NornicDB peer
+   * would apply them as commands.
    */
   plain(batch: WalBatch): WalBatch {
     const entries = batch.entries.map((entry) =>
@@ -51,7 +55,9 @@ export class LegacyAdapter {
     return { ...batch, entries };
   }
 
-  /** Converts a NornicDB peer's heartbeat response into a position response. */
+  /**
+   * Converts a NornicDB peer's heartbeat response into the response to the log position query `id`.
+   */
   positionOf(from: NodeId, id: number, response: PeerMessage): HaMessage {
     const fields = new PayloadFields(response.payload ?? {}, "answer");
     const { log } = this.#deps;
@@ -64,7 +70,8 @@ export class LegacyAdapter {
   }
 
   /**
-   * Converts a response without the extension field `x`; undefined if the core has no use for it.
+   * Converts a NornicDB peer's response into a message for the protocol state machine; undefined if
+   * none is needed.
    */
   responseOf(from: NodeId, request: HaMessage, response: PeerMessage): HaMessage | undefined {
     const fields = new PayloadFields(response.payload ?? {}, "answer");
@@ -100,8 +107,8 @@ export class LegacyAdapter {
   }
 
   /**
-   * Converts a request without the extension field `x`.
-   * @returns a message for the core, or a response to send immediately
+   * Converts a NornicDB peer's request.
+   * @returns a message for the protocol state machine, or a response to send immediately
    * @throws ReplicationError `INVALID` naming the field
    */
   read(message: PeerMessage, term: Term): HaMessage | PeerMessage {

@@ -13,7 +13,10 @@ import type { SalvageSnapshots } from "./salvage/salvage-snapshots.js";
 import type { HaSnapshots, HaSnapshotsHost } from "./snapshots.js";
 
 type SharedKind = "persist" | "apply" | "answer" | "hold" | "settle" | "refuse" | "note";
-/** The effects that the mode executes itself, rather than the shared driver. */
+/**
+ * The effects that `HaMode` executes itself. The others are executed by the driver code that all
+ * replication modes share.
+ */
 export type HaOwnEffect = Exclude<HaEffect, { readonly kind: SharedKind }>;
 
 export interface HaModeDeps {
@@ -22,14 +25,22 @@ export interface HaModeDeps {
   /** This node's authenticated name. Equal to `own.id` if peers are configured by name. */
   readonly nodeId: NodeId;
   readonly peers: readonly PeerAddress[];
-  /** False if the single peer is configured by address only. */
+  /**
+   * Whether peers are configured by name. False if the single peer is configured by address only.
+   */
   readonly named: boolean;
-  /** A peer may be a NornicDB node. */
+  /**
+   * Whether peers may be NornicDB nodes. If set, a peer is sent protocol extensions only once it is
+   * known to support them.
+   */
   readonly open: boolean;
   /** Disk id of the data directory. A wiped directory gets a new one. */
   readonly disk: string;
   readonly log: LogStore;
-  /** Caches the version of the rules by which the state machine applies entries, if it has one. */
+  /**
+   * Caches the state machine's format level, which determines how log entries are applied.
+   * Undefined if the state machine has no format levels.
+   */
   readonly level?: FormatLevelCache | undefined;
   readonly transport: Transport;
   readonly arbiter: Arbiter;
@@ -47,9 +58,9 @@ export interface HaModeDeps {
   readonly timing: HaTiming;
 }
 
-/** Timeouts and intervals of the mode, in milliseconds. */
+/** Timeouts and intervals of hot standby replication, in milliseconds. */
 export interface HaTiming {
-  /** One tick of the core. */
+  /** Tick interval of the protocol state machine. */
   readonly tickMs: number;
   /**
    * After an event loop stall longer than this, a primary acknowledges no writes until it has
@@ -61,7 +72,10 @@ export interface HaTiming {
   /** Interval between probes that check whether a silent peer's process is down. */
   readonly probeMs: number;
   readonly leaseTtlMs: number;
-  /** Batching delay for entries that no write waits on; 0 disables batching. */
+  /**
+   * How long the primary batches WAL entries before sending them, unless a write waits for a
+   * standby's acknowledgement; 0 disables batching.
+   */
   readonly batchDelayMs: number;
   /** How long a write waits for a primary before it is refused. */
   readonly leaderWaitMs: number;

@@ -43,7 +43,10 @@ export class NodeNames {
     return this.#seen.named;
   }
 
-  /** Replaces node ids with names in the log messages and errors of a step. */
+  /**
+   * Returns the output of a protocol step, with node ids replaced by node names in its log messages
+   * and errors.
+   */
   translate(step: HaStep<HaState>): HaStep<HaState> {
     if (this.#deps.named || !step.effects.some(hasText)) return step;
     const effects = step.effects.map((effect) => {

@@ -31,7 +31,10 @@ export interface HaSettings {
   readonly peers: readonly PeerAddress[];
   /** False if nodes are configured by address only; `id` is then derived from the address. */
   readonly named: boolean;
-  /** The transport also accepts NornicDB nodes. */
+  /**
+   * Whether peers may be NornicDB nodes. If set, a peer is sent protocol extensions only once it is
+   * known to support them.
+   */
   readonly open?: boolean | undefined;
   readonly startsAsPrimary: boolean;
   readonly arbiter: "peer" | "witness" | "etcd";
@@ -44,7 +47,10 @@ export interface HaSettings {
   readonly failoverTimeoutMs: number;
   readonly leaseTtlMs: number;
   readonly batchEntriesMax: number;
-  /** Longest batching delay for entries that no write waits on. */
+  /**
+   * The longest time that the primary may batch WAL entries before sending them, unless a write
+   * waits for a standby's acknowledgement.
+   */
   readonly batchTimeoutMs: number;
   /** How long a write with an unknown outcome is retried. */
   readonly retryMs: number;
@@ -59,7 +65,10 @@ export interface OpenHaStandbyDeps {
   /** Disk id of the data directory. A wiped directory gets a new one. */
   readonly diskId: string;
   readonly settings: HaSettings;
-  /** Holds salvage files, verification reports and incoming snapshots. */
+  /**
+   * Directory for verification reports, incoming snapshots and salvage files (writes that a
+   * failover discarded).
+   */
   readonly directory: string;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
@@ -185,7 +194,7 @@ function toTiming(settings: HaSettings): HaTiming {
     callTimeoutMs: Math.max(1_000, failoverTimeoutMs),
     probeMs: Math.max(tickMs, Math.floor(heartbeatMs / 4)),
     leaseTtlMs,
-    // Use half of the allowed delay, leaving the rest for late timers.
+    // Batch for only half of the configured timeout, so that a late timer does not exceed it.
     batchDelayMs: settings.syncMode === "async" ? Math.floor(settings.batchTimeoutMs / 2) : 0,
     leaderWaitMs: Math.min(handOverMs, retryMs / 2),
     retryMs,

@@ -34,7 +34,10 @@ export interface HaPeersDeps extends LegacyAdapterDeps {
    * too, and any node that authenticates for this cluster is taken to be that peer.
    */
   readonly named: boolean;
-  /** A peer may be a NornicDB node, which must not be sent protocol extensions. */
+  /**
+   * Whether peers may be NornicDB nodes. If set, a peer is sent protocol extensions only once it is
+   * known to support them; otherwise all peers are assumed to support them.
+   */
   readonly open: boolean;
   readonly clock: Clock;
   /** Timeout of one call. */
@@ -43,7 +46,10 @@ export interface HaPeersDeps extends LegacyAdapterDeps {
   term(): Term;
   onMessage(from: NodeId, body: HaMessage): void;
   onUnreachable(peer: NodeId): void;
-  /** The peer's host refused the connection. */
+  /**
+   * Called when the peer's host refuses the connection, which means that the peer's process is
+   * down.
+   */
   onGone(peer: NodeId): void;
   /** Handles requests outside the hot standby protocol. */
   onRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage>;
@@ -247,8 +253,9 @@ export class HaPeers {
   }
 
   /**
-   * The sender name that messages from `to` must carry. For a peer configured by address, learns
-   * its name and returns null.
+   * Returns the sender name that messages from peer `to` must carry. If the peer is configured by
+   * address only, records `name` as its name and returns null, so that the sender name is not
+   * checked.
    */
   #authenticatedName(to: NodeId, name: NodeId | undefined): NodeId | null {
     if (this.#deps.named) return to;

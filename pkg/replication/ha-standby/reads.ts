@@ -25,16 +25,22 @@ export interface HaReadsDeps {
   ask(owner: (response: { readonly index: LogIndex } | Refusal) => void): void;
   /** Runs an admin command on `node`. */
   runCommand(node: NodeId, command: AdminCommand): Promise<JsonValue | ReplicationError>;
-  /** The error for strong reads while this replica is quarantined; otherwise undefined. */
+  /**
+   * Returns the error for strongly consistent reads while this replica is quarantined because its
+   * data may be corrupt; otherwise undefined.
+   */
   quarantine(): ReplicationError | undefined;
 }
 
 /**
- * Internal command for a read at ALL: the receiver gets a read index and responds once it has
- * applied it.
+ * Internal admin command for a read at consistency level ALL: the receiver obtains a read index and
+ * responds once it has applied the log up to that index.
  */
 export const READ_LOCAL_ACTION = "read here";
-/** Limit on reads at ALL from other nodes that wait for this node to apply. */
+/**
+ * Limit on other nodes' reads at consistency level ALL that wait for this node to apply their read
+ * index.
+ */
 const WAITING_READS_MAX = 1_000;
 
 type Outcome = Position | ReplicationError;
@@ -66,7 +72,8 @@ export class HaReads {
   }
 
   /**
-   * Serves another node's read at ALL: gets a read index, and resolves once it is applied locally.
+   * Serves another node's read at consistency level ALL: obtains a read index, and resolves once
+   * the log is applied locally up to that index.
    */
   async readLocally(): Promise<JsonValue> {
     const outcome = this.#deps.quarantine() ?? (await this.#confirmed());

@@ -29,7 +29,7 @@ export interface HaSnapshotsHost extends SnapshotTransfersHost {
   /**
    * Offers an unrequested snapshot to replica verification, which uses snapshots to repair a
    * corrupt replica.
-   * @returns whether the snapshot was taken
+   * @returns whether replica verification accepted the snapshot
    */
   takeForced(snapshot: IncomingSnapshot): boolean;
 }
@@ -38,8 +38,8 @@ export interface HaSnapshotsHost extends SnapshotTransfersHost {
 const FULL_SYNC_MS_MAX = 3_600_000;
 
 /**
- * Snapshot transfers for full syncs: sends snapshots as primary, and receives and installs them as
- * standby.
+ * Snapshot transfers to a standby that cannot catch up from the WAL (a full sync). The primary
+ * sends the snapshot; the standby receives and installs it.
  */
 export class HaSnapshots extends SnapshotTransfers {
   readonly #deps: HaSnapshotsDeps;
@@ -133,8 +133,8 @@ export class HaSnapshots extends SnapshotTransfers {
       await this.#host.exclusively(async () => {
         await log.reset(position, position.index);
         this.#host.restored(position);
-        // Queue this input while the core is still paused, so that its next persist carries the
-        // commit index of the reset log.
+        // Queue this input while the core is still paused. Otherwise the core could persist its old
+        // commit index, which does not match the reset log.
         this.#host.input({ kind: "installed", position });
       });
       await installing.clear();

@@ -11,10 +11,16 @@ import { toWalBatch, type WalBatch } from "./messages.js";
 export interface WalStreamerDeps extends EntriesReceiver<WalBatch> {
   readonly log: LogStore;
   readonly timers: Timers;
-  /** Batching delay for entries that no write waits on; 0 disables batching. */
+  /**
+   * How long the primary batches WAL entries before sending them, unless a write waits for a
+   * standby's acknowledgement; 0 disables batching.
+   */
   readonly batchDelayMs: number;
   state(): HaState;
-  /** Report a send to the core: `sent` during a step, `sentLater` from outside one. */
+  /**
+   * Reports the result of a send to the protocol state machine during one of its steps. Outside a
+   * step, use `sentLater`.
+   */
   sent(input: HaInput): void;
   sentLater(input: HaInput): void;
 }
@@ -24,9 +30,9 @@ const needsStandbyAck = ({ durability }: Pick<Write, "durability">) =>
 
 /**
  * HB-52: streams the WAL to each standby. The core (`core/wal-streamer.ts`) tracks each standby's
- * position and window, and names the range to send. A range leaves at once if a write waits for a
- * standby's acknowledgement; otherwise entries are batched for `batchDelayMs`, because a message costs
- * both nodes more than its entries do.
+ * position and flow-control window, and chooses the entries to send. They are sent at once if a
+ * write waits for a standby's acknowledgement; otherwise they are batched for `batchDelayMs`,
+ * because the per-message overhead exceeds the cost of the entries.
  */
 export class WalStreamer {
   readonly #deps: WalStreamerDeps;

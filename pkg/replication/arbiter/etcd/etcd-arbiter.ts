@@ -159,7 +159,7 @@ export class EtcdArbiter implements Arbiter {
 
   /**
    * Renews the existing etcd lease by keep-alive. Returns false if a new etcd lease is needed: the
-   * old one has expired, its TTL is too short, or the lease record changes.
+   * old one has expired, its TTL is too short, or `next` differs from the stored lease record.
    */
   async #keepAlive({ stored, holder }: KeyState, next: StoredLease): Promise<boolean> {
     if (holder === undefined || !sameStored(stored, next)) return false;

@@ -63,7 +63,8 @@ const NO_LOGIN =
  */
 const STALE_TOKEN = /auth token|auth: revision|auth store is old/;
 /**
- * A lagging member also returns `RESOURCE_EXHAUSTED`, with this text. Other members may be healthy.
+ * Matches the `RESOURCE_EXHAUSTED` error of an etcd member that lags in applying entries. Another
+ * member may still serve the request.
  */
 const BUSY = /too many requests/;
 const REASON_CHARACTERS_MAX = 300;

@@ -92,7 +92,7 @@ export class LeaseRegister {
     });
   }
 
-  /** Returns only durable state: a change becomes visible after its fsync. */
+  /** Returns the cluster's lease record. A change becomes visible only after its fsync. */
   read(cluster: string): LeaseRecord {
     if (this.#failed !== undefined) throw this.#failed;
     return recordOf(this.#state(this.#slot(cluster)));

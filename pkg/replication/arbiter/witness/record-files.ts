@@ -58,7 +58,10 @@ export class RecordFiles {
     }
   }
 
-  /** Durable on return. After a failure, a restart may find either the old or the new record. */
+  /**
+   * Replaces the cluster's lease record, and resolves once the new one is durable. After a failure,
+   * a restart may find either the old or the new record.
+   */
   async write(cluster: string, stored: StoredLease): Promise<void> {
     const path = `${this.#directory}/${cluster}${SUFFIX}`;
     const temporary = `${path}${TEMP_SUFFIX}`;

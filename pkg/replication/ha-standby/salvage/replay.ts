@@ -10,11 +10,11 @@ export interface ReplayDeps {
    * unchanged.
    */
   readonly guards?: VersionGuards | undefined;
-  /** Resolves with one final response per payload. */
+  /** Submits the writes to the primary, and resolves with one final result per payload. */
   offer(payloads: readonly Uint8Array[]): Promise<readonly WriteResult[]>;
 }
 
-/** Writes sent in one message. */
+/** Maximum number of writes sent in one message. */
 const BATCH_MAX = 256;
 /** Limit on refused writes listed in the report. */
 const REFUSED_MAX = 1_000;
@@ -93,8 +93,8 @@ export class Replay {
       const answer = answers[at] as WriteResult;
       if ("refused" in answer) this.#refuse(index, answer.refused);
       else if (!answer.result.ok) this.#refuse(index, answer.result);
-      // The idempotency cache answered. Either an earlier replay applied the write, and the journal
-      // has its new index, or a client's retry did, perhaps with another effect.
+      // The request id was already applied: either by an earlier replay, whose journal has the
+      // write's new index, or by a client's retry, which may have had a different result.
       else if (answer.result.replayed) this.#report.known += 1;
       else {
         const unchanged = guards?.unchanged(answer.result.value) ?? {};

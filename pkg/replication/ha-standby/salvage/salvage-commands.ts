@@ -18,7 +18,7 @@ export interface SalvageCommandsDeps {
 
 /** Maximum writes per page of `salvage show`. */
 const PAGE_WRITES_MAX = 1_000;
-/** A page ends after the write that reaches this size. */
+/** Size limit of a page of `salvage show`. The write that reaches the limit is the page's last. */
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 type Args = AdminCommand["args"];
@@ -52,7 +52,10 @@ export class SalvageCommands {
     }
   }
 
-  /** One page of a file's writes. The result's `after` is the cursor for the next page. */
+  /**
+   * Returns one page of the writes in salvage file `id`. The result's `after` is the cursor for the
+   * next page.
+   */
   #show(id: string, args: Args): JsonValue {
     const { files } = this.#deps;
     const after = integer(args, "after", 0, Number.MAX_SAFE_INTEGER) ?? 0;

@@ -102,8 +102,8 @@ export class SalvageFiles {
     const file = this.#fileSystem.open(temporary, "create");
     try {
       const written = writeAll(file, origin, at, read);
-      // Snapshot after the entries are written: the log may be truncated for another primary during
-      // a long snapshot.
+      // Save the entries before taking the snapshot: while a long snapshot runs, the node may
+      // follow yet another primary and truncate its log.
       const state = await keepState();
       const end = { ...written.end, ...(state === null ? {} : { state }) };
       file.write(Buffer.from(`${JSON.stringify(end)}\n`), written.bytes);

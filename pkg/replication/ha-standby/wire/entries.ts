@@ -8,7 +8,8 @@ const EMPTY = new Uint8Array(0);
 const WHERE = "wal_batch";
 
 /**
- * Encodes a batch as NornicDB's list of entries. Batch-level fields go into `x` of the first entry.
+ * Encodes a WAL batch as NornicDB's list of entries. Batch-level fields go into the extension field
+ * `x` of the first entry.
  */
 export function toWalEntries(batch: WalBatch, timestamp: string): PeerPayload {
   const { epoch, prev, commit } = batch;

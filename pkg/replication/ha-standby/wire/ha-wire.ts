@@ -89,8 +89,8 @@ function tableToWire({ base, runs, last }: EpochTable): PeerPayload {
 }
 
 /**
- * The epoch that precedes `kept`, the newest part of `runs` that fits in a message; 0 if there is
- * none.
+ * Returns the newest epoch that was omitted when the epoch list `runs` was shortened to its suffix
+ * `kept`; 0 if none was omitted.
  */
 function before(runs: EpochTable["runs"], kept: EpochTable["runs"]): number {
   return runs[runs.length - kept.length - 1]?.term ?? 0;

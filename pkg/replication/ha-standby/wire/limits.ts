@@ -1,14 +1,14 @@
 /** Size limits of incoming hot standby messages. */
 export const HA_WIRE_LIMITS = {
-  /** Entries per batch. */
+  /** Maximum number of entries in a WAL batch. */
   entriesMax: 100_000,
   /**
-   * Epochs whose first log index a heartbeat lists. If the log has more epochs, only the newest are
-   * sent.
+   * Maximum number of epochs whose first log index a heartbeat lists. If the log has more epochs,
+   * only the newest are sent.
    */
   runsMax: 4_096,
-  /** Characters of a disk id. */
+  /** Maximum length, in characters, of the id of a node's data directory. */
   diskIdLengthMax: 128,
-  /** Characters of the reason text in a fencing or switchover message. */
+  /** Maximum length, in characters, of the reason text in a fencing or switchover message. */
   reasonLengthMax: 256,
 } as const;
