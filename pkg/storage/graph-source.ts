@@ -8,7 +8,7 @@ import type { SchemaDefinition } from "./index/schema-definition.js";
 export interface GraphSource {
   node(id: string): SourceNode | undefined;
   edge(id: string): SourceEdge | undefined;
-  /** Ordered by id. */
+  /** Returns a page of nodes, ordered by id. */
   nodes(page: PageRequest): readonly SourceNode[];
   nodesByLabel(label: string, page: PageRequest): readonly SourceNode[];
   /**
@@ -27,7 +27,7 @@ export interface GraphSource {
   labels(): readonly string[];
   edgeTypes(): readonly string[];
   propertyKeys(): readonly string[];
-  /** Whether any node or edge has the property. A negative answer costs a full scan. */
+  /** Whether any node or edge has the property. Returning false requires a full scan. */
   usesProperty(key: string): boolean;
   /** Single-property indexes, named or unnamed. */
   indexes(): readonly SourceIndex[];
@@ -92,7 +92,7 @@ export interface EdgeFilter {
 export interface SourceIndex {
   readonly label: string;
   readonly property: string;
-  /** The backfill is in progress, so the index cannot serve lookups yet. */
+  /** True while the index is being backfilled and cannot serve lookups. */
   readonly isFilling?: boolean;
 }
 

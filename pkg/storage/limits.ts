@@ -17,13 +17,13 @@ export const STORAGE_LIMITS = {
   detachEdgesMax: 100_000,
   /** Size of one command's write set in characters, counting before and after images. */
   changedCharsMax: 128 * 1024 * 1024,
-  /** Characters of a `note`. */
+  /** Characters in the text of a `note` operation. */
   noteCharsMax: 65_536,
   /** UTF-8 bytes of a row key: the primary key, or the values of a unique constraint. */
   rowKeyBytesMax: 2_048,
   /** Row changes and preconditions in one row command. */
   rowStepsMax: 200_000,
-  /** Nodes or edges that one `check` may examine. */
+  /** Nodes or edges that one `check` (read validation) operation may examine. */
   checkedMax: 10_000,
   /** The idempotency window: log entries whose request ids, results and effects are retained. */
   rememberedRequestsMax: 200_000,

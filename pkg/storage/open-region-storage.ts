@@ -26,15 +26,17 @@ import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.js"
 
 /** Reads of cross-region write conflicts. They reflect all applied entries. */
 export interface ConflictReads {
-  /** Open conflicts ordered by key and grouped by entity. `limit` counts entities. */
+  /**
+   * Returns unresolved conflicts, ordered by key and grouped by entity. `limit` counts entities.
+   */
   conflicts(after: string, limit: number): Awaitable<ConflictPage>;
-  /** Finds an open conflict by id. */
+  /** Finds an unresolved conflict by id. */
   conflict(id: string): Awaitable<Conflict | undefined>;
-  /** Closed conflicts that are still retained, newest first. */
+  /** Returns the resolved conflicts that are still retained, newest first. */
   endedConflicts(after: string, limit: number): Awaitable<ConflictPage<EndedConflict>>;
   /**
-   * Notifications of conflicts on this node since the file was opened, with a sequence number above
-   * `after`.
+   * Returns the conflict notifications whose sequence number is above `after`. Only conflicts seen
+   * by this node since the file was opened are covered.
    */
   conflictNews(after: number): Awaitable<ConflictNotifications>;
 }

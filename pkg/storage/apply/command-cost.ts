@@ -56,7 +56,10 @@ function checkCost(check: Extract<Operation, { op: "check" }>, stats: StoreStats
   return usesIndex ? check.count : SCAN_COST;
 }
 
-/** Cost of a row command. Keyspace drops, index changes and prefix counts are unbounded. */
+/**
+ * Estimates how many records a row command touches. Returns infinity if the command drops a
+ * keyspace, changes an index declaration or has a key prefix precondition.
+ */
 export function estimateRowsCost({ rows, drop = [] }: RowCommand): number {
   const isBounded =
     drop.length === 0 && rows.every((step) => !("prefix" in step) && step.space !== INDEX_KEYSPACE);

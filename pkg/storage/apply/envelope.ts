@@ -4,11 +4,14 @@ import { STORAGE_LIMITS } from "../limits.js";
 
 /** The header common to all commands, decoded from an entry's payload. `data` is not parsed. */
 export interface Envelope {
-  /** Empty if the command is not deduplicated. */
+  /** The idempotency key of the request; empty if the command is not deduplicated. */
   readonly requestId: string;
   /** The leader's wall clock when it accepted the command, in milliseconds; 0 if missing. */
   readonly timestampMs: number;
-  /** Not validated. A `CommandType` if the command is well-formed. */
+  /**
+   * The command type as received, without validation. A `CommandType` if the command is
+   * well-formed.
+   */
   readonly type: unknown;
   readonly data: Buffer;
   /** Set if the payload is malformed. The command must then have no effect. */

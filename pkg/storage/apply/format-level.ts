@@ -7,11 +7,11 @@
  * test it with `isFeatureEnabled`, and keep the old behaviour for lower levels.
  */
 export const FEATURE_LEVELS = {
-  /** The `touch_node` and `touch_edge` operations. */
+  /** The `touch_node` and `touch_edge` operations, which advance only an entity's version. */
   touch: 2,
-  /** The `check` operation. */
+  /** The `check` operation, which validates an earlier read. */
   check: 2,
-  /** The `note` operation. */
+  /** The `note` operation, which stores a string in the command's result. */
   note: 2,
   /**
    * Map keys that begin with `$`, both in user data and in tagged values such as `{"$float":
@@ -22,7 +22,7 @@ export const FEATURE_LEVELS = {
   anyData: 2,
   /** The idempotency cache stores a checksum, to reject a different request under a used id. */
   requestSums: 2,
-  /** `STORAGE_LIMITS.changedCharsMax` is enforced. */
+  /** The size limit of a write set, `STORAGE_LIMITS.changedCharsMax`, is enforced. */
   changesBound: 2,
   /** `create_schema` and `drop_schema`: named indexes and constraints. */
   schema: 2,
@@ -34,7 +34,10 @@ export const FEATURE_LEVELS = {
   regionSchema: 3,
   /** A constraint rejects only violations that the command introduces, not existing ones. */
   existingViolations: 3,
-  /** A constraint on the label `P` does not apply to the label `a"P`. */
+  /**
+   * Constraints compare labels exactly. At lower levels, a substring match also applies a
+   * constraint on the label `P` to the label `a"P`.
+   */
   wholeLabels: 3,
 } as const;
 

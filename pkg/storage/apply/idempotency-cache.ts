@@ -12,8 +12,8 @@ export const NON_REPEATABLE_SUFFIX = ',"anew":true}';
 const NON_REPEATABLE_BYTES = [...Buffer.from(NON_REPEATABLE_SUFFIX)];
 
 /**
- * Checksum that detects a different batch under a reused request id.
- * @returns undefined if retries of this command cannot be compared
+ * Returns the checksum of a batch write, used to detect a different request under a reused id.
+ * @returns undefined for other command types, and for commands marked with `NON_REPEATABLE_SUFFIX`
  */
 export function requestChecksum({
   type,
@@ -117,7 +117,10 @@ export class IdempotencyCache {
     this.#times[slot] = timestampMs;
   }
 
-  /** Adds an id that `find` did not return. Indexes must ascend. */
+  /**
+   * Records the request id of the entry at `index`. The id must not be in the cache already, and
+   * indexes must ascend from call to call.
+   */
   add(requestId: string, index: number): void {
     const { window } = this.#options;
     const hash = this.#hash(requestId);
@@ -142,7 +145,10 @@ export class IdempotencyCache {
     }
   }
 
-  /** Empties the cache. Earlier ids that carry a timestamp are refused as expired from now on. */
+  /**
+   * Empties the cache. UUIDv7 request ids created before the newest discarded entry then count as
+   * expired; see `isExpired`.
+   */
   clear(): void {
     const latestMs = this.#times.reduce((latest, ms) => Math.max(latest, ms), this.#horizonMs);
     this.reload(latestMs, []);

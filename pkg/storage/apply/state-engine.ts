@@ -49,7 +49,10 @@ export interface EngineState {
   readonly counts: Counts;
   readonly horizonMs: number;
   readonly digest: Uint8Array;
-  /** Changes at or below this index are unavailable, even inside the idempotency window. */
+  /**
+   * The change stream cannot serve entries at or below this log index, even inside the idempotency
+   * window.
+   */
   readonly changesFrom: number;
   /** The format level, which versions the command semantics. Default: `LEVEL_FIRST`. */
   readonly level?: number | undefined;
@@ -58,7 +61,10 @@ export interface EngineState {
    * oldest first. Omitted if empty.
    */
   readonly histories?: readonly NewHistory[] | undefined;
-  /** Terms since the first failover that may have lost entries, oldest first. Omitted if empty. */
+  /**
+   * The start of every term since the first failover that may have lost entries, oldest first. Used
+   * to detect client positions that refer to lost entries. Omitted if empty.
+   */
   readonly forks?: readonly ForkedTerm[] | undefined;
   /** Last log index in the `applied` table, to detect lost rows. Older releases omit it. */
   readonly lastRow?: number | undefined;
@@ -105,7 +111,10 @@ export interface ParsedCommand {
    * @param index - the command's log index, used as the version of the records it writes
    */
   prepare(index: number): Prepared;
-  /** The yielding form of the command, if it has one. */
+  /**
+   * Returns a variant of the command that yields the thread periodically; undefined if the command
+   * must run uninterrupted.
+   */
   sliced?(): SlicedCommand | undefined;
 }
 
@@ -134,7 +143,7 @@ export interface StateRules {
 /** Storage for the request ids, results and effects of applied commands. */
 export interface AppliedRows {
   appendApplied(row: AppliedRow): void;
-  /** The row that covers the index. */
+  /** Returns the row of the `applied` table whose range contains the log index, if any. */
   appliedRow(index: number): AppliedRow | undefined;
 }
 
@@ -280,7 +289,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
       const { envelope, command } = sliced.shift() as ParsedEntry<SlicedCommand>;
       const prepared = yield* command.prepare(entry.index);
       yield;
-      // Stays empty if the request is refused or is a duplicate.
+      // // A refused or duplicate request never calls `commit`, so `changes` stays empty.
       let changes: Iterable<void> = [];
       const commit = (digest: DigestSums) => {
         changes = prepared.commit(digest);
@@ -434,7 +443,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
 }
 
 /**
- * Converts a batch's commands to their yielding form.
+ * Converts a batch's commands to variants that yield the thread periodically.
  * @returns undefined if a command cannot yield, or the batch exceeds `SLICED_COST_MAX` or
  * `SLICED_BYTES_MAX`
  */

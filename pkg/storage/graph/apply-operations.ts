@@ -32,7 +32,7 @@ class Refused extends Error {
  */
 const HEAP_CHARS_MAX = 4 * 1024 ** 3;
 
-/** Maximum size of a write set at the given format level; see `WriteSet.chars`. */
+/** Maximum size of a write set, in characters, at the given format level. */
 export function changedCharsMax(level: number): number {
   return isFeatureEnabled("changesBound", level) ? STORAGE_LIMITS.changedCharsMax : HEAP_CHARS_MAX;
 }
@@ -316,7 +316,10 @@ function dropIndex(writeSet: WriteSet, op: Step<"drop_index">): OperationResult 
   return indexResult(op, "deleted", 0);
 }
 
-/** Idempotent for an identical definition; a different definition with the same name is refused. */
+/**
+ * Creates a named index or constraint. Does nothing if an identical definition exists, and refuses
+ * a different definition with the same name.
+ */
 function createSchema(
   writeSet: WriteSet,
   op: Step<"create_schema">,

@@ -4,9 +4,12 @@ import type { Operation } from "./graph.js";
 
 /** The request id of a command and the keys of the entities that it writes. */
 export interface CommandKeys {
-  /** Empty if the command has none. */
+  /** The idempotency key of the request; empty if the command has none. */
   readonly requestId: string;
-  /** In operation order. Edges removed by a detaching delete are not listed. */
+  /**
+   * Record keys of the written entities, in operation order. Edges removed by a detaching delete
+   * are not listed.
+   */
   readonly keys: readonly string[];
 }
 

@@ -19,7 +19,7 @@ import { validateOperations } from "./validate.js";
 
 /** A decoded graph command. An invalid payload has a `refusal` and no operations. */
 export interface DecodedCommand {
-  /** Empty if the command is not deduplicated. */
+  /** The idempotency key of the request; empty if the command is not deduplicated. */
   readonly requestId: string;
   /** The leader's wall clock when it accepted the command, in milliseconds; 0 if missing. */
   readonly timestampMs: number;

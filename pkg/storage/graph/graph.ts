@@ -9,11 +9,17 @@ import type {
 } from "../../base/index.js";
 import type { SchemaDefinition } from "../index/schema-definition.js";
 
-/** A scalar, list or map. Map keys that begin with `$` require format level 2. */
+/**
+ * The value of a node or edge property: a scalar, list or map. Map keys that begin with `$` require
+ * format level 2.
+ */
 export type PropertyValue = JsonValue;
 export type Properties = JsonObject;
 
-/** `version` is the log index of the last write. It increases even across delete and re-create. */
+/**
+ * A node of the graph. `version` is the log index of its last write, and increases even if the node
+ * is deleted and re-created.
+ */
 export interface GraphNode {
   readonly id: string;
   readonly labels: readonly string[];
@@ -31,7 +37,8 @@ export interface GraphEdge {
 }
 
 /**
- * Evaluated against the state before the batch. If it fails, so does the batch: `VERSION_MISMATCH`.
+ * A condition on an entity's version or existence, evaluated against the state before the batch. If
+ * the condition is false, the whole batch fails with `VERSION_MISMATCH`.
  */
 export type Precondition = { readonly version: number } | { readonly exists: boolean };
 
@@ -187,7 +194,10 @@ export interface Change<E = Effect> {
   readonly effects: readonly E[];
 }
 
-/** Matches only values of the bound's type. A string bound is parsed when compared with a date. */
+/**
+ * A range condition on a property. A bound matches only values of its own type, except that a
+ * string bound is parsed when compared with a date.
+ */
 export interface PropertyRange {
   readonly property: string;
   readonly gt?: PropertyValue | undefined;
@@ -195,7 +205,8 @@ export interface PropertyRange {
   readonly lt?: PropertyValue | undefined;
   readonly lte?: PropertyValue | undefined;
   /**
-   * The bounds are strings from a URL, converted to the type of each value they are compared with.
+   * If true, the bounds are untyped strings, as in a URL, and are converted to the type of each
+   * value they are compared with.
    */
   readonly isUntyped?: boolean | undefined;
 }
@@ -209,7 +220,7 @@ export interface NodeQuery {
     | readonly {
         readonly property: string;
         readonly value: PropertyValue;
-        /** An alternative value that also matches. */
+        /** A second accepted value: the property may equal either `value` or this one. */
         readonly or?: PropertyValue | undefined;
       }[]
     | undefined;
@@ -221,7 +232,7 @@ export interface NodeQuery {
     | undefined;
   /** Also returns the number of matches across all pages, in `Page.total`. */
   readonly count?: boolean | undefined;
-  /** 1 to 10,000. */
+  /** Maximum number of nodes in the page, from 1 to 10,000. */
   readonly limit: number;
   /** The `cursor` of the previous page. */
   readonly cursor?: string | undefined;
@@ -232,7 +243,7 @@ export interface Page<T> {
   readonly items: readonly T[];
   /** Number of matches across all pages, if `count` was requested. */
   readonly total?: number | undefined;
-  /** Missing on the last page. */
+  /** Pass this in the next query to get the next page. Absent on the last page. */
   readonly cursor?: string | undefined;
 }
 
@@ -260,7 +271,9 @@ export interface GraphReader {
   findNodes(query: NodeQuery, atLeast: Position): Promise<Page<GraphNode>>;
   findEdges(query: EdgeQuery, atLeast: Position): Promise<Page<GraphEdge>>;
   counts(atLeast: Position): Promise<GraphCounts>;
-  /** Unnamed indexes, ordered by label and property. */
+  /**
+   * Returns the property indexes that were created without a name, ordered by label and property.
+   */
   indexes(
     atLeast: Position,
   ): Promise<readonly { readonly label: string; readonly property: string }[]>;
@@ -276,6 +289,9 @@ export interface GraphReader {
    * store's log. Optional.
    */
   histories?(atLeast: Position): Promise<readonly NewHistory[]>;
-  /** Terms since the first failover that may have lost entries. Optional. */
+  /**
+   * Returns the start of every term since the first failover that may have lost entries. Used to
+   * detect client positions that refer to lost entries.
+   */
   forks?(atLeast: Position): Promise<readonly ForkedTerm[]>;
 }

@@ -131,8 +131,8 @@ export function matchesEdge(edge: EdgeRecord, query: EdgeQuery): boolean {
 }
 
 /**
- * Returns the log index at or below which changes are no longer served. The value depends only on
- * the log.
+ * Returns the log index at or below which the change stream is no longer retained. The index
+ * depends only on the log, so all replicas agree on it.
  */
 export function changesFloor(
   { position, changesFrom }: Pick<ChangesState, "position" | "changesFrom">,
@@ -193,9 +193,11 @@ export type ChangesState = Pick<EngineState, "position" | "changesFrom" | "histo
 
 /**
  * Validates the start position of a change stream read.
- * @param after - a bare index is valid only in a store that was never restored
+ * @param after - the position to resume after. An index without a term is valid only in a store
+ * that was never restored.
  * @returns the index of `after`
- * @throws ReplicationError `COMPACTED`
+ * @throws ReplicationError `COMPACTED` if `after` predates a restore, was lost in a failover or is
+ * no longer retained
  */
 export function checkAfter(
   after: LogIndex | Position,

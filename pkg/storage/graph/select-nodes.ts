@@ -34,7 +34,7 @@ export function selectNodes(candidates: Iterable<NodeRecord>, query: NodeQuery):
 }
 
 /**
- * The requested ids from the cursor on.
+ * Returns the ids in `query.ids` that earlier pages have not covered.
  * @throws ReplicationError `INVALID`
  */
 export function remainingIds({ ids = [], orderBy, count, cursor }: NodeQuery): readonly string[] {

@@ -12,7 +12,7 @@ export interface GraphView {
    */
   edgesOf(nodeId: string, limit: number, charsMax?: number): readonly EdgeRecord[];
   index(label: string, property: string): IndexRecord | undefined;
-  /** The index records that encode a `SchemaDefinition`. */
+  /** Returns the index records of all named indexes and constraints. */
   definitions(): readonly IndexRecord[];
   /** Up to `limit` ids of nodes with this key in the definition's index, in ascending order. */
   nodesWithKey(definition: IndexRecord, key: string, limit: number): readonly string[];
@@ -43,7 +43,8 @@ const NONE: ReadonlyMap<string, never> = new Map<string, never>();
  */
 export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "index"> {
   /**
-   * The store, as it was before the command. Unlike `before`, it does not use cached before images.
+   * The underlying store, in its state before the command. Reads through it always reach the store,
+   * whereas `before` uses cached before images.
    */
   readonly base: GraphView;
   readonly nodes = new Map<string, Change<NodeRecord>>();
@@ -68,7 +69,7 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
     return this.#indexes ?? NONE;
   }
 
-  /** Total increments, by entity key and property. */
+  /** The sum of the command's increments, by entity key and property. */
   get increments(): ReadonlyMap<string, Map<string, number>> {
     return this.#increments ?? NONE;
   }

@@ -168,12 +168,18 @@ function checkAll(index: IndexRecord, writeSet: WriteSet, level: number): Refusa
 class ConstraintCheck {
   readonly definition: SchemaDefinition;
   readonly #index: IndexRecord;
-  /** The store, if it already has the constraint's index; undefined when validating a new one. */
+  /**
+   * The store in which duplicate keys are looked up; undefined for a new constraint, whose index
+   * does not exist yet.
+   */
   readonly #indexedStore: GraphView | undefined;
   readonly #writeSet: WriteSet;
   readonly #keepsViolations: boolean;
   readonly #matchesWholeLabels: boolean;
-  /** Per key: the last node checked, and whether this command gave the key to any node so far. */
+  /**
+   * For each unique key: the last node checked that has the key, and whether the command newly
+   * assigned the key to any checked node.
+   */
   readonly #seen = new Map<string, { readonly id: string; readonly isNew: boolean }>();
 
   constructor(

@@ -1,4 +1,7 @@
-/** Longer values are not searched, because each candidate bit costs a hash of the whole value. */
+/**
+ * Size limit of values in which a flipped bit is searched for, because testing each bit costs a
+ * hash of the whole value.
+ */
 export const BIT_SEARCH_BYTES_MAX = 4_096;
 
 /**

@@ -42,7 +42,10 @@ export interface ContentSource<R> {
   record(key: string): R | undefined;
   /** Whether all secondary indexes lead to the record. Omitted by stores without such indexes. */
   isFindable?(record: R): boolean;
-  /** Counts orphaned index entries, slice by slice. Call after `isFindable` for every record. */
+  /**
+   * Counts index entries that belong to no record, yielding one count per slice. Call only after
+   * `isFindable` has been called for every record.
+   */
   orphanedEntries?(): Iterable<number>;
   appliedRow(index: number): AppliedRow | undefined;
 }
@@ -52,7 +55,10 @@ export type Pause = () => Promise<void>;
 
 const SHARDS = STORAGE_LIMITS.digestShards;
 const MODULUS = 2 ** 48;
-/** Point reads between two yields. Few, because each record may have the maximum size. */
+/**
+ * Maximum number of point reads between two yields. Kept small because each record may be very
+ * large.
+ */
 const POINT_READS_MAX = 16;
 
 /** Answers a content query, which replicas use to compare their data. */

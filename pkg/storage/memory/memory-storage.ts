@@ -98,7 +98,10 @@ export class MemoryStorage extends OfflineWrites implements Storage {
     return this.#engine.format;
   }
 
-  /** Nothing survives the process, so the log must never be truncated. */
+  /**
+   * Always the start of the log: in-memory state does not survive a restart, so no entry may be
+   * truncated.
+   */
   durablePosition(): Position {
     return NO_POSITION;
   }

@@ -12,9 +12,12 @@ export interface Replica {
   readonly bytes: number;
 }
 
-/** One write to the catalogue. A command, and so a log entry, holds exactly one. */
+/** One write to the object catalogue. Each log entry holds exactly one operation. */
 export type ObjectOperation =
-  /** Reserves the key and the space. The object is invisible until `put_end`. */
+  /**
+   * Begins a put (the upload of an object) by reserving its key and segment space. The object is
+   * invisible until `put_end`.
+   */
   | { readonly op: "put_start"; readonly key: string; readonly replicas: readonly Replica[] }
   /**
    * Completes a put. `put` is the version returned by `put_start`, so a client cannot complete
@@ -56,7 +59,7 @@ export type ObjectResult =
 /** A readable object: its put has completed and it has a replica on a mounted segment. */
 export interface StoredObject {
   readonly key: string;
-  /** Only replicas on mounted segments. */
+  /** The object's replicas, excluding those on unmounted segments. */
   readonly replicas: readonly Replica[];
   readonly version: LogIndex;
 }
@@ -82,7 +85,10 @@ export interface Segment {
 export interface Evictable {
   readonly key: string;
   readonly version: number;
-  /** Bytes that evicting it would free on mounted segments; 0 if it has no replica left. */
+  /**
+   * Bytes that evicting the object would free on mounted segments; 0 if the object has no replica
+   * left.
+   */
   readonly bytes: number;
 }
 
@@ -100,7 +106,7 @@ export type ObjectEffect =
   | { readonly kind: "segment_unmounted"; readonly segment: string };
 
 export interface PageQuery {
-  /** 1 to 10,000. */
+  /** Maximum number of items in the page, from 1 to 10,000. */
   readonly limit: number;
   /** The `cursor` of the previous page. */
   readonly cursor?: string | undefined;
@@ -108,7 +114,7 @@ export interface PageQuery {
 
 export interface CatalogueCounts {
   readonly segments: number;
-  /** Includes objects without a mounted replica until they are evicted. */
+  /** Number of objects, including those that have no mounted replica but are not evicted yet. */
   readonly objects: number;
   readonly pending: number;
 }
@@ -122,14 +128,14 @@ export interface CatalogueCounts {
 export interface ObjectCatalogue extends StateMachine {
   readonly path: string;
   getObject(key: string, atLeast: Position): Promise<StoredObject | undefined>;
-  /** Ordered by the UTF-8 bytes of the keys. */
+  /** Returns a page of readable objects, ordered by the UTF-8 bytes of their keys. */
   findObjects(
     query: PageQuery & { readonly prefix?: string | undefined },
     atLeast: Position,
   ): Promise<Page<StoredObject>>;
-  /** Ordered by key. Use it to find and revoke abandoned puts. */
+  /** Returns a page of incomplete puts, ordered by key, so that abandoned ones can be revoked. */
   pendingPuts(query: PageQuery, atLeast: Position): Promise<Page<PendingPut>>;
-  /** Ordered by name. */
+  /** Returns the mounted segments, ordered by name. */
   segments(atLeast: Position): Promise<readonly Segment[]>;
   /** Eviction candidates, oldest put first. */
   evictable(query: PageQuery, atLeast: Position): Promise<Page<Evictable>>;

@@ -1,4 +1,7 @@
-/** Limits of the catalogue. Like `STORAGE_LIMITS`, they are part of the format. */
+/**
+ * Limits of the object catalogue. They are enforced when an entry is applied, so they must be
+ * identical on every replica.
+ */
 export const OBJECT_LIMITS = {
   /** UTF-8 bytes of a key and of a segment's name. */
   keyBytesMax: 512,

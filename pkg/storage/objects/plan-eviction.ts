@@ -10,7 +10,7 @@ const PAGE = 1_000;
 export interface EvictionRequest {
   /** Bytes to free. With 0, only objects without a mounted replica are evicted. */
   readonly bytes: number;
-  /** A position from `Replicator.read`. */
+  /** The minimum log position at which the catalogue is read; obtain it from `Replicator.read`. */
   readonly atLeast: Position;
 }
 

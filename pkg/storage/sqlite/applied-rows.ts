@@ -21,8 +21,8 @@ export class SqliteRows implements AppliedRows {
   readonly #drop: Statement;
   readonly #newest: Statement;
   /**
-   * Last log index of the newest row. Tracked outside the table, so that lost trailing rows are
-   * detected.
+   * Last log index of the newest row in the `applied` table. Tracked outside the table, so that
+   * lost trailing rows are detected.
    */
   #lastRow = 0;
 
@@ -56,7 +56,10 @@ export class SqliteRows implements AppliedRows {
     return row && verifyAppliedRow(row);
   }
 
-  /** Rows that end after the index, oldest first, with request ids only. */
+  /**
+   * Yields the rows that end after log index `above`, oldest first, without their results and
+   * effects.
+   */
   *requestRows(above: number): Iterable<AppliedRow> {
     const rows = this.#connection
       .prepare(
@@ -98,7 +101,7 @@ export function* checkedRows(
   }
 }
 
-/** The first row that ends after the index, unverified. */
+/** Returns the first row that ends after log index `after`, without verifying its checksums. */
 export function nextRow(connection: Connection, after: number): AppliedRow | undefined {
   return connection
     .prepare(`SELECT ${COLUMNS} FROM applied WHERE last_index > ? ORDER BY last_index LIMIT 1`)

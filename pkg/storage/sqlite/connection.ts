@@ -14,10 +14,10 @@ const READ_CACHE_KIB = 4 * 1024;
 /** Page cache of the writer. It can be small because the OS page cache serves misses. */
 const WRITE_CACHE_KIB = 4 * 1024;
 /**
- * Dirty pages that stay in memory until commit, beyond the page cache: 16 MiB. Each edge dirties a
- * page in six B-trees. With 4 MiB, loading 100,000 nodes and 300,000 edges spent a quarter of its
- * time spilling and rereading pages; 64 MiB gained nothing. SQLite treats a multiple of 256 as
- * "never spill".
+ * Number of dirty pages (16 MiB) that may stay in memory until commit, in addition to the page
+ * cache. Each edge dirties a page in six B-trees. With 4 MiB, loading 100,000 nodes and 300,000
+ * edges spent a quarter of its time spilling and rereading pages; 64 MiB gained nothing. The value
+ * is not 4096 because SQLite treats a multiple of 256 as "never spill".
  */
 const DIRTY_PAGES_MAX = 4095;
 /** mmap gave no speedup, and each connection's mapping would add to the resident set size. */

@@ -22,7 +22,7 @@ export interface SqliteModel<Rules extends StateRules> {
    */
   readonly indexes?: string | undefined;
   /**
-   * Another model whose files are converted to this one on open, by creating the tables in
+   * A model whose files are converted to this model on open, by running the DDL in
    * `growsFrom.tables`. The data and the applied position are kept.
    */
   readonly growsFrom?: Pick<SqliteModel<StateRules>, "name" | "tables" | "check"> | undefined;
@@ -48,7 +48,9 @@ export interface SqliteModel<Rules extends StateRules> {
 /** The write side of a model. The owner of the connection manages transactions. */
 export interface ModelStore<Rules extends StateRules> {
   readonly rules: Rules;
-  /** The data that a region exchanges with other regions; see `StateMachine.regions`. */
+  /**
+   * Access to the writes that this region exchanges with other regions; see `StateMachine.regions`.
+   */
   readonly regions?: RegionLog | undefined;
   /** Reloads cached state from the database after a rollback. */
   reload(): void;

@@ -76,8 +76,9 @@ function prepareTables(connection: Connection, identity: StoreIdentity, model: T
 }
 
 /**
- * @param growsFrom - the name of a model that opening converts to `identity.model`
- * @returns why an existing file cannot be opened, if it cannot
+ * Checks whether an existing file can be opened with the given settings.
+ * @param growsFrom - the name of a model whose files are converted to `identity.model` on open
+ * @returns a description of the problem, or undefined if there is none
  */
 export function openProblem(
   connection: Connection,

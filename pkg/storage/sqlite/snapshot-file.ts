@@ -19,7 +19,9 @@ import { openProblem, readState, type StoreIdentity, storedModel } from "./schem
 
 const CHUNK_BYTES = 1024 * 1024;
 
-/** Temporary files for outgoing and incoming snapshots, next to the database. */
+/**
+ * Returns the path of a temporary file, next to the database, for an outgoing or incoming snapshot.
+ */
 export function snapshotPath(path: string, number: number): string {
   return `${path}.snapshot-${number}`;
 }

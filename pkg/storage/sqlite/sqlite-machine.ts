@@ -109,7 +109,7 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return this.#writer.applyBatch(entries);
   }
 
-  /** The current writer's rules. A restore replaces them. */
+  /** The command semantics used by the current writer. A restore replaces this object. */
   get rules(): Rules {
     this.#assertOpen();
     return this.#writer.rules;

@@ -48,18 +48,24 @@ export interface WriterOptions<Rules extends StateRules> {
   readonly logger: Logger;
   /** Maximum size of the database file; undefined for no limit. */
   readonly sizeBytesMax: number | undefined;
-  /** Requests a checkpoint from another thread. If undefined, the writer checkpoints itself. */
+  /**
+   * Requests a checkpoint from another thread. If undefined, the writer runs checkpoints in its own
+   * thread.
+   */
   readonly requestCheckpoint: (() => void) | undefined;
 }
 
 /** Group commit interval: the longest time that applied entries stay in an open transaction. */
 const COMMIT_INTERVAL_MS = 100;
 /**
- * Commit interval while a region applies a backlog, where every commit rewrites the same index
- * pages. Reads are not delayed, because they force a commit.
+ * Commit interval while a region applies a backlog of entries. It is longer than usual because
+ * every commit rewrites the same index pages. Reads are not delayed, because they force a commit.
  */
 const BACKLOG_COMMIT_INTERVAL_MS = 500;
-/** With `hasLargeCommands`, an entry of this size indicates a backlog. */
+/**
+ * For a model with `hasLargeCommands`, an entry of at least this size selects
+ * `BACKLOG_COMMIT_INTERVAL_MS`.
+ */
 const BACKLOG_ENTRY_BYTES = 32 * 1024;
 /** Maximum number of entries in one transaction. */
 const COMMIT_ENTRIES_MAX = 16_384;
@@ -77,8 +83,8 @@ const WAL_PAGES_SMALL = 2_048;
 /** Size of the -wal file, in pages, at which the writer checkpoints even if that blocks writes. */
 const WAL_PAGES_MAX = 262_144;
 /**
- * Below this much free space every batch is committed immediately and checkpoints are frequent.
- * Applied entries that are not on disk yet then need far less space than the node keeps in reserve.
+ * Free disk space below which every batch is committed immediately and checkpoints are frequent.
+ * This keeps the unwritten data far smaller than the disk space that the node reserves.
  */
 const LOW_SPACE_BYTES = 256 * 1024 * 1024;
 /** How long `close` waits for other processes that are reading the file. */
@@ -236,7 +242,7 @@ export class SqliteWriter<Rules extends StateRules> {
    */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     this.#begin(entries);
-    // Not short: a command might have to finish a pending index backfill synchronously.
+    // // Decline the batch: a command might block the thread to finish a pending index backfill.
     if (this.#store.work?.isPending) return undefined;
     const results = this.#applyWithRepair(entries, () => this.#engine.applyIfShort(entries));
     if (Array.isArray(results)) return this.#end(entries, results);

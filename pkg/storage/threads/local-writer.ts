@@ -31,13 +31,13 @@ import { threadModel } from "./thread-models.js";
 import type { StoreSettings } from "./worker-messages.js";
 
 /**
- * The component that writes to the store: the state machine, plus the calls with which the thread
- * that opened the storage controls it.
+ * The writer of a store: its state machine, plus a control interface for the thread that opened the
+ * storage.
  */
 export interface StorageWriter {
   readonly machine: StateMachine;
   /**
-   * Must be called first.
+   * Opens the database file. Must be called before any other method.
    * @throws StateMachineError if the file is unusable
    */
   open(): Awaitable<void>;

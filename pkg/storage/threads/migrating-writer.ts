@@ -17,7 +17,10 @@ import { APPLY_AHEAD_MAX } from "./state-machine-port.js";
  * shares with other work.
  */
 const RETURN_DELAY_MS = 10_000;
-/** The delay doubles with each migration, up to this limit. */
+/**
+ * Upper limit of the delay before the writer migrates back to the shared thread. The delay doubles
+ * with each migration.
+ */
 const RETURN_DELAY_MS_MAX = 640_000;
 
 type Results = readonly ApplyResult[];
@@ -138,7 +141,7 @@ export class MigratingWriter implements StorageWriter {
    */
   async #applySoon(entries: readonly Entry[]): Promise<Results> {
     if (this.#isShared) await new Promise<void>((resolve) => this.#factory.later(resolve));
-    // Wait here, not in a callee, so that every batch takes the same path and they finish in order.
+    // // Await here, not in a helper: an extra promise on some paths could reorder the batches.
     while (this.#busy !== undefined) await this.#busy;
     const call: WriterCall<Results> = ({ machine }) => machine.applyBatch(entries);
     if (!this.#isShared || this.#local === undefined) return this.#invoke(call);

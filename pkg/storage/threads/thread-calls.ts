@@ -9,7 +9,7 @@ import {
 import { StateMachineError } from "../../replication/ports/index.js";
 
 interface Call {
-  /** Undefined for a one-way call, which gets no reply. */
+  /** Matches the reply to its call; undefined for a one-way call, which gets no reply. */
   readonly id: number | undefined;
   readonly method: string;
   readonly args: readonly unknown[];

@@ -56,8 +56,8 @@ import type {
 const START_MS_MAX = 600_000;
 
 /**
- * Call before any file is created.
- * @throws Error if the worker scripts are missing
+ * Checks that the worker scripts exist. Call before any file is created.
+ * @throws Error if a script is missing
  */
 export function checkStorageThreads(): void {
   for (const name of ["writer-worker", "reader-worker"]) threadProgram(name, import.meta.url);
@@ -354,7 +354,10 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return this.#nextCommit;
   }
 
-  /** The proxy of the writer thread. Throws if the storage is closed or has failed. */
+  /**
+   * Returns the proxy for the writer thread's state machine. Throws if the storage is closed or has
+   * failed.
+   */
   protected live(): StateMachine {
     if (this.#closing !== undefined) throw new ReplicationError("CLOSED", "the storage is closed");
     if (this.#failure !== undefined) throw this.#failure;

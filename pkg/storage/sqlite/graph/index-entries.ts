@@ -27,16 +27,16 @@ export interface StoredIndex extends IndexRecord {
 }
 
 /**
- * One of an index's two entry sets. Equality entries are stored under the index id, and ordered
- * entries for range scans under the negated id.
+ * The entries that one index keeps for one kind of lookup. Entries for equality lookups are stored
+ * under the index id, and ordered entries for range scans under the negated id.
  */
 interface EntrySet extends Pick<IndexRecord, "label" | "property"> {
   readonly id: number;
 }
 
 /**
- * Backfill progress by entry set id: the last indexed node id, or null when complete. An unlisted
- * equality set is complete; an unlisted ordered set does not exist.
+ * Backfill progress by `EntrySet` id: the last indexed node id, or null when complete. If an id is
+ * absent, entries for equality lookups count as complete, and entries for range scans as not built.
  */
 type BackfillCursors = ReadonlyMap<number, string | null>;
 
@@ -46,11 +46,14 @@ function keyOf(set: EntrySet, properties: Properties): string | Buffer | undefin
 
 interface Batch {
   readonly set: EntrySet;
-  /** The last node id scanned; undefined once the label is exhausted. */
+  /** Id of the last node scanned; undefined once all nodes with the label have been scanned. */
   end: string | undefined;
-  /** Entries as key, NUL, node id. Keys contain no NUL: ordered keys are hex-encoded. */
+  /**
+   * Index entries collected by the scan, each encoded as key, NUL, node id. Keys contain no NUL,
+   * because keys for range scans are hex-encoded.
+   */
   readonly found: string[];
-  /** Entries of `found` inserted so far. Scanning continues only while this is 0. */
+  /** Number of entries in `found` that have been inserted. The scan stops once insertion begins. */
   written: number;
   /** Nodes modified since they were scanned, which must be indexed again. */
   readonly changed: Set<string>;
@@ -110,7 +113,10 @@ export class IndexEntries implements BackgroundWork {
     this.#isSaved = true;
   }
 
-  /** An id above all current and dropped ones, so that leftover entries cannot join a new index. */
+  /**
+   * Returns an index id above all current and dropped ones, so that a new index cannot inherit the
+   * undeleted entries of a dropped one.
+   */
   newId(): number {
     const ids = [...this.#sets.map(({ id }) => id), ...this.#droppedIds];
     return Math.max(0, ...ids.map(Math.abs)) + 1;
@@ -135,14 +141,14 @@ export class IndexEntries implements BackgroundWork {
     }
   }
 
-  /** Whether two nodes have the same key. */
+  /** Whether two nodes have the same key in the index. */
   hasDuplicates({ id }: StoredIndex): boolean {
     const sql = `SELECT 1 FROM index_entries WHERE index_id = ?
                  GROUP BY value_key HAVING count(*) > 1 LIMIT 1`;
     return this.#prepared(sql).get(id) !== undefined;
   }
 
-  /** Whether every node of the label has a key. */
+  /** Whether every node with the index's label has an entry in the index. */
   coversLabel({ id, label }: StoredIndex): boolean {
     const sql = `SELECT (SELECT count(*) FROM index_entries WHERE index_id = ?)
                       = (SELECT count(*) FROM node_labels WHERE label = ?)`;
@@ -213,8 +219,8 @@ export class IndexEntries implements BackgroundWork {
       const filledTo = this.#cursors.get(set.id) ?? null;
       const isCovered = filledTo === null || compareUtf8(id, filledTo) <= 0;
       if (isCovered && isSameKey(key, next)) continue;
-      // Remove even beyond the backfill cursor: a step before a restart may have inserted the
-      // entry.
+      // // Remove the old entry even if the backfill has not reached this node: a backfill step
+      // before a restart may already have inserted it.
       this.#remove(set, id, key);
       if (isCovered) this.#insert(set, id, next);
       else if (this.#batch?.set.id === set.id) {
@@ -335,7 +341,8 @@ export class IndexEntries implements BackgroundWork {
 }
 
 /**
- * Background index maintenance. From format level 2 it also adds ordered entries to old indexes.
+ * Returns the background work that backfills new indexes and deletes dropped ones. From format
+ * level 2 it also builds range scan entries for indexes that lack them.
  */
 export function indexMaintenance(
   entries: IndexEntries,
@@ -387,7 +394,10 @@ function decodeCursors(stored: unknown): BackfillCursors | undefined {
   return sum === String(crc32(text)) ? new Map(JSON.parse(text)) : undefined;
 }
 
-/** An entry set and its backfill progress, as visible to a reader. */
+/**
+ * The entries of an index for equality lookups or for range scans, with their backfill progress as
+ * visible to a reader.
+ */
 export interface ReadableEntries extends EntrySet {
   /** The last indexed node id. Set only during the backfill, when the set cannot serve lookups. */
   readonly filledTo?: string;
@@ -425,7 +435,10 @@ export class IndexList {
     return decodeCursors(this.#cursors.get(KEY));
   }
 
-  /** Equality sets first, then ordered sets, each sorted by label and property. */
+  /**
+   * Returns the entry sets for equality lookups, then those for range scans, each sorted by label
+   * and property.
+   */
   all(): readonly ReadableEntries[] {
     const indexes = this.#indexes.all() as EntrySet[];
     if (indexes.length === 0) return [];

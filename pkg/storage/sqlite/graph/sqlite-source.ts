@@ -34,7 +34,10 @@ const LABEL_CACHE_MAX = 1_000;
 /** Maximum number of duplicate node pairs that `indexed` reports. */
 const DUPLICATES_MAX = 3;
 
-/** The property of a single-property index; undefined for a composite or existence constraint. */
+/**
+ * Returns the property of a single-property index; undefined for a composite index or an existence
+ * constraint.
+ */
 function onlyProperty(index: SourceIndex): string | undefined {
   if (!isDefinition(index)) return index.property;
   const { type, properties } = definitionOf(index);
@@ -269,7 +272,10 @@ export class SqliteSource implements GraphSource {
     return (100 * filled) / Math.max(1, this.countNodes(label));
   }
 
-  /** The equality entry sets: one per index. */
+  /**
+   * Returns, for each index, the entry set that serves equality lookups. Entry sets for range scans
+   * are omitted.
+   */
   #declared(): readonly ReadableEntries[] {
     return this.#entries().filter(({ id }) => id > 0);
   }
@@ -356,8 +362,8 @@ interface Side {
   readonly isTyped: boolean;
   readonly hasOther: boolean;
   /**
-   * An additional SQL condition, or empty. Only one such condition exists, so the statement cache
-   * is keyed by its presence, not its text.
+   * An additional SQL condition, or empty. All callers pass the same condition, so the statement
+   * cache key records only whether one is present.
    */
   readonly extraCondition: string;
 }

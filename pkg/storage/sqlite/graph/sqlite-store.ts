@@ -177,7 +177,8 @@ export class SqliteStore implements GraphStore {
     const index = this.#indexes.get(indexId({ label, property }));
     const key = valueKey(value);
     if (index !== undefined) {
-      // Finish the backfill first: the result must not depend on this replica's progress.
+      // // Finish the index backfill first, so that the lookup gives the same result on every
+      // replica.
       this.entries.complete(index);
       return this.#prepared(
         `SELECT n.version FROM index_entries e JOIN nodes n ON n.id = e.node_id
@@ -287,7 +288,8 @@ export class SqliteStore implements GraphStore {
         hash,
       );
       this.#indexes.set(indexId(after), index);
-      // A constraint's entries decide which commands are rejected, so it is built synchronously.
+      // // A constraint's index decides which commands are rejected, so the index is built
+      // synchronously.
       this.entries.add(index, isGradual && !isConstraint(after));
     }
     this.#listDefinitions();

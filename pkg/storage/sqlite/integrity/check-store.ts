@@ -23,8 +23,8 @@ export async function checkStore(
   const sums = await model.check(connection, found, pause);
   await checkRows(connection, state, found, pause);
   const stored = state === undefined ? sums : shardsOf(state);
-  // Report digest mismatches only if no corruption explains them: records are then missing or
-  // stale.
+  // // A corrupt record also causes a digest mismatch, so report mismatches only if no corruption
+  // was found. They then indicate missing or stale records.
   const explained = found.damagedCount > 0 || found.other.length > 0;
   const shards = explained ? [] : sums.flatMap((sum, at) => (sum === stored[at] ? [] : [at]));
   return { position: state?.position ?? NO_POSITION, shards, ...found };

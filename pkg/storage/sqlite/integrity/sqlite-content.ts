@@ -35,9 +35,9 @@ export class SqliteContent implements ContentSource<StoredRecord> {
   readonly shape = graphShape;
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
-  /** Index entries expected so far, counted by `isFindable`. */
+  /** Number of index entries that the records passed to `isFindable` so far should have. */
   readonly #entries: IndexEntryCounts = { nodes: 0, edges: 0, labels: 0, values: 0 };
-  /** Cached, because the snapshot does not change. */
+  /** The indexes and their backfill progress. Cached, because the snapshot does not change. */
   #declared: readonly ReadableEntries[] | undefined;
 
   constructor(connection: Connection) {
@@ -73,7 +73,10 @@ export class SqliteContent implements ContentSource<StoredRecord> {
     return countOrphanedEntries(this.#connection, this.#entries, this.#allDeclared());
   }
 
-  /** Checks the id index, a node's label and property indexes, and an edge's endpoint indexes. */
+  /**
+   * Whether the record is reachable through the id index and through its label and property indexes
+   * (for a node) or endpoint indexes (for an edge).
+   */
   isFindable(record: StoredRecord): boolean {
     try {
       return this.#isFound(record);

@@ -39,8 +39,8 @@ interface Savepoint {
   /** Before images of the rows written since the savepoint. */
   readonly before: Map<string, RowBefore>;
   /**
-   * The last rowid, at the savepoint, of the temporary `steps` table of preconditions and keyspace
-   * drops.
+   * Last rowid of the temporary `steps` table when the savepoint was set. That table holds the
+   * transaction's preconditions and keyspace drops.
    */
   readonly steps: number;
 }
@@ -58,7 +58,7 @@ export class RowOverlay {
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
   #state: ReadonlySet<string> | undefined;
-  /** Cached results of `stampOf` for the current snapshot. */
+  /** Cache of keyspace fingerprints (see `stampOf`) for the current snapshot. */
   readonly #fingerprints = new Map<string, string>();
   readonly #written = new Set<string>();
   /** Keyspaces that have a temporary table, possibly empty. */
@@ -285,7 +285,10 @@ export class RowOverlay {
     this.#statements.clear();
   }
 
-  /** Makes a table created by this transaction readable before it has rows. */
+  /**
+   * Creates the temporary table for a keyspace that this transaction declares, so that the keyspace
+   * can be queried before it has rows.
+   */
   #createDeclared({ data }: UncommittedRow): void {
     const space = data === null ? undefined : parseIndexDeclaration(data)?.space;
     if (space !== undefined && !this.#written.has(space) && !this.#exists(space))
@@ -298,7 +301,8 @@ export class RowOverlay {
       if (indexFingerprint !== this.#indexFingerprint) this.#dropTables();
       this.#indexFingerprint = indexFingerprint;
     }
-    // Generated SQL also reads the committed table, so it must exist.
+    // // Generated SQL also reads the keyspace's committed table, so create an empty one if it is
+    // missing.
     if (!this.#exists(space) && !this.#missing.has(space)) {
       this.#connection.exec(`CREATE TEMP TABLE ${keyspaceTable(space)} (key, data, version, hash)`);
       this.#missing.add(space);
