@@ -50,7 +50,8 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
   const { s, options } = turn;
   const isAccepted = acceptPrimary(turn, from, message.epoch);
   // HA-33: renew the promise not to seek promotion even during a promotion attempt. This is safe,
-  // because the attempt waits for the promise to expire, and a primary without an arbiter needs it.
+  // because the attempt waits for the promise to expire, and a primary that cannot reach its
+  // arbiter needs the promise to keep acknowledging writes.
   const promise = isAccepted && s.follow?.yielded !== true;
   if (isAccepted) {
     s.quietSince = s.now;
