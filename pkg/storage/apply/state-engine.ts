@@ -289,7 +289,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
       const { envelope, command } = sliced.shift() as ParsedEntry<SlicedCommand>;
       const prepared = yield* command.prepare(entry.index);
       yield;
-      // // A refused or duplicate request never calls `commit`, so `changes` stays empty.
+      // A refused or duplicate request never calls `commit`, so `changes` stays empty.
       let changes: Iterable<void> = [];
       const commit = (digest: DigestSums) => {
         changes = prepared.commit(digest);

@@ -242,7 +242,7 @@ export class SqliteWriter<Rules extends StateRules> {
    */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     this.#begin(entries);
-    // // Decline the batch: a command might block the thread to finish a pending index backfill.
+    // Decline the batch: a command might block the thread to finish a pending index backfill.
     if (this.#store.work?.isPending) return undefined;
     const results = this.#applyWithRepair(entries, () => this.#engine.applyIfShort(entries));
     if (Array.isArray(results)) return this.#end(entries, results);

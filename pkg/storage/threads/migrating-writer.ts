@@ -141,7 +141,7 @@ export class MigratingWriter implements StorageWriter {
    */
   async #applySoon(entries: readonly Entry[]): Promise<Results> {
     if (this.#isShared) await new Promise<void>((resolve) => this.#factory.later(resolve));
-    // // Await here, not in a helper: an extra promise on some paths could reorder the batches.
+    // Await here, not in a helper: an extra promise on some paths could reorder the batches.
     while (this.#busy !== undefined) await this.#busy;
     const call: WriterCall<Results> = ({ machine }) => machine.applyBatch(entries);
     if (!this.#isShared || this.#local === undefined) return this.#invoke(call);

@@ -219,7 +219,7 @@ export class IndexEntries implements BackgroundWork {
       const filledTo = this.#cursors.get(set.id) ?? null;
       const isCovered = filledTo === null || compareUtf8(id, filledTo) <= 0;
       if (isCovered && isSameKey(key, next)) continue;
-      // // Remove the old entry even if the backfill has not reached this node: a backfill step
+      // Remove the old entry even if the backfill has not reached this node: a backfill step
       // before a restart may already have inserted it.
       this.#remove(set, id, key);
       if (isCovered) this.#insert(set, id, next);

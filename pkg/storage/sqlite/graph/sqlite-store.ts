@@ -177,7 +177,7 @@ export class SqliteStore implements GraphStore {
     const index = this.#indexes.get(indexId({ label, property }));
     const key = valueKey(value);
     if (index !== undefined) {
-      // // Finish the index backfill first, so that the lookup gives the same result on every
+      // Finish the index backfill first, so that the lookup gives the same result on every
       // replica.
       this.entries.complete(index);
       return this.#prepared(
@@ -288,7 +288,7 @@ export class SqliteStore implements GraphStore {
         hash,
       );
       this.#indexes.set(indexId(after), index);
-      // // A constraint's index decides which commands are rejected, so the index is built
+      // A constraint's index decides which commands are rejected, so the index is built
       // synchronously.
       this.entries.add(index, isGradual && !isConstraint(after));
     }

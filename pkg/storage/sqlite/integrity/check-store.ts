@@ -23,7 +23,7 @@ export async function checkStore(
   const sums = await model.check(connection, found, pause);
   await checkRows(connection, state, found, pause);
   const stored = state === undefined ? sums : shardsOf(state);
-  // // A corrupt record also causes a digest mismatch, so report mismatches only if no corruption
+  // A corrupt record also causes a digest mismatch, so report mismatches only if no corruption
   // was found. They then indicate missing or stale records.
   const explained = found.damagedCount > 0 || found.other.length > 0;
   const shards = explained ? [] : sums.flatMap((sum, at) => (sum === stored[at] ? [] : [at]));

@@ -301,7 +301,7 @@ export class RowOverlay {
       if (indexFingerprint !== this.#indexFingerprint) this.#dropTables();
       this.#indexFingerprint = indexFingerprint;
     }
-    // // Generated SQL also reads the keyspace's committed table, so create an empty one if it is
+    // Generated SQL also reads the keyspace's committed table, so create an empty one if it is
     // missing.
     if (!this.#exists(space) && !this.#missing.has(space)) {
       this.#connection.exec(`CREATE TEMP TABLE ${keyspaceTable(space)} (key, data, version, hash)`);
