@@ -229,7 +229,7 @@ class Scanner {
     const hasEscapes = text[end] === "\\";
     while (text[end] === "\\")
       end = endOfPlainText(text, Math.min(end + 2, text.length), delimiter, "\\");
-    // A run of byte escapes that a chunk boundary cuts would look invalid.
+    // Wait for the whole field: a multi-byte escape split across chunks would fail to decode.
     if (this.#needsInput(end)) return undefined;
     this.#end = end;
     const raw = text.slice(start, end);
@@ -267,7 +267,10 @@ class Scanner {
   }
 }
 
-/** A run of byte escapes, or one escaped character. A backslash at the end of the input is dropped. */
+/**
+ * Matches consecutive octal or hexadecimal escapes, or one escaped character. A backslash at the
+ * end of the input is dropped.
+ */
 const ESCAPE = /(?:\\(?:x[0-9a-fA-F]{1,2}|[0-7]{1,3}))+|\\([\s\S]?)/g;
 
 const CONTROL_ESCAPES: Readonly<Record<string, string>> = {

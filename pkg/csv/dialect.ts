@@ -1,4 +1,7 @@
-/** Delimiters and quotes are single UTF-16 code units. */
+/**
+ * The format of delimited input. In every dialect, the delimiter and the quote are single UTF-16
+ * code units.
+ */
 export type Dialect = FileCsv | PostgresCsv | PostgresText;
 
 /**
@@ -13,7 +16,9 @@ export interface FileCsv {
    * case, a first record that seems to use another delimiter is an error.
    */
   readonly delimiter?: string | undefined;
-  /** Bounds the memory that an unterminated quote can take. */
+  /**
+   * Maximum record length in characters. Bounds the memory that an unterminated quote can consume.
+   */
   readonly recordCharsMax: number;
 }
 
@@ -30,8 +35,13 @@ export interface PostgresCsv {
 export interface PostgresText {
   readonly kind: "postgres-text";
   readonly delimiter: string;
-  /** Compared with the field before its escapes are decoded. */
+  /**
+   * The text that represents null. It is compared with a field before the field's escapes are
+   * decoded.
+   */
   readonly nullString: string;
-  /** Decodes a run of octal and hexadecimal escapes, which are bytes in the server's encoding. */
+  /**
+   * Decodes consecutive octal and hexadecimal escapes, which are bytes in the server's encoding.
+   */
   readonly decodeByteEscapes: (escapes: string, line: number) => string;
 }

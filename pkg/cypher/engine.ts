@@ -24,7 +24,7 @@ import type { Procedure, QueryContext } from "./run/context.js";
 import { Running } from "./run/running.js";
 
 export interface EngineOptions {
-  /** Queries may call these with `CALL name(…)`. */
+  /** Additional procedures that queries can invoke with `CALL name(…)`. */
   readonly procedures?: Iterable<Procedure>;
 }
 
@@ -34,7 +34,7 @@ export interface EngineOptions {
  */
 export class CypherEngine {
   readonly #compiler: Compiler;
-  /** In LRU order, least recently used first. */
+  /** The cache of prepared queries by query text, least recently used first. */
   readonly #prepared = new Map<string, PreparedQuery>();
 
   constructor(options: EngineOptions = {}) {
@@ -85,7 +85,7 @@ export class PreparedQuery {
   readonly mode: Statement["mode"];
   /** Names of the result's columns. */
   readonly columns: readonly string[];
-  /** Whether running it can change the graph. */
+  /** Whether the query can change the graph. */
   readonly writes: boolean;
   /**
    * True for `CALL { … } IN TRANSACTIONS`, which commits in batches and cannot run in an explicit
@@ -133,7 +133,7 @@ export class PreparedQuery {
     const warnings: Notice[] = [];
     this.#notices = this.#notices.filter((notice) => {
       const has = names.has(notice);
-      // The transaction's own writes may contain the name, so warn only if it has written nothing.
+      // The transaction's writes may have created the name, so warn only if there are no writes.
       if (has === false && (isClean || notice.kind === "CartesianProduct"))
         warnings.push({ ...notice, nearest: names.nearest(notice) });
       return has !== true;
@@ -143,7 +143,7 @@ export class PreparedQuery {
 
   /**
    * Returns the steps of the query plan.
-   * @param running supplies the indexes that determine the access paths
+   * @param running the execution state, whose available indexes determine the access paths
    */
   private plan(running: Running): readonly PlanStep[] {
     return this.#compiled?.operators.flatMap((one) => one.describe(running)) ?? [];

@@ -50,7 +50,10 @@ export class Execution {
     return this.#running.counters;
   }
 
-  /** The plan chosen for this graph. Under PROFILE it includes row counts. */
+  /**
+   * The query plan, which depends on the indexes of the graph. Under PROFILE it includes row
+   * counts.
+   */
   get plan(): readonly PlanStep[] {
     return this.#plan();
   }

@@ -21,6 +21,9 @@ export const CYPHER_LIMITS = {
   pageSize: 256,
   /** Maximum size of a transaction's read set. */
   readSetMax: 100_000,
-  /** In a graph with more entities, unknown relationship types and properties are not reported. */
+  /**
+   * Maximum number of graph entities that are scanned to warn about unknown relationship types and
+   * properties. Larger graphs get no such warnings.
+   */
   nameCheckEntitiesMax: 10_000,
 } as const;

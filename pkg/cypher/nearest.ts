@@ -3,7 +3,10 @@ import { distance as editDistance } from "fastest-levenshtein";
 /** Maximum edit distance for a name to count as a misspelling. */
 const DISTANCE_MAX = 2;
 
-/** Returns the candidate closest to a misspelled name, ignoring case. */
+/**
+ * Returns the candidate with the smallest case-insensitive edit distance from a misspelled name, or
+ * undefined if none is close enough.
+ */
 export function nearest(name: string, candidates: Iterable<string>): string | undefined {
   const wanted = name.toLowerCase();
   let best: string | undefined;

@@ -12,9 +12,12 @@ import type {
 /** A warning about a likely mistake in a query. The query still runs. */
 export interface Notice {
   readonly kind: "UnknownLabel" | "UnknownType" | "UnknownProperty" | "CartesianProduct";
-  /** The unknown name, or the variables of the disconnected patterns. */
+  /**
+   * What the warning is about: the unknown label, type or property, or the variables of the
+   * patterns that form a Cartesian product.
+   */
   readonly subject: string;
-  /** A similar name that exists in the graph. */
+  /** A name in the graph that resembles the unknown name, to suggest as a correction. */
   readonly nearest?: string | undefined;
   readonly place: SourcePosition;
 }
@@ -153,8 +156,9 @@ function variablesOf(pattern: PathPattern): readonly string[] {
 }
 
 /**
- * Groups the patterns' variables into connected components, and drops those connected to a bound
- * variable.
+ * Returns the connected components of the patterns, each as a list of variables; patterns are
+ * connected if they share a variable. Omits components that contain a variable bound by an earlier
+ * clause.
  */
 function disconnectedGroups(
   patterns: readonly PathPattern[],

@@ -104,7 +104,7 @@ export function divide(a: Value, b: Value): Value {
   throw undefinedOperation("/", a, b);
 }
 
-/** The remainder has the sign of `a`. */
+/** Implements `a % b`. The remainder has the sign of `a`. */
 export function modulo(a: Value, b: Value): Value {
   if (a === null || b === null) return null;
   if (!isNumeric(a) || !isNumeric(b)) throw undefinedOperation("%", a, b);
@@ -113,7 +113,7 @@ export function modulo(a: Value, b: Value): Value {
   return integer(BigInt(a) % BigInt(b));
 }
 
-/** The result is always a FLOAT. */
+/** Implements `a ^ b`. The result is a FLOAT even for INTEGER operands. */
 export function power(a: Value, b: Value): Value {
   if (a === null || b === null) return null;
   if (!isNumeric(a) || !isNumeric(b)) throw undefinedOperation("^", a, b);

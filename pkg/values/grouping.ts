@@ -22,7 +22,10 @@ export function groupingKey(value: Value): string | number | bigint | boolean | 
   }
 }
 
-/** An INTEGER above 2^53 - 1 may equal a FLOAT, and then gets that FLOAT's key. */
+/**
+ * Returns the grouping key of a large INTEGER: a `number` if a double represents it exactly, so
+ * that it groups with the equal FLOAT, and otherwise the `bigint` itself.
+ */
 function exactNumber(value: bigint): number | bigint {
   const number = Number(value);
   return BigInt(number) === value ? number : value;
@@ -30,7 +33,10 @@ function exactNumber(value: bigint): number | bigint {
 
 const sized = (tag: string, text: string) => `${tag}${text.length}:${text}`;
 
-/** The encoding is self-delimiting, so distinct values never share a key. */
+/**
+ * Encodes a value as a string for its grouping key. The encoding is self-delimiting, so distinct
+ * values never share a key.
+ */
 function keyText(value: Value): string {
   if (value === null) return "0";
   if (typeof value === "string") return sized("s", value);

@@ -26,7 +26,10 @@ export type Plain =
   | readonly Plain[]
   | { readonly [key: string]: Plain };
 
-/** Maps become objects and 1.0 becomes 1. An INTEGER above 2^53 - 1 stays a `bigint`. */
+/**
+ * Converts a Cypher value to native JavaScript. Maps become objects and 1.0 becomes 1. An INTEGER
+ * above 2^53 - 1 stays a `bigint`.
+ */
 export function toPlain(value: Value): Plain {
   if (value === null || typeof value !== "object" || value instanceof Uint8Array) return value;
   if (isList(value)) return value.map(toPlain);

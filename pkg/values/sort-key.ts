@@ -15,7 +15,10 @@ export function sortKey(value: Value): Buffer {
   return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts);
 }
 
-/** Indexes truncate keys to this length, so their matches must be rechecked. */
+/**
+ * Range indexes truncate sort keys to this many bytes, so an index scan must recheck each match
+ * against the full value.
+ */
 export const SORT_KEY_BYTES_KEPT = 128;
 
 /** Terminates a string or list. It sorts before any byte that could continue one. */

@@ -1,11 +1,12 @@
 import { isUnescaped, storedName } from "./stored.js";
 
 /**
- * Returns a write operation with its property names in stored form, in which a leading `$` is
- * doubled. This covers the names that index, constraint, increment and check operations give as
- * strings. A malformed operation is returned unchanged, for validation to reject.
- * @param isExact - the caller already supplies stored names, so only a name with a single leading
- * `$` is escaped
+ * Returns a write operation with its property names escaped for storage: a leading `$` is doubled,
+ * so that a name cannot be mistaken for a type tag. Applies to the `property` field of any
+ * operation and to the `properties` of `create_schema`. A malformed operation is returned
+ * unchanged, for validation to reject.
+ * @param isExact - the names should already be escaped, so only a name with a single leading `$` is
+ * changed
  */
 export function withStoredNames(operation: unknown, isExact = false): unknown {
   if (typeof operation !== "object" || operation === null) return operation;

@@ -16,7 +16,10 @@ function listing(
   };
 }
 
-/** Procedures that client tools expect. A caller's procedure of the same name overrides one. */
+/**
+ * Built-in procedures that client tools expect. A procedure passed to the engine overrides the
+ * built-in one of the same name.
+ */
 export const BUILT_IN_PROCEDURES: readonly Procedure[] = [
   listing("db.labels", "label", "All labels in use.", ({ writeSet }) => writeSet.labels()),
   listing(

@@ -18,7 +18,7 @@ const SYSTEMS: Readonly<Record<string, number>> = {
   "wgs-84-3d": 4979,
 };
 
-/** In metres; the value that Neo4j uses. */
+/** The Earth's radius in metres, as Neo4j defines it. */
 const EARTH_RADIUS = 6_378_140;
 
 const isNumber = (value: Value | undefined): value is number | bigint | Float =>

@@ -32,7 +32,10 @@ function currentDateTime(run: Running, clock: Clock, zone?: Value): DateTimeValu
   return constructTemporal("datetime", fields, utc) as DateTimeValue;
 }
 
-/** `date({timezone: …})` means the current date in that zone. */
+/**
+ * Whether the argument is a map with only a time zone, as in `date({timezone: …})`, which requests
+ * the current value in that zone.
+ */
 function isZoneOnly(value: Value): value is ReadonlyMap<string, Value> {
   return isMap(value) && value.size === 1 && value.has("timezone");
 }

@@ -11,7 +11,7 @@ import type { EdgeEntry, NodeEntry } from "./entries.js";
 /** The net change to a node that exists in the snapshot. */
 export interface NodeChange {
   readonly id: string;
-  /** Null removes a property. */
+  /** The changed properties. A null value removes the property. */
   readonly properties: ValueMap;
   readonly labelsAdded: readonly string[];
   readonly labelsRemoved: readonly string[];

@@ -19,7 +19,10 @@ export class IdSet {
     if (this.#ids.delete(id)) this.#sorted = undefined;
   }
 
-  /** The ids in the range (`after`, `last`]. An undefined bound is open. */
+  /**
+   * Returns the ids greater than `after` and up to and including `last`, in ascending order. An
+   * undefined bound leaves that side unlimited.
+   */
   between(after: string | undefined, last: string | undefined): readonly string[] {
     this.#sorted ??= [...this.#ids].sort(compareUtf8);
     const from = after === undefined ? 0 : this.#countUpTo(after);

@@ -68,7 +68,7 @@ export class WriteSet {
   readonly #nodeIds = new IdSet();
   readonly #edgeIds = new IdSet();
   readonly #byLabel = new Map<string, IdSet>();
-  /** Written relationships, by start node and by end node. */
+  /** The ids of the relationships in the write set, indexed by start node and by end node. */
   readonly #byEnd = new Map<string, IdSet>();
   /** Written nodes by indexed property value. Each index is built on its first seek. */
   readonly #byValue = new Map<string, ValueIndex>();
@@ -322,7 +322,7 @@ export class WriteSet {
     return namesOf(this.#source.propertyKeys(), own);
   }
 
-  /** Whether the read set is tracked. */
+  /** Whether reads are recorded in the read set for validation at commit. */
   get isTracking(): boolean {
     return this.#tracking;
   }
@@ -588,7 +588,10 @@ function matches(edge: EdgeValue, nodeId: string, filter: EdgeFilter): boolean {
 const inIdOrder = (one: { readonly id: string }, other: { readonly id: string }): number =>
   compareUtf8(one.id, other.id);
 
-/** The order in which a `GraphSource` returns the edges of a node. */
+/**
+ * Returns a comparator for the order in which a `GraphSource` lists a node's edges: outgoing before
+ * incoming, then by the other node's id if the filter names a type, then by edge id.
+ */
 function edgeOrder(nodeId: string, { direction, type }: EdgeFilter) {
   type Edge = Pick<EdgeValue, "id" | "from" | "to">;
   const isIncoming = (edge: Edge) => Number(direction === "in" || edge.from !== nodeId);

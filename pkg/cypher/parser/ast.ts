@@ -70,7 +70,10 @@ export type Expression = Located &
     | CallExpression
     | { readonly kind: "case-subject" }
     | {
-        /** In `CASE x WHEN 1` the subject is `x`, and the branch tests `case-subject = 1`. */
+        /**
+         * A CASE expression. In the simple form `CASE x WHEN 1`, `subject` is `x`, and each WHEN
+         * condition refers to it through a `case-subject` AST node.
+         */
         readonly kind: "case";
         readonly subject?: Expression | undefined;
         readonly branches: readonly { readonly when: Expression; readonly result: Expression }[];
@@ -115,10 +118,10 @@ export type Expression = Located &
 
 export interface CallExpression extends Located {
   readonly kind: "call";
-  /** As written; functions are found without regard to case. */
+  /** The function name as written. Function lookup is case-insensitive. */
   readonly name: string;
   readonly distinct: boolean;
-  /** `count(*)`. */
+  /** True if the argument is `*`, as in `count(*)`. */
   readonly star: boolean;
   readonly arguments: readonly Expression[];
 }
@@ -236,7 +239,7 @@ export type SetItem = Located &
         readonly value: Expression;
       }
     | {
-        /** `n[key] = value`. */
+        /** An assignment to a property whose name is computed: `SET n[key] = value`. */
         readonly kind: "dynamic-property";
         readonly target: Expression;
         readonly key: Expression;
@@ -246,7 +249,10 @@ export type SetItem = Located &
         readonly kind: "properties";
         readonly variable: string;
         readonly value: Expression;
-        /** `+=`. */
+        /**
+         * True for `SET n += map`, which keeps the properties that the map omits; false for `SET n
+         * = map`.
+         */
         readonly merge: boolean;
       }
     | { readonly kind: "labels"; readonly variable: string; readonly labels: LabelList }
@@ -308,7 +314,10 @@ export interface ProcedureClause extends Located {
   readonly kind: "procedure";
   readonly name: string;
   readonly optional: boolean;
-  /** If absent, the arguments come from the query parameters of the same names. */
+  /**
+   * The procedure's arguments. If the call has no argument list, they come from the query
+   * parameters of the same names.
+   */
   readonly arguments?: readonly Expression[] | undefined;
   readonly yield?:
     | "*"
@@ -320,7 +329,10 @@ export interface ProcedureClause extends Located {
 export interface SubqueryClause extends Located {
   readonly kind: "subquery-call";
   readonly optional: boolean;
-  /** `CALL (a, b) { … }`; "*" for `CALL (*)`; absent: the body begins with an importing WITH. */
+  /**
+   * The outer variables that the subquery imports: a list for `CALL (a, b) { … }`, or "*" for `CALL
+   * (*)`. Without this scope clause, a leading WITH in the subquery imports them.
+   */
   readonly imports?: "*" | readonly { readonly name: string; readonly at: number }[] | undefined;
   readonly query: Query;
   readonly transactions?: TransactionsOption | undefined;

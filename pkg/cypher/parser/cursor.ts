@@ -44,7 +44,10 @@ export class Cursor {
     return token.kind === "symbol" && token.text === symbol;
   }
 
-  /** Consumes the keyword sequence if all of it matches. */
+  /**
+   * Consumes a sequence of keywords and returns true. If any keyword differs, consumes nothing and
+   * returns false.
+   */
   protected acceptWords(...words: readonly string[]): boolean {
     for (let at = 0; at < words.length; at += 1) {
       if (!this.isWord(words[at] as string, at)) return false;
@@ -93,8 +96,9 @@ export class Cursor {
   }
 
   /**
-   * Tries a production and backtracks if it fails. Failures are memoized by position; otherwise
-   * nested brackets would take exponential time.
+   * Tries a grammar production and returns its result; on failure, backtracks and returns
+   * undefined. Failures are memoized by position; otherwise nested brackets would take exponential
+   * time.
    */
   protected attempt<T>(what: string, read: () => T | undefined): T | undefined {
     const start = this.#position;

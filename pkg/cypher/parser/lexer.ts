@@ -5,7 +5,7 @@ export type TokenKind =
   | "quoted" // `identifier`
   | "integer"
   | "float"
-  | "bad-number" // an invalid literal where an expression is expected
+  | "bad-number" // a malformed numeric literal
   | "string"
   | "parameter"
   | "symbol"
@@ -15,7 +15,7 @@ export interface Token {
   readonly kind: TokenKind;
   /** The word or symbol as written, or a string's content without quotes. */
   readonly text: string;
-  /** A word in upper case, for fast keyword comparison. */
+  /** For a word token, `text` in upper case, for fast keyword comparison. */
   readonly upper: string;
   readonly start: number;
   readonly end: number;

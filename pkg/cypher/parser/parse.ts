@@ -140,7 +140,9 @@ class StatementParser extends QueryParser {
     };
   }
 
-  /** `(n:Label)` or `()-[r:TYPE]-()`. */
+  /**
+   * Parses the pattern to which an index or constraint applies: `(n:Label)` or `()-[r:TYPE]-()`.
+   */
   private subject(): { entity: Entity; labels: string[]; variable: string | undefined } {
     this.expectSymbol("(");
     const isEdge = this.isSymbol(")");
@@ -166,7 +168,10 @@ class StatementParser extends QueryParser {
     return { entity: isEdge ? "relationship" : "node", labels, variable };
   }
 
-  /** `n.a`, `(n.a, n.b)` or `[n.a, n.b]`. */
+  /**
+   * Parses the properties of an index or constraint (`n.a`, `(n.a, n.b)` or `[n.a, n.b]`) and
+   * returns their names.
+   */
   private propertyList(variable: string | undefined): string[] {
     const close = this.acceptSymbol("(") ? ")" : this.acceptSymbol("[") ? "]" : undefined;
     const properties: string[] = [];

@@ -15,7 +15,10 @@ type EdgeDetail = Omit<EdgePattern, "direction" | "at">;
 
 /** Parses patterns such as `p = (a:Person {name: 'Ann'})-[:KNOWS*1..3]->(b)`. */
 export abstract class PatternParser extends Cursor {
-  /** Set where `|` ends an expression, as in `[x IN list WHERE x:A | x.name]`. */
+  /**
+   * True while `|` ends the current expression instead of joining alternative labels, as in `[x IN
+   * list WHERE x:A | x.name]`.
+   */
   protected pipeEnds = false;
 
   protected abstract expression(): Expression;
@@ -51,7 +54,10 @@ export abstract class PatternParser extends Cursor {
     return this.chain();
   }
 
-  /** `ANY SHORTEST`, `ALL SHORTEST`, `SHORTEST 1` or `ANY` before a pattern. */
+  /**
+   * Parses an optional path selector. Returns "all" for `ALL SHORTEST`, and "one" for `ANY
+   * SHORTEST`, `SHORTEST 1` or `ANY`.
+   */
   private selector(): PathPattern["shortest"] {
     if (this.isSymbol("(", 1) && !this.isWord("ANY")) return undefined;
     if (this.acceptWords("ALL", "SHORTEST")) return "all";
@@ -235,7 +241,7 @@ export abstract class PatternParser extends Cursor {
     return this.dynamicLabels() ?? { kind: "name", name: this.name("a label or type"), at };
   }
 
-  /** `$(…)`, `$all(…)` or `$any(…)`. */
+  /** Parses a dynamic label expression (`$(…)`, `$all(…)` or `$any(…)`), if one follows. */
   protected dynamicLabels(): DynamicLabels | undefined {
     const { start: at, kind, text } = this.token;
     if (kind !== "parameter" && !this.isSymbol("$")) return undefined;

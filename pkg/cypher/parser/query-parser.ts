@@ -158,7 +158,10 @@ export class QueryParser extends ExpressionParser {
     }
   }
 
-  /** `FILTER x` is `WITH * WHERE x`, `LET a = x` is `WITH *, x AS a`. */
+  /**
+   * Parses FILTER or LET into the equivalent WITH clause: `FILTER x` becomes `WITH * WHERE x`, and
+   * `LET a = x` becomes `WITH *, x AS a`.
+   */
   private shorthand(at: number, word: string): Clause {
     this.next();
     const items: ProjectionItem[] = [];
@@ -480,8 +483,8 @@ export class QueryParser extends ExpressionParser {
   }
 
   /**
-   * Modifiers are ignored: `SHOW ALL INDEXES` and `SHOW BUILT IN FUNCTIONS` equal their short
-   * forms.
+   * Parses the kind of object that SHOW lists. Modifiers are ignored, so `SHOW ALL INDEXES` equals
+   * `SHOW INDEXES`.
    */
   private showTarget(): ShowTarget {
     for (let skipped = 0; skipped < SHOW_ADJECTIVES_MAX; skipped += 1) {
@@ -522,7 +525,10 @@ const SHOW_TARGETS: Readonly<Record<string, ShowTarget>> = {
   USERS: "USERS",
 };
 
-/** The implicit alias of the map projection `n {.name}` is `n`. */
+/**
+ * Returns the implicit alias of a map projection, such as `n` for `n {.name}`; undefined for other
+ * expressions.
+ */
 function projectedName(expression: Expression): string | undefined {
   if (expression.kind !== "map-projection") return undefined;
   return expression.target.kind === "variable" ? expression.target.name : undefined;

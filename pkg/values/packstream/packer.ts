@@ -239,7 +239,10 @@ export class Packer {
     this.#at += this.#buffer.write(text, this.#at, "utf8");
   }
 
-  /** Fast path for short ASCII strings, the common case: a loop is cheaper than a native call. */
+  /**
+   * Writes a short ASCII string in a loop, which is cheaper than a native call. Returns false and
+   * writes nothing if the string is not ASCII.
+   */
   #shortAscii(text: string): boolean {
     this.#ensureCapacity(2 + SHORT_STRING_MAX);
     const start = this.#at;

@@ -68,7 +68,7 @@ export function dayOfYear(days: number): number {
   return days - daysOf(civilOf(days).year, 1, 1) + 1;
 }
 
-/** Monday is 1. */
+/** Returns the ISO weekday of a date in epoch days: 1 for Monday to 7 for Sunday. */
 export function dayOfWeek(days: number): number {
   return ((((days + 3) % 7) + 7) % 7) + 1;
 }

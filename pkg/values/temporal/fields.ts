@@ -35,8 +35,8 @@ export const CLOCK_FIELDS = [
 ] as const;
 
 /**
- * @returns undefined if the field is absent
- * @throws ValueError unless it is an integer in the range
+ * Returns the named integer field of a temporal constructor's map, or undefined if it is absent.
+ * @throws ValueError unless the field is an integer from `min` to `max`
  */
 export function integerField(
   fields: ValueMap,

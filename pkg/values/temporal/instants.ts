@@ -17,7 +17,9 @@ function checkNanoOfDay(nanoOfDay: number): number {
 
 const two = (number: number) => (number < 10 ? `0${number}` : String(number));
 
-/** Years of more than four digits have a sign, as ISO 8601 requires. */
+/**
+ * Formats a date in ISO 8601. Years of more than four digits have a sign, as the standard requires.
+ */
 function dateText(epochDays: number): string {
   const { year, month, day } = civilOf(epochDays);
   const digits = String(Math.abs(year)).padStart(4, "0");
@@ -75,7 +77,10 @@ export class LocalTimeValue {
 }
 
 export class TimeValue {
-  /** @param nanoOfDay the local time at that offset */
+  /**
+   * @param nanoOfDay the local time at the UTC offset `offsetSeconds`, in nanoseconds since
+   * midnight
+   */
   constructor(
     readonly nanoOfDay: number,
     readonly offsetSeconds: number,
@@ -123,7 +128,10 @@ export class LocalDateTimeValue {
  * zone rules change and differ between machines, but stored values must not.
  */
 export class DateTimeValue {
-  /** @param epochDays with `nanoOfDay`, the local date and time at that offset */
+  /**
+   * @param epochDays the local date in days since 1970-01-01; like `nanoOfDay`, it is local to the
+   * UTC offset `offsetSeconds`
+   */
   constructor(
     readonly epochDays: number,
     readonly nanoOfDay: number,

@@ -79,7 +79,10 @@ export function parseLocalTime(text: string): LocalTimeValue {
 /** Splits the time of day, which has no letters or signs, from the offset. */
 const CLOCK_AND_OFFSET = /^([\d:.,]+)(.*)$/s;
 
-/** @param offsetSeconds the default for a string without an offset */
+/**
+ * Parses an ISO 8601 time of day.
+ * @param offsetSeconds the UTC offset to use if the string has none
+ */
 export function parseTime(text: string, offsetSeconds = 0): TimeValue {
   const [, clock = "", offset = ""] = CLOCK_AND_OFFSET.exec(text) ?? [];
   const nanos = readClock(clock);
@@ -117,7 +120,10 @@ function readDateTime(text: string): DateTimeParts {
   return { days, nanos, offsetSeconds, zone };
 }
 
-/** @param defaultZone an offset or zone name, for a string that has neither */
+/**
+ * Parses an ISO 8601 datetime.
+ * @param defaultZone the UTC offset or zone name to use if the string has neither
+ */
 export function parseDateTime(text: string, defaultZone = "Z"): DateTimeValue {
   const { days, nanos, offsetSeconds, zone } = readDateTime(text);
   if (zone === undefined && offsetSeconds !== undefined)

@@ -50,7 +50,10 @@ function clockOf({ seconds, nanoseconds }: DurationValue, sign: 1 | -1): ClockPa
   return { days: sign * Number(BigInt(seconds) / perDay), nanos: sign * rest };
 }
 
-/** Months and days shift the local date; seconds shift the instant. */
+/**
+ * Adds a duration to a datetime. Months and days change the local date, while seconds are elapsed
+ * time; the two differ across a daylight saving transition.
+ */
 function shiftDateTime(from: DateTimeValue, date: number, clock: ClockPart): DateTimeValue {
   const moved = atZone(date, from.nanoOfDay, zoneText(from), from.offsetSeconds);
   if (clock.days === 0 && clock.nanos === 0) return moved;

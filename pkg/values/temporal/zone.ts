@@ -56,7 +56,10 @@ class Zone {
   }
 }
 
-/** From 1973 on, every offset transition falls on a whole minute. */
+/**
+ * 1973-01-01 in epoch seconds. Every later change of a zone's UTC offset falls on a whole minute,
+ * so offsets after this date are cached per minute.
+ */
 const WHOLE_MINUTES = 94_694_400;
 const OFFSET_CACHE_MAX = 4096;
 const ZONE_CACHE_MAX = 1024;
