@@ -233,8 +233,9 @@ export class Catalog implements Relations {
   }
 
   /**
-   * @returns the sequence's internal name
-   * @throws SqlError `42P01` if it does not exist
+   * Resolves a sequence name, as passed to `nextval`, to the name under which the sequence is
+   * stored.
+   * @throws SqlError `42P01` if the sequence does not exist
    */
   sequenceOf(name: string): string {
     for (const { table } of this.#contents.views)
@@ -257,7 +258,8 @@ export class Catalog implements Relations {
     const oid = this.#oidIn(schemas, unquoted(last)) ?? this.#oidIn(schemas, last);
     if (oid !== undefined) return this.#contents.objects.get(oid);
     if (schema !== undefined || this.searchPath.join() !== "public") return undefined;
-    // Column defaults stored by earlier releases name sequences of other schemas without the schema.
+    // Earlier releases stored column defaults with unqualified sequence names, so search all
+    // schemas and accept a unique match.
     const [only, ...others] = [...this.#contents.objects.values()].filter(
       ({ kind, name }) => kind === "sequence" && name === last,
     );

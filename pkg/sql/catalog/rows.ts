@@ -72,7 +72,10 @@ function* descriptions({ views }: CatalogSource): Iterable<Row> {
   }
 }
 
-/** A dropped column keeps its position, under a name that starts with NUL. */
+/**
+ * Whether a column was dropped. A dropped column keeps its position, under a name that starts with
+ * NUL.
+ */
 const isDropped = ({ name }: Column) => name.startsWith("\0");
 
 function hasForeignKeys({ table }: Relation): boolean {
@@ -268,7 +271,10 @@ const tableNames: Rows = ({ views }) =>
     relname: unqualifiedName(view),
   }));
 
-/** The row generators by qualified catalog name. A catalog without one is empty. */
+/**
+ * The functions that generate each system catalog's rows, by qualified catalog name. A catalog that
+ * is not listed is empty.
+ */
 export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
   "pg_catalog.pg_class": classes,
   "pg_catalog.pg_attribute": attributes,

@@ -100,7 +100,7 @@ function columnsToRewrite(
   const column = after.columns.find((one) => one.name === name);
   const existed = before.columns.some((one) => one.name === name);
   if (column === undefined || existed || !hasVolatileDefault(column)) return [];
-  // The new sequence does not exist yet, so the existing rows get its first values directly.
+  // The column's sequence is not created yet, so number the existing rows from 1 instead.
   if (column.sequence !== undefined)
     return [{ name, value: parseExpression("row_number() OVER ()") }];
   return [{ name, value: defaultOf(column, step.position) }];
@@ -327,7 +327,7 @@ function withoutColumn(
   return { ...rest, indexes, checks };
 }
 
-/** @returns false if the check expression references a dropped column */
+/** Returns whether a CHECK constraint still compiles; false if it references a dropped column. */
 function isStillValid(
   table: TableDefinition,
   check: TableDefinition["checks"][number],

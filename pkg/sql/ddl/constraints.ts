@@ -20,7 +20,7 @@ export interface ConstraintContext {
   readonly newKeyspace: (kind: "t" | "u") => string;
   /**
    * Resolves a table name to its stored form: `schema.name`, or just `name` in `public`.
-   * @param own - the table being defined
+   * @param own - the name of the table being defined, which a foreign key may reference
    * @throws SqlError `42P01` if the table does not exist
    */
   readonly resolve: (path: readonly Name[], own: string) => string;
@@ -64,7 +64,10 @@ export function newColumn(
   };
 }
 
-/** @throws SqlError for a type that is not supported in columns */
+/**
+ * Resolves a parsed type name to a column's type and modifiers.
+ * @throws SqlError for a type that is not supported in columns
+ */
 export function columnType(type: TypeRef): Pick<TableColumn, "type" | "modifiers"> {
   const known = typeOf({ ...type, name: type.name === "char" ? "bpchar" : type.name });
   const takesLength = /^(varchar|bpchar|numeric|time|timestamp|timestamptz)$/.test(known);
@@ -234,7 +237,11 @@ export function columnOrdinals(table: TableDefinition, names: readonly string[],
 export const constraintNames = (table: TableDefinition) =>
   new Set([...indexesOf(table), ...table.checks, ...(table.foreign ?? [])].map(({ name }) => name));
 
-/** @throws SqlError `42710` if the table already has a constraint with the given name */
+/**
+ * Returns the constraint's declared name or, if it has none, an unused name derived from
+ * `fallback`.
+ * @throws SqlError `42710` if the table already has a constraint with the declared name
+ */
 function constraintName(
   table: TableDefinition,
   { name, position }: ConstraintSpec,

@@ -24,7 +24,10 @@ export interface DdlContext extends Pick<ConstraintContext, "newKeyspace"> {
   readonly changes: WriteSetBuilder;
 }
 
-/** Resolves tables with the changes that this statement has made so far. */
+/**
+ * Creates the context for building constraints. Its table lookups include the changes that the
+ * current statement has made so far.
+ */
 export function constraintContext(ddl: DdlContext): ConstraintContext {
   const { changes, newKeyspace, relations, tables } = ddl;
   return {

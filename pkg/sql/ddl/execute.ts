@@ -170,7 +170,7 @@ function findTables(
     }
     if (table !== undefined) return [table];
     if (ifExists && (name === undefined || !relationExists(name, ddl))) return [];
-    // Throws the right error for an unknown or read-only relation.
+    // Throws the specific error if the relation is unknown or read-only.
     return resolveWritable(relations, { path, position }).table as VersionedTable;
   });
 }

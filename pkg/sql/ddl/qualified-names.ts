@@ -32,7 +32,10 @@ export function withQualifiedRelations(text: string, bindings: readonly Binding[
 
 const NEXTVAL = /(\bnextval\s*\(\s*)'((?:[^']|'')*)'/gi;
 
-/** Binds `nextval('name')` in new column defaults to the sequence that the name means now. */
+/**
+ * Qualifies the sequence name in `nextval('name')` in new column defaults, so that a later change
+ * of the search path cannot select another sequence.
+ */
 export function withQualifiedSequences(
   table: TableDefinition,
   before: TableDefinition | undefined,

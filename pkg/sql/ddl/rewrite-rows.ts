@@ -9,7 +9,7 @@ import { checkExpressions } from "./validate-rows.js";
 /** A column whose value is recomputed for every row. */
 export interface RewrittenColumn {
   readonly name: string;
-  /** Evaluated against the old row. */
+  /** The expression for the new value, evaluated against the old row. */
   readonly value: Expression;
 }
 

@@ -43,8 +43,8 @@ export function newView(
       return found;
     },
   };
-  // Compile twice: error positions must refer to the statement, and name bindings to the view's own
-  // text.
+  // Compile twice: first as part of the statement, for correct error positions; then from the
+  // view's own text, to record the offsets of the relation names in that text.
   const { columns } = new SelectCompiler(context, relations).select(select, undefined);
   new SelectCompiler(context, recording).select(selectOf(text), undefined);
   if (names.length > columns.length)

@@ -46,8 +46,9 @@ export interface PreparedWrite {
   readonly kind: WriteCommand["kind"];
   readonly table: TableDefinition;
   /**
-   * For INSERT the queries return all columns of the new rows. Otherwise they return each target
-   * row's key and data, followed for UPDATE by the assigned columns.
+   * The queries that compute the affected rows. For INSERT they return all columns of the new rows.
+   * For UPDATE and DELETE they return each target row's key and encoded data, followed for UPDATE
+   * by the assigned columns.
    */
   readonly sources: readonly string[];
   readonly assignedColumns: readonly number[];

@@ -33,7 +33,7 @@ interface RemovedKey {
   readonly table: TableDefinition;
   readonly parent: TableDefinition;
   readonly key: string;
-  /** The updated row; undefined if it was deleted. */
+  /** The new version of the referenced row after an UPDATE; undefined after a DELETE. */
   readonly next: Row | undefined;
 }
 
@@ -41,7 +41,7 @@ interface PendingReference {
   readonly foreign: ForeignKey;
   readonly table: TableDefinition;
   readonly row: Row;
-  /** The key of the referencing row's foreign key entry. */
+  /** The key of the referencing row's entry in the foreign key's keyspace. */
   readonly entry: string;
 }
 

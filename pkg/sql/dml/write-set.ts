@@ -23,7 +23,7 @@ export interface RowSource {
   rows(space: string): Iterable<readonly [key: string, data: string, version: number]>;
 }
 
-/** A row to write, provided that it still has `version` at commit. */
+/** A row to write. The commit fails if the stored row's version no longer equals `version`. */
 export interface ChangedRow extends VersionedRow {
   readonly space: string;
   readonly key: string;
@@ -35,11 +35,14 @@ export interface ChangedRow extends VersionedRow {
  */
 export interface WriteSet {
   readonly rows: readonly ChangedRow[];
-  /** Rows that must still have the version that was read. */
+  /** Rows that, at commit, must still have the version that the statement read. */
   readonly versionGuards: readonly Omit<ChangedRow, "data">[];
-  /** Rows that must still exist, with any content. */
+  /** Rows that must still exist at commit, with any content. */
   readonly existenceGuards: readonly Pick<ChangedRow, "space" | "key">[];
-  /** Scanned key ranges, which must have no inserted, updated or deleted rows. */
+  /**
+   * Key ranges that the statement scanned. The commit fails if another transaction has inserted,
+   * updated or deleted a row in one.
+   */
   readonly rangeGuards: readonly RangeGuard[];
   /**
    * Key ranges that the statement inserts into. Each is locked in shared mode, so inserts do not

@@ -47,8 +47,8 @@ function unknownUnit(unit: string): SqlError {
 }
 
 /**
- * Divides `micros` by `size`. Returns an integer when the division is exact, so that no `.0` is
- * shown.
+ * Divides `micros` by `size`. Returns a `bigint` if the division is exact, so that the result is
+ * displayed without `.0`, and otherwise a double.
  */
 const fraction = (micros: bigint, size: bigint) =>
   micros % size === 0n ? micros / size : Number(micros) / Number(size);

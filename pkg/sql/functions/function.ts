@@ -1,7 +1,10 @@
 import type { Cell } from "../types/arrays.js";
 import type { TextContext } from "../types/text.js";
 
-/** A strict scalar function: a NULL argument yields NULL without a call. */
+/**
+ * A strict scalar function: if any argument is NULL, the result is NULL and the function is not
+ * called.
+ */
 export type SqlFunction = (...given: readonly never[]) => Cell | boolean | undefined;
 
 /** The session and catalog state that SQL functions can access. */
@@ -17,6 +20,7 @@ export interface FunctionContext extends TextContext {
   /** The schemas of `search_path` that exist. */
   readonly searchPath: readonly string[];
   /**
+   * Changes a session setting, for `set_config`.
    * @param value - null resets the setting to its default
    * @throws SqlError in a statement that cannot change settings
    */
@@ -38,6 +42,7 @@ export interface FunctionContext extends TextContext {
   /** @throws SqlError if the sequence does not exist */
   nextval(name: string): bigint;
   /**
+   * Restarts a sequence.
    * @param from - the value that `nextval` returns next
    * @throws SqlError if the sequence does not exist
    */

@@ -21,7 +21,7 @@ const VOLATILE = new Set([
 export interface LibraryFunction {
   readonly name: string;
   readonly isDeterministic: boolean;
-  /** Returns NULL if any argument is NULL. */
+  /** The function's implementation. Returns NULL if any argument is NULL. */
   readonly call: (...args: readonly Cell[]) => Cell;
 }
 

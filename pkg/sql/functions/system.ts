@@ -177,8 +177,8 @@ export function systemFunctions(context: FunctionContext): Readonly<Record<strin
     current_user: () => context.user,
     current_setting: setting,
     /**
-     * @param boxed - the new value, wrapped in a JSON array because a NULL argument would skip the
-     * call
+     * @param boxed - the new value, wrapped in a JSON array so that it can be NULL: a strict
+     * function is not called with a NULL argument
      */
     set_config: (name: string, boxed: string, isLocal: bigint) => {
       const [value] = JSON.parse(boxed) as [string | null];

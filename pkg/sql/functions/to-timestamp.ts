@@ -43,12 +43,12 @@ const meridiem = (text: string, fields: DateTimeFields): number | undefined => {
 
 const fraction = number(6, "micros", (text) => Number(text.padEnd(6, "0")));
 const hour12 = number(2, "hour", (text) => Number(text) % 12);
-/** Two-digit years map to 1970 through 2069. */
+/** Expands a two-digit year to a year from 1970 through 2069. */
 const shortYear = (text: string) => Number(text) + (Number(text) < 70 ? 2_000 : 1_900);
 
 /**
- * The template patterns, longest first. A reader returns the characters consumed, or undefined if
- * the input does not match.
+ * The `to_timestamp` template patterns, longest first, each with a parser that returns the
+ * characters consumed, or undefined if the input does not match.
  */
 const PATTERNS: readonly (readonly [pattern: string, read: Read])[] = [
   ["YYYY", number(4, "year")],

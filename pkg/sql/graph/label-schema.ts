@@ -4,7 +4,10 @@ import { typeOfStored, widerType } from "./property-types.js";
 
 /** The inferred schema of a label: the properties seen on its sampled nodes, and their types. */
 export class LabelSchema {
-  /** The id of the last sampled node; empty to start at the first. */
+  /**
+   * The id of the last sampled node, after which sampling resumes; empty to start at the first
+   * node.
+   */
   lastSampledId = "";
   readonly #types = new Map<string, SqlType | undefined>();
 

@@ -33,7 +33,10 @@ const EDGES: Relation = {
 /** The column of a label's view that holds the node id. */
 export const ID_COLUMN = "_id";
 
-/** `nodes`, `edges` and one view per label. A label whose name is taken gets a numeric suffix. */
+/**
+ * Returns the SQL views of the graph: `nodes`, `edges` and one per label. A label's view gets a
+ * numeric suffix if another view or table has its name.
+ */
 export function graphViews(
   shapes: readonly LabelSchema[],
   tables: readonly { readonly name: string }[] = [],

@@ -16,7 +16,7 @@ interface Located {
 }
 
 export interface TypeRef extends Located {
-  /** In lower case. */
+  /** The type name, in lower case. */
   readonly name: string;
   readonly isArray: boolean;
   /** Type modifiers, as in `varchar(20)` or `numeric(10, 2)`. */
@@ -84,11 +84,11 @@ export interface FunctionCall extends Located {
   readonly kind: "call";
   readonly name: string;
   readonly arguments: readonly Expression[];
-  /** `count(*)` */
+  /** True if the argument is `*`, as in `count(*)`. */
   readonly isStar: boolean;
   readonly isDistinct: boolean;
   readonly order: readonly Ordering[];
-  /** `WITHIN GROUP (ORDER BY …)` */
+  /** The sort keys of `WITHIN GROUP (ORDER BY …)`. */
   readonly within: readonly Ordering[];
   readonly filter: Expression | null;
   readonly over: Window | Name | null;
@@ -213,11 +213,11 @@ export interface Assignment extends Located {
   readonly value: Expression;
 }
 
-/** `ON CONFLICT` */
+/** The `ON CONFLICT` clause of an INSERT. */
 export interface OnConflict extends Located {
   /** The conflict target; null matches every unique constraint. */
   readonly on: { readonly columns: readonly Name[] } | { readonly constraint: Name } | null;
-  /** Null for `DO NOTHING`. */
+  /** The assignments of `DO UPDATE SET`; null for `DO NOTHING`. */
   readonly set: readonly Assignment[] | null;
   readonly where: Expression | null;
 }
@@ -226,11 +226,14 @@ export type WriteCommand =
   | {
       readonly kind: "insert";
       readonly into: TargetTable;
-      /** Null means all columns, in table order. */
+      /** The target columns; null means all columns, in table order. */
       readonly columns: readonly Name[] | null;
-      /** `OVERRIDING SYSTEM VALUE` */
+      /**
+       * True for `OVERRIDING SYSTEM VALUE`, which allows explicit values in `GENERATED ALWAYS`
+       * columns.
+       */
       readonly isOverriding: boolean;
-      /** Null for `DEFAULT VALUES`. */
+      /** The query or VALUES list that supplies the rows; null for `DEFAULT VALUES`. */
       readonly rows: Select | null;
       readonly conflict: OnConflict | null;
       readonly returning: readonly Target[] | null;
@@ -265,7 +268,7 @@ export type ConstraintSpec = Located & { readonly name: string | null } & (
         readonly kind: "foreign";
         readonly columns: readonly string[];
         readonly parent: readonly Name[];
-        /** Null means the primary key of the referenced table. */
+        /** The referenced columns; null means the primary key of the referenced table. */
         readonly parentColumns: readonly string[] | null;
         readonly onDelete: ReferentialAction;
         readonly onUpdate: ReferentialAction;
@@ -323,9 +326,9 @@ export interface CommentCommand extends Located {
   readonly kind: "comment";
   readonly path: readonly Name[];
   readonly isView: boolean;
-  /** Null for a comment on the table or view itself. */
+  /** The column that `COMMENT ON` targets; null for the table or view itself. */
   readonly column: string | null;
-  /** Null removes the comment. */
+  /** The text of `COMMENT ON`; null removes the existing comment. */
   readonly text: string | null;
 }
 
@@ -391,7 +394,7 @@ export type DdlCommand =
   | {
       readonly kind: "truncate";
       readonly paths: readonly (readonly Name[])[];
-      /** `RESTART IDENTITY` */
+      /** True for `RESTART IDENTITY`, which resets the sequences of the truncated tables. */
       readonly isRestarted: boolean;
       /** CASCADE: also truncate the referencing tables. */
       readonly isCascade: boolean;
@@ -403,7 +406,7 @@ export interface CopyOptions {
   readonly delimiter: string;
   readonly null: string;
   readonly hasHeader: boolean;
-  /** Null means the client encoding. */
+  /** The `ENCODING` option of COPY; null means the client encoding. */
   readonly encoding: string | null;
   readonly quote: string;
 }
@@ -412,7 +415,7 @@ export interface CopyOptions {
 export interface CopyIn extends Located {
   readonly kind: "copy-in";
   readonly path: readonly Name[];
-  /** Null means all columns. */
+  /** The columns that the input supplies; null means all columns. */
   readonly columns: readonly Name[] | null;
   readonly options: CopyOptions;
 }
@@ -436,7 +439,7 @@ export type Command =
   | {
       readonly kind: "set";
       readonly setting: string;
-      /** Null resets the setting to its default. */
+      /** The setting's new value; null resets it to its default. */
       readonly value: string | null;
       readonly isLocal: boolean;
     }
@@ -455,7 +458,7 @@ export type Command =
   | { readonly kind: "discard"; readonly what: string }
   | { readonly kind: "reset-all" }
   | { readonly kind: "listen"; readonly channel: string }
-  /** A null channel means all channels. */
+  /** UNLISTEN. A null channel stands for `UNLISTEN *`. */
   | { readonly kind: "unlisten"; readonly channel: string | null }
   | {
       readonly kind: "declare";

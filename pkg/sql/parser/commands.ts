@@ -205,7 +205,7 @@ class CommandParser extends DdlParser {
     if (!this.takeSymbol("=")) this.expectWord("to");
     if (this.takeWord("default")) return { kind: "set", setting, value: null, isLocal };
     const values = this.list(() => this.#value());
-    // Each value is one schema name, even a string with commas.
+    // Quote each `search_path` value, so that a string with commas remains one schema name.
     const items = setting.toLowerCase() === "search_path" ? values.map(quoteName) : values;
     return { kind: "set", setting, value: items.join(", "), isLocal };
   }

@@ -100,7 +100,7 @@ export abstract class ExpressionParser extends TokenCursor {
     const modifiers = this.isSymbol("(")
       ? this.inParentheses(() => this.list(() => Number(this.#number())))
       : [];
-    // `timestamp(3) with time zone`
+    // The time zone clause follows the precision, as in `timestamp(3) with time zone`.
     const isZoned = name === "timestamp" && this.takeWord("with", "time", "zone");
     if (!isZoned && /^time/.test(name)) this.takeWord("without", "time", "zone");
     let isArray = this.takeWord("array");
@@ -240,7 +240,8 @@ export abstract class ExpressionParser extends TokenCursor {
   #match(left: Expression, isNot: boolean, position: number): Expression {
     const { text } = this.next();
     const found = this.#matching(text, left, isNot, position);
-    // `NOT LIKE ALL` negates the operator, not the quantified result.
+    // IN and quantified operators already include the NOT: in `NOT LIKE ALL` it applies to each
+    // comparison, not to the overall result.
     const isNegated = found.kind === "in" || found.kind === "each";
     return isNegated || !isNot ? found : { kind: "not", of: found, position };
   }
@@ -580,7 +581,9 @@ export abstract class ExpressionParser extends TokenCursor {
   }
 }
 
-/** Functions with side effects. A SELECT that calls one runs as a write. */
+/**
+ * Functions with side effects. A SELECT that calls one is executed like a data-modifying statement.
+ */
 const SIDE_EFFECT_FUNCTIONS = new Set(["nextval", "setval", "pg_notify"]);
 
 const FRAME_WORDS = new Set(

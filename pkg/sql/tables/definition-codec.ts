@@ -1,7 +1,10 @@
 import { invertNames, renameKeys } from "../../base/index.js";
 import type { TableDefinition, VersionedTable } from "./definition.js";
 
-/** The fields whose stored name differs from their name in the code, at any depth of a definition. */
+/**
+ * Maps field names in the code to their names in a stored table definition, where the two differ.
+ * Applies to nested objects too.
+ */
 const STORED_NAMES = {
   keyspace: "space",
   storageName: "lookUp",

@@ -15,7 +15,7 @@ export interface TableColumn extends Column {
    * NULL.
    */
   readonly missingValue?: string;
-  /** `COMMENT ON COLUMN` */
+  /** The text set by `COMMENT ON COLUMN`. */
   readonly comment?: string | undefined;
 }
 
@@ -57,7 +57,7 @@ export interface ForeignKey {
 /** A relation name in stored form: `schema.name`, or just `name` in the schema `public`. */
 export interface RelationName {
   readonly name: string;
-  /** Absent for `public`. */
+  /** The relation's schema; absent for `public`. */
   readonly schema?: string | undefined;
 }
 
@@ -79,7 +79,10 @@ export const errorFieldsOf = (named: RelationName) => ({
 export const storedName = (schema: string | undefined, name: string) =>
   schema === undefined || schema === "public" ? name : `${schema}.${name}`;
 
-/** A schema is stored like a table whose unqualified name is empty. */
+/**
+ * Returns the definition under which a schema is stored: that of a table whose unqualified name is
+ * empty.
+ */
 export const schemaDefinition = (schema: string): TableDefinition => ({
   name: storedName(schema, ""),
   schema,
@@ -102,9 +105,9 @@ export interface TableDefinition extends RelationName {
   readonly unique: readonly UniqueIndex[];
   readonly indexes: readonly TableIndex[];
   readonly checks: readonly { readonly name: string; readonly expression: string }[];
-  /** Absent means no foreign keys. */
+  /** The table's foreign keys; may be absent if it has none. */
   readonly foreign?: readonly ForeignKey[];
-  /** Present only for views. */
+  /** The view's query and dependencies; absent for a table. */
   readonly view?: {
     readonly text: string;
     /** The output names of the view's query, in column order. */
@@ -114,7 +117,7 @@ export interface TableDefinition extends RelationName {
   };
   /** The tables whose foreign keys reference this one. */
   readonly referencedBy?: readonly string[];
-  /** `COMMENT ON TABLE` or `COMMENT ON VIEW` */
+  /** The text set by `COMMENT ON TABLE` or `COMMENT ON VIEW`. */
   readonly comment?: string | undefined;
 }
 
@@ -134,7 +137,7 @@ export const INDEX_DEFINITIONS = "look_ups";
 /** The keyspace that stores each sequence's first unreserved value. */
 export const SEQUENCES = "sequences";
 
-/** The sequence name that PostgreSQL would generate. */
+/** The name that PostgreSQL would give the column's sequence: `table_column_seq`. */
 export const sequenceName = (table: TableDefinition, column: TableColumn) =>
   `${unqualifiedName(table)}_${column.name}_seq`;
 

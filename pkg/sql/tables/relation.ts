@@ -65,7 +65,10 @@ function relationOf(
   }: {
     readonly hiddenColumnSql: readonly string[];
     readonly hiddenColumns: readonly Column[];
-    /** An additional predicate on committed rows. */
+    /**
+     * An SQL fragment that excludes committed rows locked by other transactions, for `SKIP LOCKED`;
+     * otherwise empty.
+     */
     readonly lockFilter: string;
   },
 ): Relation {

@@ -86,7 +86,10 @@ function encodeNumeric(
   throw new SqlError("22003", "numeric field overflow", { detail });
 }
 
-/** `numeric` 1 and 1.0 are equal, so both are encoded as an integer. */
+/**
+ * Encodes a number, writing an integral value without a fraction so that the equal `numeric` values
+ * 1 and 1.0 have the same encoding.
+ */
 const encodeNumber = (value: bigint | number) =>
   typeof value === "bigint" || Number.isSafeInteger(value)
     ? String(BigInt(value))

@@ -7,7 +7,10 @@ export type Cell = bigint | number | string | Uint8Array | null;
 /** An array element, which may be a nested array. */
 export type Item = Cell | readonly Item[];
 
-/** Encodes an array as JSON with all digits of its integers, which SQLite reads exactly. */
+/**
+ * Encodes an array as JSON. Integers are written with all their digits, so that SQLite reads 64-bit
+ * values without rounding.
+ */
 export function packItems(items: readonly Item[]): string {
   return `[${items.map(packItem).join(",")}]`;
 }

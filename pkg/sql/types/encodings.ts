@@ -1,7 +1,10 @@
 import { isUtf8 } from "node:buffer";
 import { SqlError } from "../errors.js";
 
-/** Converts between the bytes of a client and strings. Nothing is replaced silently. */
+/**
+ * A client encoding, which converts between bytes and strings. Invalid input is an error and is
+ * never replaced silently.
+ */
 export interface Encoding {
   /** PostgreSQL's name for the encoding. */
   readonly name: string;

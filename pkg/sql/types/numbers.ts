@@ -28,7 +28,10 @@ function formatFloat(value: number, exponential: string, integerDigitsMax: numbe
 
 const plainText = (value: number) => (Object.is(value, -0) ? "-0" : decimalDigits(String(value)));
 
-/** A fractional `numeric` is stored as a double, so 15 significant digits are shown. */
+/**
+ * Formats a `numeric`. A value with a fraction is stored as a double, so it is shown with at most
+ * 15 significant digits.
+ */
 export function numericText(value: number | bigint): string {
   if (typeof value === "bigint") return String(value);
   if (!Number.isFinite(value)) return floatText(value);
@@ -68,7 +71,7 @@ const BOUNDS = {
 /** @throws SqlError `22003` if the value is out of range for the type */
 export function checkInteger(value: bigint | number, type: "int2" | "int4" | "int8"): bigint {
   const [min, max, typeName] = BOUNDS[type];
-  // SQLite turns an overflowing 64-bit result into a double.
+  // A double is rejected too: SQLite returns one when 64-bit integer arithmetic overflows.
   if (typeof value === "bigint" && value >= min && value <= max) return value;
   throw new SqlError("22003", `${typeName} out of range`);
 }

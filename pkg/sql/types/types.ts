@@ -2,7 +2,7 @@
 export interface TypeInfo {
   readonly oid: number;
   readonly arrayOid: number;
-  /** In bytes; -1 for variable length. */
+  /** The type's storage size in bytes (`typlen`); -1 for variable length. */
   readonly size: number;
   /** The one-letter `typcategory`, used to resolve casts. */
   readonly category: string;
@@ -78,7 +78,7 @@ export function elementOf(type: SqlType): BaseType {
   return (isArray(type) ? type.slice(0, -2) : type) as BaseType;
 }
 
-/** @returns undefined for an unsupported type */
+/** Looks up a type by name; returns undefined if it is not supported. */
 export function typeNamed(name: string): BaseType | undefined {
   if (Object.hasOwn(TYPES, name)) return name as BaseType;
   return Object.hasOwn(ALIASES, name) ? ALIASES[name] : undefined;
