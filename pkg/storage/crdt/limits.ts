@@ -4,15 +4,15 @@
  */
 export const REGION_LIMITS = {
   othersMax: 15,
-  /** Maximum number of closed conflicts that are retained for listing. */
+  /** Maximum number of resolved conflicts that are retained for listing. */
   closedConflictsMax: 1_000,
-  /** Entities with tombstones that one GC command scans. */
+  /** Maximum number of entities that one tombstone GC command scans. */
   forgetMax: 500,
-  /** Remote changes per command. */
+  /** Maximum number of remote changes in one `receive` command. */
   receiveMax: 1_000,
   /** Characters of encoded changes buffered in memory before they are written. */
   pendingCharsMax: 4 * 1024 * 1024,
-  /** Conflict notifications buffered for listeners. */
+  /** Maximum number of conflict notifications buffered for listeners. */
   noticesMax: 256,
   /** A page of conflicts ends once its JSON exceeds this many characters. */
   pageCharsMax: 4 * 1024 * 1024,

@@ -113,7 +113,10 @@ export class Node {
     return resultOf(await this.run(encodeRegionOperation(operation)));
   }
 
-  /** The visible records, with versions zeroed because they are indexes of the local log. */
+  /**
+   * Returns the nodes and edges with these ids. Record versions are zeroed, because they are local
+   * log indexes and differ between regions.
+   */
   async seen(ids: readonly string[]): Promise<JsonValue> {
     const nodes = await Promise.all(ids.map((id) => this.storage.getNode(id, NO_POSITION)));
     const edges = await Promise.all(ids.map((id) => this.storage.getEdge(id, NO_POSITION)));

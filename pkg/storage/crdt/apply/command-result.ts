@@ -7,7 +7,7 @@ import type { Region } from "../codec/region-record.js";
 import type { Change } from "../merge/change.js";
 import type { Session } from "./materialize.js";
 
-/** An applied change with its encoded form. */
+/** An applied change with its JSON encoding, which is sent to other regions. */
 export interface EncodedChange {
   readonly change: Change;
   readonly text: string;
@@ -23,7 +23,7 @@ export interface CommandResult extends Session {
   readonly region?: Region | undefined;
   /** Keys of entities that did not change but whose graph records must be recomputed. */
   readonly keys?: readonly string[] | undefined;
-  /** The graph write set of a client command. */
+  /** The graph records that the command writes. Set only for a client command. */
   readonly writeSet?: WriteSet | undefined;
 }
 

@@ -15,7 +15,7 @@ import { type BaseWrite, baseEntity } from "./base-write.js";
 interface StagedEntity {
   readonly key: string;
   readonly before: TextRecord | undefined;
-  /** The entity before the command. */
+  /** The entity as stored before the command ran; undefined if there was none. */
   readonly was: Entity | undefined;
   entity: Entity | undefined;
   changed: boolean;
@@ -48,7 +48,7 @@ export class EntityWriteSet implements EntityStore {
     return this.#load(key).entity;
   }
 
-  /** The entity before the command. */
+  /** Returns the entity as stored before the command ran, ignoring uncommitted changes. */
   was(key: string): Entity | undefined {
     return this.#load(key).was;
   }
@@ -88,8 +88,8 @@ export class EntityWriteSet implements EntityStore {
   }
 
   /**
-   * Sets the entity's `Mark` flags. An entity without a metadata row gets one if it is a hidden
-   * edge or violates a constraint.
+   * Sets the entity's `Mark` flags. If the entity has no CRDT metadata row, one is created for a
+   * constraint violation or for an edge that is hidden because an endpoint is deleted.
    */
   mark(key: string, marks: number): void {
     const staged = this.#load(key);

@@ -61,7 +61,10 @@ function withIncrements(
   return { ...write, properties, increments: added };
 }
 
-/** The merged value of an edge that is not deleted, even if one of its endpoints is. */
+/**
+ * Returns the merged value of an edge even if a deleted endpoint hides it from the graph; undefined
+ * if the edge itself is deleted.
+ */
 function hiddenImage({ state, entities }: Session, key: string): Image | undefined {
   const entity = entities.get(key);
   const isAlive = entity !== undefined && state.conflictResolver.isAlive(entity);

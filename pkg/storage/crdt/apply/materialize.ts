@@ -13,7 +13,7 @@ import { isSchemaKey, reconcileSchema } from "./schema-replication.js";
 export interface Session {
   readonly state: RegionState;
   readonly entities: EntityWriteSet;
-  /** The stored state, without this session's changes. */
+  /** The stored graph and CRDT metadata, without the uncommitted changes in `entities`. */
   readonly view: RegionStore;
 }
 

@@ -49,7 +49,7 @@ export function strategyOf({ strategy }: RegionSettings, resolver: Resolver | un
 }
 
 /**
- * Decodes the region's metadata from the rows of `region_notes`.
+ * Decodes the region's metadata from the rows of the SQLite table `region_notes`.
  * @returns undefined before the region is bootstrapped
  */
 export function regionOfNotes(

@@ -103,7 +103,10 @@ function bootstrap(settings: RegionSettings, context: OperationContext): Command
   };
 }
 
-/** A change of strategy can change winners, so entities in conflict are materialized again. */
+/**
+ * Replaces the region's settings. A new conflict strategy can pick different winners, so the graph
+ * records of entities in conflict are then recomputed.
+ */
 function applySettings(
   settings: RegionSettings,
   known: ReadonlyMap<RegionId, VersionVector>,

@@ -62,7 +62,8 @@ export class RegionalRules implements StateRules {
   #region: Region | undefined;
   #note: TextRecord | undefined;
   /**
-   * Log index of the last update to the region's metadata; undefined once that update is encoded.
+   * Log index of an update to the region's metadata that `settle` has yet to encode; undefined if
+   * none is pending.
    */
   #noteDue: number | undefined;
   #closed = new Map<string, TextRecord>();
@@ -109,7 +110,10 @@ export class RegionalRules implements StateRules {
     return { ...this.#notifications.since(after), strategy: this.#region?.settings.strategy };
   }
 
-  /** Buffered changes of one origin, local or remote. */
+  /**
+   * Returns the changes made in region `origin` that are applied here but not yet written to
+   * SQLite.
+   */
   pendingChanges(origin: RegionId): Omit<ChangeRun, "origin"> | undefined {
     return this.#pending.of(origin);
   }
@@ -276,9 +280,9 @@ export class RegionalRules implements StateRules {
   }
 
   /**
-   * Replaces the region's metadata. If the command applied changes, the metadata is certain to
-   * differ and is encoded later, in `settle`. Otherwise it is encoded now, to detect whether it
-   * differs.
+   * Replaces the region's metadata. The state digest is updated only if the encoded metadata
+   * differs. Applying changes always alters it, so encoding is then deferred to `settle`; otherwise
+   * it is encoded now for comparison.
    */
   #updateRegion(region: Region, { digest, version, isChanged }: RegionUpdate): void {
     if (this.#region?.meta.closed !== region.meta.closed) {
@@ -290,7 +294,10 @@ export class RegionalRules implements StateRules {
     if (!isChanged) this.settle(digest);
   }
 
-  /** Encodes the pending update of the region's metadata and adds its hash to the digest. */
+  /**
+   * Encodes the region's metadata if an update is pending, and adds its hash to the state digest
+   * that replicas compare.
+   */
   settle(digest: DigestSums): void {
     const version = this.#noteDue;
     this.#noteDue = undefined;

@@ -21,7 +21,10 @@ export function schemaKeyOf(index: IndexRecord): string {
   return keyOfShape(shapeOf(index));
 }
 
-/** Whether another region's `shape` is a valid definition for that key. */
+/**
+ * Whether `shape`, received from another region, is a valid definition of the index or constraint
+ * that `key` names.
+ */
 export function isShapeOf(key: string, shape: Readonly<Record<string, unknown>>): boolean {
   const { name, type, label, property, properties } = shape;
   const isValid =

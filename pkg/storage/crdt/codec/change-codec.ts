@@ -183,7 +183,10 @@ function toConflictVersion(data: unknown): ConflictVersion {
   return value === undefined ? side : { ...side, value: value as JsonValue };
 }
 
-/** @throws ReplicationError `INVALID` */
+/**
+ * Parses the JSON form of a version vector.
+ * @throws ReplicationError `INVALID` if it is malformed
+ */
 export function toVector(data: unknown): VersionVector {
   const vector = new Map<RegionId, number>();
   for (const pair of toList(data, "seen")) {

@@ -10,8 +10,9 @@ import type { CounterRun, Register, Version } from "../merge/register.js";
 type WriteData = readonly [origin: RegionId, seq: number, ms: number, counter: number];
 type RunData = readonly [write: number, since: number, total: number];
 /**
- * The stored form of a register version. A tombstone omits the value, unless it must list the
- * increments that it includes: then the value is null and a trailing 0 identifies the tombstone.
+ * The stored form of a register version. A tombstone normally omits the value. A tombstone that
+ * cancels increments must list them after the value, so it stores null as the value and is
+ * identified by a trailing 0.
  */
 type VersionData =
   | readonly [write: number]
@@ -35,7 +36,10 @@ export function encodeEntity({ existence, shape, labels, properties }: Entity): 
   return `[${writer.close(`${registers},${writer.named(labels)},${writer.named(properties)}`)}]`;
 }
 
-/** @param text - the output of `encodeEntity` */
+/**
+ * Decodes an entity's stored CRDT metadata.
+ * @param text - the output of `encodeEntity`
+ */
 export function decodeEntity(key: string, text: string): Entity {
   const [writes, existence, shape, labels, properties] = JSON.parse(text) as EntityData;
   return {
@@ -54,7 +58,10 @@ export function decodeEntity(key: string, text: string): Entity {
 class EntityEncoder {
   readonly #writes: (Version | CounterRun)[] = [];
 
-  /** @returns the table of writes followed by `body` */
+  /**
+   * Returns the complete encoded entity: the table of writes, followed by the encoded registers in
+   * `body`.
+   */
   close(body: string): string {
     let writes = "";
     for (const { origin, seq, ms, counter } of this.#writes) {

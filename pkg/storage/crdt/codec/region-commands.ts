@@ -25,8 +25,8 @@ export type RegionOperation =
       readonly op: "receive";
       readonly from: RegionId;
       /**
-       * The sender's own latest sequence number. The vector `contains` is recorded only once the
-       * sender's changes up to this number are applied here.
+       * The sequence number of the sender's latest own change. The sender's version vector
+       * (`contains`) is recorded only once its changes up to this number are applied here.
        */
       readonly upTo: number;
       /** The sender's version vector when it sent the changes. */
@@ -36,12 +36,18 @@ export type RegionOperation =
       readonly texts: readonly string[];
     }
   | { readonly op: "resolve"; readonly id: string; readonly choice: Choice }
-  /** Collects tombstones older than `beforeMs`, scanning from the key `after`. */
+  /**
+   * Garbage-collects tombstones with a timestamp before `beforeMs`, scanning the entity keys that
+   * follow `after`.
+   */
   | { readonly op: "forget"; readonly beforeMs: number; readonly after: string }
   /** Replicates the indexes and constraints that the other regions have not been sent. */
   | { readonly op: "publish_schema" }
   | { readonly op: "give_up"; readonly region: RegionId }
-  /** Records a promotion, made locally or learned from another region. */
+  /**
+   * Records that `region` became the promoted region in `epoch`, whether the promotion was made
+   * here or reported by another region.
+   */
   | { readonly op: "promote"; readonly region: RegionId; readonly epoch: number }
   | { readonly op: "readmit"; readonly region: RegionId; readonly contains: VersionVector };
 
@@ -87,7 +93,10 @@ function headerOf(
   }
 }
 
-/** @throws ReplicationError `INVALID` naming the bad field */
+/**
+ * Decodes and validates a region operation from a log entry.
+ * @throws ReplicationError `INVALID` naming the bad field
+ */
 export function readRegionOperation(envelope: Envelope, level: number): RegionOperation {
   const [header = "", ...texts] = asText(envelope.data).split("\n");
   const fields = toObject(Buffer.from(header));
@@ -149,7 +158,10 @@ function readChange(text: string, level: number): Change {
   }
 }
 
-/** @throws ReplicationError `INVALID` */
+/**
+ * Parses an operator's choice of how to resolve a conflict.
+ * @throws ReplicationError `INVALID` if it is malformed
+ */
 export function toChoice(value: unknown): Choice {
   if (typeof value !== "object" || value === null) throw invalid("choice must be an object");
   const { keep, origin, seq, value: chosen } = value as Fields;

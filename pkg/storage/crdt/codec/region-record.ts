@@ -11,12 +11,18 @@ export interface Region {
   readonly settings: RegionSettings;
   readonly base: BaseWrite | undefined;
   readonly meta: RegionMeta;
-  /** Changes up to this version vector have been dropped, because every region has them. */
+  /**
+   * Changes up to this version vector are no longer retained for sending, because every region has
+   * them.
+   */
   readonly floor: VersionVector;
   readonly promotion?: Promotion | undefined;
 }
 
-/** The id of the region's row in `region_notes`. Closed conflicts use the prefix `CLOSED_NOTE`. */
+/**
+ * The id of the row in table `region_notes` that holds the region's metadata. The table's other
+ * rows hold resolved conflicts, with ids prefixed by `CLOSED_NOTE`.
+ */
 export const REGION_NOTE = "region";
 export const CLOSED_NOTE = "closed:";
 
@@ -33,7 +39,10 @@ interface RegionData {
   readonly promotion?: Promotion | undefined;
 }
 
-/** Encodes the region's metadata, except for the closed conflicts, which have one row each. */
+/**
+ * Encodes the region's metadata, except for the resolved conflicts, which are stored in one row
+ * each.
+ */
 export function encodeRegion({ settings, base, meta, floor, promotion }: Region): string {
   const known = [...meta.known].sort(([a], [b]) => (a < b ? -1 : 1));
   return JSON.stringify({
@@ -48,7 +57,11 @@ export function encodeRegion({ settings, base, meta, floor, promotion }: Region)
   } satisfies RegionData);
 }
 
-/** @param text - the output of `encodeRegion` */
+/**
+ * Decodes the region's metadata.
+ * @param text - the output of `encodeRegion`
+ * @param closed - the resolved conflicts, read from their own rows
+ */
 export function decodeRegion(text: string, closed: readonly ClosedEntry[]): Region {
   const data = JSON.parse(text) as RegionData;
   const [ms, counter] = data.clock;

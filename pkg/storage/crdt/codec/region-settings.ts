@@ -3,16 +3,19 @@ import { type Fields, invalid } from "../../apply/envelope.js";
 import { REGION_LIMITS } from "../limits.js";
 
 export const STRATEGIES = ["last_write_wins", "first_write_wins", "manual", "resolver"] as const;
-/** `resolver` uses a custom function, which must be supplied on every node of every region. */
+/**
+ * The name of a conflict resolution strategy. `resolver` uses a custom function, which must be
+ * supplied on every node of every region.
+ */
 export type StrategyName = (typeof STRATEGIES)[number];
 
 /** Settings that affect how commands are applied, and are therefore stored in the log. */
 export interface RegionSettings {
   readonly self: RegionId;
-  /** All regions but this one, ascending. */
+  /** The names of all other regions, sorted. */
   readonly others: readonly RegionId[];
   readonly strategy: StrategyName;
-  /** Maximum tolerated lead of another region's clock, in milliseconds. */
+  /** How far another region's clock may be ahead of the local one, in milliseconds. */
   readonly driftMsMax: number;
 }
 
@@ -34,7 +37,10 @@ export function toRegionSettings(fields: Fields): RegionSettings {
   return { self, others: names, strategy, driftMsMax };
 }
 
-/** @throws ReplicationError `INVALID` naming the field */
+/**
+ * Parses a region name.
+ * @throws ReplicationError `INVALID` naming the field
+ */
 export function toRegion(value: unknown, field: string): RegionId {
   const region = typeof value === "string" ? parseRegionId(value) : undefined;
   if (region === undefined) throw invalid(`${field} must be a region's name`);

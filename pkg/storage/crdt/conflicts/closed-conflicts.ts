@@ -3,15 +3,15 @@ import { formatHlc, type HlcTimestamp } from "../merge/hlc.js";
 import type { RegionRules } from "../merge/rules.js";
 import type { ClosedConflict } from "./conflict.js";
 
-/** A closed conflict and the write that closed it. */
+/** A resolved conflict and the write that resolved it. */
 export interface ClosedEntry {
   readonly by: HlcTimestamp & { readonly seq: number };
   readonly conflict: ClosedConflict;
 }
 
 /**
- * The latest `entriesMax` closed conflicts, by the HLC timestamp of the closing write. The retained
- * set is independent of delivery order.
+ * Retains the `entriesMax` most recently resolved conflicts, by the HLC timestamp of the resolving
+ * write. The retained set is independent of delivery order.
  */
 export class ClosedConflicts {
   readonly #entriesMax: number;
@@ -23,7 +23,7 @@ export class ClosedConflicts {
     this.#rules = rules;
   }
 
-  /** Latest first. */
+  /** The retained conflicts, most recently resolved first. */
   get entries(): readonly ClosedEntry[] {
     return this.#entries;
   }
@@ -54,13 +54,16 @@ export class ClosedConflicts {
   }
 }
 
-/** Sorts latest first. Returns 0 only for the same entry. */
+/** Orders resolved conflicts, most recently resolved first. Returns 0 only for the same entry. */
 export function compareClosed(a: ClosedEntry, b: ClosedEntry, { compare }: RegionRules): number {
   const [one, other] = [a.conflict.id, b.conflict.id];
   return compare(b.by, a.by) || (one < other ? -1 : one > other ? 1 : 0);
 }
 
-/** Diffs two lists sorted by `compareClosed`. Entries in both lists must be the same object. */
+/**
+ * Returns the differences between two lists sorted by `compareClosed`. An entry that occurs in both
+ * lists must be the same object in both.
+ */
 export function diffClosed(
   before: readonly ClosedEntry[],
   after: readonly ClosedEntry[],

@@ -50,7 +50,9 @@ export class ConflictResolver {
     this.#rules = rules;
   }
 
-  /** The versions in strategy order, winner first. */
+  /**
+   * Returns the register's concurrent versions as ranked by the conflict strategy, winner first.
+   */
   ranked(register: Register): readonly Version[] {
     const sign = this.strategy === "first_write_wins" ? 1 : -1;
     return [...register.versions].sort((a, b) => sign * this.#rules.compare(a, b));

@@ -13,13 +13,18 @@ import {
 import type { Dot } from "../merge/version-vector.js";
 import type { ConflictResolver } from "./conflict-resolver.js";
 
-/** One version in a conflict, with its dot and HLC timestamp. */
+/**
+ * One of the conflicting values, with the region, sequence number and HLC timestamp of its write.
+ */
 export interface ConflictVersion {
   readonly origin: RegionId;
   readonly seq: number;
   /** The HLC timestamp, as `formatHlc` prints it. */
   readonly clock: string;
-  /** For an update that conflicts with a delete, the whole entity. Absent for a removal. */
+  /**
+   * The value written; absent for a removal. For an update that conflicts with a delete, this is
+   * the whole entity.
+   */
   readonly value?: JsonValue | undefined;
 }
 
@@ -28,9 +33,15 @@ export interface ConflictVersion {
  * constraint. The same writes produce the same conflict in every region, in any delivery order.
  */
 export interface Conflict {
-  /** Derived from the key, the field and the dots of the writes. */
+  /**
+   * Derived from the entity key, the field, and the region and sequence number of each write, so it
+   * is the same in all regions.
+   */
   readonly id: string;
-  /** `n:` or `e:` and the id; `d:` and the name of an index or constraint; `i:` for an unnamed index. */
+  /**
+   * The entity in conflict: `n:ID` for a node, `e:ID` for an edge, `d:NAME` for a named index or
+   * constraint, or the prefix `i:` for an unnamed index.
+   */
   readonly key: string;
   /**
    * The subject of the conflict: `property:NAME`, `shape` (an edge's endpoints and type, or a
@@ -46,19 +57,20 @@ export interface Conflict {
     | "unique_violation"
     | "not_null_violation";
   readonly winner: ConflictVersion;
-  /** The other versions, ranked by the conflict strategy. */
+  /** The versions that lost, in the order of the conflict strategy. */
   readonly losers: readonly ConflictVersion[];
 }
 
-/** A conflict superseded by a write that had observed all its versions. */
+/** A resolved conflict: a later write observed all the conflicting versions and replaced them. */
 export interface ClosedConflict extends Conflict {
   /** `overwritten`: by an ordinary write. `resolved`: by an explicit resolution. */
   readonly how: "overwritten" | "resolved";
 }
 
 /**
- * The conflicts among the entity's own registers. An entity whose deletion is uncontested has none:
- * a delete closes all conflicts that its writer had observed.
+ * Returns the conflicts between concurrent versions of the entity's fields. An entity deleted
+ * without a concurrent update has none, because a delete resolves all conflicts that its writer had
+ * observed.
  */
 export function conflictsOf(
   entity: Entity,
@@ -158,7 +170,10 @@ function valueConflict(
   };
 }
 
-/** Increments that are concurrent with the assignment of a non-numeric value. */
+/**
+ * Returns the conflict, if any, between increments of a property and a concurrent assignment of a
+ * non-numeric value.
+ */
 function incrementConflict(
   key: string,
   field: string,

@@ -69,7 +69,7 @@ function opponentOf(
   session: Session,
 ): ConflictVersion | undefined {
   const { view, entities, state } = session;
-  // A constraint that is not replicated (below format level 3, none is) produces no conflicts.
+  // A constraint produces conflicts only once it is replicated, which requires format level 3.
   const replicated = entities.get(schemaKeyOf(constraint));
   const created = replicated && state.conflictResolver.winner(replicated.shape);
   if (created === undefined) return undefined;
@@ -90,7 +90,7 @@ function nodeSide(
 ): ConflictVersion {
   const { label, properties: names } = definitionOf(constraint);
   const entity = entities.get(`n:${node.id}`);
-  // Removals are left out: tombstone GC drops them at different times in different regions.
+  // Ignore label and property removals: regions garbage-collect them at different times.
   const labelled = entity?.labels.get(label)?.versions.filter(({ value }) => value === true) ?? [];
   const assigned = names
     .flatMap((name) => entity?.properties.get(name)?.versions ?? [])

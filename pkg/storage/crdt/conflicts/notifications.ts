@@ -9,12 +9,15 @@ import type { Conflict } from "./conflict.js";
 /** The notification of a new conflict. The details can be read by the conflict's id. */
 export type ConflictNotice = Pick<Conflict, "id" | "key" | "field" | "kind">;
 
-/** Conflicts detected on this node since the file was opened, numbered from 1. */
+/**
+ * The conflicts detected on this node since the database was opened. Notifications are numbered
+ * from 1.
+ */
 export interface ConflictNotifications {
   readonly total: number;
   /** The region's conflict strategy; undefined before bootstrap. */
   readonly strategy: StrategyName | undefined;
-  /** The buffered notifications whose number is greater than the one the caller passed. */
+  /** The buffered notifications that follow the last one the caller has seen, oldest first. */
   readonly notices: readonly ConflictNotice[];
 }
 

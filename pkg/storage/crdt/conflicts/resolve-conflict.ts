@@ -5,7 +5,7 @@ import type { Conflict } from "./conflict.js";
 /** An operator's resolution of a conflict. */
 export type Choice =
   | { readonly keep: "winner" }
-  /** Keeps a losing version, identified by its dot. */
+  /** Keeps a losing version, identified by the region and sequence number of its write. */
   | { readonly keep: "loser"; readonly origin: string; readonly seq: number }
   /** Assigns a new value. Only valid for properties. */
   | { readonly value: JsonValue };

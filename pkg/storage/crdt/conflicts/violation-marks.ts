@@ -25,8 +25,8 @@ export class ViolationMarks {
   readonly #writeSet: WriteSet;
 
   /**
-   * @param writeSet - the command's graph changes; committing them cleared `Mark.violating` on the
-   * nodes that they wrote
+   * @param writeSet - the command's graph changes. Committing them cleared `Mark.violating` on
+   * every node written, so those nodes must be checked again.
    */
   constructor(deps: ViolationMarksDeps, writeSet: WriteSet) {
     this.#deps = deps;

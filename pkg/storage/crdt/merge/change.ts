@@ -9,11 +9,14 @@ export interface Change extends Dot, ClockReading {
   /** Causal context: the origin's version vector at the time of the write. */
   readonly seen: VersionVector;
   readonly entities: readonly EntityChange[];
-  /** Conflicts that this write closed, because its region had observed all their versions. */
+  /**
+   * Conflicts that this write resolved, because its region had observed all the conflicting
+   * versions.
+   */
   readonly closed: readonly ClosedConflict[];
 }
 
-/** A delta: fields that are not listed stay unchanged. */
+/** The effect of a change on one entity. Fields that are not listed stay unchanged. */
 export interface EntityChange {
   readonly key: string;
   readonly existence: boolean;

@@ -7,7 +7,7 @@ import { EMPTY_REGISTER, type Register } from "./register.js";
  */
 export interface Entity {
   readonly key: string;
-  /** Every write assigns true, and a delete assigns false. */
+  /** Whether the entity exists: a create or update assigns true, and a delete assigns false. */
   readonly existence: Register;
   /** For an edge, `{from, to, type}`. For an index or constraint, its definition. */
   readonly shape: Register;

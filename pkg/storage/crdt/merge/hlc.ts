@@ -25,7 +25,10 @@ export function formatHlc({ ms, counter, origin }: HlcTimestamp): string {
   return `${String(ms).padStart(16, "0")}.${String(counter).padStart(6, "0")}.${origin}`;
 }
 
-/** @returns undefined unless `formatHlc` produced the string */
+/**
+ * Parses the output of `formatHlc`.
+ * @returns undefined for any other string
+ */
 export function parseHlc(text: string): HlcTimestamp | undefined {
   const [, ms, counter, name] = HLC_PATTERN.exec(text) ?? [];
   const origin = name === undefined ? undefined : parseRegionId(name);
@@ -58,14 +61,18 @@ export function tick(clock: ClockReading, wallMs: number): ClockReading {
 /** The result of observing a remote timestamp. */
 export interface Observed {
   readonly clock: ClockReading;
-  /** The remote clock's lead in milliseconds if it exceeds the drift bound, otherwise 0. */
+  /**
+   * Milliseconds by which the remote timestamp is ahead of the local wall clock, if more than
+   * `driftMsMax`; otherwise 0.
+   */
   readonly aheadMs: number;
 }
 
 /**
- * Advances the clock to a remote timestamp, so that the next local write is later. A timestamp more
- * than `driftMsMax` ahead is ignored, so that one wrong clock does not spread to all regions. Later
- * writes still replace such a version, because version vectors decide causality.
+ * Returns the clock advanced to a remote timestamp, so that the next local write is later. A
+ * timestamp more than `driftMsMax` ahead is ignored, so that one wrong clock does not spread to all
+ * regions. Later writes still replace a value with such a timestamp, because version vectors decide
+ * causality.
  */
 export function observe(
   clock: ClockReading,

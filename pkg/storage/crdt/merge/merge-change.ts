@@ -72,8 +72,8 @@ function assign(
 }
 
 /**
- * Copies a map of registers. The empty case, which every new entity hits, avoids the slow `new
- * Map(iterable)`.
+ * Copies a map of registers. Every new entity has empty maps, so that case avoids the slow `Map`
+ * copy constructor.
  */
 function copyOf(registers: Registers): Map<string, Register> {
   return registers.size === 0 ? new Map() : new Map(registers);

@@ -34,7 +34,10 @@ import { type EntityWrite, makeChange } from "./write-change.js";
 export interface EntityStore {
   get(key: string): Entity | undefined;
   set(key: string, entity: Entity | undefined): void;
-  /** Edges, including deleted ones, with a version that references the node. No duplicates. */
+  /**
+   * Returns the edges, including deleted ones, that have the node as an endpoint in any concurrent
+   * version. No duplicates.
+   */
   edgesAt(nodeId: string): Iterable<Entity>;
   /** A superset of the entities that contain tombstones. No duplicates. */
   withTombstones(): Iterable<Entity>;
@@ -49,7 +52,7 @@ export interface RegionOptions {
   /** All regions but this one. */
   readonly others: readonly RegionId[];
   readonly strategy: Strategy;
-  /** Maximum tolerated lead of another region's clock, in milliseconds. */
+  /** How far another region's clock may be ahead of the local one, in milliseconds. */
   readonly driftMsMax: number;
   readonly closedConflictsMax: number;
 }
@@ -57,7 +60,7 @@ export interface RegionOptions {
 /** The outcome of delivering a remote change. */
 export type Received =
   | { readonly outcome: "applied"; readonly clockAheadMs: number }
-  /** A duplicate. */
+  /** The change was already applied and is ignored. */
   | { readonly outcome: "known" }
   /**
    * `missing` must be applied first: earlier changes of the origin (`gap`) or of a third region
@@ -177,10 +180,11 @@ export class RegionState {
   }
 
   /**
-   * Records another region's version vector, but only if that region's changes up to `upTo` are
-   * applied here. Every change still to come from that region then causally follows the vector.
-   * @param upTo - the region's own sequence number when it reported the vector
-   * @returns false if some of those changes are missing
+   * Records `contains` as the version vector of region `origin`, provided that its changes up to
+   * `upTo` are applied here. This guarantees that no change still to arrive from `origin` is
+   * concurrent with the changes that the vector covers.
+   * @param upTo - the latest sequence number of `origin` when it reported the vector
+   * @returns false, recording nothing, if some of those changes are missing
    */
   learn(origin: RegionId, upTo: number, contains: VersionVector): boolean {
     const known = this.#known.get(origin);
@@ -247,7 +251,7 @@ export class RegionState {
     return this.#isNode(from) && this.#isNode(to) ? image : undefined;
   }
 
-  /** All open conflicts. */
+  /** Returns all unresolved conflicts. */
   conflicts(): readonly Conflict[] {
     return [...this.#store.conflicted()].flatMap((entity) => this.conflictsOf(entity));
   }
@@ -287,7 +291,10 @@ export class RegionState {
     return node !== undefined && this.conflictResolver.isAlive(node);
   }
 
-  /** A node's tombstone is retained while any edge, even a deleted one, references it. */
+  /**
+   * Whether any edge, even a deleted one, has this node as an endpoint. If so, the node's tombstone
+   * must be retained.
+   */
   #isReferenced(entity: Entity): boolean {
     if (!isNodeKey(entity.key)) return false;
     for (const _edge of this.#store.edgesAt(entity.key.slice(2))) return true;

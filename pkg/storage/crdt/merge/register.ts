@@ -12,8 +12,9 @@ export interface Version extends Dot, ClockReading {
 }
 
 /**
- * One region's component of a PN-counter: its net increments since the sequence number `since`,
- * which identifies the run. A later `seq` of the same region supersedes an earlier one.
+ * One region's component of a PN-counter, called a run: the sum of that region's increments from
+ * sequence number `since` through `seq`. A run with a higher `seq` replaces the region's earlier
+ * one.
  */
 export interface CounterRun extends Dot, ClockReading {
   readonly since: number;
@@ -46,9 +47,9 @@ export function addVersion(
 }
 
 /**
- * Returns the version with `runs`, the increments that its writer had observed, recorded as
- * included in its value. The change may not list them all: the writer's region may have
- * garbage-collected a run that still exists here.
+ * Returns a copy of the version that records `runs`, the per-region increment totals its writer had
+ * observed, as included in its value. The change itself may omit a total that the writer's region
+ * has garbage-collected but that still exists here.
  */
 function containing(version: Version, runs: readonly CounterRun[]): Version {
   if (runs.length === 0) return version;
@@ -58,7 +59,7 @@ function containing(version: Version, runs: readonly CounterRun[]): Version {
   return { ...version, contains: byOrigin([...named, ...runs]) };
 }
 
-/** Drops the versions and runs that a writer had observed, without adding a version. */
+/** Returns the register without the versions and increment totals that `writer` had observed. */
 export function dropObserved(
   register: Register,
   writer: Dot,
@@ -75,7 +76,7 @@ export function setRun(register: Register, run: CounterRun): Register {
   return { ...register, runs: byOrigin([...others, run]) };
 }
 
-/** Whether the version's value includes the whole run. */
+/** Whether the version's value already includes all increments summed in `run`. */
 export function isContained(run: CounterRun, version: Version): boolean {
   const known = version.contains?.find(({ origin }) => origin === run.origin);
   return known !== undefined && known.since === run.since && known.seq >= run.seq;
@@ -83,7 +84,10 @@ export function isContained(run: CounterRun, version: Version): boolean {
 
 const NO_RUNS: readonly CounterRun[] = [];
 
-/** The increments that a version does not include. */
+/**
+ * Returns, per region, the total of the register's increments that the version's value does not
+ * include.
+ */
 export function missingRuns(
   register: Register,
   version: Version | undefined,
@@ -99,8 +103,8 @@ export function missingRuns(
 }
 
 /**
- * The visible value if this version wins. Increments that it does not include are added to a
- * number, or to 0 if there is no value.
+ * Returns the value that readers see if this version wins: its value (0 if absent) plus any
+ * increments not yet included. A non-numeric value is returned unchanged.
  */
 export function effectiveValue(
   register: Register,
@@ -113,7 +117,7 @@ export function effectiveValue(
   return missing.reduce((sum, { total }) => sum + total, value ?? 0);
 }
 
-/** Whether the versions have different effective values. */
+/** Whether the register's concurrent versions differ in value once increments are added. */
 export function disagrees(register: Register): boolean {
   const { versions } = register;
   if (versions.length < 2) return false;
@@ -121,7 +125,7 @@ export function disagrees(register: Register): boolean {
   return versions.some((version, at) => at > 0 && effectiveValueKey(register, version) !== text);
 }
 
-/** A canonical encoding of the effective value, for equality tests. */
+/** Returns a canonical encoding of the result of `effectiveValue`, for equality tests. */
 export function effectiveValueKey(register: Register, version: Version): string {
   const value = effectiveValue(register, version);
   return value === undefined ? "" : canonicalText(value);

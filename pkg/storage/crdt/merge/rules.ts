@@ -15,11 +15,17 @@ export interface RegionRules {
   knew(seen: VersionVector, writer: Dot, other: Dot): boolean;
   /** MR-9: whether a change has returned to its origin. */
   isEcho(origin: RegionId, self: RegionId): boolean;
-  /** MR-10: a region's changes are applied in sequence. */
+  /**
+   * MR-10: classifies change `seq` of a region whose changes are applied up to `have`: next in
+   * sequence, a duplicate (`known`), or out of order (`gap`).
+   */
   order(have: number, seq: number): "next" | "known" | "gap";
   /** MR-11: whether all causal dependencies have been applied. */
   isReady(have: VersionVector, seen: VersionVector): boolean;
-  /** MR-14: whether the dot is causally stable. */
+  /**
+   * MR-14: whether the write `dot` is causally stable (no concurrent write can still arrive), so
+   * its tombstones may be collected.
+   */
   mayForget(stable: VersionVector, dot: Dot): boolean;
 }
 

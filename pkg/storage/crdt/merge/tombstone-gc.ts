@@ -13,8 +13,9 @@ export interface GcCriteria {
 }
 
 /**
- * The pointwise minimum of the version vectors that all regions last reported. An unreachable
- * region keeps it from advancing; only regions in `lost` are ignored.
+ * Returns the pointwise minimum of the version vectors that all regions last reported. An
+ * unreachable region keeps the minimum from advancing, unless replication to it was stopped
+ * (`lost`).
  */
 export function stableVector(
   own: VersionVector,

@@ -19,13 +19,13 @@ export interface EntityWrite {
   readonly labels?: ReadonlyMap<string, boolean> | undefined;
   /** undefined removes the property. */
   readonly properties?: ReadonlyMap<string, JsonValue | undefined> | undefined;
-  /** Integers to add. */
+  /** The integer to add to each named property. */
   readonly increments?: ReadonlyMap<string, number> | undefined;
 }
 
 /**
- * Returns the write that turns `before` into `after`. Undefined means that the entity does not
- * exist.
+ * Returns the write that turns `before` into `after`. Either argument is undefined if the entity
+ * does not exist at that point.
  */
 export function diffImages(
   key: string,
@@ -80,8 +80,8 @@ export function makeChange(writes: readonly EntityWrite[], context: WriteContext
 }
 
 /**
- * Whether the write closes a conflict on `field`. Any write closes a conflict on existence
- * (`life`), and a delete closes all conflicts of the entity.
+ * Whether the write resolves a conflict on `field`. Any write resolves an update-delete conflict
+ * (field `life`), and a delete resolves all conflicts of the entity.
  */
 function closesConflict(write: EntityWrite, field: string): boolean {
   if (!write.existence || field === "life") return true;
@@ -124,9 +124,9 @@ function cancelEarlierRuns(entity: Entity, write: EntityWrite): PropertyWrite[] 
 }
 
 /**
- * Returns this region's increment total (`CounterRun`) after adding `by`. Once every version's
- * value includes the current run, a new run starts from zero. Otherwise a region that has
- * garbage-collected the old run would count its increments twice.
+ * Returns this region's increment total for the property after adding `by`. Once every version's
+ * value includes the current total, a new total starts from zero. Otherwise a region that has
+ * garbage-collected the old total would count its increments twice.
  */
 function advanceRun(register: Register, by: number, { dot, reading }: WriteContext): CounterRun {
   invariant(Number.isSafeInteger(by), "an increment is a safe integer");

@@ -24,7 +24,10 @@ export class PendingChanges {
     this.#chars += text.length;
   }
 
-  /** Drains the buffer into rows small enough to read whole when only a few changes are needed. */
+  /**
+   * Empties the buffer and returns its changes grouped into table rows. Rows are kept small,
+   * because reading one change loads its whole row.
+   */
   take(): readonly ChangeRun[] {
     const taken: ChangeRun[] = [];
     for (const [origin, { firstSeq, texts }] of this.#runs) {

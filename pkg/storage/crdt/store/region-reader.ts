@@ -19,7 +19,7 @@ export interface ConflictPage<C extends Conflict = Conflict> {
   readonly next: string | undefined;
 }
 
-/** A closed conflict and the write that closed it. */
+/** A resolved conflict and the write that resolved it. */
 export interface EndedConflict extends ClosedConflict {
   readonly endedBy: Dot & { readonly clock: string };
 }
@@ -43,8 +43,8 @@ export class RegionFileReader extends SqliteReader {
   }
 
   /**
-   * Open conflicts in key order. `limit` counts entities, and an entity's conflicts stay on one
-   * page.
+   * Returns a page of unresolved conflicts in entity key order. `limit` counts entities, and an
+   * entity's conflicts stay on one page.
    */
   conflicts(after: string, limit: number): ConflictPage {
     checkLimit(limit);
@@ -74,7 +74,7 @@ export class RegionFileReader extends SqliteReader {
     });
   }
 
-  /** The retained closed conflicts, latest first. */
+  /** Returns a page of the retained resolved conflicts, most recently resolved first. */
   endedConflicts(after: string, limit: number): ConflictPage<EndedConflict> {
     checkLimit(limit);
     const entries = this.#inTransaction(() => this.region())?.meta.closed ?? [];

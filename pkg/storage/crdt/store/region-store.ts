@@ -2,7 +2,7 @@ import { contentHash } from "../../canonical.js";
 import type { GraphStore } from "../../graph/graph-rules.js";
 import type { IndexRecord } from "../../graph/records.js";
 
-/** A row of encoded CRDT metadata, with the hash that the digest includes. */
+/** A row of encoded CRDT metadata, with the hash that it contributes to the state digest. */
 export interface TextRecord {
   readonly id: string;
   readonly text: string;
@@ -29,9 +29,12 @@ export const Mark = {
 export interface EntityIndexing {
   /** A bit mask of `Mark` values. */
   readonly marks: number;
-  /** For an edge: the nodes that its versions newly reference. */
+  /** For an edge: the ids of nodes that this update adds as an endpoint of any version. */
   readonly addedEndpoints: readonly string[];
-  /** For an edge: the nodes that no version references any longer. */
+  /**
+   * For an edge: the ids of nodes that, after this update, are no longer an endpoint of any
+   * version.
+   */
   readonly removedEndpoints: readonly string[];
 }
 
@@ -72,7 +75,10 @@ export interface RegionStore extends GraphStore {
   notes(): Iterable<TextRecord>;
   changeNote(before: TextRecord | undefined, after: TextRecord | undefined): void;
   appendChanges(run: ChangeRun): void;
-  /** Allows changes up to `upTo` to be dropped. */
+  /**
+   * Deletes retained changes of region `origin` up to sequence number `upTo`. A row that also holds
+   * later changes is kept.
+   */
   dropChanges(origin: string, upTo: number): void;
 }
 
