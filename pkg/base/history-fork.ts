@@ -1,19 +1,24 @@
 import type { Position } from "./ids.js";
 
 /**
- * One term of a log that has forked: a standby was promoted without the last entries of its primary,
- * and clients may hold positions of those entries. A store records every term from its first fork on.
+ * One term of a forked log. A log forks when a standby is promoted without its primary's last
+ * entries, whose positions clients may still hold. The state machine records every term from the
+ * first fork on, to recognize those positions.
  */
 export interface ForkedTerm {
   readonly term: number;
   /** Index of the term's first entry. */
   readonly first: number;
-  /** Number of no-op entries after the first, which prevent reuse of the lost entries' indexes. */
+  /**
+   * Number of no-op entries that follow the term's first entry, so that the indexes of lost entries
+   * are not reused for writes.
+   */
   readonly skipped: number;
 }
 
 /**
- * Maximum number of terms that a store records. A position before the oldest is accepted unchecked.
+ * Maximum number of terms recorded after a fork. A client's position that precedes the oldest
+ * recorded term is accepted unchecked.
  */
 const FORKED_TERMS_MAX = 32;
 

@@ -41,12 +41,14 @@ export function toLogIndex(value: number): LogIndex {
   return value as LogIndex;
 }
 
-/** @returns the id, or `undefined` when the text is not a valid name */
+/** @returns the node id; undefined unless the string has 1-128 characters from `[A-Za-z0-9._-]` */
 export function parseNodeId(text: string): NodeId | undefined {
   return NAME.test(text) ? (text as NodeId) : undefined;
 }
 
-/** @returns the id, or `undefined` when the text is not a valid name */
+/**
+ * @returns the region id; undefined unless the string has 1-128 characters from `[A-Za-z0-9._-]`
+ */
 export function parseRegionId(text: string): RegionId | undefined {
   return NAME.test(text) ? (text as RegionId) : undefined;
 }

@@ -58,7 +58,10 @@ interface Literal {
 
 const NONE: readonly Literal[] = [];
 const MANY_DIGITS = /\d{16}/;
-/** Excludes the digits of a fraction, so that a list of floats is not scanned. */
+/**
+ * Matches the start of a JSON number with at least 16 integer digits. Digits after a decimal point
+ * do not match, so that a list of floats skips the slower scan.
+ */
 const LONG_INTEGER = /(?:^|[\s:,[])-?\d{16}/;
 const NUMBER = /-?\d+(\.\d+)?([eE][+-]?\d+)?/y;
 const QUOTE = 0x22;

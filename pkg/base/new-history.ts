@@ -1,25 +1,31 @@
 import type { Position, Term } from "./ids.js";
 
 /**
- * Lowest term of a log that continues from a restore (see `NewHistory`). The first such term is
- * normally the Unix time in milliseconds, far above any term that elections reach.
+ * Lowest term of a new timeline, which a restore starts (see `NewHistory`). A timeline's first term
+ * is normally the Unix time in milliseconds, far above any term that elections reach.
  */
 const NEW_HISTORY_TERM_MIN = 1_000_000_000_000;
-/** A gap between terms that elections and promotions never produce. */
+/**
+ * Minimum increase in term that identifies the start of a new timeline. Elections and promotions
+ * never produce a gap this large.
+ */
 const NEW_HISTORY_TERM_GAP = 10_000;
 
 /**
- * The start of a new history, like a PostgreSQL timeline. One begins when a log continues from a
+ * The start of a new log timeline, as in PostgreSQL. A timeline begins when a log continues from a
  * restored snapshot, or without members that may have had more entries. Indexes are then reused,
- * and the term identifies the history that an entry belongs to.
+ * and an entry's term identifies its timeline.
  */
 export interface NewHistory {
-  /** Index of the first entry of the new history. */
+  /** Index of the first entry of the new timeline. */
   readonly first: number;
   readonly term: number;
 }
 
-/** @returns the first term of a `NewHistory`, chosen so that no entry of another timeline has it */
+/**
+ * Returns the first term of a new log timeline, chosen so that no entry of another timeline has
+ * that term.
+ */
 export function termOfNewHistory(known: Term, nowMs: number): Term {
   return Math.max(known + NEW_HISTORY_TERM_GAP, nowMs, NEW_HISTORY_TERM_MIN) as Term;
 }
@@ -29,7 +35,7 @@ export function isTermOfNewHistory(term: number): boolean {
 }
 
 /**
- * Whether an entry with this term is the first of a `NewHistory`.
+ * Whether an entry with this term starts a new log timeline (see `NewHistory`).
  * @param before - position of the previous entry
  */
 export function beginsHistory({ term }: Pick<Position, "term">, before: Position): boolean {

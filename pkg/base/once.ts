@@ -1,4 +1,7 @@
-/** Calls `create` at the first use and returns that value from then on. */
+/**
+ * Returns a function that calls `create` on its first call and returns the cached result
+ * afterwards.
+ */
 export function once<T extends object>(create: () => T): () => T {
   let value: T | undefined;
   return () => {

@@ -56,7 +56,10 @@ export interface SegmentHeader {
   readonly base: Position;
   /** Exact size of the previous segment; 0 if there is none. */
   readonly previousBytes: number;
-  /** This segment supersedes all earlier ones. */
+  /**
+   * If true, the log was reset when this segment was created, and all earlier segments are
+   * obsolete.
+   */
   readonly reset: boolean;
 }
 
@@ -67,7 +70,10 @@ export function segmentName(sequence: number, firstIndex: number): string {
 
 const NAME = /^(\d{10})-(\d{20})\.log$/;
 
-/** @returns undefined if the name is not that of a segment */
+/**
+ * Parses a segment file name into its sequence number and first index.
+ * @returns undefined if the name is not that of a segment
+ */
 export function parseSegmentName(
   name: string,
 ): { readonly sequence: number; readonly firstIndex: number } | undefined {
@@ -104,8 +110,8 @@ export function encodeHeader(header: SegmentHeader, target: Uint8Array): void {
 }
 
 /**
- * Future formats must keep the offsets of magic, version and checksum, so that a newer header can
- * be distinguished from a corrupt one.
+ * Decodes a segment header. Future formats must keep the offsets of magic, version and checksum, so
+ * that a newer header can be distinguished from a corrupt one.
  * @returns undefined if the header is incomplete or corrupt
  */
 export function decodeHeader(bytes: Uint8Array): SegmentHeader | undefined {
@@ -157,11 +163,11 @@ export class RecordView {
   index = 0;
   term = 0;
   /**
-   * Bytes of the segment that were durable when the record was written; 0 if not even the header
-   * was.
+   * Number of bytes of the segment that were durable when the record was written; 0 if the segment
+   * header was not yet durable.
    */
   durableBytes = 0;
-  /** Offset in the file. */
+  /** Byte offset of the record in its segment file. */
   offset = 0;
   payload: Uint8Array = new Uint8Array(0);
 }

@@ -14,8 +14,8 @@ interface Run {
 type TermRun = LogOutline["terms"][number];
 
 /**
- * The offset at which to start scanning for an entry, and the last consecutive index in that
- * segment.
+ * Where to find an entry on disk: its segment, the offset at which to start scanning, and the index
+ * of the last entry stored consecutively after it.
  */
 export interface EntryLocation {
   readonly sequence: number;
@@ -26,9 +26,9 @@ export interface EntryLocation {
 }
 
 /**
- * In-memory index of the live entries: their locations and terms. It holds one item per segment,
- * per term and per 64 KiB of log. Items ascend by both log index and segment, so truncation only
- * pops from the end.
+ * In-memory index of the locations and terms of the live (neither truncated nor compacted) entries.
+ * It holds one item per segment, per term and per 64 KiB of log. Items ascend by both log index and
+ * segment, so truncation only pops from the end.
  */
 export class LogMap {
   #base: Position = NO_POSITION;
@@ -36,7 +36,7 @@ export class LogMap {
   #lastTerm = 0;
   #runs: Run[] = [];
   #terms: TermRun[] = [];
-  /** Live entries of kind `config`, ascending. */
+  /** Indexes of the membership (`config`) entries still in the log, ascending. */
   #configs: LogIndex[] = [];
   #runOpen = false;
 
@@ -157,7 +157,10 @@ export class LogMap {
   }
 }
 
-/** Binary search. @returns the last position for which `holds` is true, or -1 */
+/**
+ * Binary search over the positions below `count`; `holds` must be true for a prefix of them.
+ * @returns the last position for which `holds` is true, or -1
+ */
 function lastAtOrBelow(count: number, holds: (at: number) => boolean): number {
   let low = 0;
   let high = count;

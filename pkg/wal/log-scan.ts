@@ -39,9 +39,9 @@ export interface LogScan {
   readonly map: LogMap;
   hardState: HardState;
   readonly segments: Segment[];
-  /** Segments superseded by a later reset. */
+  /** Segments that are obsolete because the log was reset after they were written. */
   readonly superseded: Segment[];
-  /** The last record is a seal, which marks a clean shutdown. */
+  /** Whether the log ends with a clean-shutdown record. */
   sealed: boolean;
   problem?: Problem | undefined;
   /** Problems after the first one. Collected only by an exhaustive scan. */
@@ -177,7 +177,10 @@ class LogScanner {
     return scan;
   }
 
-  /** Finds further problems. After a gap only checksums can be verified, not the entry sequence. */
+  /**
+   * Collects the problems that follow the first one. Past invalid bytes only checksums can be
+   * verified, not the order of entries.
+   */
   #findLaterProblems(first: number, offset: number): void {
     const { segments, laterProblems } = this.#result;
     for (let at = first; at < segments.length; at += 1) {

@@ -42,7 +42,10 @@ export function assertHardState(now: HardState, next: HardState): void {
   );
 }
 
-/** Whether two hard states differ at most in the commit index, which a node can relearn. */
+/**
+ * Whether two hard states differ at most in the commit index, which a node can recover from the
+ * leader after a crash.
+ */
 export function differsOnlyInCommit(one: HardState, other: HardState): boolean {
   return one.term === other.term && one.votedFor === other.votedFor && one.epoch === other.epoch;
 }

@@ -23,7 +23,10 @@ export class RecordBatch {
     return this.#bytes.subarray(0, this.#used);
   }
 
-  /** @returns the record's offset in the batch */
+  /**
+   * Encodes a record at the end of the batch.
+   * @returns the record's offset in the batch
+   */
   add(
     type: number,
     index: number,

@@ -30,8 +30,8 @@ export async function recoverLog(
     await fileSystem.syncDirectory(directory);
   }
   if (problem !== undefined) await truncateTornTail(fileSystem, directory, scan, problem, logger);
-  // A nonzero durable offset in the last segment proves all earlier segments synced. Without one,
-  // only the preceding segment is also in doubt.
+  // If the last segment records a nonzero durable offset, all earlier segments were synced.
+  // Otherwise the segment before it may be unsynced too, so both are rewritten.
   const unproven = scan.segments.at(-1)?.provenBytes === 0 ? 2 : 1;
   for (const segment of scan.segments.slice(-unproven)) await rewriteTail(fileSystem, segment);
   await fileSystem.syncDirectory(directory);

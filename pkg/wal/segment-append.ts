@@ -36,7 +36,10 @@ export class SegmentAppend {
     this.#batch.add(type, index, term, this.#segment.durableBytes, payload);
   }
 
-  /** @returns the record's offset in the segment */
+  /**
+   * Adds a record to the append.
+   * @returns the record's offset in the segment
+   */
   add(type: number, index: number, term: number, payload: Uint8Array): number {
     const batch = this.#batch;
     if (batch.usedBytes > 0 && batch.usedBytes + payload.length > LOG_LIMITS.writeBytesMax) {

@@ -46,7 +46,10 @@ export interface SegmentedLogOptions {
   readonly group?: number;
   /** A segment of at least this size is rotated at the next sync. */
   readonly segmentBytesMax?: number;
-  /** Also rotates at this many entries, at most once per second. 0 or omitted: no limit. */
+  /**
+   * A segment is also rotated once it holds this many entries, at most once per second. 0 or
+   * omitted: no limit.
+   */
   readonly segmentEntriesMax?: number;
 }
 
@@ -63,7 +66,7 @@ export class SegmentedLog implements LogStore {
   readonly #identity: Identity;
   readonly #segmentBytesMax: number;
   readonly #segmentEntriesMax: number;
-  /** The last index and the time at which this process last started a segment. */
+  /** The log's last index and the monotonic time at this process's most recent segment rotation. */
   #lastRotation = { index: 0, atMs: Number.NEGATIVE_INFINITY };
   #rotationRequested = false;
   readonly #lock: FileLock;

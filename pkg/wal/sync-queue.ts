@@ -14,7 +14,7 @@ export class SyncQueue {
     return this.#running !== undefined;
   }
 
-  /** Settles with a sync that begins after this call. */
+  /** Requests a sync. The promise settles with the result of a sync that begins after this call. */
   request(): Promise<LogIndex> {
     this.#next ??= deferred<LogIndex>();
     const { promise } = this.#next;

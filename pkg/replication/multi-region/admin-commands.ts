@@ -126,8 +126,9 @@ export class RegionAdminCommands {
   }
 
   /**
-   * Resumes replication with a region that was given up. Fetches its version vector, from which the
-   * state machine decides whether all changes that it lacks are still retained.
+   * Resumes replication with a region after it was stopped by `give_up`. Fetches that region's
+   * version vector, from which the state machine decides whether all changes the region lacks are
+   * still retained.
    */
   async #readmit(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);
@@ -174,8 +175,9 @@ export class RegionAdminCommands {
 }
 
 /**
- * Compares a region's changes applied here with the most that any region is known to have. The
- * difference is in transit, or lost if that region is gone and no other region relays it.
+ * Counts the changes made in `region`: applied here (`received`), known to exist (`told`), and the
+ * difference (`missing`). Missing changes are in transit, or lost if that region is gone and no
+ * other region relays them.
  */
 function progressOf(
   region: RegionId,

@@ -22,9 +22,10 @@ export interface RegionBootstrapDeps {
 }
 
 /**
- * `following`: not the leader. `looking`: waiting for a poll of the state. `asking`: checking that
- * all members run this mode. `settling`: the settings are being committed. `open`: the stored
- * settings match the configuration. `closed`: they cannot match without an operator.
+ * `following`: this node is not the leader. `looking`: waiting to read the stored region settings.
+ * `asking`: checking that all members run `multi_region`. `settling`: the configured settings are
+ * being committed. `open`: the stored settings match the configuration. `closed`: writes are
+ * refused until an operator corrects the mismatch.
  */
 type Phase = "following" | "looking" | "asking" | "settling" | "open" | "closed";
 
@@ -44,7 +45,10 @@ export class RegionBootstrap {
     this.#deps = deps;
   }
 
-  /** Whether the region may send, receive and accept writes. */
+  /**
+   * Whether the stored settings match the configuration, so that this leader may exchange changes
+   * and accept client writes.
+   */
   get isOpen(): boolean {
     return this.#phase === "open";
   }
@@ -57,7 +61,8 @@ export class RegionBootstrap {
   }
 
   /**
-   * Forwards writes to the core. On the leader, client writes are queued until the region is open.
+   * Forwards writes to the Raft core. The leader queues client writes until the stored region
+   * settings match the configuration, and refuses them if that needs an operator.
    */
   pass(all: readonly Write[], leads: boolean): void {
     if (!leads || this.#phase === "open") {
@@ -86,7 +91,11 @@ export class RegionBootstrap {
     }
   }
 
-  /** Handles a poll result that reflects at least the entry at `index`. */
+  /**
+   * Compares the stored settings in `info` with the configuration, then bootstraps the region,
+   * updates its settings, or starts or stops accepting writes.
+   * @param index - a log index that was applied before `info` was read
+   */
   seen(info: RegionInfo | undefined, index: LogIndex): void {
     const isBusy = this.#phase === "asking" || this.#phase === "settling";
     if (this.#phase === "following" || isBusy || index < this.#since) return;
@@ -162,7 +171,7 @@ function isSame(info: RegionInfo, { others, strategy, driftMsMax }: RegionSettin
   return isSameList && info.strategy === strategy && info.driftMsMax === driftMsMax;
 }
 
-/** Whether a retry would fail the same way. */
+/** Whether the error is permanent, so that proposing the settings again would fail the same way. */
 function isFinal({ code }: ReplicationError): boolean {
   return code === "CONFLICT" || code === "INVALID";
 }

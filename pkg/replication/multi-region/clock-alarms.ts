@@ -18,12 +18,18 @@ export class ClockAlarms {
     this.#deps = deps;
   }
 
-  /** The region's clock lead in milliseconds, or 0 if it is within the bound. */
+  /**
+   * Returns the milliseconds by which the region's clock is ahead, or 0 if it is within the drift
+   * limit.
+   */
   of(region: RegionId): number {
     return this.#ahead.get(region)?.ms ?? 0;
   }
 
-  /** Called after changes of the region were applied. */
+  /**
+   * Records how far the region's clock was ahead in the changes just applied, raising or clearing
+   * its alarm.
+   */
   observe(region: RegionId, aheadMs: number): void {
     const before = this.#ahead.get(region);
     const nowMs = this.#deps.clock.monotonicMs();

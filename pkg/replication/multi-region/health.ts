@@ -8,9 +8,14 @@ export interface RegionHealthInput {
   /** Only the leader streams, so only the leader knows the stream states. */
   readonly isLeading: boolean;
   readonly tickMs: number;
-  /** Mean size of a change; undefined until one has been read. */
+  /**
+   * Mean size of an encoded change in bytes; undefined until a change has been read for sending.
+   */
   readonly changeBytes: number | undefined;
-  /** On an idle stream, only the connection state shows that a region is down. */
+  /**
+   * The connections to other regions. On an idle stream, only the connection state shows that a
+   * region is down.
+   */
   readonly links: Pick<RegionLinks, "isConnected" | "addressOf">;
   clockAheadMs(region: RegionId): number;
   /** The local reason for not exchanging changes with the region, if any. */

@@ -8,7 +8,7 @@ export interface RegionInfoPollerDeps {
   applied(): LogIndex;
   /** Minimum interval between polls; 0 while a write waits for the next poll. */
   pauseMs(): number;
-  /** Delivers a result that reflects at least the entry at `index`. */
+  /** Receives the polled region metadata, which reflects all log entries up to at least `index`. */
   seen(info: RegionInfo | undefined, index: LogIndex): void;
   failed(error: unknown): void;
 }

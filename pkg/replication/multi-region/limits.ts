@@ -5,13 +5,19 @@ export const REGION_STREAM_LIMITS = {
   messageCharsMax: 1_048_576,
   /** Maximum messages in flight to a region, and proposals in flight from a region. */
   window: 8,
-  /** Covers a round trip on the slowest supported link (2.5 s each way) plus a remote commit. */
+  /**
+   * Timeout of a request to another region. Covers a round trip on the slowest supported link (2.5
+   * s each way) plus a remote commit.
+   */
   callMsMax: 10_000,
   backoffMs: 100,
   backoffMsMax: 500,
-  /** How long a missing dependency may take to arrive from its origin before it is relayed. */
+  /**
+   * How long to wait for a receiver to get a missing causal dependency from the region that wrote
+   * it, before this region relays it.
+   */
   relayMs: 5_000,
-  /** Minimum interval between vector-only messages. */
+  /** Minimum interval between messages that carry a version vector but no changes. */
   reportMs: 1_000,
   /** Maximum number of write groups that wait for another region's acknowledgement. */
   waitsMax: 4_096,

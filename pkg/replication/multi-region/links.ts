@@ -23,7 +23,7 @@ export interface RegionLinksDeps {
   readonly formats: Pick<RegionFormats, "heard" | "objection">;
 }
 
-/** Total timeout of a probe, including retries. */
+/** Total timeout for fetching another region's version vector, including retries. */
 const PROBE_MS_MAX = 3_000;
 const PROBE_RETRY_MS = 100;
 
@@ -31,7 +31,10 @@ interface Link {
   /** Index of the configured address to use when there is no redirect. */
   at: number;
   address: string;
-  /** A request was sent to `address`. Only then does a failure advance to the next address. */
+  /**
+   * Whether a request has been sent to `address`. Only then does a failure advance to the next
+   * address.
+   */
   isTried: boolean;
   connection: PeerConnection | undefined;
 }
@@ -52,13 +55,16 @@ export class RegionLinks {
     }
   }
 
-  /** Rejects if no response arrives; the message may still have been applied. */
+  /**
+   * Sends changes to the region and returns its response. Rejects if no response arrives; the
+   * message may still have been applied.
+   */
   async send(region: RegionId, message: ChangesMessage): Promise<ChangesResponse> {
     const link = this.#links.get(region);
     if (link === undefined) throw new Error(`no address of region ${region} is known`);
     const { transport, callTimeoutMs, metadata, formats } = this.#deps;
     const objection = message.runs.length === 0 ? undefined : formats.objection(region);
-    // The sender backs off and probes the region again.
+    // The region's format level is too low. `failed` makes the sender back off and retry.
     if (objection !== undefined) return { kind: "failed" };
     link.isTried = true;
     link.connection ??= transport.connect({ address: link.address });
@@ -102,7 +108,10 @@ export class RegionLinks {
     throw reason;
   }
 
-  /** @param leader - the redirect address, or null to try the next configured one */
+  /**
+   * Switches to another node of the region.
+   * @param leader - the address from a redirect, or null to try the next configured address
+   */
   retarget(region: RegionId, leader: string | null): void {
     const link = this.#links.get(region);
     const addresses = this.#deps.remotes.get(region) ?? [];

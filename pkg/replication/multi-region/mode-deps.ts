@@ -14,22 +14,27 @@ export type RegionMessageHandler = (from: string, payload: PeerPayload) => Promi
 export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "formats"> {
   readonly settings: RegionSettings;
   /**
-   * Opens the region's Raft mode, which this mode owns. `work` handles the additional admin
-   * commands.
+   * Opens the Raft cluster within the region. The multi-region mode owns the result. `work` handles
+   * the region admin commands.
    */
   readonly openRaft: (work: RegionAdminHandler, neighbours: LinkedClusters) => RaftMode;
-  /** The state machine's format level, if it has one. */
+  /**
+   * Cache of the state machine's format level. Omitted if the state machine does not support format
+   * levels.
+   */
   readonly level?: FormatLevelCache | undefined;
   readonly regionCore: RegionCore;
   readonly regions: RegionLog;
   readonly encode: EncodeRegionOperation;
-  /** One tick of the region's core, in milliseconds. */
+  /** Interval between timer ticks of the streaming protocol, in milliseconds. */
   readonly tickMs: number;
-  /** Every write waits for another region's acknowledgement. */
+  /**
+   * If true, the response to every write is delayed until another region acknowledges the write.
+   */
   readonly semiSync: boolean;
   /** Timeout for a remote acknowledgement. */
   readonly waitMs: number;
-  /** Minimum age of a collected tombstone. */
+  /** How long a tombstone is retained before it may be garbage-collected, in milliseconds. */
   readonly tombstoneMs: number;
   /** Registers the handler for messages from other regions. Called once. */
   readonly onChanges: (handler: RegionMessageHandler) => void;

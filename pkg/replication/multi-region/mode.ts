@@ -290,7 +290,10 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#proposals.propose(operation, done);
   }
 
-  /** The leader polls once per tick, or immediately if a write or the bootstrap waits. */
+  /**
+   * Returns the minimum interval between polls of the region's metadata. The leader polls once per
+   * tick, or immediately if a write or the bootstrap is waiting.
+   */
   #pauseMs(): number {
     if (!this.#leads()) return MAINTENANCE_MS;
     return this.#bootstrap.isOpen && !this.#waits.areFresh ? this.#deps.tickMs : 0;
@@ -396,7 +399,10 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     return { agreement, promotion: this.#info?.promotion, format };
   }
 
-  /** Requests the supported format levels of each other region, except those that were given up. */
+  /**
+   * Requests the supported format levels of each other region, except those excluded from
+   * replication by `give_up`.
+   */
   #surveyFormats(timeoutMs: number): ReturnType<LinkedClusters> {
     const { self, others } = this.#deps.settings;
     const message = { from: self, contains: this.#info?.have ?? new Map(), runs: [] };

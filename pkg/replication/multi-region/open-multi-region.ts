@@ -17,14 +17,17 @@ export interface MultiRegionSettings {
   /** Nodes of the other regions; a region may be named several times. */
   readonly remotes: readonly { readonly region: RegionId; readonly address: string }[];
   readonly mode: "async" | "semi_sync";
-  /** A batch of this size is sent without waiting for `batchMs`. */
+  /** A batch with this many changes is sent without waiting for `batchMs`. */
   readonly batchChanges: number;
-  /** Maximum delay of a partial batch. */
+  /** Maximum time that changes wait for a batch to fill before they are sent. */
   readonly batchMs: number;
   readonly strategy: RegionSettings["strategy"];
-  /** A remote clock that leads by more than this is reported and not followed. */
+  /**
+   * A remote timestamp that is further ahead than this is reported, and does not advance the local
+   * hybrid logical clock.
+   */
   readonly driftMsMax: number;
-  /** Minimum age of a collected tombstone. */
+  /** How long a tombstone is retained before it may be garbage-collected. */
   readonly tombstoneMs: number;
   /**
    * Replication to a region stops (`give_up`) once more changes than this are retained for it. 0
@@ -111,7 +114,8 @@ export async function openMultiRegion(deps: OpenMultiRegionDeps): Promise<MultiR
 }
 
 /**
- * The share of a write's timeout for the remote acknowledgement. The rest is for the local commit.
+ * The fraction of a write's timeout allowed for the remote acknowledgement. The rest is for the
+ * local commit.
  */
 const WAIT_SHARE = 0.75;
 

@@ -4,10 +4,10 @@ import type { RegionProposal, Vector } from "./core/index.js";
 /** The settings stored in a region's log. All nodes and regions must be configured consistently. */
 export interface RegionSettings {
   readonly self: RegionId;
-  /** All regions but this one, ascending. */
+  /** The names of all other regions, sorted. */
   readonly others: readonly RegionId[];
   readonly strategy: "last_write_wins" | "first_write_wins" | "manual" | "resolver";
-  /** Maximum tolerated lead of another region's clock. */
+  /** How far another region's clock may be ahead of the local one, in milliseconds. */
   readonly driftMsMax: number;
 }
 
@@ -22,7 +22,7 @@ export type RegionOperation =
   | { readonly op: "readmit"; readonly region: RegionId; readonly contains: Vector };
 
 /**
- * The operation as a command of the state machine.
+ * Encodes a region operation as a state machine command.
  * @throws ReplicationError `TOO_LARGE`
  */
 export type EncodeRegionOperation = (operation: RegionOperation) => {

@@ -43,8 +43,8 @@ export class Promotions {
   }
 
   /**
-   * Resets the notified set on election, because a new leader does not know which regions its
-   * predecessor notified.
+   * Called when this node becomes leader. Marks all regions as not yet notified of the promotion,
+   * because it is unknown which ones the previous leader reached.
    */
   begin(): void {
     this.#notified.clear();
@@ -74,7 +74,7 @@ export class Promotions {
       await this.#deps.tell(region);
       this.#notified.set(region, name);
     } catch {
-      // Retried at the next tick.
+      // The region stays unnotified, so the next tick retries.
     } finally {
       this.#notifying.delete(region);
     }

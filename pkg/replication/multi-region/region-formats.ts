@@ -20,8 +20,9 @@ export class RegionFormats {
   }
 
   /**
-   * Called before sending changes.
-   * @returns the reason to withhold them, if any
+   * Checks the region's format level before changes are sent to it.
+   * @returns a message if its level is below the local one, in which case the changes must be
+   * withheld
    */
   objection(region: RegionId): string | undefined {
     const reason = this.#behind(region);

@@ -28,7 +28,10 @@ export class RegionProposals {
     this.#deps = deps;
   }
 
-  /** `done` is called once, and synchronously only if the operation cannot be appended. */
+  /**
+   * Appends the operation to the Raft log. `done` is called once with the outcome, synchronously
+   * only if the operation cannot be appended.
+   */
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void {
     const { clock, encode, append } = this.#deps;
     let payload: Uint8Array;

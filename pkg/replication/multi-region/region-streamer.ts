@@ -17,7 +17,7 @@ import type {
 export interface RegionStreamerDeps {
   readonly core: RegionCore;
   readonly log: Pick<RegionLog, "changes">;
-  /** Rejects if no response arrives. */
+  /** Sends changes to the region and returns its response. Rejects if no response arrives. */
   send(region: RegionId, message: ChangesMessage): Promise<ChangesResponse>;
   retarget(region: RegionId, leader: string | null): void;
   propose(operation: RegionProposal, done: (outcome: Proposed) => void): void;
@@ -56,7 +56,10 @@ export class RegionStreamer {
     return this.#deps.core.lag(this.#state);
   }
 
-  /** The input's effects have been performed or started when the call returns. */
+  /**
+   * Runs one step of the streaming protocol. Its effects have been performed or started when the
+   * call returns.
+   */
   input(input: RegionInput): void {
     if (this.#closed) return;
     this.#inbox.push(input);

@@ -6,11 +6,17 @@ import { ReplicationError } from "../errors.js";
 export interface RegionWaitsDeps {
   readonly clock: Clock;
   readonly self: RegionId;
-  /** Whether every write waits, or only those with `region` durability. */
+  /**
+   * If true, every write waits for another region's acknowledgement; otherwise only writes with
+   * `region` durability do.
+   */
   readonly all: boolean;
   /** Timeout for a remote acknowledgement. */
   readonly timeoutMs: number;
-  /** Starts a wait in the core. `released` follows unless the wait is cancelled. */
+  /**
+   * Asks the streamer to call `released` when the wait for a remote acknowledgement of change `seq`
+   * ends, unless it is cancelled first.
+   */
   wait(request: RequestId, seq: number): void;
   cancel(request: RequestId): void;
 }
@@ -26,12 +32,15 @@ interface Group {
 
 /**
  * MR-47: delays write responses until another region acknowledges the writes. A write's result does
- * not include its sequence number, so the write waits for the latest local sequence number reported
- * by the first poll after it was applied.
+ * not include its sequence number. The write therefore waits for the region's latest sequence
+ * number, as read by the next poll of the state machine.
  */
 export class RegionWaits {
   readonly #deps: RegionWaitsDeps;
-  /** Writes applied since the last poll. */
+  /**
+   * Applied writes that await the next poll of the state machine to learn which sequence number to
+   * wait for.
+   */
   #fresh: Done[] = [];
   readonly #groups = new Map<RequestId, Group>();
   #last = 0;
@@ -40,12 +49,15 @@ export class RegionWaits {
     this.#deps = deps;
   }
 
-  /** Whether any write is waiting for the next poll. */
+  /** Whether any applied write awaits the next poll of the state machine. */
   get areFresh(): boolean {
     return this.#fresh.length > 0;
   }
 
-  /** Wraps a write that needs a remote acknowledgement, to intercept its response. */
+  /**
+   * Returns the write with its response delayed until another region acknowledges it, or unchanged
+   * if it needs no such acknowledgement.
+   */
   hold(write: Write): Write {
     const { kind, payload, durability, onResult } = write;
     if (kind !== undefined || !(this.#deps.all || durability === "region")) return write;

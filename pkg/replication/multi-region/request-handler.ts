@@ -21,7 +21,7 @@ export interface RequestHandlerDeps {
   isLeading(): boolean;
   /** Passes the request to the streamer. */
   take(message: ChangesMessage): Promise<ChangesResponse>;
-  /** Reports the promotion that the sender knows. */
+  /** Receives the promoted region and its epoch, as known to the sending region. */
   promoted(promotion: Promotion | undefined): void;
   /** The format level of this node's state machine. */
   format(): FormatInfo | undefined;

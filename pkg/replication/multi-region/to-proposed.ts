@@ -3,7 +3,10 @@ import type { Proposed } from "./core/index.js";
 
 type Outcome = { readonly ok: true; readonly value: JsonValue } | { readonly ok: false };
 
-/** Converts an operation's result into the core's input. */
+/**
+ * Converts the result of a region operation into the `Proposed` outcome that the streaming protocol
+ * takes as input.
+ */
 export function toProposed(outcome: Outcome): Proposed {
   if (!outcome.ok) return { ok: false };
   const value = outcome.value as {

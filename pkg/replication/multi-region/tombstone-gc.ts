@@ -5,7 +5,7 @@ import type { OperationOutcome } from "./region-proposals.js";
 
 export interface TombstoneGcDeps {
   readonly clock: Clock;
-  /** Minimum age of a collected tombstone. */
+  /** How long a tombstone is retained before it may be garbage-collected, in milliseconds. */
   readonly retentionMs: number;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
 }

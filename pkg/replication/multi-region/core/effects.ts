@@ -9,7 +9,10 @@ export type Proposed =
       readonly have: Vector;
       /** Set if a change could not be applied because of a gap or a missing dependency. */
       readonly stopped: { readonly outcome: string; readonly missing: Vector } | null;
-      /** The remote clock's lead if it exceeds the drift bound, otherwise 0. */
+      /**
+       * Milliseconds by which the sender's clock is ahead, if that exceeds the drift limit;
+       * otherwise 0.
+       */
       readonly clockAheadMs: number;
     }
   | { readonly ok: false };
@@ -27,7 +30,10 @@ export type RegionInput =
       readonly run: ChangesRun;
     }
   | { readonly kind: "not_kept"; readonly region: RegionId; readonly ticket: number }
-  /** A request from another region. `call` identifies its response. */
+  /**
+   * A request from another region. The `answer` effect that responds to it carries the same `call`
+   * number.
+   */
   | { readonly kind: "request"; readonly call: number; readonly message: ChangesMessage }
   | {
       readonly kind: "reply";
@@ -63,7 +69,10 @@ export type RegionNote =
   | "region_relayed";
 
 export type RegionEffect =
-  /** Reads retained changes. Completes with `loaded` or `not_kept`. */
+  /**
+   * Reads stored changes to send to `region`. The driver reports the result as a `loaded` or
+   * `not_kept` input.
+   */
   | {
       readonly kind: "load";
       readonly region: RegionId;
@@ -73,7 +82,9 @@ export type RegionEffect =
       readonly countMax: number;
       readonly charsMax: number;
     }
-  /** Completes with `reply` or `unreachable`. */
+  /**
+   * Sends a message to `region`. The driver reports the result as a `reply` or `unreachable` input.
+   */
   | {
       readonly kind: "send";
       readonly region: RegionId;
@@ -84,7 +95,10 @@ export type RegionEffect =
   | { readonly kind: "retarget"; readonly region: RegionId; readonly leader: string | null }
   | { readonly kind: "propose"; readonly ticket: number; readonly operation: RegionProposal }
   | { readonly kind: "answer"; readonly call: number; readonly answer: ChangesResponse }
-  /** Ends a `wait`. If `reached` is false, it is unknown whether another region has the write. */
+  /**
+   * Releases a client response delayed by a `wait` input. If `reached` is false, it is unknown
+   * whether another region has the write.
+   */
   | { readonly kind: "release"; readonly request: RequestId; readonly reached: boolean }
   | {
       readonly kind: "note";

@@ -3,12 +3,11 @@ import { EMPTY_VECTOR, type RegionState } from "./state.js";
 import { seqOf } from "./vectors.js";
 
 export interface RegionLag {
-  /** Local changes that the other region has not acknowledged. */
+  /** Number of local changes that the other region has not acknowledged. */
   readonly entries: number;
-  /** Age of the oldest unacknowledged change. */
+  /** Age of the oldest unacknowledged change, in ticks. */
   readonly ticks: number;
-  /** In state `asking`, the region's position is unknown or the region does not respond. */
-  /** The reason for state `refused`, otherwise null. */
+  /** Why the stream to the region is in state `refused`; null if there is no refusal. */
   readonly reason: string | null;
   readonly state: "asking" | "streaming" | "waiting" | "refused" | "needs_copy" | "given_up";
 }

@@ -15,7 +15,10 @@ export interface ChangesMessage {
   readonly from: RegionId;
   /** The sender's version vector at send time, including its own changes. */
   readonly contains: Vector;
-  /** In causal order. Empty if the message only reports the version vector. */
+  /**
+   * The changes, grouped by origin region, in causal order. Empty if the message only reports the
+   * sender's version vector.
+   */
   readonly runs: readonly ChangesRun[];
 }
 
@@ -26,20 +29,29 @@ export interface ChangesMessage {
  */
 export type Refusal = "stranger" | "lost" | "settings";
 
-/** The response. `have` is the version vector of the receiver's committed state. */
+/**
+ * The response to a `ChangesMessage`. `have` is the version vector of the receiver's committed
+ * state.
+ */
 export type ChangesResponse =
   | {
       readonly kind: "accepted";
       readonly have: Vector;
-      /** The receiver's state has also recorded the sender's version vector. */
+      /**
+       * Whether the receiver has recorded the sender's version vector, so that it need not be
+       * reported again.
+       */
       readonly learned: boolean;
     }
   /** The changes in `missing` must be applied first. */
   | { readonly kind: "gap" | "missing_dependency"; readonly have: Vector; readonly missing: Vector }
   /** Too many proposals are in flight; nothing was accepted. */
   | { readonly kind: "busy"; readonly have: Vector }
-  /** The outcome is unknown. */
+  /** The request failed, and it is unknown whether its changes were applied. */
   | { readonly kind: "failed" }
   | { readonly kind: "not_leader"; readonly leader: string | null }
-  /** Permanent until an operator changes the settings or reseeds the region. */
+  /**
+   * The receiver refuses all changes from the sender until an operator corrects the settings or
+   * reseeds the region.
+   */
   | { readonly kind: "refused"; readonly reason: Refusal };

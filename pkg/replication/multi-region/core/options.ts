@@ -2,26 +2,33 @@ import { invariant, type RegionId } from "../../../base/index.js";
 
 export interface RegionCoreOptions {
   readonly self: RegionId;
-  /** Maximum delay of a partial batch. All times in these options are in ticks of the driver. */
+  /**
+   * Maximum time that changes wait for a batch to fill before they are sent. All times in these
+   * options are in timer ticks.
+   */
   readonly batchTicks: number;
-  /** A batch of this size is sent without waiting for `batchTicks`. */
+  /** A batch with this many changes is sent without waiting for `batchTicks`. */
   readonly batchChanges: number;
   readonly messageChangesMax: number;
   readonly messageCharsMax: number;
   /** Maximum unacknowledged messages per region. */
   readonly windowMax: number;
-  /** Maximum local proposals in flight per sending region. */
+  /** Maximum number of Raft proposals in flight that carry changes received from one region. */
   readonly proposalsMax: number;
   /** Initial retry delay for an unreachable region. It doubles up to `backoffTicksMax`. */
   readonly backoffTicks: number;
   readonly backoffTicksMax: number;
-  /** How long a missing dependency may take to arrive from its origin before it is relayed. */
+  /**
+   * How long to wait for a receiver to get a missing causal dependency from the region that wrote
+   * it, before this region relays it.
+   */
   readonly relayTicks: number;
   /**
-   * Minimum interval between vector-only messages, and between the log entries that record them.
+   * Minimum interval between messages that carry only a version vector, and between the log entries
+   * that record such vectors.
    */
   readonly reportTicks: number;
-  /** Maximum waits for a remote acknowledgement. */
+  /** Maximum number of pending waits for another region to acknowledge a write. */
   readonly waitsMax: number;
   /**
    * Replication to a region stops (`give_up`) once more changes than this are retained for it. 0

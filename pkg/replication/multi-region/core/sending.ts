@@ -37,8 +37,8 @@ export function advanceSender(turn: Turn, region: RegionId): void {
 }
 
 /**
- * Finds a third region that was given up and whose last changes the receiver lacks. The receiver
- * can get those changes only by relay.
+ * Returns a third region that is excluded from replication (`give_up`) and whose last changes the
+ * receiver lacks. The receiver can get those changes only by relay.
  */
 function orphanOf({ s }: Turn, position: Vector): RegionId | undefined {
   return [...s.view.lost].find((lost) => seqOf(s.view.have, lost) > seqOf(position, lost));
@@ -61,7 +61,10 @@ function sendBacklog(turn: Turn, region: RegionId, backlog: number): void {
   }
 }
 
-/** Gives a missing dependency `relayTicks` to arrive from its origin, then relays it. */
+/**
+ * Handles a receiver that lacks a causal dependency: waits `relayTicks` for the origin region to
+ * deliver it, then relays it from here.
+ */
 function advanceBlocked(
   turn: Turn,
   region: RegionId,
@@ -105,7 +108,7 @@ function sendMessage(turn: Turn, region: RegionId, runs: readonly ChangesRun[]):
   const own = runs.find(({ origin }) => origin === self);
   const upTo = own === undefined ? sender.next : own.firstSeq + own.texts.length - 1;
   const inFlight = [...sender.inFlight, { ticket, upTo, contains }];
-  // The receiver may meanwhile have reported a later position, reached under a previous leader.
+  // Never move back: the receiver may have reported changes that an earlier leader sent.
   const next = Math.max(sender.next, upTo);
   setSender(turn, region, { inFlight, next, reportedAt: turn.s.now, waitingSince: null });
   const message = { from: self, contains, runs };
@@ -147,7 +150,7 @@ export function onReply(
   const sender = senderOf(turn, region);
   const sent = sender.inFlight.find((message) => message.ticket === ticket);
   if (sent === undefined) {
-    // A later message was answered first, but the dependency is still missing.
+    // The message is no longer tracked as in flight, but its missing dependency still counts.
     if (answer.kind === "missing_dependency" && sender.position !== null)
       hold(turn, region, answer.missing);
     return;

@@ -1,10 +1,13 @@
 import type { RegionId, RequestId } from "../../../base/index.js";
 import type { Refusal, Vector } from "./messages.js";
 
-/** The part of the applied state that the core needs. Replaced on every change. */
+/**
+ * The part of the region's applied state that the streaming protocol reads. Immutable: each update
+ * replaces the whole object.
+ */
 export interface RegionView {
   readonly have: Vector;
-  /** Changes up to this version vector have been dropped. */
+  /** Changes up to this version vector are no longer retained and cannot be sent. */
   readonly floor: Vector;
   /** The latest known version vector of each other region. */
   readonly known: ReadonlyMap<RegionId, Vector>;
@@ -13,7 +16,10 @@ export interface RegionView {
 
 export interface SentMessage {
   readonly ticket: number;
-  /** The local sequence number that the receiver reaches by accepting this message. */
+  /**
+   * The sequence number of this region's last change that the receiver has once it accepts this
+   * message.
+   */
   readonly upTo: number;
   readonly contains: Vector;
 }
@@ -25,26 +31,34 @@ export interface Sender {
   /** The highest local sequence number sent. */
   readonly next: number;
   readonly inFlight: readonly SentMessage[];
-  /** The `load` in flight, if any. */
+  /** The pending read of changes to send (a `load` effect), if any. */
   readonly loading: { readonly ticket: number; readonly origin: RegionId } | null;
   /** Nothing is sent before this tick. */
   readonly retryAt: number;
   readonly failures: number;
-  /** The tick at which the current batch started. */
+  /**
+   * The tick since which unsent changes have waited for a batch to fill; null if none are waiting.
+   */
   readonly waitingSince: number | null;
-  /** The dependencies that block the receiver, and since which tick. */
+  /**
+   * The causal dependencies that the receiver lacks, and the tick since which they have blocked the
+   * stream; null if it is not blocked.
+   */
   readonly held: { readonly missing: Vector; readonly since: number } | null;
   /** This region's version vector as the receiver last recorded it. */
   readonly reported: Vector;
   readonly reportedAt: number;
   readonly needsCopy: boolean;
-  /** `ahead`: the receiver has changes of this region that do not exist here. */
+  /**
+   * Why the stream is refused; null if it is not. `ahead` means that the receiver has changes of
+   * this region that do not exist here.
+   */
   readonly refused: Refusal | "ahead" | null;
 }
 
 export interface Proposal {
   readonly ticket: number;
-  /** The request to respond to. */
+  /** Identifies the remote request to respond to once this proposal completes. */
   readonly call: number;
   /** The sender's sequence number that must be applied before its version vector is recorded. */
   readonly upTo: number;
@@ -70,11 +84,14 @@ export interface RegionState {
   readonly waits: readonly { readonly request: RequestId; readonly seq: number }[];
   /** Samples of when local changes were applied, oldest first, for measuring lag. */
   readonly marks: readonly { readonly seq: number; readonly at: number }[];
-  /** The ticket of the `give_up` proposal in flight. */
+  /**
+   * The id of the pending proposal to stop replicating to a region (`give_up`); null if there is
+   * none.
+   */
   readonly givingUp: number | null;
   /**
-   * The earliest tick for the next `give_up` proposal. The result of the previous one reaches
-   * `view` with a delay, and must not be proposed twice.
+   * The earliest tick for the next `give_up` proposal. An applied proposal reaches `view` with a
+   * delay, during which it could otherwise be proposed again.
    */
   readonly giveUpAt: number;
 }

@@ -6,7 +6,10 @@ import { NEW_RECEIVER, NEW_SENDER, type Receiver, type RegionState, type Sender 
 
 type MutableState = { -readonly [Key in keyof RegionState]: RegionState[Key] };
 
-/** One step in progress: a private copy of the state, and the effects so far. */
+/**
+ * One step of the streaming state machine in progress: a private copy of the state, and the effects
+ * emitted so far.
+ */
 export interface Turn {
   readonly options: RegionCoreOptions;
   readonly rules: StreamRules;

@@ -20,7 +20,10 @@ export function onCancelWait(turn: Turn, request: RequestId): void {
   turn.s.waits = turn.s.waits.filter((wait) => wait.request !== request);
 }
 
-/** @param acknowledged - the local sequence number that another region has acknowledged */
+/**
+ * Releases the client responses whose writes another region has acknowledged.
+ * @param acknowledged - the highest local sequence number acknowledged
+ */
 export function releaseWaits(turn: Turn, acknowledged: number): void {
   const { s, rules } = turn;
   if (s.waits.length === 0) return;
@@ -30,7 +33,10 @@ export function releaseWaits(turn: Turn, acknowledged: number): void {
   for (const { request } of over) turn.effects.push({ kind: "release", request, reached: true });
 }
 
-/** Releases all waits with an unknown outcome. */
+/**
+ * Releases all delayed client responses, reporting that it is unknown whether another region has
+ * the writes.
+ */
 export function endWaits(turn: Turn): void {
   for (const { request } of turn.s.waits) {
     turn.effects.push({ kind: "release", request, reached: false });

@@ -1,8 +1,8 @@
 /** Limits on one message from another region. */
 export const REGION_WIRE_LIMITS = {
-  /** Regions that a message may name. */
+  /** Maximum number of regions that a message may name. */
   regionsMax: 16,
-  /** Changes of one message. */
+  /** Maximum number of changes in one message. */
   changesMax: 1_000,
   /** Maximum length of a redirect address. */
   addressLengthMax: 300,

@@ -60,7 +60,10 @@ export function readMetadata(payload: PeerPayload): MessageMetadata {
   };
 }
 
-/** The format levels of the responding node, or of its whole region for a survey. */
+/**
+ * Decodes the format levels in a response: those of the responding node or, if the request set
+ * `survey`, those of its whole region.
+ */
 export function readResponseFormat(payload: PeerPayload): FormatInfo {
   return toFormat(new PayloadFields(payload, "region_changes_response").value("format"));
 }
@@ -84,7 +87,10 @@ function readPromotion(all: PayloadFields): Promotion | undefined {
   return { region: readRegion(fields, "region"), epoch };
 }
 
-/** @throws ReplicationError `INVALID` naming the bad field */
+/**
+ * Decodes a request that carries another region's changes.
+ * @throws ReplicationError `INVALID` naming the bad field
+ */
 export function readChangesFrame(payload: PeerPayload): ChangesMessage {
   const fields = new PayloadFields(payload, "region_changes");
   const runs = fields.list("runs", regionsMax).map((run) => readRun(fields, run));
@@ -122,7 +128,10 @@ function responsePayload(answer: ChangesResponse): { readonly [field: string]: P
 
 const KINDS = ["taken", "gap", "early", "busy", "failed", "not_leader", "refused"] as const;
 
-/** @throws ReplicationError `INVALID` naming the bad field */
+/**
+ * Decodes another region's response to a request with changes.
+ * @throws ReplicationError `INVALID` naming the bad field
+ */
 export function readResponseFrame(payload: PeerPayload): ChangesResponse {
   const fields = new PayloadFields(payload, "region_changes_response");
   const kind = fields.oneOf("kind", KINDS);
@@ -183,7 +192,10 @@ function readRun(fields: PayloadFields, run: PeerPayload): ChangesRun {
   return { origin, firstSeq, texts: texts as readonly string[] };
 }
 
-/** A newline would split the change in two in the receiver's log entry. */
+/**
+ * Whether the value is a single-line string. A newline would split the change in two in the
+ * receiver's log entry.
+ */
 function isChange(text: unknown): boolean {
   return typeof text === "string" && text !== "" && !text.includes("\n");
 }
