@@ -9,6 +9,7 @@ export interface RegionLag {
   readonly ticks: number;
   /** Why the stream to the region is in state `refused`; null if there is no refusal. */
   readonly reason: string | null;
+  /** `asking` means that the version vector of the region is unknown or it does not respond. */
   readonly state: "asking" | "streaming" | "waiting" | "refused" | "needs_copy" | "given_up";
 }
 
