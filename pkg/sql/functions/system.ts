@@ -176,10 +176,7 @@ export function systemFunctions(context: FunctionContext): Readonly<Record<strin
     current_database: () => context.database,
     current_user: () => context.user,
     current_setting: setting,
-    /**
-     * @param boxed - the new value, wrapped in a JSON array so that it can be NULL: a strict
-     * function is not called with a NULL argument
-     */
+    // The value comes in a JSON array, because a strict function is never called with NULL.
     set_config: (name: string, boxed: string, isLocal: bigint) => {
       const [value] = JSON.parse(boxed) as [string | null];
       context.setConfig(name, value, isLocal === 1n);
