@@ -12,9 +12,9 @@ const NEW_HISTORY_TERM_MIN = 1_000_000_000_000;
 const NEW_HISTORY_TERM_GAP = 10_000;
 
 /**
- * The start of a new log timeline, as in PostgreSQL. A timeline begins when a log continues from a
- * restored snapshot, or without members that may have had more entries. Indexes are then reused,
- * and an entry's term identifies its timeline.
+ * The start of a new log timeline, as in PostgreSQL. A timeline begins after a restore from a
+ * snapshot, or after a forced recovery from quorum loss. Indexes are then reused, and an entry's
+ * term identifies its timeline.
  */
 export interface NewHistory {
   /** Index of the first entry of the new timeline. */

@@ -13,7 +13,7 @@ export const REJECTION_CODES = [
 /** The error codes with which `apply` can reject a command. */
 export type RejectionCode = (typeof REJECTION_CODES)[number];
 
-/** What `apply` may know about a command. Every value is equal on all replicas. */
+/** Deterministic metadata of the command being applied. Every value is equal on all replicas. */
 export interface ApplyContext {
   /** The command's position in the log: unique and increasing, so usable as a version or an id. */
   readonly index: number;

@@ -30,8 +30,8 @@ export interface ContentShape<R> {
 }
 
 /**
- * A store that can be scanned in slices (small batches, between which the thread yields). No cursor
- * stays open between slices.
+ * A store that can be scanned in small batches, between which the thread yields. No cursor stays
+ * open between batches.
  */
 export interface ContentSource<R> {
   readonly shape: ContentShape<R>;
@@ -40,11 +40,14 @@ export interface ContentSource<R> {
   /** Every record key exactly once, in any order. */
   keys(): Iterable<readonly string[]>;
   record(key: string): R | undefined;
-  /** Whether all secondary indexes lead to the record. Omitted by stores without such indexes. */
+  /**
+   * Whether every secondary index has an entry for the record. Omitted by stores without such
+   * indexes.
+   */
   isFindable?(record: R): boolean;
   /**
-   * Counts index entries that belong to no record, yielding one count per slice. Call only after
-   * `isFindable` has been called for every record.
+   * Counts orphaned index entries, yielding one count per batch. Call only after `isFindable` has
+   * been called for every record.
    */
   orphanedEntries?(): Iterable<number>;
   appliedRow(index: number): AppliedRow | undefined;
@@ -61,7 +64,9 @@ const MODULUS = 2 ** 48;
  */
 const POINT_READS_MAX = 16;
 
-/** Answers a content query, which replicas use to compare their data. */
+/**
+ * Serves a request of replica verification for the hashes, keys or records of a part of the store.
+ */
 export async function inspectContent<R>(
   source: ContentSource<R>,
   query: ContentQuery,

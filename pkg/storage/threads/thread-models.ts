@@ -9,7 +9,10 @@ import type { SqliteModel } from "../sqlite/model.js";
 import type { GraphCommandRules } from "../sqlite/single-storage.js";
 import type { StoreSettings } from "./worker-messages.js";
 
-/** Resolves a model by name in a worker, because functions cannot be passed between threads. */
+/**
+ * Resolves the store's data model (plain graph or multi-region graph) by name in a worker, because
+ * functions cannot be passed between threads.
+ */
 export function threadModel({ identity }: StoreSettings): SqliteModel<GraphCommandRules> {
   if (identity.model === graphModel.name) return graphModel;
   const model = regionModel(REGIONAL);
