@@ -9,7 +9,7 @@ export const order: Command = {
       "no other membership change is in progress",
       async () => {
         const response = await send(context, args.words);
-        return /change .* is under way/.test(response.body?.detail ?? "") ? undefined : response;
+        return /change is in progress/.test(response.body?.detail ?? "") ? undefined : response;
       },
     );
     return status === 200 ? "done" : `refused ${status} ${body.code}`;
