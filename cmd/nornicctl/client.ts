@@ -41,7 +41,10 @@ export interface CallOptions {
   readonly method?: "GET" | "POST";
   /** Sent as JSON. */
   readonly body?: Json;
-  /** Statuses besides 2xx whose body is a result, not an error. */
+  /**
+   * HTTP statuses other than 2xx for which the response body is returned instead of thrown as an
+   * error.
+   */
   readonly alsoOk?: readonly number[];
   readonly timeoutMs?: number;
 }

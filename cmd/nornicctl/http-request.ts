@@ -8,8 +8,8 @@ export interface RequestOptions {
   readonly body?: string | undefined;
   readonly signal: AbortSignal;
   /**
-   * PEM certificates that replace the system trust store. `anyone` skips verification, for port
-   * probes.
+   * PEM certificates that replace the system trust store. The value `"anyone"` disables certificate
+   * verification, and is used only to probe what listens on a port.
    */
   readonly trust?: string | "anyone" | undefined;
 }

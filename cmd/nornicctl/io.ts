@@ -53,8 +53,8 @@ export function processIo(): Io {
     outBytes: stdout.isTTY
       ? undefined
       : async (bytes) => {
-          // If the reader closes the pipe, the snapshot is incomplete and the exit code must show
-          // it.
+          // Preset a failure exit code, which a completed command overwrites. If the reader closes
+          // the pipe early, the process exits at once and the output is incomplete.
           process.exitCode = EXIT.failed;
           if (!stdout.write(bytes)) await once(stdout, "drain");
         },

@@ -6,7 +6,10 @@ export interface CommandResult {
   readonly json: object;
   /** Ends in a newline. */
   readonly text: string;
-  /** Print to standard error, because standard output carries a snapshot. */
+  /**
+   * If true, the result is printed to standard error, because the command streams a snapshot to
+   * standard output.
+   */
   readonly toStderr?: boolean;
 }
 

@@ -53,7 +53,7 @@ export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
   const bolt = server.boltUrl === null ? "" : `, Bolt at ${server.boltUrl}`;
   const sql = server.sqlUrl === null ? "" : `, SQL at ${server.sqlUrl}`;
   logger.log("info", "serving", `HTTP at ${server.httpUrl ?? "(off)"}${bolt}${sql}; Ctrl-C stops`);
-  // Written last, so a launcher that waits for this line finds the startup log complete.
+  // Print the readiness line last, so that the startup log is complete when a launcher reads it.
   process.stdout.write(
     process.stdout.isTTY ? banner(server, config) : listeningLine(server, config),
   );
@@ -104,7 +104,8 @@ function banner({ httpUrl, boltUrl, sqlUrl, nodeId }: RunningServer, { dataDir }
 }
 
 /**
- * Starts a witness or a server. Each is imported on demand, so that neither loads the other's code.
+ * Starts a database server or a witness, which arbitrates failover and stores no data. Each is
+ * imported on demand, so that neither loads the other's code.
  */
 async function start(config: Config, logger: Logger): Promise<RunningServer> {
   if (config.witness) return (await import("./witness.js")).startWitness(config, logger);
@@ -141,7 +142,7 @@ function onceSignalled(logger: Logger): Promise<void> {
   });
 }
 
-/** FC-181: exit on an uncaught error instead of continuing in an inconsistent state. */
+/** Exits on an uncaught error instead of continuing in an inconsistent state (rule FC-181). */
 function exitOnUncaughtError(logger: Logger): void {
   const die = (error: unknown) => {
     const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);

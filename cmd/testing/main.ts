@@ -97,7 +97,7 @@ async function main(): Promise<void> {
       process.on(signal, () => resolve());
   });
   const starting = start(options).catch((error: unknown) => fail(EXIT.failed, error));
-  // A signal during a slow start exits without waiting for the server.
+  // After a signal, wait only a limited time for the server to finish starting, then exit.
   const server = await Promise.race([starting, stopped.then(() => pause(START_MS_MAX))]);
   if (server === undefined) process.exit(EXIT.failed);
   process.stdout.write(`${server.bolt}\n${server.http}\n`);

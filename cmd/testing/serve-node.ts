@@ -43,7 +43,7 @@ async function restore(sources: LoadOptions, file: string): Promise<string> {
   const io = { env: {}, out: () => {}, err: () => {}, progress: () => {} };
   const loaded = loadConfig(sources);
   const { json } = await snapshotRestore({ file, loaded, force: false }, io);
-  // Replaces the snapshot's membership with this node alone.
+  // Force the restored Raft membership to contain only this node, so that it has a quorum.
   if (loaded.config.mode === "raft") await recover(loaded, true);
   return (json as { readonly clusterId: string }).clusterId;
 }

@@ -15,7 +15,7 @@ export async function simulate<State extends object, Command, Result, Snapshot>(
   const { mode = "raft", commands = 100 } = options;
   const problem = findProblem({ ...options, seed: first, seeds, mode, commands });
   if (problem !== undefined) throw new TypeError(`invalid simulation options: ${problem}`);
-  // Users of the test server need not load the simulator.
+  // Imported on demand, so that tests that only start a server do not load the simulator.
   const { runSeed } = await import("./simulator/run-seed.js");
   const totals = {
     applied: 0,

@@ -19,7 +19,10 @@ export interface SimulationOptions<State extends object, Command, Result, Snapsh
   readonly seeds?: number | undefined;
   /** Seed of the first run; the others follow it. Default: 1. */
   readonly seed?: number | undefined;
-  /** Three nodes (`raft`, the default), a pair in `sync` with a witness, or one node. */
+  /**
+   * The simulated topology: three Raft nodes (`raft`, the default); a primary, a synchronous
+   * standby and a witness that arbitrates failover (`ha_standby`); or one node (`standalone`).
+   */
   readonly mode?: "raft" | "ha_standby" | "standalone" | undefined;
   /** Commands in each run. Default: 100. */
   readonly commands?: number | undefined;

@@ -42,7 +42,7 @@ export async function startCluster(
   const ports =
     temporary === undefined ? await persistentPorts(folder, nodes) : await freePorts(3 * nodes);
   const ids = numberedIds(nodes);
-  // Client ports also stay the same across restarts, because drivers cache the routing table.
+  // Like peer ports, client ports are fixed across restarts: drivers cache the routing table.
   const address = (kind: number, id: string) =>
     loopback(ports[kind * nodes + ids.indexOf(id)] as number);
   const launcher = new LocalCluster({
@@ -95,7 +95,7 @@ async function persistentPorts(folder: string, nodes: number): Promise<readonly 
 
 interface ClusterDeps {
   readonly launcher: LocalCluster;
-  /** The nodes that are cut off from their peers. The gateways avoid them. */
+  /** The nodes that are partitioned from their peers. The client-facing proxies avoid them. */
   readonly partitioned: Set<string>;
   readonly temporary: string | undefined;
   readonly seed: number;
@@ -175,7 +175,7 @@ class Cluster implements TestCluster {
     await this.heal();
     const leader = await this.leader();
     const followers = this.#launcher.ids().filter((id) => id !== leader);
-    // Elections are not deterministic, so the seed chooses a role instead of a node.
+    // The seed picks a role (leader or follower), not a node, as elections are not deterministic.
     const wasLeader = this.#random(2) === 0;
     const follower = followers[this.#random(followers.length)] as string;
     const kind = this.#random(2) === 0 ? "killed" : "cut off";

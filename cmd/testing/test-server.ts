@@ -5,14 +5,14 @@ export interface StartTestServerOptions {
   readonly snapshot?: string | undefined;
   /** A directory that keeps the data. By default the data is temporary and `close` deletes it. */
   readonly dataDir?: string | undefined;
-  /** 0, the default, picks a free port. */
+  /** The Bolt port. The default, 0, selects a free port. */
   readonly boltPort?: number | undefined;
   readonly httpPort?: number | undefined;
 }
 
 /** A private database for one test or test file. */
 export interface TestServer extends AsyncDisposable {
-  /** For Neo4j's drivers, such as `bolt://127.0.0.1:40123`. */
+  /** The Bolt URL for Neo4j's drivers, such as `bolt://127.0.0.1:40123`. */
   readonly bolt: string;
   readonly http: string;
   /** Stops the server and deletes its data, unless `dataDir` was given. Idempotent. */

@@ -1,4 +1,7 @@
-/** The entry point `nornic-replication/storage`. Every released name stays exported. */
+/**
+ * The entry point `nornic-replication/storage`. Renamed exports keep their old names as deprecated
+ * aliases.
+ */
 
 export {
   FEATURE_LEVELS,

@@ -1,9 +1,10 @@
 import type { Position } from "./ids.js";
 
 /**
- * One term of a forked log. A log forks when a standby is promoted without its primary's last
- * entries, whose positions clients may still hold. The state machine records every term from the
- * first fork on, to recognize those positions.
+ * One leadership term in a log that has forked. A log forks when a standby is promoted without its
+ * primary's last entries. Clients may still present the positions of those lost entries, for
+ * example to read their own writes. To recognize such positions, the state machine records every
+ * term from the first fork on.
  */
 export interface ForkedTerm {
   readonly term: number;
@@ -17,14 +18,14 @@ export interface ForkedTerm {
 }
 
 /**
- * Maximum number of terms recorded after a fork. A client's position that precedes the oldest
- * recorded term is accepted unchecked.
+ * Maximum number of terms recorded after a fork. A client's position that is older than all
+ * recorded terms cannot be checked, and is assumed not to be lost.
  */
 const FORKED_TERMS_MAX = 32;
 
 /**
- * Tracks the terms of a forked log. Recording starts at the first term that opens with an entry of
- * kind `marker`, which a primary writes at the start of its term only if its log has forked.
+ * Updates the list of recorded terms for an applied log entry. Recording starts at the first fork,
+ * which the new primary signals by beginning its term with an entry of kind `marker`.
  * @param before - position of the previous entry
  * @returns the recorded terms after `entry` is applied
  */

@@ -1,10 +1,14 @@
-/** The map is recreated after this many deletions plus its size, which amortizes the copy. */
+/**
+ * The map is recreated once the number of deletions exceeds its size by about this much, which
+ * amortizes the cost of copying it.
+ */
 const RENEWAL_DELETIONS = 256;
 
 /**
- * A long-lived map with short-lived entries. Once a `Map` is in V8's old generation, its discarded
- * hash tables keep their values alive until a full GC, so every value gets promoted. Recreating the
- * `Map` periodically keeps it in the young generation.
+ * A long-lived map with short-lived entries, designed to reduce garbage collection work. Once a
+ * `Map` is in V8's old generation, its discarded hash tables keep deleted values alive until a full
+ * GC, so those values also move to the old generation. Recreating the `Map` periodically keeps it
+ * in the young generation.
  */
 export class InFlightMap<Key, Value> {
   #map = new Map<Key, Value>();

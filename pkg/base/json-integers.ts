@@ -19,7 +19,7 @@ export function numberLiteral(value: number): string {
   const size = Math.abs(value);
   if (!(size > Number.MAX_SAFE_INTEGER && size < EXPONENT_FROM)) return String(value);
   const exact = BigInt(size);
-  // The set bits of 3n XOR n are the nonzero digits of n in non-adjacent form.
+  // Count the fewest powers of two that add or subtract to n: the number of set bits in 3n XOR n.
   const powers = ((3n * exact) ^ exact).toString(2).replaceAll("0", "").length;
   return powers <= POWERS_OF_TWO_MAX ? String(BigInt(value)) : String(value);
 }
@@ -67,7 +67,7 @@ const NUMBER = /-?\d+(\.\d+)?([eE][+-]?\d+)?/y;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 
-/** Literals of 16 characters or more, outside strings, without a fraction or an exponent. */
+/** Finds the integer literals of 16 characters or more in JSON text, skipping strings. */
 function longIntegers(json: string): readonly Literal[] {
   if (!MANY_DIGITS.test(json) || !LONG_INTEGER.test(json)) return NONE;
   const found: Literal[] = [];

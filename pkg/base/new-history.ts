@@ -1,8 +1,8 @@
 import type { Position, Term } from "./ids.js";
 
 /**
- * Lowest term of a new timeline, which a restore starts (see `NewHistory`). A timeline's first term
- * is normally the Unix time in milliseconds, far above any term that elections reach.
+ * Lowest term of a new log timeline, which begins after a restore from a snapshot. A timeline's
+ * first term is normally the Unix time in milliseconds, far above any term that elections reach.
  */
 const NEW_HISTORY_TERM_MIN = 1_000_000_000_000;
 /**

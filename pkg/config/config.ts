@@ -52,8 +52,8 @@ export interface ClusterConfig {
   readonly previousSecretFile: string | null;
   readonly insecure: boolean;
   /**
-   * Maximum replication lag, in entries, at which the node serves reads at consistency level `ONE`;
-   * null means unlimited.
+   * Maximum replication lag, in entries, at which the node serves reads from its local replica
+   * (consistency level `ONE`); null means unlimited.
    */
   readonly maxLagEntries: number | null;
   readonly verifyIntervalMs: number;
@@ -68,8 +68,8 @@ export interface ClusterConfig {
   /** True if replication runs in a worker thread instead of the calling thread. */
   readonly isReplicationApart: boolean;
   /**
-   * Defaults to the level that the mode already guarantees: `ONE` in `ha_standby`, otherwise
-   * `QUORUM`.
+   * How many replicas must have a write on disk before it is acknowledged. Defaults to the level
+   * that the mode already guarantees: `ONE` in `ha_standby`, otherwise `QUORUM`.
    */
   readonly writeConsistency: NonNullable<Values["cluster.write_consistency"]>;
   readonly readConsistency: ReadLevel;
@@ -149,7 +149,9 @@ export interface TlsConfig {
 /** The validated, frozen configuration of a node. Durations are in milliseconds. */
 export interface Config {
   readonly mode: Mode;
-  /** Run as a witness, which holds leases and no data. */
+  /**
+   * Run as a witness: a failover arbiter that grants the primary's lease and stores no user data.
+   */
   readonly witness: boolean;
   /** If null, an id is generated at first startup and stored in the data directory. */
   readonly nodeId: string | null;
@@ -175,7 +177,7 @@ export interface Config {
   readonly tls: TlsConfig;
 }
 
-/** Values derived from several settings or from the machine's interfaces. */
+/** Values derived from several settings or from the machine's network interfaces. */
 export interface Derived {
   readonly advertise: HostPort;
   readonly logDir: string;

@@ -17,8 +17,9 @@ export const OTHER_VARIABLES = [
 const SERVICE_LINK = /_SERVICE_HOST$|_SERVICE_PORT(_[A-Z0-9_]+)?$|_PORT_\d+_(TCP|UDP)(_\w+)?$/;
 
 /**
- * The `NORNICDB_` variables by name. `node --env-file` prepends blank and comment lines to the next
- * variable's name; such a name is accepted with a warning, unless the exact name is set too.
+ * Returns the `NORNICDB_` variables by name. When `node --env-file` parses a file, it can include
+ * preceding blank or comment lines in a variable's name. Such a malformed name is accepted with a
+ * warning, unless the correct name is set too.
  */
 export function readEnvironment(env: Environment): {
   readonly variables: ReadonlyMap<string, string>;

@@ -12,7 +12,7 @@ import { Secret } from "./secret.js";
 /** A value type: its parser, formatter and description. */
 export interface Kind<T> {
   readonly name: string;
-  /** Completes the message "must be …". */
+  /** Describes the valid values. Error messages print it after "must be". */
   readonly allowed: string;
   /** The JSON schema of the value in the YAML file. */
   readonly schema: Readonly<Record<string, unknown>>;
@@ -248,7 +248,10 @@ export const auth: Kind<Auth> = {
   format: (value) => (value.kind === "none" ? "none" : "(set)"),
 };
 
-/** The behaviour of `sync` mode when no standby is available. */
+/**
+ * What synchronous replication does when no standby is available: refuse writes, or switch to
+ * asynchronous replication after a delay.
+ */
 export type SyncFallback =
   | { readonly kind: "refuse" }
   | { readonly kind: "async"; readonly afterMs: number };

@@ -29,8 +29,8 @@ export interface LoadOptions {
   /** Values set in code, keyed by setting name: `{ "cluster.mode": "raft" }`. */
   readonly overrides?: { readonly [Name in SettingName]?: OptionValue };
   /**
-   * The machine's external addresses. If there is exactly one, it is advertised instead of a
-   * wildcard.
+   * The machine's external IP addresses. If the node binds to a wildcard address and there is
+   * exactly one external address, that address is advertised to peers.
    */
   readonly interfaces?: readonly string[];
 }
@@ -192,7 +192,10 @@ function collectEnvironment(options: LoadOptions, sources: Sources): void {
   for (const variable of others) collectAlias(variable, variables.get(variable) ?? "", sources);
 }
 
-/** Accepts a NornicDB alias. The canonical variable may also be set if both values are equal. */
+/**
+ * Reads a setting from an environment variable that is an alias of its canonical variable. Both
+ * variables may be set if their values are equal.
+ */
 function collectAlias(variable: string, text: string, sources: Sources): void {
   const setting = VARIABLE_ALIASES[variable]!;
   const own = sources.given.get(setting);

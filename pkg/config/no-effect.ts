@@ -1,7 +1,7 @@
 import { type SettingName, settingOf, type Values } from "./settings.js";
 
 /**
- * CF-26: explains why a setting has no effect; undefined if it has one.
+ * Explains why a setting has no effect; undefined if it has one (rule CF-26).
  * @param v - all settings; a value equal to its default is never reported
  */
 export function whyNoEffect(name: SettingName, v: Values): string | undefined {
@@ -16,7 +16,7 @@ export function whyNoEffect(name: SettingName, v: Values): string | undefined {
     const text = `has no effect in mode ${mode}, only in ${modes.join(", ")}`;
     return modes.includes(mode) ? undefined : text;
   }
-  // A witness uses the settings common to all clustered modes, and no mode-specific ones.
+  // A witness (failover arbiter) uses only the settings that all clustered modes share.
   return modes.length > 2 ? undefined : "has no effect on a witness: set it on the nodes";
 }
 

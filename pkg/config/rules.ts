@@ -186,8 +186,8 @@ function checkPeerList(
 ): void {
   const own = v["cluster.node_id"];
   const ownAddress = ownAddressOf(v);
-  // Raft reads its peer list only to bootstrap, so afterwards the list may still give a renamed
-  // node's old name.
+  // Raft reads its peer list only at bootstrap. Later, a stale entry that lists this node's address
+  // under its former id is harmless, so it is not reported.
   const isRead = setting === "cluster.ha.peers" || v["cluster.raft.bootstrap"];
   const ids = new Set<string>();
   const addresses = new Set<string>();
@@ -266,7 +266,7 @@ function checkHa(v: Values, report: Report, name: (s: SettingName) => string): v
   if (v["cluster.ha.failover_timeout"] <= v["cluster.ha.heartbeat_ms"]) {
     report("cluster.ha.failover_timeout", `must be longer than ${name("cluster.ha.heartbeat_ms")}`);
   }
-  // A lease must cover two heartbeats plus clock drift.
+  // The primary's lease must last for two heartbeat intervals, plus a margin for clock drift.
   if (v["cluster.ha.lease_ttl"] < 3 * v["cluster.ha.heartbeat_ms"]) {
     const other = name("cluster.ha.heartbeat_ms");
     report("cluster.ha.lease_ttl", `must be at least three times ${other}`);

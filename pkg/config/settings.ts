@@ -30,7 +30,9 @@ export interface Setting<T> {
    * The default value as an unparsed string; null if the setting is optional and has no default.
    */
   readonly default: string | null;
-  /** Documented instead of `default` when the real default depends on other settings. */
+  /**
+   * Text that the reference page shows as the default when the default depends on other settings.
+   */
   readonly defaultNote?: string;
   readonly doc: string;
   readonly flag?: string;
@@ -571,7 +573,10 @@ export function settingOf(setting: SettingName): Setting<unknown> {
   return SETTINGS[setting] as Setting<unknown>;
 }
 
-/** `cluster.raft.peers` is read from `NORNICDB_CLUSTER_RAFT_PEERS`. */
+/**
+ * Returns a setting's environment variable name, such as `NORNICDB_CLUSTER_RAFT_PEERS` for
+ * `cluster.raft.peers`.
+ */
 export function environmentName(setting: SettingName): string {
   return `NORNICDB_${setting.toUpperCase().replaceAll(".", "_")}`;
 }

@@ -20,13 +20,13 @@ export function decodeRecords(chunks: Iterable<string>, dialect: Dialect): Gener
 }
 
 function* fileRecords(scanner: Scanner, dialect: FileCsv): Generator<CsvRecord> {
-  // Excel reads and writes a first line such as `sep=;`.
+  // Excel files may declare their delimiter in a first line such as `sep=;`.
   const hint = scanner.skipLine(/^"?sep=([^"\r\n])"?(?:\r\n|\r|\n)/i)?.[1];
   const delimiter = dialect.delimiter ?? hint ?? ",";
   const resolved = { ...dialect, delimiter };
   let isGuessed = dialect.delimiter === undefined && hint === undefined;
   for (let record = scanner.next(resolved); record; record = scanner.next(resolved)) {
-    // Spreadsheets append lines of delimiters after the last row.
+    // Skip records with only empty fields, which spreadsheets append after the last row.
     if (record.fields.every((field) => field === null)) continue;
     if (isGuessed) checkCommaDelimited(record);
     isGuessed = false;
@@ -198,7 +198,7 @@ class Scanner {
     }
     this.#end = endOfPlainText(text, start, delimiter, delimiter);
     const field = text.slice(start, this.#end);
-    // An earlier `\"` was probably meant as an escaped quote, but it closed the quoted field.
+    // A quote after a field that ended in `\"` shows that `\"` was meant as an escape: reject it.
     if (this.#quotedEndsInBackslash && field.includes('"')) throw this.#strayQuote(this.#end);
     const isOnlyField = start === this.#start && text[this.#end] !== delimiter;
     return (isOnlyField ? field.trim() && field : field) || null;

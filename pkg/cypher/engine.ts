@@ -133,7 +133,7 @@ export class PreparedQuery {
     const warnings: Notice[] = [];
     this.#notices = this.#notices.filter((notice) => {
       const has = names.has(notice);
-      // The transaction's writes may have created the name, so warn only if there are no writes.
+      // Warn about unknown names only if the transaction has no writes that could create them.
       if (has === false && (isClean || notice.kind === "CartesianProduct"))
         warnings.push({ ...notice, nearest: names.nearest(notice) });
       return has !== true;

@@ -1,4 +1,6 @@
-/** The error classes of the openCypher TCK. */
+/**
+ * The error classes of the openCypher Technology Compatibility Kit (TCK), its conformance suite.
+ */
 export type ErrorKind =
   | "SyntaxError"
   | "SemanticError"

@@ -13,7 +13,10 @@ export const CYPHER_LIMITS = {
   matchMs: 500,
   /** Capacity of the prepared query cache. */
   preparedQueriesMax: 500,
-  /** Units of work between two yield points of a running query. */
+  /**
+   * Number of steps, such as rows processed or relationships traversed, after which a running query
+   * yields so that it can be cancelled.
+   */
   stepsPerPause: 1_000,
   /** Size of a scan's first page. It is small, so that a query that stops early reads little. */
   firstPageSize: 16,

@@ -47,8 +47,8 @@ function row(conflict: Json): readonly string[] {
 }
 
 /**
- * Formats one version of a conflict as its region and value. A value too long for a table row is
- * replaced by a pointer to `conflicts show`.
+ * Formats one of the conflicting writes as its region and value. A value too long for a table row
+ * is replaced by a reference to the `conflicts show` command.
  */
 function versionSummary({ origin, value }: Json): string {
   if (value === undefined) return `${show(origin)} (deleted)`;
@@ -83,7 +83,7 @@ function version(one: Json): readonly string[] {
   return [writeId(one), show(one.clock), value];
 }
 
-/** Formats a write's id in the syntax of `--loser`. */
+/** Formats a write's id as `region:sequence`, the syntax that the `--loser` option accepts. */
 function writeId({ origin, seq }: Json): string {
   return `${show(origin)}:${show(seq)}`;
 }

@@ -68,8 +68,8 @@ async function check(storage: SqliteStorage): Promise<ContentCheck> {
 }
 
 /**
- * Deletes corrupt records and the edges attached to corrupt nodes, then recomputes checksums and
- * counts.
+ * Deletes corrupt records and the edges attached to corrupt graph nodes, then recomputes checksums
+ * and counts.
  * @returns descriptions of what was lost
  */
 async function dropCorrupt(

@@ -26,15 +26,16 @@ import { RestoreTarget } from "./snapshot/restore-target.js";
 import { saveStorage } from "./snapshot/save.js";
 
 /**
- * The temporary directory that holds the store converted to graph format until it replaces the
- * region's data.
+ * The temporary directory for the copy of the store that is converted from the multi-region format
+ * to the single-region (graph) format.
  */
 const workDirectory = ({ dataDir }: DataDirectories) => join(dataDir, "reverting.tmp");
 const snapshotFile = (directories: DataDirectories) =>
   join(workDirectory(directories), "graph.snapshot");
 
 /**
- * Converts the store of a stopped node from the multi-region format back to the plain graph format.
+ * Converts the store of a stopped node from the multi-region format back to the single-region
+ * (graph) format.
  *
  * If the node never bootstrapped a region, one SQLite transaction converts the store and the log is
  * unchanged. Otherwise `force` is required: a converted copy is saved as a snapshot and restored,
@@ -93,9 +94,9 @@ interface Conversion {
 }
 
 /**
- * Converts a copy of the region's store to graph format and saves it as a snapshot. Other regions
- * and members are checked for first, so that the error asks for `--force` only when that flag would
- * help.
+ * Converts a copy of the region's store to the single-region format and saves it as a snapshot.
+ * Fails if other regions or members exist. `--force` cannot override that, so the missing flag is
+ * reported only after those checks have passed.
  */
 async function saveAsGraph(
   { loaded, target, store, log, force }: Conversion,
@@ -136,7 +137,7 @@ async function install(
   io: Io,
 ): Promise<CommandResult> {
   const directories = directoriesOf(loaded);
-  // In mode multi_region the restore would convert the snapshot again.
+  // Restore as standalone: mode multi_region would convert the data back to multi-region format.
   const standalone = { ...loaded, config: { ...loaded.config, mode: "standalone" as const } };
   const options = { file: snapshotFile(directories), loaded: standalone, force: true };
   const { kept } = await restoreLocked(options, target, io);

@@ -50,8 +50,8 @@ export async function regionStatus(client: Client): Promise<CommandResult> {
 }
 
 /**
- * Records the contacted node's region as the promoted region after a regional failover. The other
- * regions are not fenced and still accept writes.
+ * Records the contacted node's region as the one that clients should use after the loss of a
+ * region. The record is advisory: the other regions are not fenced and still accept writes.
  */
 export async function regionPromote(client: Client): Promise<CommandResult> {
   const result = await post(client, "promote", {});
@@ -62,7 +62,10 @@ export async function regionPromote(client: Client): Promise<CommandResult> {
   return done(client, result, `${text}${missing.join("")}`);
 }
 
-/** Stops retaining changes for the region and rejects the changes that it sends. */
+/**
+ * Abandons replication with a remote region: stops retaining changes for it and rejects the changes
+ * that it sends.
+ */
 export async function regionGiveUp(client: Client, region: string): Promise<CommandResult> {
   const result = await post(client, "give-up", { region });
   return done(client, result, `region ${region} was given up\n`);
@@ -82,8 +85,8 @@ export async function regionReadmit(client: Client, region: string): Promise<Com
 }
 
 /**
- * Makes a node that was restored from another region's snapshot start its own region with that
- * data.
+ * Initializes a new region from a restored snapshot of another region: the contacted node keeps the
+ * data and replaces the source region's identity with its own.
  */
 export async function regionAdopt(client: Client): Promise<CommandResult> {
   const result = await post(client, "adopt", {});

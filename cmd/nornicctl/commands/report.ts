@@ -25,8 +25,8 @@ const PAGES = [
 ] as const;
 
 /**
- * NC-51: collects the diagnostics for a bug report in one file. An unavailable part is recorded
- * with its error, so the report also works while the node is down.
+ * Collects the diagnostics for a bug report in one file (rule NC-51). An unavailable part is
+ * recorded with its error, so the report also works while the node is down.
  */
 export async function report(
   client: Client,

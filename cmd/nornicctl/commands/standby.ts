@@ -13,7 +13,7 @@ const PAIR_TIMEOUT_MS = 15_000;
 export interface PromoteOptions {
   /** Promote even if acknowledged writes may be lost. */
   readonly force?: boolean;
-  /** The operator asserts that all other nodes of the pair are stopped. */
+  /** The operator asserts that the old primary and all other standbys are stopped. */
   readonly othersStopped?: boolean;
 }
 

@@ -190,7 +190,7 @@ async function verified(client: Client, io: Io): Promise<Json> {
     const early = await Promise.race([settled, pause(POLL_INTERVAL_MS, undefined, { ref: false })]);
     if (early !== undefined && !(early instanceof Error)) return early as Json;
     if (early !== undefined && !wasReading) throw early;
-    // Older versions do not report progress.
+    // Nodes of older releases do not report progress, so a failed poll is ignored.
     const state = await client.json("/admin/verify").catch(() => undefined);
     if (state?.running === true) {
       wasReading = true;
@@ -204,8 +204,8 @@ async function verified(client: Client, io: Io): Promise<Json> {
 }
 
 /**
- * Formats the comparison of the replicas. The per-node rows come from the first round, before
- * repairs; the summary line gives the outcome of the last round.
+ * Formats the result of comparing the replicas, which is repeated after repairs. The per-node rows
+ * show the first comparison; the summary line shows the last.
  */
 function replicasText({ equal, result, rounds, reason: cause }: Json): string {
   if (cause !== undefined) return `replicas: not compared: ${show(cause)}\n`;

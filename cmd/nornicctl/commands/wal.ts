@@ -42,7 +42,10 @@ export function walVerify(directories: DataDirectories, io: Io): CommandResult {
   };
 }
 
-/** Truncates the WAL at SEGMENT:BYTE, then verifies it. */
+/**
+ * Truncates the WAL at a location given as `SEGMENT:BYTE` (segment file and byte offset), then
+ * verifies the WAL.
+ */
 export async function walCut(
   directories: DataDirectories,
   location: string,

@@ -14,7 +14,7 @@ export function ownEndpoint({ http, clientTls }: Config): string {
   return `http${clientTls.enabled ? "s" : ""}://${formatHostPort({ host: reached, port })}`;
 }
 
-/** NC-54: compares the clocks of the responding members with this machine's. */
+/** Compares the clocks of the responding members with this machine's clock (rule NC-54). */
 export async function checkClocks(client: Client): Promise<readonly Finding[]> {
   const sentMs = systemClock.wallMs();
   const members = await client.json("/admin/accounts");

@@ -13,7 +13,7 @@ import type { Finding } from "./finding.js";
 const SPACE_WARN_BYTES = 1024 * 1024 * 1024;
 const SYNC_COUNT = 50;
 const SYNC_BYTES = 4096;
-/** Above this fsync latency a single client notices every write. */
+/** Warn above this fsync latency, which noticeably delays every write even without load. */
 const SYNC_WARN_MS = 100;
 /** An fsync faster than this suggests an in-memory file system, because no disk is that fast. */
 const SYNC_SUSPECT_MS = 0.01;

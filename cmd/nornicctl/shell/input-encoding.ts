@@ -4,13 +4,19 @@ import { createInterface } from "node:readline";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 
-/** Node.js decodes invalid bytes to this character, which valid input may also contain. */
+/**
+ * The Unicode replacement character. Node.js decodes invalid bytes to it, but valid input may also
+ * contain it.
+ */
 const REPLACEMENT = "\ufffd";
 
 const invalidEncoding = (message: string, next: string): Failure =>
   new Failure(EXIT.failed, "INVALID_ENCODING", message, next);
 
-/** The lines of a script. @throws Failure at the first line that is not valid UTF-8, instead of that line */
+/**
+ * Yields the lines of a script.
+ * @throws Failure on reaching the first line that is not valid UTF-8
+ */
 export async function* scriptLines(input: NodeJS.ReadableStream): AsyncIterable<string> {
   // Latin-1 maps each byte to one character, so the bytes of a line can be recovered.
   input.setEncoding("latin1");
@@ -39,8 +45,9 @@ export function checkArguments(texts: readonly (string | undefined)[]): void {
 }
 
 /**
- * Watches the bytes that a terminal sends; call it before readline attaches.
- * @returns a check that throws Failure for a statement with replacement characters, once invalid bytes were seen
+ * Watches terminal input for invalid UTF-8. Call it before readline starts reading the stream.
+ * @returns a function that checks a statement. It throws Failure if invalid bytes were seen and the
+ * statement contains a replacement character.
  */
 export function watchEncoding(input: NodeJS.ReadableStream): (statement: string) => void {
   const decoder = new TextDecoder("utf-8", { fatal: true });

@@ -12,7 +12,7 @@ const isPath = (value: object): value is Path => isInstance(value) && "segments"
 const isPoint = (value: object): value is { srid: unknown; x: number; y: number; z?: number } =>
   isInstance(value) && "srid" in value;
 
-/** Coordinate reference systems by SRID, named as in `POST /query`. */
+/** Names of coordinate reference systems by SRID, as the HTTP API's `POST /query` returns them. */
 const SYSTEMS: Readonly<Record<string, string>> = {
   4326: "wgs-84",
   4979: "wgs-84-3d",
@@ -60,7 +60,10 @@ function pathText({ start, segments }: Path): string {
   return valueText(start) + steps.join("");
 }
 
-/** Converts a value to the JSON of `POST /query`; types that JSON lacks become strings. */
+/**
+ * Converts a value to the JSON form that the HTTP API's `POST /query` returns; types that JSON
+ * lacks become strings.
+ */
 export function valueJson(value: unknown): unknown {
   if (typeof value === "bigint") {
     const number = Number(value);

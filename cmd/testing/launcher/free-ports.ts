@@ -1,7 +1,10 @@
 import { randomInt } from "node:crypto";
 import { createServer, type Server } from "node:net";
 
-/** The range lies above the ports of common services and below the ephemeral ports. */
+/**
+ * Start of the range from which ports are chosen. The range lies above the ports of common services
+ * and below the ephemeral ports.
+ */
 const PORT_MIN = 15_000;
 const PORT_END = 32_000;
 

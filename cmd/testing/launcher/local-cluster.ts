@@ -12,9 +12,9 @@ import { type Environment, nodeEnvironment, type Topology } from "./topology.js"
 
 export interface ClusterOptions {
   readonly topology: Topology;
-  /** The cluster address of every node, including those that join later. */
+  /** The address for node-to-node traffic of every node, including those that join later. */
   readonly addresses: ReadonlyMap<string, string>;
-  /** Each node gets a data directory in it, named after its id. */
+  /** The parent directory of the nodes' data directories, which are named after the node ids. */
   readonly directory: string;
   /** Data directories outside `directory`, by node id. */
   readonly dataDirs?: Readonly<Record<string, string>>;
@@ -30,7 +30,10 @@ export interface LaunchOptions extends Partial<ProcessOptions> {
 
 /** One process per node. A node keeps its address and data directory across restarts. */
 export class LocalCluster {
-  /** Programs, such as an older release, that replace the default at the next start, by node id. */
+  /**
+   * Per-node overrides of the server executable, such as an older release. An override takes effect
+   * at the node's next start.
+   */
   readonly programs = new Map<string, string>();
   readonly directory: string;
   readonly #options: ClusterOptions;

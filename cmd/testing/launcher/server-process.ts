@@ -14,7 +14,7 @@ export interface Listening {
   readonly event: "listening";
   readonly http: string;
   readonly bolt?: string | null;
-  /** Printed by `node-process.ts` only. */
+  /** The cluster's id. Only test server nodes (`node-process.ts`) print it; nornicd does not. */
   readonly clusterId?: string;
 }
 
@@ -23,14 +23,20 @@ export interface ProcessOptions {
   readonly program: string;
   readonly args?: readonly string[];
   readonly environment?: Environment;
-  /** The environment that `environment` extends. Defaults to that of this process. */
+  /**
+   * The base environment variables, to which `environment` is added. Defaults to those of this
+   * process.
+   */
   readonly inherited?: NodeJS.ProcessEnv;
-  /** The command that runs `program`. Defaults to this Node.js. */
+  /** The command that runs `program`. Defaults to the current Node.js executable. */
   readonly runtime?: string;
   /** A command prefix, such as `strace …` or `ip netns exec …`. */
   readonly wrapper?: readonly string[];
   readonly cwd?: string;
-  /** A file descriptor, or `inherit`. By default standard error is kept in memory for `log`. */
+  /**
+   * Where standard error goes: a file descriptor, or `inherit`. By default it is kept in memory and
+   * returned by `log`.
+   */
   readonly stderr?: number | "inherit";
   /** Opens a channel for `process.send`. */
   readonly ipc?: boolean;
@@ -92,7 +98,7 @@ export function spawnServer(
   child.stderr?.setEncoding("utf8").on("data", (chunk: string) => {
     log += chunk;
   });
-  // At "exit" the last log lines may still be in the pipe.
+  // Wait for the "close" event: at the "exit" event the last log lines may still be in the pipe.
   const exited = once(child, "close").then(([code, signal]) => ({ code, signal }) as Exit);
   const handle: ServerProcess = {
     process: child,

@@ -31,14 +31,14 @@ export type Topology =
       readonly remoteAddress?: AddressOf;
     };
 
-/** `n1`, `n2`, … */
+/** Generates `count` node ids: `n1`, `n2`, … */
 export const numberedIds = (count: number, prefix = "n"): string[] =>
   Array.from({ length: count }, (_, at) => `${prefix}${at + 1}`);
 
 export const peerList = (ids: readonly string[], address: AddressOf): string =>
   ids.map((id) => `${id}:${address(id)}`).join();
 
-/** The complete environment of a node, except for its client listeners. */
+/** The environment variables that configure a node, except for its client listeners. */
 export function nodeEnvironment(
   topology: Topology,
   id: string,

@@ -2,7 +2,7 @@ import type { StateMachineDefinition } from "../../../pkg/state-machine/definiti
 import type { RunContext } from "./run-context.js";
 import type { Sandbox } from "./simulated-globals.js";
 
-/** One call of `apply`. */
+/** One command that the application's state machine applied. */
 export interface Step {
   readonly index: number;
   readonly timestampMs: number;
@@ -17,7 +17,7 @@ interface RecordedSnapshot {
 }
 
 /**
- * Records the history of each state: the sequence of commands that produced it. The history is
+ * Records each replica's history: the sequence of commands that produced its state. The history is
  * stored in snapshots, so it stays exact across any number of crashes and snapshot transfers.
  */
 export class Recording {

@@ -5,8 +5,9 @@ import type { Failure, RunContext } from "./run-context.js";
 import { createSandbox } from "./simulated-globals.js";
 
 /**
- * Clock offset of the instance that detects nondeterminism. It exceeds a year and is no multiple of
- * any time unit, so every field of a date differs from the reference instance's.
+ * Clock offset of the second state machine instance in a replay, which exposes commands that read
+ * the clock. It exceeds a year and is not a multiple of any time unit, so that every date field
+ * differs between the two instances.
  */
 const CLOCK_OFFSET_MS = 34_567_890_123;
 

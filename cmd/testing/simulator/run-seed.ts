@@ -43,7 +43,7 @@ export async function runSeed(
     .finally(() => {
       isDone = true;
     });
-  // Every wait of the scenario has a timeout in simulated time.
+  // No limit on simulation steps is needed: every wait in the scenario has its own timeout.
   const limit = { ticksMax: Number.POSITIVE_INFINITY };
   await context.time.runUntil(() => isDone || context.failure !== undefined, limit);
   return { failure: diagnose(context, recording), trace: context.time.trace.digest() };
@@ -68,7 +68,8 @@ async function scenario(context: RunContext, recording: Recording): Promise<void
     isWorking = false;
   });
   const injectFaults = async () => {
-    // If the first primary fails before its standby has connected, the pair needs an operator.
+    // Delay faults until a command is applied: a primary that fails before its standby has ever
+    // connected cannot fail over automatically.
     while (isWorking && recording.latest.length === 0) await context.sleep(100);
     while (isWorking) {
       await context.sleep(0, 1_000);
@@ -127,7 +128,7 @@ function checkAcknowledgements(
   const applied = new Set<string>();
   for (const [at, { kind, text }] of outcomes.entries()) {
     if (kind === OutcomeKind.rejected) continue;
-    // The retry of a rejected request continues as `id~2`.
+    // Strip the suffix (`~2`, `~3`, …) that a request id gets when it is retried after a rejection.
     const [id = ""] = (history[at] as Step).requestId.split("~");
     const result = acknowledged.get(id);
     if (applied.has(id)) context.fail("replication", `${id} was applied twice`);

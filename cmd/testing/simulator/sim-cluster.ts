@@ -17,7 +17,7 @@ export class SimCluster {
     const defaults = { delayMsMin: 0, delayMsMax: random.pick([1, 3, 10]) };
     const network = new SimNetwork({ time, random: random.fork("network"), defaults });
     this.#network = network;
-    // Small enough that a run of 100 commands saves, loads and transfers snapshots.
+    // Snapshot thresholds are low, so that 100 commands save, load and transfer snapshots.
     const common = {
       NORNICDB_DATA_DIR: "/data",
       NORNICDB_CLUSTER_THREADS: "single",

@@ -4,8 +4,8 @@ export type Sandbox = <T>(run: () => T) => T;
 
 /**
  * Runs synchronous application code with a simulated `Date`, `performance.now` and `Math.random`.
- * Real clocks often agree within a millisecond and never repeat, so with them a state machine that
- * reads one would be caught only sometimes, and not again from the same seed.
+ * This reliably detects a state machine that reads the clock. With the real clock, replicas would
+ * often read the same millisecond, and a failure could not be reproduced from its seed.
  */
 export function createSandbox(clock: Clock, random: Random): Sandbox {
   const wallMs = () => clock.wallMs();

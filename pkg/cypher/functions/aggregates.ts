@@ -76,7 +76,10 @@ class Collect implements Aggregate {
   }
 }
 
-/** Welford's algorithm, which is numerically stable for large values with a small variance. */
+/**
+ * Computes the standard deviation by Welford's algorithm, which is numerically stable for large
+ * values with a small variance.
+ */
 class Deviation implements Aggregate {
   #count = 0;
   #mean = 0;

@@ -5,9 +5,9 @@ import { CypherError, runtimeError } from "../errors.js";
 import type { Procedure } from "../run/context.js";
 
 /**
- * This file implements the subset of Neo4j's APOC library that `@neo4j/graphql` calls. `failed`
- * builds the error message, by whose exact prefix `@neo4j/graphql` recognizes an authorization
- * failure.
+ * Builds the error message of a failed APOC validation. `@neo4j/graphql` recognizes an
+ * authorization failure by this exact prefix. This file implements only the subset of Neo4j's APOC
+ * library that `@neo4j/graphql` calls.
  */
 const failed = (message: Value, values: Value) =>
   `Caused by: java.lang.RuntimeException: ${formatMessage(String(message), isList(values) ? values : [])}`;

@@ -12,7 +12,10 @@ import type { FunctionDefinition } from "../compile/compiler.js";
 import { BOOLEAN, FLOAT, INTEGER, listOf, STRING, type StaticType } from "../compile/types.js";
 import { runtimeError } from "../errors.js";
 
-/** Returns undefined if the type cannot be converted, and null for a string that does not parse. */
+/**
+ * Converts a value to one target type. Returns undefined if the value's type is not convertible,
+ * and null for a string that does not parse.
+ */
 type Convert = (value: Value) => Value | undefined;
 
 const INTEGER_TEXT = /^\s*[+-]?\d+\s*$/;

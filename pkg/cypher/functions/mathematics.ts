@@ -133,7 +133,7 @@ export const MATHEMATICAL_FUNCTIONS: readonly FunctionDefinition[] = [
   },
 ];
 
-/** Version 4 of RFC 9562: 122 random bits. */
+/** Generates a version 4 UUID (RFC 9562), which has 122 random bits. */
 function randomUuid({ context }: Running): string {
   const hex = (digits: number, fixed = 0, bits = 4 * digits) =>
     (fixed + Math.floor(context.random() * 2 ** bits)).toString(16).padStart(digits, "0");

@@ -19,7 +19,10 @@ type Clock = "statement" | "transaction" | "realtime";
 
 const NANOS = 1_000_000_000n;
 
-/** The current time of the given clock, in `zone` or the query's default zone. */
+/**
+ * Returns the statement start time, the transaction start time or the real time, as `clock`
+ * selects, in `zone` or the query's default time zone.
+ */
 function currentDateTime(run: Running, clock: Clock, zone?: Value): DateTimeValue {
   const { clock: times } = run.context;
   const nanos = clock === "realtime" ? (times.realtime?.() ?? times.statement) : times[clock];

@@ -79,9 +79,9 @@ export class WriteSet {
   /** The undo log position at which the `IN TRANSACTIONS` batch being committed starts. */
   #batchMark = 0;
   /**
-   * Entities that were read again by id during the current `IN TRANSACTIONS` batch; null for a
-   * deleted one. Undefined until the first batch ends. From then on, rows may hold stale copies
-   * from an earlier snapshot, which must be read again.
+   * Cache of entities refetched in the current `IN TRANSACTIONS` batch; null for a deleted one.
+   * Each batch uses a newer snapshot, so entities that query rows carry over from an earlier batch
+   * may be stale and must be refetched. Undefined until the first batch ends.
    */
   #reread: Map<string, NodeValue | EdgeValue | null> | undefined;
 

@@ -107,7 +107,10 @@ export type Expression = Located &
         readonly where?: Expression | undefined;
         readonly map: Expression;
       }
-    /** `(a)-->(b)` used as a predicate, `exists((a)-->(b))`, or `shortestPath(…)` as a value. */
+    /**
+     * A pattern used as an expression: the predicate `(a)-->(b)`, `exists((a)-->(b))`, or the value
+     * `shortestPath(…)`.
+     */
     | { readonly kind: "pattern"; readonly pattern: PathPattern; readonly exists: boolean }
     | {
         readonly kind: "subquery";
@@ -201,7 +204,7 @@ export interface GroupPattern extends Located {
 export interface PathPattern extends Located {
   readonly variable?: string | undefined;
   readonly shortest?: "one" | "all" | undefined;
-  /** Always one more node than edges. */
+  /** The path's node patterns. There is always one more than there are edges. */
   readonly nodes: readonly NodePattern[];
   readonly edges: readonly (EdgePattern | GroupPattern)[];
 }

@@ -81,7 +81,7 @@ export abstract class PatternParser extends Cursor {
     if (!this.isGroup()) nodes.push(this.nodePattern());
     for (;;) {
       if (this.isGroup()) {
-        // Insert an anonymous node between adjacent groups, and at an end of the pattern.
+        // A quantified group needs a node pattern on each side; insert an anonymous one if missing.
         if (nodes.length === edges.length) nodes.push({ at: this.token.start });
         edges.push(this.group());
         if (this.isSymbol("(") && !this.isGroup()) nodes.push(this.nodePattern());

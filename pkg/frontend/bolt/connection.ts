@@ -23,8 +23,8 @@ export interface ConnectionDeps extends Omit<BoltProtocolDeps, "flush" | "onRevo
 type QueuedMessage = Buffer | typeof TOO_LARGE;
 
 /**
- * Spare capacity of the message queue, in messages. The socket can only be paused between reads,
- * and one 64 KiB read holds fewer messages than this.
+ * Extra slots in the message queue beyond the limit at which the socket is paused. A read that has
+ * already arrived must still be queued, and one 64 KiB read holds fewer messages than this.
  */
 const MESSAGES_PER_READ = 16_384;
 
@@ -225,7 +225,8 @@ export class BoltConnection {
       const request = readRequest(message);
       if (request.name === "GOODBYE") return this.stop();
       if (this.#hasFailed) return protocol.ignored();
-      // Let PULL and DISCARD through: the result's own error says whether its statement committed.
+      // After credentials are revoked, PULL and DISCARD still run, so that their error tells the
+      // client whether the statement committed.
       const isResultRequest = request.name === "PULL" || request.name === "DISCARD";
       if (this.#revoked !== undefined && !isResultRequest) throw this.#revoked.error;
       await protocol.handle(request);

@@ -10,17 +10,17 @@ export interface BoltLimits {
   readonly stallTimeoutMs: number;
   /** Interval of NOOP keep-alives during a long request. */
   readonly keepAliveMs: number;
-  /** Maximum message size after and before authentication. */
+  /** Maximum message size in bytes after authentication. `preAuthBytesMax` applies before it. */
   readonly messageBytesMax: number;
   readonly preAuthBytesMax: number;
   /** Maximum WebSocket frame size. A message may span many frames. */
   readonly frameBytesMax: number;
-  /** Maximum count and total size of pipelined messages in the queue. */
+  /** Maximum number of queued pipelined messages. `waitingBytesMax` limits their total size. */
   readonly waitingMessagesMax: number;
   readonly waitingBytesMax: number;
   /** Maximum unconsumed results per transaction. */
   readonly openResultsMax: number;
-  /** Rows fetched per batch, and buffered bytes that trigger a flush. */
+  /** Rows fetched per batch of a result. Output is flushed once `sendBytes` bytes are buffered. */
   readonly rowsPerBatch: number;
   readonly sendBytes: number;
   /** Grace period that `close` gives open transactions. */

@@ -86,11 +86,11 @@ export class BoltProtocol {
   #lastResult = -1;
   /**
    * True if a RESET discarded an open result; PULL and DISCARD then succeed with no rows. A driver
-   * that closes its session may pipeline a PULL behind the RESET and reuse the connection at once,
-   * so a FAILURE would reach the next session.
+   * that closes a session may send RESET and then PULL, and reuse the connection for another
+   * session without waiting. A FAILURE response to that PULL would reach the new session.
    */
   #resultWasReset = false;
-  /** The notification filter of the connection, and that of the current transaction. */
+  /** The connection's notification filter. The current transaction may override it with its own. */
   #connectionFilter = ALL_NOTIFICATIONS;
   #transactionFilter = ALL_NOTIFICATIONS;
 
@@ -275,7 +275,8 @@ export class BoltProtocol {
     const clientAddress = context.get("address");
     const own =
       readers.length === 0 && typeof clientAddress === "string" ? [clientAddress] : readers;
-    // Drivers reject a routing table without readers or routers, but refetch one without a writer.
+    // Drivers reject a routing table without readers or routers, so those lists fall back to the
+    // address that the client used. An empty writer list only makes the driver refetch the table.
     const servers = [
       { role: "ROUTE", addresses: routers.length === 0 ? own : routers },
       { role: "READ", addresses: own },
@@ -285,8 +286,8 @@ export class BoltProtocol {
       ["ttl", ttlSeconds],
       ["servers", servers.map((server) => new Map<string, Value>(Object.entries(server)))],
     ]);
-    // Return a database name only if the driver sent one. Otherwise the driver does not cache the
-    // routers, asks its seed address for every session, and fails when that node is down.
+    // Return a database name only if the driver sent one. An unrequested name stops it caching the
+    // table: it then queries its initial address for every session, and fails if that is down.
     if (target.get("db")) table.set("db", "neo4j");
     this.success(new Map([["rt", table]]));
   }
@@ -305,8 +306,8 @@ export class BoltProtocol {
   }
 
   /**
-   * Returns the response metadata that names the home database. It is sent from Bolt 5.8 on, and
-   * only if the client did not select a database.
+   * Returns the response metadata that names the user's default ("home") database. It is sent from
+   * Bolt 5.8 on, and only if the client did not select a database.
    */
   #database(extra: ValueMap | null): Map<string, Value> {
     const reportsDatabase = extra !== null && isAtLeast(this.#version, 5, 8) && !extra.get("db");

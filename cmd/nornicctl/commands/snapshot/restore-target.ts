@@ -6,8 +6,8 @@ import { type DataDirectories, databaseFile, walDirectory } from "../../../../pk
 
 const IDENTITY = "node.json";
 /**
- * Written to node.json during a restore to prevent startup. It is stored on disk, so the text must
- * not change.
+ * The restore-in-progress flag, written to the node's identity file (node.json) to prevent startup.
+ * It is stored on disk, so the text must not change.
  */
 const RESTORE_MARKER = "a restore is under way";
 const STAGE = "restoring.tmp";

@@ -93,7 +93,7 @@ export async function restoreLocked(
 /** The bootstrap parameters of `--new-cluster`. */
 interface NewCluster {
   readonly name: string;
-  /** The advertised address of the only voter; null in modes without a membership. */
+  /** The advertised address of the new cluster's only voter; null unless the mode is `raft`. */
   readonly address: string | null;
 }
 
@@ -141,9 +141,9 @@ function joinsOthers({ config }: LoadedConfig): boolean {
 }
 
 /**
- * Builds the staged data directory and returns its node id. The manifest does not say whether the
- * snapshot is in graph or multi-region format, so the configured mode's format is tried first, then
- * the other.
+ * Builds the restored data directory in a staging location and returns its node id. A snapshot's
+ * manifest does not record whether its storage format is single-region or multi-region, so the
+ * configured mode's format is tried first, then the other format.
  */
 async function buildEither(
   loaded: LoadedConfig,
@@ -156,8 +156,8 @@ async function buildEither(
   try {
     return await build(stageOptions, likely, fileSystem);
   } catch (error) {
-    // Retry in multi-region format only after a format mismatch: opening a graph snapshot that way
-    // would convert it.
+    // Fall back to the multi-region format only after a format mismatch error, because opening a
+    // single-region snapshot in that format would convert it.
     const retries = isRegion ? error instanceof StateMachineError : isRegionFileError(error);
     if (!retries) throw error;
     await target.clearStage();

@@ -139,7 +139,10 @@ export class BoltConnection {
   }
 }
 
-/** The driver accepts a custom CA only with a URL scheme that does not imply TLS. */
+/**
+ * Driver options for TLS with a custom CA. The driver accepts them only with a URL scheme that does
+ * not itself enable TLS, so `bolt+s://` must be changed to `bolt://`.
+ */
 const customCaConfig = (caFile: string): Config => ({
   encrypted: "ENCRYPTION_ON",
   trust: "TRUST_CUSTOM_CA_SIGNED_CERTIFICATES",

@@ -65,7 +65,7 @@ async function boltAddress(options: ClientOptions, io: Io): Promise<string> {
   const client = new Client(options, io.env);
   const { bolt } = await client.json("/");
   if (typeof bolt === "string" && URL.canParse(bolt)) {
-    // Keep the caller's host name: the advertised one may not be reachable from here.
+    // Keep the host name that the user gave: the node's advertised one may be unreachable.
     const { protocol, port } = new URL(bolt);
     return `${protocol}//${new URL(client.endpoint).hostname}:${port}`;
   }

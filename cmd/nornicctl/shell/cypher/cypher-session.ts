@@ -63,7 +63,10 @@ export class CypherSession {
     }
   }
 
-  /** @param given - in the syntax of `parseParameter` */
+  /**
+   * Sets a query parameter.
+   * @param given - `name=value`, or `name => expression` for the server to evaluate
+   */
   async setParameter(given: string): Promise<void> {
     const parameter = parseParameter(given);
     if ("value" in parameter) {

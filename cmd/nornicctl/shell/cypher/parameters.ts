@@ -39,7 +39,10 @@ function toValue(text: string, given: string): unknown {
   }
 }
 
-/** The driver sends a number as FLOAT, so integers are converted to bigint. */
+/**
+ * Converts the integers in a JSON value to bigint, because the Neo4j driver would send a JavaScript
+ * number as a Cypher FLOAT.
+ */
 function withIntegers(value: unknown): unknown {
   if (typeof value === "number" && Number.isInteger(value)) {
     if (Number.isSafeInteger(value)) return BigInt(value);

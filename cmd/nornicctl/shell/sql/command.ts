@@ -77,7 +77,7 @@ async function addressOf(
   const client = new Client(options, io.env);
   const { sql: url } = await client.json("/");
   if (typeof url === "string" && URL.canParse(url)) {
-    // Keep the caller's host name: the advertised one may not be reachable from here.
+    // Keep the host name that the user gave: the node's advertised one may be unreachable.
     const { hostname, protocol } = new URL(client.endpoint);
     const port = Number(new URL(url).port);
     return { addresses: [{ host: bare(hostname), port }], isSecure: protocol === "https:" };

@@ -16,7 +16,7 @@ export interface SqlAddress {
 export interface SqlConnectionOptions {
   /** Tried in this order. */
   readonly addresses: readonly SqlAddress[];
-  /** `user:password` */
+  /** The credentials, as `user:password`. */
   readonly token: string | undefined;
   /** CA certificates that verify the server; true: the system trust store; undefined: no TLS. */
   readonly trust: string | true | undefined;
@@ -84,7 +84,7 @@ export class SqlConnection {
           `${printable(channel)}: ${printable(payload)} (from process ${processId})\n`,
         ),
       );
-      // The running or the next statement reports connection errors.
+      // Ignore the error event: a connection error also fails the running or the next statement.
       client.on("error", () => {});
       try {
         await client.connect();
@@ -170,7 +170,7 @@ function configOf(
     password: password ?? "",
     database: "nornic",
     application_name: "nornicctl",
-    // Any node forwards writes to the leader.
+    // Makes a follower forward writes to the leader; its sessions are read-only by default.
     options: "-c default_transaction_read_only=off",
     connectionTimeoutMillis: CONNECT_TIMEOUT_MS,
     ssl: trust === undefined ? false : trust === true ? true : { ca: trust },
