@@ -3,9 +3,9 @@ import type { StateMachine } from "../replication/ports/index.js";
 import type { GraphReader, OperationResult, Properties } from "./graph/graph.js";
 
 /**
- * The graph as a state machine, with its reads. The methods from `createNode` to `setWALPosition`
- * bypass the log. They serve to load a store before replication starts, and throw
- * `ReplicationError` `READ_ONLY` after the first `applyBatch`.
+ * The graph store: a replicated state machine that also serves reads. The write methods declared
+ * here bypass the replication log. They load data before replication starts, and throw
+ * `ReplicationError` `READ_ONLY` once the first batch of log entries has been applied.
  */
 export interface Storage extends StateMachine, GraphReader {
   createNode(

@@ -1,7 +1,10 @@
 import { Float } from "./numbers.js";
 import { isList, isMap, type Value } from "./value.js";
 
-/** Prefix of the keys of all values other than plain strings, numbers and booleans. */
+/**
+ * Prefix of the grouping keys that encode a value as a string, such as a list or a date. It keeps
+ * them distinct from plain strings, which are their own keys.
+ */
 const KEY_PREFIX = "\u0001";
 
 /**

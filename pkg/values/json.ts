@@ -13,8 +13,8 @@ import {
 
 /**
  * The two JSON formats of values over HTTP. `readable` is plain JSON: a date or an INTEGER above
- * 2^53 - 1 becomes a string, and 1.0 becomes 1. `exact` preserves every type with the tags of the
- * stored form.
+ * 2^53 - 1 becomes a string, and 1.0 becomes 1. `exact` preserves every type with type tags, as in
+ * storage: 1.0 is `{"$float":1}`.
  */
 export type JsonFormat = "readable" | "exact";
 

@@ -89,8 +89,8 @@ function double(value: number): Buffer {
 }
 
 /**
- * Encodes the largest double not above the value, then the remainder, so that large INTEGERs sort
- * exactly.
+ * Encodes a number as the largest double not above it, followed by the difference. The difference
+ * orders INTEGERs that are too large for a double to represent exactly.
  */
 function number(value: Integer, parts: Buffer[]): void {
   let base = Number(value);
@@ -130,8 +130,9 @@ function escaped(bytes: Buffer): Buffer {
 }
 
 /**
- * Encodes each UTF-16 surrogate separately and above all other characters. This matches
- * `compareUtf8`, even for unpaired surrogates.
+ * Encodes a string as UTF-8, except that each UTF-16 surrogate is encoded separately and sorts
+ * above all other characters. The bytes then sort as `compareUtf8` orders strings, even with
+ * unpaired surrogates.
  */
 function units(value: string): Buffer {
   const parts: Buffer[] = [];

@@ -2,11 +2,11 @@ import { isUnescaped, storedName } from "./stored.js";
 
 /**
  * Returns a write operation with its property names escaped for storage: a leading `$` is doubled,
- * so that a name cannot be mistaken for a type tag. Applies to the `property` field of any
- * operation and to the `properties` of `create_schema`. A malformed operation is returned
- * unchanged, for validation to reject.
- * @param isExact - the names should already be escaped, so only a name with a single leading `$` is
- * changed
+ * so that a name cannot be mistaken for a type tag such as `$float`. Applies to the `property`
+ * field of any operation and to the `properties` of `create_schema`. A malformed operation is
+ * returned unchanged, for validation to reject.
+ * @param isExact - if true, the names are expected to be escaped already, and only a name with a
+ * single leading `$` is changed
  */
 export function withStoredNames(operation: unknown, isExact = false): unknown {
   if (typeof operation !== "object" || operation === null) return operation;

@@ -22,9 +22,10 @@ import {
 } from "./value.js";
 
 /**
- * Type tags of the stored form. Values that JSON can represent are stored as plain JSON, and all
- * others as a map with one key that starts with a single `$`. User keys that start with `$` are
- * escaped with a second one, so they never collide with a tag.
+ * Type tags of the stored form, the JSON encoding in which property values are stored. Values that
+ * JSON can represent are stored as plain JSON, and all others as a map with one key that starts
+ * with a single `$`. User keys that start with `$` are escaped with a second one, so they never
+ * collide with a tag.
  */
 type Tag =
   | "$float"
@@ -70,7 +71,7 @@ export function setOwn<T>(target: Record<string, T>, key: string, value: T): voi
     });
 }
 
-/** The name under which a property or map key is stored. */
+/** Escapes a property name or map key for storage by doubling a leading `$`. */
 export const storedName = (name: string): string => (name.startsWith("$") ? `$${name}` : name);
 
 /** The inverse of `storedName`. */

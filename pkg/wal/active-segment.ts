@@ -24,8 +24,8 @@ export interface ActiveSegment {
   /** End offset of the last complete append, where the next record is written. */
   sizeBytes: number;
   /**
-   * Bytes covered by the last completed sync; 0 until this segment's header and initial hard state,
-   * and all earlier segments, are durable.
+   * Bytes covered by the last completed fsync. It stays 0 until all earlier segments, this
+   * segment's header and its initial hard state (term, vote and commit index) are durable.
    */
   durableBytes: number;
 }
@@ -86,9 +86,9 @@ export function createNextSegment(
 }
 
 /**
- * Creates a segment without a predecessor: the first one, or one after a reset. The file is renamed
- * into place only after its header and initial hard state are durable, so finding either invalid
- * always means corruption.
+ * Creates a segment without a predecessor: the first one, or the first after the whole log is
+ * discarded. The file is renamed into place only after its header and initial hard state are
+ * durable, so finding either invalid always means corruption.
  * @throws LogError `LOG_FULL`: the log is unchanged
  */
 export async function createInitialSegment(

@@ -34,8 +34,8 @@ export class EntryReader {
   }
 
   /**
-   * Reads entries from `from` until `to`, the end of the consecutive entries in that segment, or
-   * the byte limit.
+   * Reads entries from index `from` to `to`. Stops early at the byte limit, or where the entries
+   * are no longer stored consecutively in one segment.
    * @returns the next index to read; undefined if the byte limit was reached
    * @throws LogError `LOG_DAMAGED`
    */

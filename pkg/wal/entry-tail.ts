@@ -39,7 +39,10 @@ export class EntryTail {
     }
   }
 
-  /** Appends cached entries to `into` until `to` or the byte limit. Requires `from >= first`. */
+  /**
+   * Appends the cached entries from index `from` to `to` to `into`, stopping at its byte limit.
+   * `from` must not precede the oldest cached entry.
+   */
   readInto(from: number, to: number, into: ReadBatch): void {
     for (let index = from; index <= to; index += 1) {
       const entry = this.#entries[this.#head + index - this.#first] as Entry;

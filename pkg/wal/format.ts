@@ -10,7 +10,10 @@ export const RECORD_BYTES = 32;
 
 const MAGIC = Buffer.from("NORNWAL\n", "latin1");
 const CLUSTER_ID_BYTES_MAX = 192;
-/** Constant upper three bytes of a record's type word, so that zeros never parse as a record. */
+/**
+ * Magic number in the upper three bytes of a record's 32-bit type field, so that zeroed bytes never
+ * parse as a record.
+ */
 const RECORD_MARK = 0x4c574e00;
 const WORD = 0x1_0000_0000;
 
@@ -52,7 +55,7 @@ export interface SegmentHeader {
   readonly group: number;
   /** Segment number, counted from 1 without gaps. */
   readonly sequence: number;
-  /** Position of the entry that precedes this segment. */
+  /** Index and term of the entry that precedes this segment. */
   readonly base: Position;
   /** Exact size of the previous segment; 0 if there is none. */
   readonly previousBytes: number;
@@ -133,7 +136,8 @@ export function decodeHeader(bytes: Uint8Array): SegmentHeader | undefined {
 }
 
 /**
- * Encodes one record at `at`. `payload` may already be in place.
+ * Encodes one record at byte offset `at`. `payload` may already lie at its final offset in the
+ * target buffer.
  * @returns the end offset of the record
  */
 export function encodeRecord(

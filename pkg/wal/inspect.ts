@@ -14,7 +14,7 @@ export interface LogLocation {
 export interface SegmentInfo {
   readonly segment: string;
   readonly sizeBytes: number;
-  /** Position of the entry that precedes this segment. */
+  /** Index and term of the entry that precedes this segment. */
   readonly base: Position;
 }
 

@@ -19,7 +19,7 @@ type TermRun = LogOutline["terms"][number];
  */
 export interface EntryLocation {
   readonly sequence: number;
-  /** Index of the entry at `offset`, at or before the requested one. */
+  /** Log index of the entry at `offset`. It is at or before the requested index. */
   readonly index: number;
   readonly offset: number;
   readonly lastInRun: number;

@@ -23,8 +23,8 @@ export interface Segment {
   readonly path: string;
   sizeBytes: number;
   /**
-   * The highest durable offset stored in this segment's records. Bytes before it are known to be
-   * synced.
+   * Bytes at the start of this segment that are known to have been synced. Each record stores how
+   * much of the segment was synced when it was written; this is the highest such value.
    */
   provenBytes: number;
 }
@@ -294,8 +294,10 @@ class LogScanner {
   }
 
   /**
-   * Looks for a later write proving that the invalid bytes had been synced.
-   * @returns a description of that write; undefined if there is none, so the bytes are a torn tail
+   * Looks for a later record or segment whose contents show that the invalid bytes had already been
+   * synced.
+   * @returns a description of that evidence; undefined if there is none, so the bytes are a torn
+   * tail
    */
   #findProof(at: number, offset: number): string | undefined {
     const { segments } = this.#result;

@@ -31,7 +31,10 @@ export class SegmentAppend {
     batch.clear();
   }
 
-  /** Adds a leading record that may safely survive even if the rest of the append is refused. */
+  /**
+   * Adds a record at the start of the append, outside its all-or-nothing guarantee: the record may
+   * survive even if the rest is refused.
+   */
   carry(type: number, index: number, term: number, payload: Uint8Array): void {
     this.#batch.add(type, index, term, this.#segment.durableBytes, payload);
   }
@@ -112,8 +115,8 @@ export function addHardState(
 }
 
 /**
- * Adds a hard state that only advances the commit index. It stays valid even if the entries of the
- * same append are refused.
+ * Adds a hard state record (term, vote and commit index) in which only the commit index has
+ * advanced. It stays valid even if the entries of the same append are refused.
  */
 export function carryCommit(to: SegmentAppend, state: HardState): void {
   to.carry(RECORD_TYPES.hardState, state.commit, state.term, encodeHardState(state));

@@ -66,7 +66,9 @@ export class SegmentedLog implements LogStore {
   readonly #identity: Identity;
   readonly #segmentBytesMax: number;
   readonly #segmentEntriesMax: number;
-  /** The log's last index and the monotonic time at this process's most recent segment rotation. */
+  /**
+   * The last log index and the monotonic time, both taken when this process last rotated a segment.
+   */
   #lastRotation = { index: 0, atMs: Number.NEGATIVE_INFINITY };
   #rotationRequested = false;
   readonly #lock: FileLock;
@@ -83,8 +85,8 @@ export class SegmentedLog implements LogStore {
   #syncing = 0;
   readonly #syncs = new SyncQueue(() => this.#syncOnce());
   /**
-   * A failed write was truncated from the file. Appends are refused until a sync makes the
-   * truncation durable.
+   * Whether a failed write was truncated from the file and that truncation is not yet durable.
+   * Appends are refused until the next sync.
    */
   #rollbackPending = false;
   #failure: LogError | undefined;

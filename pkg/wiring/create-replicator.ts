@@ -47,12 +47,15 @@ export interface CreateReplicatorOptions {
   /** Defaults to no logging. */
   readonly logger?: Logger | undefined;
   /**
-   * Registry of the calling thread. The replication thread has its own; see
-   * `ReplicatorClient.metrics`.
+   * Metrics registry of the calling thread. The replication thread has its own, which
+   * `ReplicatorClient.metrics` reads.
    */
   readonly metrics?: Metrics | undefined;
   readonly limits?: Partial<ReplicationLimits> | undefined;
-  /** Replaces TCP between the members of a cluster. Replication then runs in the calling thread. */
+  /**
+   * A custom network to use instead of TCP between cluster members. Replication then runs in the
+   * calling thread.
+   */
   readonly network?: Network | undefined;
 }
 
@@ -83,8 +86,8 @@ export async function preloadModes(): Promise<void> {
 }
 
 /**
- * Like `createReplicator`, on injected runtime ports. Simulations need `config.cluster.threads` to
- * be `single`.
+ * Like `createReplicator`, with an injected clock, timers, random source, file system and network.
+ * Simulations need `config.cluster.threads` to be `single`.
  */
 export function createReplicatorOn(
   system: NodeSystem,
@@ -147,8 +150,8 @@ function listsConflicts(storage: StateMachine): storage is StateMachine & Confli
 }
 
 /**
- * Default time that an application's state machine may go without progress. The built-in stores
- * have no default limit, because a long statement cannot report progress.
+ * Default timeout for an application-defined state machine that makes no progress applying entries.
+ * The built-in stores have none by default, because a long statement cannot report progress.
  */
 const APPLY_TIMEOUT_MS = 20_000;
 /**
@@ -179,7 +182,8 @@ function isBuiltIn(storage: StateMachine & Partial<WriterPortSource>): boolean {
 }
 
 /**
- * Opens the channel after the node's identity has been read from, or stored in, the data directory.
+ * Opens the message channel to the replication node, after loading the node's identity from the
+ * data directory or creating it there.
  */
 function openAfterIdentity(
   system: NodeSystem,
@@ -197,7 +201,7 @@ function openAfterIdentity(
       })
       .catch(async (error: unknown) => {
         deliver({ kind: "start_failed", error: describeFailure(error) });
-        // No node has taken ownership of the storage, so close it here.
+        // Startup failed before the node took ownership of the storage, so close it here.
         await closeAllInOrder([() => storage.close()]).catch(() => {});
         deliver({ kind: "stopped" });
       });
@@ -221,7 +225,7 @@ async function openOn(
     config.mode === "ha_standby"
       ? toHaSetup(config, identity)
       : toNodeSetup(config, identity, stateMachine.regions?.resolves);
-  // An application's network cannot be passed to another thread.
+  // An application-supplied network object cannot be passed to another thread.
   const needsThisThread = options.network !== undefined && config.mode !== "standalone";
   if (config.cluster.isReplicationApart && !needsThisThread) {
     return openWorkerChannel({ setup, limits, stateMachine, logger, timers: system.timers });
@@ -248,7 +252,8 @@ async function openOn(
     return {
       send: (message) => host.onMessage(message),
       close: async () => {
-        // The node closed only its message port, so the state machine must be closed here.
+        // The node used the state machine through a message port and closed only that port, so
+        // close the state machine itself here.
         if (port !== undefined) await stateMachine.close();
       },
     };

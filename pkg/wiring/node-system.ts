@@ -7,13 +7,13 @@ import {
   systemTimers,
 } from "../runtime/node/index.js";
 
-/** The runtime ports of a node; simulations substitute their own. */
+/** A node's interfaces to the operating system. Simulations substitute their own. */
 export interface NodeSystem {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
   readonly fileSystem: FileSystem;
-  /** Used between cluster members. */
+  /** The network for connections between cluster members. */
   readonly network: Network;
 }
 

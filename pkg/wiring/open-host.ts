@@ -39,7 +39,10 @@ export interface Host {
 export const loadHaMode = once(() => import("./modes/open-ha-mode.js"));
 export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));
 
-/** Deletes are accepted while the disk is nearly full, because they free space. */
+/**
+ * Whether a command consists only of deletes. Such a command is accepted while the disk is nearly
+ * full, because it frees space.
+ */
 export function onlyDeletes(payload: Uint8Array): boolean {
   const { operations } = decodeCommand(payload);
   return operations.length > 0 && operations.every(({ op }) => op.startsWith("delete_"));

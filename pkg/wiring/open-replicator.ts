@@ -87,7 +87,7 @@ export async function prepareNode(
     closeStorage = () => storage.close();
     const replicator = createReplicator(config, storage, { ...options, logger });
     const start = () => {
-      // The replicator owns the storage from its start on.
+      // Once started, the replicator owns the storage and closes it on shutdown.
       closeStorage = () => replicator.shutdown();
       return replicator.start();
     };

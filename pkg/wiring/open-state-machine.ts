@@ -74,8 +74,8 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     fileSystem: system.fileSystem,
     logger,
     directory: path.join(config.dataDir, "snapshots"),
-    // Snapshots may use half the disk reserve, because saving one lets a node that is low on space
-    // compact its log.
+    // Snapshots may use half of the free space that is reserved on the disk, because saving one
+    // lets a node that is low on space compact its log.
     reserveBytes: config.diskReserveBytes / 2,
   });
   const machine = await DefinedStateMachine.open<State>(definition, {

@@ -17,7 +17,10 @@ import { toPeerCredentials, toPort } from "./modes/node-setup.js";
 export interface RunningWitness {
   readonly nodeId: NodeId;
   readonly address: Address;
-  /** Number of clusters with a lease record. */
+  /**
+   * Number of clusters for which this witness holds a lease record. A witness is a server that
+   * grants the primary's lease in primary/standby clusters.
+   */
   clusters(): number;
   /**
    * Reloads the cluster secrets and certificates.
@@ -30,7 +33,7 @@ export interface RunningWitness {
   close(): Promise<void>;
 }
 
-/** The witness's default node id, which no node may use. */
+/** The witness's default node id. No database node may use it. */
 const DEFAULT_NAME = "witness";
 
 /** @throws ReplicationError `INVALID` if a configured file is unreadable */

@@ -5,8 +5,8 @@ import { runReplication } from "./run-replication.js";
 import type { ReplicationWorkerData } from "./worker-messages.js";
 
 /**
- * The replication thread. It runs the log, the driver and the protocol core, so that neither
- * application code nor a slow statement can stall them.
+ * Entry point of the replication thread. It runs the WAL, the replication protocol and its I/O, so
+ * that neither application code nor a slow statement can stall them.
  */
 invariant(parentPort !== null, "this file runs as a worker thread");
 const data = workerData as ReplicationWorkerData;

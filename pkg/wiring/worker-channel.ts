@@ -31,7 +31,7 @@ export interface WorkerChannelDeps {
   readonly timers: Timers;
 }
 
-/** The channel's handle on the thread that hosts the node. */
+/** A handle for sending messages to, and stopping, the thread that runs the replication node. */
 interface NodeThread {
   readonly port: Pick<MessagePort, "postMessage">;
   end(): Promise<unknown>;

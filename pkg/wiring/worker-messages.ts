@@ -18,7 +18,10 @@ export interface ReplicationWorkerData extends ReplicationSetup {
   readonly members: OptionalMembers;
 }
 
-/** The node's messages plus its log lines, which the thread that owns the logger writes. */
+/**
+ * Messages from the replication worker: those of its node, and log lines for the thread that owns
+ * the logger to write.
+ */
 export type FromWorker =
   | FromNode
   | {

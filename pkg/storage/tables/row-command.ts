@@ -11,7 +11,10 @@ import {
   parseNotification,
 } from "./row-store.js";
 
-/** One step of a row command. Preconditions are evaluated against the state before the command. */
+/**
+ * One write or precondition in a row command, the log command that changes table rows.
+ * Preconditions are evaluated against the state before the command.
+ */
 export type RowStep =
   /** Writes a row. Null `data` deletes it; without `data` only the precondition is checked. */
   | {
@@ -21,8 +24,8 @@ export type RowStep =
       readonly if?: Precondition;
     }
   /**
-   * Range precondition: exactly `count` keys of the keyspace begin with `prefix`, and none of those
-   * rows is newer than `version`.
+   * Range precondition: exactly `count` keys of the keyspace (a named set of rows, such as one SQL
+   * table) begin with `prefix`, and none of those rows has a version above `version`.
    */
   | {
       readonly space: string;

@@ -25,7 +25,8 @@ export function readRows(store: RowStore, data: Buffer): ParsedCommand {
 }
 
 /**
- * Evaluates a row command without modifying the store.
+ * Checks the preconditions of a command that changes table rows, without modifying the store. The
+ * result can then commit the changes.
  * @param version - the log index of the command
  */
 function prepare(store: RowStore, command: RowCommand, version: number): Prepared {

@@ -1,14 +1,20 @@
 import type { NotificationEffect } from "../graph/graph.js";
 import type { RowHead, RowRecord } from "./row.js";
 
-/** Storage of table rows by keyspace. A keyspace is created by its first row or its declaration. */
+/**
+ * Stores rows by keyspace: a named set of rows, such as one SQL table. A keyspace is created when
+ * its first row is written, or when a row of the index catalog declares it.
+ */
 export interface RowStore {
   head(space: string, key: string): RowHead | undefined;
   /** Count and highest version of the rows whose keys begin with `prefix`. */
   prefixStats(space: string, prefix: string): { readonly count: number; readonly newest: number };
   /** Key, version and hash of every row in a keyspace, in any order. */
   heads(space: string): Iterable<RowHead & Pick<RowRecord, "key">>;
-  /** @param exists - whether a row with that key is already stored */
+  /**
+   * Inserts or updates a row.
+   * @param exists - whether a row with that key is already stored
+   */
   putRow(row: RowRecord, exists: boolean): void;
   deleteRow(space: string, key: string): void;
   /** Drops a keyspace with all its rows. */
@@ -16,9 +22,9 @@ export interface RowStore {
 }
 
 /**
- * Each row of this keyspace declares a secondary index. The key is the index name, and `data` lists
- * the indexed keyspace and its column positions, such as `["t1", 0, 2]`. A row without positions
- * only declares the keyspace. Indexes affect speed, never results.
+ * The index catalog. Each row of this keyspace declares a secondary index: the key is the index
+ * name, and `data` lists the indexed keyspace and its column positions, such as `["t1", 0, 2]`. A
+ * row without positions only declares the keyspace. Indexes affect speed, never results.
  */
 export const INDEX_KEYSPACE = "look_ups";
 

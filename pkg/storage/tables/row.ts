@@ -5,7 +5,7 @@ import { contentHash } from "../canonical.js";
  * not interpret `data`.
  */
 export interface RowRecord {
-  /** The row's keyspace; see `isKeyspaceName`. */
+  /** The row's keyspace: the named set of rows, such as one SQL table, to which it belongs. */
   readonly space: string;
   /** Unique within the keyspace. */
   readonly key: string;
@@ -15,7 +15,10 @@ export interface RowRecord {
   readonly hash: number;
 }
 
-/** The fields of an existing row that preconditions and the digest need. */
+/**
+ * A stored row's version and hash, which suffice to check write preconditions and to update the
+ * store's checksum.
+ */
 export type RowHead = Pick<RowRecord, "version" | "hash">;
 
 const KEYSPACE_NAME = /^[a-z][a-z0-9_]{0,62}$/;

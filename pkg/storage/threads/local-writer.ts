@@ -129,7 +129,7 @@ export class LocalWriter implements StorageWriter {
       digest: (): Digest => opened().digest(),
       snapshot: () => reader.snapshot(),
       restore: (chunks) => this.#restore(chunks),
-      // Only the code that opened the storage may close it, so a replicator's `close` just flushes.
+      // Only the code that opened the storage may close it, so a close by replication only flushes.
       close: async () => {
         await this.#writer?.flush();
       },
@@ -144,7 +144,9 @@ export class LocalWriter implements StorageWriter {
   }
 
   /**
-   * Applies a batch only if that cannot block the thread for long; see `SqliteWriter.applyIfShort`.
+   * Applies a batch of log entries only if that cannot block the thread for long.
+   * @returns the results, a generator that applies the batch in steps, or undefined if the batch
+   * was not applied
    */
   applyIfShort(entries: readonly Entry[]) {
     return this.#opened().applyIfShort(entries);
@@ -178,7 +180,7 @@ export class LocalWriter implements StorageWriter {
     await this.#writer?.close();
   }
 
-  /** Closes the writer, so that one in another thread can take over. */
+  /** Closes this writer, so that a writer in another thread can take over the database file. */
   async detach(): Promise<void> {
     await this.#opened().detach();
     this.#writer = undefined;

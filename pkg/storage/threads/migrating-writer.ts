@@ -13,8 +13,8 @@ import type { BackgroundReader, StorageWriter } from "./local-writer.js";
 import { APPLY_AHEAD_MAX } from "./state-machine-port.js";
 
 /**
- * Initial delay after which the writer migrates from its worker thread back to the thread that it
- * shares with other work.
+ * Initial delay before the store's writer, having moved to a dedicated worker thread for a long
+ * operation, migrates back to the thread that it shares with other work.
  */
 const RETURN_DELAY_MS = 10_000;
 /**
@@ -37,7 +37,10 @@ interface InlineWriter extends DetachableWriter {
 export interface WriterFactory {
   local(): InlineWriter;
   worker(): DetachableWriter;
-  /** @param commit - commits the active writer, in whichever thread it runs */
+  /**
+   * Creates the reader for snapshots and integrity scans.
+   * @param commit - commits the active writer's transaction, in whichever thread that writer runs
+   */
   reader(commit: () => Awaitable<Position>): Pick<BackgroundReader, "content" | "snapshot">;
   readonly timers: Timers;
   /** Runs a callback after the thread's other queued work. */
@@ -47,10 +50,11 @@ export interface WriterFactory {
 type WriterCall<T> = (writer: StorageWriter) => Awaitable<T>;
 
 /**
- * A writer that shares its thread with latency-sensitive work. Short batches run inline, and larger
- * ones in slices between which the thread yields. For longer work the writer migrates to a worker
- * thread, and migrates back after a delay. Other calls queue in order behind a sliced batch or a
- * migration. A failed migration fails the call that required it.
+ * A writer that shares its thread with latency-sensitive work. Short batches of log entries are
+ * applied at once, and larger ones incrementally, yielding to the event loop between steps. For
+ * longer work the writer migrates to a worker thread, and migrates back after a delay. Other calls
+ * queue in order behind an incremental batch or a migration. A failed migration fails the call that
+ * required it.
  */
 export class MigratingWriter implements StorageWriter {
   readonly machine: StateMachine;
@@ -58,14 +62,14 @@ export class MigratingWriter implements StorageWriter {
   #local: InlineWriter | undefined;
   #worker: DetachableWriter | undefined;
   #isShared = false;
-  /** The migration or sliced batch in progress. Never rejects. */
+  /** Resolves when the migration or incrementally applied batch in progress ends. Never rejects. */
   #busy: Promise<void> | undefined;
   /** Calls in flight. The writer does not migrate until they finish. */
   #callsInFlight = 0;
   #idle: Deferred<void> | undefined;
   /**
-   * Long calls (repairs, restores, large batches) in flight. The writer does not start migrating
-   * back during one, because all other calls would be blocked until it ends.
+   * Number of long calls (repairs, restores, large batches) in flight. Migration back to the shared
+   * thread does not start during one: it would wait for that call and block all others meanwhile.
    */
   #longCallsInFlight = 0;
   #returnDelayMs = RETURN_DELAY_MS;
@@ -81,7 +85,10 @@ export class MigratingWriter implements StorageWriter {
     return this.#local?.open();
   }
 
-  /** Marks the thread as shared, which enables slicing and migration. */
+  /**
+   * Marks the thread as shared with other work. From then on, large batches are applied
+   * incrementally or in a worker thread.
+   */
   share(): void {
     this.#isShared = true;
   }
@@ -141,7 +148,8 @@ export class MigratingWriter implements StorageWriter {
    */
   async #applySoon(entries: readonly Entry[]): Promise<Results> {
     if (this.#isShared) await new Promise<void>((resolve) => this.#factory.later(resolve));
-    // Await here, not in a helper: an extra promise on some paths could reorder the batches.
+    // Await inline: a helper would delay some calls by an extra microtask and could reorder
+    // batches.
     while (this.#busy !== undefined) await this.#busy;
     const call: WriterCall<Results> = ({ machine }) => machine.applyBatch(entries);
     if (!this.#isShared || this.#local === undefined) return this.#invoke(call);

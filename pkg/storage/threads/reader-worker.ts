@@ -14,14 +14,18 @@ import { threadModel, threadReader, threadRegionReader } from "./thread-models.j
 import type { ReaderWorkerData } from "./worker-messages.js";
 
 /**
- * Worker for long-running statements. One instance runs scans, another snapshots and checkpoints.
+ * A worker thread for long-running database operations. The storage starts two: one runs scans, and
+ * the other takes snapshots and runs SQLite checkpoints.
  */
 const { settings, ports } = workerData as ReaderWorkerData;
 
 let connection: Connection | undefined;
 const view = new ContentView(threadModel(settings), settings.path, (run) => systemTimers.soon(run));
 
-/** A separate snapshot for scrubs, so that they do not disturb a replica comparison. */
+/**
+ * A separate read snapshot for scrubs (background corruption checks), so that they do not replace
+ * the snapshot that is being compared with another replica.
+ */
 const scrubView = new ContentView(threadModel(settings), settings.path, (run) =>
   systemTimers.after(SCRUB_PAUSE_MS, run),
 );

@@ -8,7 +8,8 @@ import type { WriterWorkerData } from "./worker-messages.js";
 import { WorkerWriter } from "./writer-proxy.js";
 
 /**
- * Entry point of a writer thread that also hosts other work; see `WriterPortSource.lodge`.
+ * Entry point of a thread that runs the store's writer and also hosts other work, such as
+ * replication.
  * @param lodge - starts the hosted work. `port` is connected to the caller that requested it.
  */
 export function serveSharedWriter<Setup>(

@@ -19,8 +19,8 @@ export function toWriterDeps({ settings, owner, keeper }: WriterWorkerData): Wri
 }
 
 /**
- * Serves the storage owner's calls in the writer thread. Other threads get their own ports, so
- * their calls bypass the owner's thread.
+ * Serves, in the writer thread, the RPC calls of the thread that opened the storage. Other threads
+ * get their own message ports, so that they can call the writer directly.
  * @param extraHandlers - additional methods to serve
  */
 export function serveWriter(

@@ -27,7 +27,10 @@ import { systemClock } from "../../runtime/node/index.js";
 import { type PackedEntries, packEntries, unpackEntries } from "./packed-entries.js";
 import { CallClient, sendProgress, serveCalls } from "./thread-calls.js";
 
-/** Batches in flight to the writer. With two, the next one is queued while one is applied. */
+/**
+ * Maximum batches of log entries in flight to the writer thread. With two, the next batch is queued
+ * while one is being applied.
+ */
 export const APPLY_AHEAD_MAX = 2;
 const PROGRESS_INTERVAL_MS = 50;
 
@@ -36,12 +39,12 @@ export interface WriterPortSource {
   /** A new port to pass to `connectStateMachine` in another thread. */
   writerPort(): MessagePort;
   /**
-   * Starts additional work in the writer thread.
-   * @param setup - structured-cloneable data for the thread's `writerProgram`
-   * @returns a port to that work; undefined if the storage has no `writerProgram`
+   * Starts additional work, such as replication, in the writer thread.
+   * @param setup - structured-cloneable data for the thread's custom entry script
+   * @returns a message port to that work; undefined if the storage has no custom entry script
    */
   lodge?(setup: unknown): MessagePort | undefined;
-  /** See `StateMachine.applyAheadMax`. */
+  /** Maximum number of pipelined `applyBatch` calls. */
   readonly applyAheadMax: number;
 }
 
@@ -153,8 +156,9 @@ function regionsOf({ regions }: StateMachine): RegionLog {
 
 /**
  * Returns a proxy for the state machine that `serveStateMachine` serves on `port`.
- * @param applyAheadMax - the remote machine's value; pipelined batches hide the thread latency
- * @param members - `optionalMembersOf` the remote machine. Default: all of them.
+ * @param applyAheadMax - the number of pipelined batches that the remote state machine accepts;
+ * pipelining hides the latency between threads
+ * @param members - the optional members that the remote state machine has. Default: all of them.
  */
 export function connectStateMachine(
   port: MessagePort,

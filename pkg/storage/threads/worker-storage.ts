@@ -66,7 +66,8 @@ export function checkStorageThreads(): void {
 export interface WorkerStorageOptions {
   readonly settings: StoreSettings;
   /**
-   * An entry point that calls `serveSharedWriter`. By default the writer has a dedicated thread.
+   * A custom entry script for the writer thread, which calls `serveSharedWriter` to run other work
+   * in that thread too. By default the writer has a dedicated thread.
    */
   readonly writerProgram?: URL | undefined;
   /**
@@ -99,8 +100,8 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   #committed: Position = NO_POSITION;
   readonly #releaseCallbacks = new Set<() => Awaitable<void>>();
   /**
-   * Set by writes that bypass the log. They do not advance the position, so this flag makes the
-   * next read commit them.
+   * Set by writes that bypass the log. They do not advance the applied log index, from which reads
+   * normally detect uncommitted writes, so this flag makes the next read commit first.
    */
   #dirty = false;
   /** A requested commit that has not started yet. Concurrent reads share it. */
@@ -427,7 +428,10 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return worker;
   }
 
-  /** FC-191: the loss of any thread fails the storage and is reported to its owner. */
+  /**
+   * Fails the whole storage when any of its threads dies, and reports the failure to the code that
+   * opened it (FC-191).
+   */
   #onDeath(reason: string): void {
     if (this.#failure !== undefined || this.#closing !== undefined) return;
     const error = new StateMachineError("STORAGE_FAILED", reason);

@@ -9,7 +9,11 @@ import { APPLY_AHEAD_MAX, connectStateMachine } from "./state-machine-port.js";
 import { CallClient, relayCalls } from "./thread-calls.js";
 import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
 
-/** A writer in a child worker thread. Its calls to the owner and maintenance thread are relayed. */
+/**
+ * Proxy for a store writer that runs in a child worker thread. This thread relays the worker's
+ * calls to the thread that opened the storage and to the maintenance (snapshot and checkpoint)
+ * thread.
+ */
 export class WorkerWriter implements StorageWriter {
   readonly machine: StateMachine;
   readonly #worker: Worker;

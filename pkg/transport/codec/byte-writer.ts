@@ -67,13 +67,16 @@ export class ByteWriter {
     return true;
   }
 
-  /** Writes a short constant. */
+  /** Writes a short constant byte sequence, such as a pre-encoded field name. */
   literal(source: Uint8Array): void {
     this.#reserve(source.length);
     for (let i = 0; i < source.length; i++) this.#buffer[this.#at++] = source[i] as number;
   }
 
-  /** @param value - a non-negative safe integer */
+  /**
+   * Writes an integer as decimal digits.
+   * @param value - a non-negative safe integer
+   */
   count(value: number): void {
     let digits = 1;
     for (let bound = 10; bound <= value; bound *= 10) digits += 1;

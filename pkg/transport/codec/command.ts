@@ -53,7 +53,7 @@ export function decodeCommand(bytes: Uint8Array): WireCommand {
   return toCommand(parseExact(bytes));
 }
 
-/** Re-encodes a parsed command in canonical form. */
+/** Re-encodes a parsed command in canonical form, the exact JSON that the encoder writes. */
 export function canonicalCommand(value: ExactValue): Uint8Array {
   return encodeCommand(toCommand(value));
 }
@@ -86,8 +86,9 @@ function isByte(value: ExactValue): boolean {
 }
 
 /**
- * Consumes a valid command in canonical form.
- * @returns false otherwise; the slow path then decides whether it is invalid or only non-canonical
+ * Advances the cursor past a valid command in canonical form.
+ * @returns false if there is none; the general JSON parser then decides whether the input is
+ * invalid or only non-canonical
  */
 export function skipCanonicalCommand(cursor: ByteCursor): boolean {
   if (!cursor.literal(TYPE)) return false;

@@ -29,7 +29,7 @@ export function dataOf(payload: PeerPayload | undefined): Uint8Array | undefined
   return data instanceof Uint8Array ? data : undefined;
 }
 
-/** Writes the other fields, then the data. */
+/** Writes a payload as JSON, with `data` in base64 as its last field. */
 export function writeDataField(writer: ByteWriter, payload: PeerPayload, data: Uint8Array): void {
   const { data: _, ...rest } = payload as { readonly [key: string]: JsonValue };
   const text = JSON.stringify({ ...rest, data: "" });

@@ -21,7 +21,7 @@ import {
   writeExtra,
 } from "./schema.js";
 
-/** Typical encoding overhead per entry, besides its command. */
+/** Typical encoded size of a log entry in bytes, excluding its command. */
 const ENTRY_FRAME_BYTES = 80;
 const NULL = ascii("null");
 const TERM = ascii('{"term":');
@@ -123,8 +123,8 @@ function scanCommand(cursor: ByteCursor): Uint8Array | null | undefined {
 }
 
 /**
- * Scans the command of an entry with a `kind`, an extension to NornicDB's format. Such a command is
- * null or any JSON object.
+ * Scans the command of an entry that has a `kind` field. That field extends NornicDB's format to
+ * entry types such as membership changes, whose command is null or any JSON object.
  * @returns the command's bytes or null; undefined if the input is neither
  */
 function scanOwnCommand(cursor: ByteCursor, where: string): Uint8Array | null | undefined {
@@ -194,7 +194,10 @@ function toItems<T>(value: ExactValue | undefined, where: string, toItem: (v: Ex
   return value.map((item) => (item === null ? null : toItem(item)));
 }
 
-/** An entry with a `kind` carries arbitrary JSON; any other carries a NornicDB Command. */
+/**
+ * Encodes an entry's parsed command. It may be any JSON if the entry has a `kind` field, and must
+ * otherwise be in NornicDB's command format.
+ */
 function toCommandBytes(value: ExactValue | undefined, kind: string | undefined, where: string) {
   if (value === undefined || value === null) return null;
   return kind === undefined ? canonicalCommand(value) : ownCommand(value, where);

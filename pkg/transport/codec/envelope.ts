@@ -29,7 +29,7 @@ import {
   writeSchema,
 } from "./schema.js";
 
-/** A decoded frame body. `payload` is undefined if the frame has no `p`. */
+/** A decoded frame body. `payload` is undefined if the frame's JSON has no payload field (`p`). */
 export interface Envelope {
   readonly type: number;
   readonly nodeId?: string | undefined;
@@ -52,8 +52,9 @@ interface Head {
 }
 
 /**
- * Decodes one frame body. Codes 1-18 are parsed as leniently as NornicDB parses them and validated
- * field by field; other codes are plain JSON without unsafe integers.
+ * Decodes one frame body. NornicDB's message types (codes 1-18) are parsed as leniently as NornicDB
+ * parses them, and validated field by field. Other types are plain JSON, with integers limited to
+ * 2^53 - 1.
  * @throws CodecError; no part of the message may be used then
  */
 export function decodeEnvelope(body: Uint8Array, integers: Integers = "safe"): Envelope {
@@ -123,7 +124,7 @@ function toOpen(type: number, value: JsonValue): PeerPayload {
 }
 
 /**
- * Encodes one frame, with padding before and after it so that a record header and tag can be added
+ * Encodes one frame. Padding before and after it lets the connection add a length prefix and a MAC
  * without a copy.
  * @throws CodecError `UNENCODABLE` naming the field
  */

@@ -2,7 +2,10 @@ import type { JsonValue } from "../../base/index.js";
 
 /** Nanoseconds since 1970 as a decimal string, because they exceed the precision of a double. */
 export type Nanoseconds = string;
-/** An extension field, which NornicDB ignores. */
+/**
+ * The optional field `x`, which carries this implementation's additions to a message. NornicDB,
+ * whose wire format these messages follow, ignores it.
+ */
 type Extra = { readonly x?: JsonValue };
 
 export type VoteRequest = Extra & {
@@ -17,8 +20,9 @@ export type VoteResponse = Extra & {
   readonly voter_id: string;
 };
 /**
- * `command` is the UTF-8 JSON produced by {@link encodeCommand}. `kind` is an extension, absent for
- * ordinary commands; with it `command` may be any JSON, or null.
+ * A Raft log entry on the wire. `command` is the UTF-8 JSON produced by {@link encodeCommand}.
+ * `kind`, an extension, is the entry type if it is not an ordinary command; `command` may then be
+ * any JSON, or null.
  */
 export type LogEntry = {
   readonly index: number;

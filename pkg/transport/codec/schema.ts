@@ -7,16 +7,19 @@ import { MessageType, messageName } from "./codes.js";
 import { type ExactValue, parseExact } from "./exact-json.js";
 import { toSafeJson } from "./open-json.js";
 
-/** `safe` rejects integers beyond 2^53 - 1; `exact`, for tools, returns them as `bigint`. */
+/**
+ * How large integers are decoded: `safe` rejects those beyond 2^53 - 1; `exact`, for tools, returns
+ * them as `bigint`.
+ */
 export type Integers = "safe" | "exact";
 type FieldKind = "count" | "integer" | "nanoseconds" | "text" | "flag";
 interface Field {
   readonly name: string;
-  /** The field name qualified by its message, for errors. */
+  /** The field's name in error messages, in the form `message.field`. */
   readonly where: string;
   /**
-   * The encoded bytes that precede the field's value: `{` or `,`, then the quoted name and a colon.
-   * Which of the two applies is fixed, because a message's first field is never optional.
+   * The pre-encoded bytes that precede the field's value: `{"name":` for a message's first field,
+   * and `,"name":` for the others. They are constant because the first field is never optional.
    */
   readonly before: Uint8Array;
   readonly kind: FieldKind;
@@ -31,8 +34,8 @@ const EXTRA = ascii(',"x":');
 const TRUE = ascii("true");
 const FALSE = ascii("false");
 /**
- * A flat object of simple strings and small integers, which `JSON.parse` reads exactly as
- * `parseExact` does.
+ * Matches a flat JSON object of simple strings and small integers. `JSON.parse` reads such an
+ * object losslessly, so the slower exact parser is not needed.
  */
 const SIMPLE_OBJECT =
   /^\{(?:"[a-z]{1,16}":(?:"[\w.-]{0,128}"|0|[1-9]\d{0,14}|true|false|null)(?:,(?=")|(?=\}))){1,16}\}$/;
@@ -187,7 +190,10 @@ function scanField(cursor: ByteCursor, kind: FieldKind): PeerPayload | undefined
   return count < 0 ? undefined : count;
 }
 
-/** Parses the extension field `x`, if present. It extends to the message's closing brace. */
+/**
+ * Parses the optional field `x`, which holds extensions to the wire format and is always the last
+ * field of a message.
+ */
 export function scanExtra(cursor: ByteCursor, where: string): JsonValue | undefined {
   if (!cursor.literal(EXTRA)) return undefined;
   const { bytes, at } = cursor;

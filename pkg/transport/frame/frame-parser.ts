@@ -2,7 +2,7 @@
 export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 export const FRAME_HEADER_BYTES = 4;
 const FIRST_ALLOCATION_BYTES = 64 * 1024;
-/** The full body is allocated once this fraction (1/n) of it has arrived. */
+/** The buffer for a whole frame body is allocated once 1/n of the body has arrived; this is n. */
 const FULL_ALLOCATION_SHARE = 8;
 
 export class FrameError extends Error {

@@ -12,8 +12,8 @@ interface Slot {
   readonly link: SlotLink;
   readonly instance: string;
   /**
-   * Instance ids of earlier processes with this node id, which may not replace the current
-   * connection.
+   * Random per-process ids of earlier peer processes with the same node id. Connections from them
+   * may not replace the current connection.
    */
   readonly displaced: readonly string[];
 }
@@ -30,8 +30,8 @@ export class ConnectionSlots {
 
   /**
    * Registers a connection and closes the previous one for the same peer and lane.
-   * @returns false, without registering it, if a newer process with the same node id has replaced
-   * its sender
+   * @returns false, without registering it, if the connection comes from a process that a newer one
+   * with the same node id has displaced
    */
   claim({ peer, cluster, lane, instance }: Claim, link: SlotLink): boolean {
     const key = `${cluster}/${peer}/${lane}`;

@@ -29,7 +29,10 @@ const REJECT_REASONS = [
  */
 export type RejectReason = (typeof REJECT_REASONS)[number];
 
-/** Maps a peer's reason to a known one, so that peers cannot create metric labels. */
+/**
+ * Maps a rejection reason received from a peer to a known one, so that peers cannot create
+ * arbitrary metric labels.
+ */
 export function toRejectReason(text: unknown): RejectReason {
   return REJECT_REASONS.find((reason) => reason === text) ?? "protocol";
 }

@@ -12,7 +12,8 @@ const NONCE_BYTES = 32;
 const EXCERPT_LENGTH_MAX = 200;
 const INSTANCE_LENGTH_MAX = 64;
 /**
- * Node's TLS server checks the client certificate after the handshake and closes without an alert.
+ * Appended to the error when a TLS peer closes the connection during the handshake. A Node.js TLS
+ * server that rejects a client certificate closes without sending an alert.
  */
 const CERTIFICATE_HINT = "; it may have rejected this node's certificate, check its log";
 const LINGER_MS = 1_000;
@@ -25,7 +26,10 @@ export interface Session {
   readonly peer: NodeId;
   readonly cluster: string;
   readonly lane: LaneName;
-  /** Distinguishes processes with the same node id, and their separate connections to one node. */
+  /**
+   * An id chosen by the dialling side. It differs between processes with the same node id, and
+   * between independent sets of connections that one process opens to the same node.
+   */
   readonly instance: string;
   readonly macs: RecordMacs | undefined;
 }
@@ -151,8 +155,9 @@ function checkIdentity(
 }
 
 /**
- * A `nornic://cluster/node` URI binds cluster and node. Without one, a certificate name must equal
- * the node id.
+ * Checks that the peer's certificate matches its claimed identity. If it has
+ * `nornic://cluster/node` URIs, one must match both ids. Otherwise one of its names must equal the
+ * node id.
  */
 function checkCertificate(names: readonly string[], cluster: string, peer: NodeId): void {
   const bound = names.filter((name) => name.startsWith("nornic://"));
@@ -173,9 +178,7 @@ function checkSecretUse(context: TransportContext, fields: Fields): void {
   throw new Refusal("not_authenticated", text);
 }
 
-/**
- * TR-48: rejects the peer unless each side supports the other's format level (data format version).
- */
+/** Rejects the peer unless each side supports the other's data format version (TR-48). */
 function checkLevel({ options }: TransportContext, fields: Fields, peer: NodeId): void {
   const ours = options.format?.current;
   if (ours === undefined) return;
@@ -194,7 +197,10 @@ function nonce(context: TransportContext): string {
   return Buffer.from(context.options.random.bytes(NONCE_BYTES)).toString("hex");
 }
 
-/** The proofs and keys derived from one secret for one connection. */
+/**
+ * Values derived from one cluster secret for one connection: each side's proof (an HMAC showing
+ * that it knows the secret) and each direction's MAC key.
+ */
 interface Keys {
   readonly secret: Uint8Array;
   readonly dialProof: Buffer;

@@ -47,11 +47,11 @@ export class Lane {
   #link: Link | undefined;
   #legacy = false;
   /**
-   * The peer has completed a handshake before. If it later ignores a hello, it is treated as hung
-   * instead of as a NornicDB node, which has no handshake.
+   * Whether the peer has ever completed a handshake. If so, a later failure to respond means that
+   * it is hung, not that it runs NornicDB, the original implementation, which has no handshake.
    */
   #hasHandshaken = false;
-  /** Connection attempts since a link last stayed up for a ping interval. */
+  /** Connection attempts since a connection last stayed up for a whole ping interval. */
   #failures = 0;
   #lastError = new TransportError("DISCONNECTED", "not connected yet");
   #retry: Cancel | undefined;
@@ -113,7 +113,10 @@ export class Lane {
     return link;
   }
 
-  /** With `legacyPeers`, a peer that ignores the hello is treated as a NornicDB node. */
+  /**
+   * Runs the handshake with a timeout. If the `legacyPeers` option is set, a peer that never
+   * responds is treated as a NornicDB node.
+   */
   async #handshake(link: Link): Promise<Session | undefined> {
     let silent = false;
     const { timers, legacyPeers } = this.#context.options;

@@ -13,7 +13,10 @@ import { isTlsFailure } from "./tls-failure.js";
 
 /** Small frames are coalesced up to this size, and larger ones are written in chunks of it. */
 const CHUNK_BYTES_MAX = 128 * 1024;
-/** Flush immediately at this size: batching more would only leave the peer idle. */
+/**
+ * Queued frames are flushed immediately at this many bytes: further batching would only leave the
+ * peer idle.
+ */
 const WRITE_NOW_BYTES = 16 * 1024;
 const HANDSHAKE_FRAME_BYTES_MAX = 16 * 1024;
 const HANDSHAKE_FRAMES_MAX = 8;
@@ -27,7 +30,9 @@ const RECORD_BYTES_MAX = FRAME_HEADER_BYTES + FRAME_BYTES_MAX + TAG_BYTES;
 const NOTHING = Buffer.alloc(0);
 
 /**
- * @returns a frame for `Link.send`, padded so that it can become an authenticated record in place
+ * Encodes a message as a frame for `Link.send`. With a cluster secret, frames are sent in records
+ * (a length prefix, one or more frames and a MAC tag), so the frame is padded to become one without
+ * a copy.
  */
 export function encodeForLink(message: Envelope): Buffer {
   return encodeFrame(message, { before: FRAME_HEADER_BYTES, after: TAG_BYTES });
@@ -55,7 +60,9 @@ export interface LinkHandlers {
 }
 
 export interface RecordMacs {
-  /** The secret that authenticated the peer, from which both keys are derived. */
+  /**
+   * The cluster secret that authenticated the peer. The MAC keys of both directions derive from it.
+   */
   readonly secret: Uint8Array;
   readonly outbound: RecordMac;
   readonly inbound: RecordMac;
@@ -74,9 +81,7 @@ export class Link {
   #inbox: Uint8Array[] = [];
   #handlers: LinkHandlers | undefined;
   #macs: RecordMacs | undefined;
-  /**
-   * Frames waiting to be written. They follow `#rest`, the remainder of a partly written record.
-   */
+  /** Frames waiting to be written, after the remainder of any partly written record. */
   #queue: Buffer[] = [];
   #queuedBytes = 0;
   #rest: Buffer = NOTHING;
@@ -87,7 +92,7 @@ export class Link {
   #silentIntervals = 0;
   #hasReceived = false;
   #flushedBytes = 0;
-  /** `#writtenBytes` at the start of the current ping interval. */
+  /** Total bytes written as of the start of the current ping interval. */
   #sentBytes = 0;
   #wasFull = false;
   #closedBy: string | undefined;

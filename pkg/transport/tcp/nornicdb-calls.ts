@@ -16,7 +16,10 @@ import type {
   WALBatchResponse,
 } from "../codec/messages.js";
 
-/** Builds a typed call that checks the message type of the response. */
+/**
+ * Builds a typed RPC function for one request type. That function checks the message type of the
+ * response.
+ */
 function caller<Request extends PeerPayload, Response>(
   type: number,
   responseType: number,

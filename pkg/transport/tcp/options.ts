@@ -68,8 +68,8 @@ export interface TransportOptions {
   readonly nodeId: NodeId;
   readonly clusterId: string;
   /**
-   * If true, accepts peers from any cluster. Each peer keeps the cluster id that it sends, provided
-   * its certificate permits that id.
+   * If true, accepts peers from any cluster. Each peer is identified by the cluster id that it
+   * sends in the handshake, provided its certificate permits that id.
    */
   readonly everyCluster?: boolean | undefined;
   readonly listen: Address;
@@ -84,7 +84,10 @@ export interface TransportOptions {
    * Allow running without a secret or verified TLS, so that anyone who reaches the port is trusted.
    */
   readonly insecure?: boolean | undefined;
-  /** Also accept NornicDB nodes, which have no handshake. Requires `insecure`. */
+  /**
+   * Also accept nodes that run NornicDB, the original implementation, which has no handshake.
+   * Requires `insecure`.
+   */
   readonly legacyPeers?: boolean | undefined;
   /** Authorizes an authenticated node id. By default all are allowed. */
   readonly mayConnect?: ((id: NodeId) => boolean) | undefined;

@@ -11,7 +11,10 @@ export const TAG_BYTES = 16;
 const CIPHER = "aes-256-gcm";
 const NONCE_BYTES = 12;
 
-/** Hashes both hello messages. Every proof and key is bound to this transcript. */
+/**
+ * Hashes the two opening messages of the handshake. All authentication HMACs and session keys are
+ * derived from this hash, so they are valid for one connection only.
+ */
 export function transcriptOf(hello: Uint8Array, reply: Uint8Array): Uint8Array {
   const first = createHash("sha256").update(hello).digest();
   return createHash("sha256").update(first).update(reply).digest();
@@ -30,8 +33,9 @@ export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 /**
- * Authenticates one direction of one connection with AES-256-GMAC, using the record number as the
- * nonce. Each direction has its own key, so a nonce is never reused.
+ * Authenticates the records (groups of frames that share one MAC tag) of one direction of one
+ * connection. Uses AES-256-GMAC with the record number as the nonce. Each direction has its own
+ * key, so a nonce is never reused.
  */
 export class RecordMac {
   readonly #key: KeyObject;

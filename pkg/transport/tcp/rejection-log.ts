@@ -1,4 +1,7 @@
-/** Maximum log lines per reason and window, across all hosts. */
+/**
+ * Maximum log lines about rejected connections, per rejection reason and time window, across all
+ * hosts.
+ */
 const LINES_MAX = 20;
 const WINDOW_MS = 10_000;
 /** Delay before the next line for one host and reason; doubles while the rejections continue. */
@@ -21,7 +24,11 @@ export class RejectionLog {
   readonly #windows = new Map<string, { readonly untilMs: number; lines: number }>();
   readonly #hosts = new Map<string, Host>();
 
-  /** @returns the number suppressed since the last line, or undefined to suppress this one too */
+  /**
+   * Decides whether to log a rejection.
+   * @returns the number of rejections suppressed since the last log line, or undefined to suppress
+   * this one too
+   */
   next(reason: string, remote: string, nowMs: number): number | undefined {
     const key = `${reason} ${remote.replace(/:\d+$/, "")}`;
     const host = this.#hosts.get(key);

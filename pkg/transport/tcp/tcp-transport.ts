@@ -160,7 +160,8 @@ class TcpTransport implements ClusterTransport {
 }
 
 /**
- * One lane per priority: calls are sent in order within a lane, and lanes do not block each other.
+ * The client for one peer. It has one lane (connection) per message priority: calls are sent in
+ * order within a lane, and lanes do not block each other.
  */
 class Peer implements PeerConnection {
   readonly address: string;

@@ -58,7 +58,10 @@ function part(size: number | bigint, unit: string): string {
   return Number(size) === 0 ? "" : `${size}${unit}`;
 }
 
-/** Duration components in units of `1 / scale`. Any may be negative. */
+/**
+ * Duration components as numerators over a common denominator, the `scale` argument of
+ * `durationOf`. Any may be negative.
+ */
 export interface DurationParts {
   readonly months?: bigint;
   readonly days?: bigint;

@@ -34,8 +34,8 @@ export function shift(instant: Instant, by: DurationValue, sign: 1 | -1): Instan
 interface ClockPart {
   readonly days: number;
   /**
-   * The part of the duration's time beyond whole days, in nanoseconds. Its magnitude is less than
-   * one day plus one second.
+   * The nanoseconds left after whole days are taken out of the duration's seconds. The magnitude is
+   * less than one day plus one second.
    */
   readonly nanos: number;
 }

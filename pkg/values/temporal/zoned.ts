@@ -26,7 +26,7 @@ export function atZone(
   return new DateTimeValue(days, nanos, offsetSeconds, name);
 }
 
-/** Carries nanoseconds outside one day into the day count. */
+/** Normalizes a day count and a nanosecond offset, so that the nanoseconds lie within one day. */
 export function normalised(
   epochDays: number,
   nanos: number,

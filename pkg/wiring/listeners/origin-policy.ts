@@ -2,8 +2,8 @@ import type { Config } from "../../config/index.js";
 import type { OriginPolicy } from "../../frontend/socket/index.js";
 
 /**
- * Builds the policy for allowed `Origin` and `Host` headers, shared by HTTP, Bolt over WebSocket
- * and the witness.
+ * Builds the policy for allowed `Origin` and `Host` headers. It is shared by HTTP, Bolt over
+ * WebSocket and the witness (the lease server for primary/standby failover).
  */
 export function originPolicyOf({ http, bolt, cluster }: Config): OriginPolicy {
   const advertised = [http.advertise, bolt.advertise, cluster.advertise];

@@ -3,7 +3,8 @@ import type { ArbiterSettings } from "../../replication/arbiter/index.js";
 import { toPort } from "./node-setup.js";
 
 /**
- * Builds the arbiter settings of a standby pair's node, as plain data that can cross threads.
+ * Builds a primary's or standby's settings for the arbiter, the service that grants the primary's
+ * lease. The result is plain data that can be sent to another thread.
  * @throws ReplicationError `INVALID` if a configured file is unreadable
  */
 export function arbiterSettings(config: Config, clusterId: string): ArbiterSettings {

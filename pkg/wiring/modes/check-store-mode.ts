@@ -12,8 +12,8 @@ import type { LogView } from "../../wal/index.js";
 import { databaseFile } from "../data-layout.js";
 
 /**
- * Whether a store in multi-region format has been bootstrapped as a region, or will be when its log
- * is replayed.
+ * Whether a store in multi-region format already belongs to a region: it has been bootstrapped as
+ * one, or its log has a multi-region command that is not yet applied.
  */
 export function hasRegionHistory(store: StoreInfo, log: LogView): boolean {
   return (
@@ -37,8 +37,8 @@ export function checkStoreMode(config: Config, log: LogView): void {
   const problem = ifReadable(() => storeProblem(path, model, config.cluster.clusterId));
   if (problem !== undefined) throw new StateMachineError("STORAGE_FAILED", problem);
   if (store.model === model) return;
-  // Opening as a region rejects SQL tables in the store, but would drop SQL writes that are only in
-  // the log.
+  // Converting a store to multi-region format fails if it has SQL tables, but that check misses SQL
+  // writes that are only in the log. They would be lost.
   if (!containsCommand(log.batchesAfter(store.position.index), CommandType.rows)) return;
   throw new ReplicationError(
     "INVALID",

@@ -12,8 +12,8 @@ export function toHaSetup(config: Config, identity: StoredIdentity): NodeSetup {
   const directory = config.cluster.dataDir;
   const { reconnectIntervalMs: minMs, maxReconnectBackoffMs: maxMs } = config.ha;
   const port = toPort(config);
-  // Allow NornicDB peers only on an unauthenticated port: they neither authenticate nor send a node
-  // id.
+  // Peers that run NornicDB, the original implementation, neither authenticate nor send a node id,
+  // so they are allowed only if the port requires no authentication.
   const isOpen = port.secret === undefined && port.tls === undefined;
   return {
     identity,
@@ -51,8 +51,8 @@ function haSettings(config: Config, identity: StoredIdentity): HaSettings {
 }
 
 /**
- * Returns the ids and addresses of this node and its peers in a standby pair. With `peer_addr` the
- * peer's id is unknown, so both ids are derived from the addresses.
+ * Returns the ids and addresses of this node and its peers in primary/standby mode. The `peer_addr`
+ * setting gives only the peer's address, so both ids are then derived from the addresses.
  */
 function pairMembers({ ha, cluster }: Config, nodeId: NodeId) {
   const address = formatHostPort(cluster.advertise);

@@ -62,8 +62,8 @@ export function checkModeChange(
       },
     );
   }
-  // A new member may start from a restored snapshot, which has no entries of its own, or from a
-  // standby's log, which is a prefix of its primary's.
+  // A joining member may already have data in two cases: a restored snapshot with no later log
+  // entries, or a standby's log, which is a prefix of its primary's.
   if (bootstrap || last.index === base.index || role === "standby") return;
   throw new ReplicationError("INVALID", `${what}; joining a cluster would delete it`, {
     field: "NORNICDB_CLUSTER_RAFT_BOOTSTRAP",
@@ -72,8 +72,8 @@ export function checkModeChange(
 }
 
 /**
- * Refuses to start a standby on a log that was written outside the pair, because replication could
- * not distinguish those entries from the primary's.
+ * Refuses to start a standby on a log that was not written in primary/standby mode, because
+ * replication could not distinguish those entries from the primary's.
  */
 function checkPair(mayHaveEntries: boolean, directory: string, { last, base }: LogSummary): void {
   if (mayHaveEntries || last.index === base.index) return;
@@ -95,8 +95,9 @@ function wrongMode(message: string, right: string): ReplicationError {
 }
 
 /**
- * Returns the node's role in the latest epoch (primary's term) that it has recorded.
- * - `none`: the node was never part of a standby pair.
+ * Returns the node's role in the latest epoch that it has recorded. An epoch is one primary's term
+ * in primary/standby mode.
+ * - `none`: the node has never run in that mode.
  * - `primary`: the node was that epoch's primary.
  * - `standby`: the node has entries of that epoch, so its log is a prefix of that primary's.
  * - `unclear`: the node has no entry of that epoch.
@@ -108,6 +109,6 @@ function pairRole(
 ): "none" | "primary" | "standby" | "unclear" {
   if (epoch === 0 || (votedFor === null && last.term === term)) return "none";
   if (votedFor === null || last.term !== term) return "unclear";
-  // In a pair configured with `peer_addr`, a node's id is derived from its address.
+  // With the `peer_addr` setting, the primary's recorded id is derived from its address.
   return votedFor === nodeId || votedFor === addressAsName(address) ? "primary" : "standby";
 }

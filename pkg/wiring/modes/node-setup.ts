@@ -17,7 +17,7 @@ export interface ClusterPort extends PeerCredentials {
   readonly insecure: boolean;
 }
 
-/** The setup of a node in a standby pair. */
+/** The setup of a node in primary/standby mode. */
 export interface HaSetup {
   readonly settings: HaSettings;
   readonly port: ClusterPort;
@@ -37,19 +37,22 @@ export interface RaftSetup {
 /** Everything needed to build a node, as plain data that can be sent to a worker thread. */
 export interface NodeSetup {
   readonly identity: StoredIdentity;
-  /** Directory of the log and the mode's metadata files. */
+  /**
+   * The replication directory, which holds the WAL directory and the replication metadata files.
+   */
   readonly directory: string;
   readonly logDirectory: string;
   /** Directory of the state machine's files. */
   readonly dataDirectory: string;
-  /** A standalone node has neither `raft` nor `ha`. */
+  /** Set for a Raft member. A standalone node has neither `raft` nor `ha`. */
   readonly raft?: RaftSetup | undefined;
   /** Set in mode `ha_standby`. */
   readonly ha?: HaSetup | undefined;
 }
 
 /**
- * @param resolves - the storage has an application-defined conflict resolver
+ * Builds the setup of a standalone node or a Raft member from the configuration.
+ * @param resolves - whether the storage has an application-defined conflict resolver
  * @throws ReplicationError `INVALID` if a configured file is unreadable
  */
 export function toNodeSetup(config: Config, identity: StoredIdentity, resolves = false): NodeSetup {

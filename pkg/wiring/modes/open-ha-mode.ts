@@ -12,8 +12,8 @@ import type { HaSetup, NodeSetup } from "./node-setup.js";
 const HANDSHAKE_MS_MIN = 1_000;
 
 /**
- * Opens replication for a primary or standby. The returned mode takes ownership of the transport
- * and the lease arbiter.
+ * Opens replication for a primary or standby. The result takes ownership of the transport and of
+ * the client for the arbiter, the service that grants the primary's lease.
  */
 export function openHaMode(
   deps: {

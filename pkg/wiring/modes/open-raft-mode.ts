@@ -18,13 +18,14 @@ export interface OpenRaftModeDeps {
   readonly system: NodeSystem;
 }
 
-/** Opens replication for a Raft member. The returned mode takes ownership of the transport. */
+/** Opens replication for a Raft member. The result takes ownership of the transport. */
 export function openRaftMode(deps: OpenRaftModeDeps, setup: RaftSetup, log: LogStore) {
   return openRaft(memberDeps(deps, setup, log, {}));
 }
 
 /**
- * Opens a member of a region. The mode takes ownership of the local and the cross-region transport.
+ * Opens replication for a member of one region's Raft group in a multi-region cluster. The result
+ * takes ownership of two transports: one within the region and one between regions.
  */
 export function openRegionMode(
   deps: OpenRaftModeDeps,
@@ -99,7 +100,10 @@ function dialLimits(electionTimeoutMs: number) {
   };
 }
 
-/** Cross-region latency may be 2.5 s each way. The handshake needs two round trips, a ping one. */
+/**
+ * Handshake timeout and ping interval between regions, sized for a latency of 2.5 s each way. The
+ * handshake needs two round trips, and a ping needs one.
+ */
 const REGION_HANDSHAKE_MS = 15_000;
 const REGION_PING_MS = 5_000;
 /**

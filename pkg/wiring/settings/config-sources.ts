@@ -67,7 +67,8 @@ function warnOfUnused(
 
 /**
  * Loads the configuration of a node without client listeners.
- * @throws ConfigError for invalid settings, and for a key that is not a source
+ * @throws ConfigError for invalid settings, or if `source` has a key that `ConfigSources` does not
+ * define
  */
 export function toConfig(source: Config | ConfigSources, logger: Logger | undefined): Config {
   if ("logKeeping" in source) return source;
@@ -82,7 +83,10 @@ export function toConfig(source: Config | ConfigSources, logger: Logger | undefi
   return loaded.config;
 }
 
-/** An application without a logger gets a process warning, which Node prints to standard error. */
+/**
+ * Logs a warning. Without a logger, emits a process warning, which Node.js prints to standard
+ * error.
+ */
 export function warn(logger: Logger | undefined, event: string, message: string): void {
   if (logger === undefined) process.emitWarning(message, { type: "NornicWarning", code: event });
   else logger.log("warn", event, message);

@@ -8,7 +8,10 @@ import { columnExpression, keyspaceTable, listKeyspaces } from "./table-rows.js"
 /** A row as a transaction sees it. Null `data` means that it does not exist. */
 export interface VisibleRow {
   readonly data: string | null;
-  /** The row's version in the transaction's read snapshot; 0 if it did not exist. */
+  /**
+   * The row's version (log index of its last write) in the transaction's read snapshot; 0 if the
+   * row did not exist.
+   */
   readonly version: number;
 }
 
@@ -17,7 +20,10 @@ export interface UncommittedRow extends VisibleRow {
   readonly key: string;
 }
 
-/** The preconditions and keyspace drops in a transaction's write set. */
+/**
+ * The parts of a transaction's write set other than rows: the preconditions to check at commit, and
+ * the keyspaces to drop. A keyspace is a named set of rows, such as one SQL table.
+ */
 export interface UncommittedSteps {
   readonly guards: readonly RowStep[];
   readonly drop: readonly string[];
@@ -65,7 +71,9 @@ export class RowOverlay {
   readonly #created = new Set<string>();
   /** Keyspaces that the snapshot lacks. An empty temporary table stands in for each. */
   readonly #missing = new Set<string>();
-  /** Fingerprint of the index declarations with which the temporary tables were created. */
+  /**
+   * Fingerprint of the index definitions that were current when the temporary tables were created.
+   */
   #indexFingerprint = "";
   #savepoints: Savepoint[] = [];
   /** Whether the temporary `steps` table holds preconditions or keyspace drops. */
@@ -92,7 +100,7 @@ export class RowOverlay {
     return fingerprint;
   }
 
-  /** Call after switching to another snapshot. Uncommitted rows are kept. */
+  /** Resets cached state after a switch to another read snapshot. Uncommitted rows are kept. */
   begin(): void {
     this.#state = undefined;
     this.#fingerprints.clear();
@@ -151,7 +159,10 @@ export class RowOverlay {
     if (this.#exists(space)) yield* all(state);
   }
 
-  /** Count and highest version of the committed rows with a key prefix; see `RowStep`. */
+  /**
+   * Returns the count and highest version of the committed rows whose keys begin with `prefix`. A
+   * range precondition compares both at commit to detect concurrent changes.
+   */
   many(space: string, prefix: string): { readonly count: number; readonly version: number } {
     if (!this.#exists(space)) return { count: 0, version: 0 };
     const sql = `SELECT count(*) AS count, coalesce(max(version), 0) AS version FROM ${keyspaceTable(space)}

@@ -37,7 +37,7 @@ export interface SqlExtensions {
       }
     >
   >;
-  /** Called for each scanned row. Throwing cancels the statement. */
+  /** A cancellation check, called for each scanned row. Throwing cancels the statement. */
   readonly watch: () => void;
 }
 
@@ -86,7 +86,7 @@ export class SqlReader {
     return this.#source;
   }
 
-  /** Opens a read snapshot that lasts until `rest` or `end`. */
+  /** Opens a read snapshot, which lasts until the `rest` or `end` method is called. */
   begin(): Position {
     this.#begin.run();
     if (this.#source.begin()) this.rows.begin();
@@ -107,7 +107,7 @@ export class SqlReader {
     if (this.#connection.inTransaction) this.#commit.run();
   }
 
-  /** Like `rest`, but also discards the uncommitted rows. Idempotent. */
+  /** Closes all cursors and the snapshot, and discards the uncommitted rows. Idempotent. */
   end(): void {
     this.rest();
     this.rows.end();
@@ -134,7 +134,7 @@ export class SqlReader {
   }
 
   /**
-   * Samples nodes with a label in id order, skipping corrupt ones.
+   * Returns a sample of the graph nodes with a label, in id order, skipping corrupt ones.
    * @param after - the last id of the previous sample
    * @param key - only nodes that have this property, compared case-insensitively
    */

@@ -2,7 +2,10 @@ import type { RowHead, RowRecord } from "../../tables/row.js";
 import { INDEX_KEYSPACE, parseIndexDeclaration, type RowStore } from "../../tables/row-store.js";
 import type { Connection, Statement } from "../connection.js";
 
-/** Name prefix of the SQLite tables that hold keyspaces. */
+/**
+ * Name prefix of the SQLite tables that hold keyspaces. A keyspace is a named set of rows, such as
+ * one SQL table.
+ */
 const PREFIX = "rows_";
 
 /** The SQLite table of a keyspace. The name needs no quoting. */
@@ -38,9 +41,7 @@ interface KeyspaceStatements {
   readonly delete: Statement;
 }
 
-/**
- * Stores each keyspace in its own SQLite table. The owner of the connection manages transactions.
- */
+/** Stores each keyspace in its own SQLite table. The caller begins and commits transactions. */
 export class TableRows implements RowStore {
   readonly #connection: Connection;
   /** Existing keyspaces, with lazily prepared statements. */
@@ -118,7 +119,7 @@ export class TableRows implements RowStore {
     );
   }
 
-  /** @returns undefined if the keyspace does not exist */
+  /** Returns a keyspace's prepared statements, or undefined if the keyspace does not exist. */
   #statements(space: string): KeyspaceStatements | undefined {
     const known = this.#keyspaces.get(space);
     if (known !== undefined || !this.#keyspaces.has(space)) return known;
