@@ -31,9 +31,12 @@ export interface GraphSource {
   usesProperty(key: string): boolean;
   /** Single-property indexes, named or unnamed. */
   indexes(): readonly SourceIndex[];
-  /** Indexes that were created without a name, with the stored names of their properties. */
+  /**
+   * Indexes that were created without a name. Property names are escaped as in storage: a leading
+   * `$` is doubled.
+   */
   unnamedIndexes(): readonly SourceIndex[];
-  /** Named indexes and constraints, with the stored names of their properties. */
+  /** Named indexes and constraints. A leading `$` in a property name is doubled, as in storage. */
   definitions(): readonly SchemaDefinition[];
   /** Indexes whose backfill is in progress. */
   filling(): readonly BackfillProgress[];
@@ -78,7 +81,7 @@ export interface EdgePageRequest {
 export interface ValueSeek {
   readonly label: string;
   readonly property: string;
-  /** The value to find, in stored form as canonical JSON. */
+  /** The value to find, as canonical JSON in the encoding used for stored properties. */
   readonly value: string;
 }
 

@@ -58,7 +58,7 @@ export function storeProblem(
 /** Whether any of the entries is a command of that type. */
 export function containsCommand(batches: Iterable<readonly Entry[]>, type: number): boolean {
   const matches = ({ kind, payload }: Entry) => {
-    // An entry that raises the format level may carry a command.
+    // An entry that upgrades the log's format version may also carry a command.
     const command =
       kind === "level" ? decodeLevel(payload)?.command : kind === "command" && payload;
     return command instanceof Uint8Array && decodeEnvelope(command).type === type;

@@ -1,6 +1,6 @@
 /**
- * Limits on commands and state. They are enforced when an entry is applied, so they are part of the
- * format and must be identical on every replica.
+ * Limits on commands and state. They are enforced when a log entry is applied, so they must be
+ * identical on every replica, and changing one changes the result of replaying the log.
  */
 export const STORAGE_LIMITS = {
   /** UTF-8 bytes of a node's or an edge's id. */
@@ -21,11 +21,14 @@ export const STORAGE_LIMITS = {
   noteCharsMax: 65_536,
   /** UTF-8 bytes of a row key: the primary key, or the values of a unique constraint. */
   rowKeyBytesMax: 2_048,
-  /** Row changes and preconditions in one row command. */
+  /** Row changes and preconditions in one command that writes SQL tables. */
   rowStepsMax: 200_000,
   /** Nodes or edges that one `check` (read validation) operation may examine. */
   checkedMax: 10_000,
-  /** The idempotency window: log entries whose request ids, results and effects are retained. */
+  /**
+   * The idempotency window: the number of most recent log entries whose request ids, results and
+   * change stream events are retained.
+   */
   rememberedRequestsMax: 200_000,
   digestShards: 1_024,
   /** Items in one page of results or of the change stream. */
@@ -33,8 +36,9 @@ export const STORAGE_LIMITS = {
   /** Characters of properties in one page of results or changes. A page has at least one item. */
   pageCharsMax: 8 * 1024 * 1024,
   /**
-   * A UUIDv7 request id can be refused as expired only if it was created more than this many
-   * milliseconds before the leader accepted the command.
+   * Grace period for request ids, in milliseconds. A UUIDv7 id older than the idempotency window is
+   * refused as expired, unless it was created within this period before the leader accepted the
+   * command.
    */
   expiryGraceMs: 2_000,
 } as const;

@@ -47,7 +47,10 @@ export interface RegionStorage extends SqliteStorage, ConflictReads {
 }
 
 export interface RegionStorageOptions extends Omit<SqliteStorageOptions, "threads"> {
-  /** See `SqliteStorageOptions`. Default: `single`. */
+  /**
+   * `worker` runs writes and long reads in worker threads; `single`, the default, uses the calling
+   * thread.
+   */
   readonly threads?: SqliteStorageOptions["threads"] | undefined;
   /**
    * Custom conflict resolver; overrides the configured strategy. It must be the same function on

@@ -51,7 +51,7 @@ export async function copyRegionAsGraph(
   try {
     for (const batch of unapplied) await source.applyBatch(batch);
     assertNoOtherRegions(source.region());
-    // Check first: recomputing the digest after the conversion would hide existing corruption.
+    // Verify first: the conversion recomputes all checksums, which would hide existing corruption.
     const found = await source.content?.check?.();
     if (found !== undefined) assertNoCorruption(found);
   } finally {
@@ -60,7 +60,7 @@ export async function copyRegionAsGraph(
   await dropRegionTables(target);
   const graph = await openSqliteStorage({ path: target, threads: "single" });
   try {
-    // The stored digest still includes the dropped tables.
+    // Recompute the store's checksum, which still includes the dropped region tables.
     await graph.content?.repair([]);
     return graph;
   } catch (error) {

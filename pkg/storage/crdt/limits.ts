@@ -1,6 +1,6 @@
 /**
- * Limits of the CRDT state. Those that affect the result of applying an entry are part of the
- * format.
+ * Limits of the CRDT state. Those that affect the result of applying a log entry must be identical
+ * on every replica.
  */
 export const REGION_LIMITS = {
   othersMax: 15,
@@ -8,7 +8,7 @@ export const REGION_LIMITS = {
   closedConflictsMax: 1_000,
   /** Maximum number of entities that one tombstone GC command scans. */
   forgetMax: 500,
-  /** Maximum number of remote changes in one `receive` command. */
+  /** Maximum number of changes from other regions that one log entry may carry. */
   receiveMax: 1_000,
   /** Characters of encoded changes buffered in memory before they are written. */
   pendingCharsMax: 4 * 1024 * 1024,

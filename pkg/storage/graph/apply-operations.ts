@@ -27,8 +27,9 @@ class Refused extends Error {
 }
 
 /**
- * Write set limit at format levels that define none. The V8 heap is limited to 4 GiB, so no release
- * can have applied a larger write set, and the limit changes no past result.
+ * Write set limit for older format levels (versions of the rules for applying log entries), which
+ * had no limit. The V8 heap is limited to 4 GiB, so no release can have applied a larger write set,
+ * and replaying an old log gives the same results.
  */
 const HEAP_CHARS_MAX = 4 * 1024 ** 3;
 
@@ -138,7 +139,10 @@ function checkPrecondition(
   );
 }
 
-/** Evaluates a `check` operation against the state before the command. */
+/**
+ * Evaluates a `check` operation, which validates an earlier read by repeating it against the state
+ * before the command.
+ */
 function check({ base }: WriteSet, operation: Step<"check">): void {
   const { checkedMax } = STORAGE_LIMITS;
   const name = checkName(operation);

@@ -7,8 +7,8 @@ export interface CommandKeys {
   /** The idempotency key of the request; empty if the command has none. */
   readonly requestId: string;
   /**
-   * Record keys of the written entities, in operation order. Edges removed by a detaching delete
-   * are not listed.
+   * Keys of the written entities (`n:ID` for a node, `e:ID` for an edge), in operation order. Edges
+   * that are deleted implicitly with their node are not listed.
    */
   readonly keys: readonly string[];
 }
@@ -22,7 +22,7 @@ export function keysOfCommand(payload: Uint8Array): CommandKeys {
   return { requestId, keys: operations.flatMap((operation) => keyOf(operation) ?? []) };
 }
 
-/** The record key of a node, as used by `ComparableContent`. */
+/** The key that identifies a node among all stored records, as when replicas are compared. */
 export function nodeKey(id: string): string {
   return `n:${id}`;
 }

@@ -25,8 +25,8 @@ export interface DecodedCommand {
   readonly timestampMs: number;
   readonly operations: readonly Operation[];
   /**
-   * Whether every node or edge that the command writes must be absent (NornicDB's create commands)
-   * or present (its update command). Unset for other commands.
+   * Whether every node or edge that the command writes must be absent (for the create command
+   * types) or present (for the update command type). Unset for other command types.
    */
   readonly expect?: "absent" | "present" | undefined;
   readonly refusal?: Refusal | undefined;
@@ -73,7 +73,8 @@ export function encodeCanonicalOperations(operations: readonly Operation[]): Enc
 
 /**
  * Like `encodeOperations`, for the write set of a query. A retried query may produce different
- * writes, so the command is exempt from the check for reused request ids.
+ * writes under the same request id, so the command is exempt from the check that rejects a request
+ * id reused with different content.
  * @throws ReplicationError `TOO_LARGE`
  */
 export function encodeQueryWrites(operations: readonly Operation[]): EncodedOperations {
@@ -95,13 +96,13 @@ function encoded(text: string): EncodedOperations {
 /**
  * Decodes a log entry's payload into graph operations. Never throws: a malformed payload yields a
  * refusal that is identical on every replica.
- * @param level - the format level at which the command is applied
+ * @param level - the format level (the version of the rules for applying log entries) in effect
  */
 export function decodeCommand(payload: Uint8Array, level: number = LEVEL_FIRST): DecodedCommand {
   return readCommand(decodeEnvelope(payload), level);
 }
 
-/** Like `decodeCommand`, for an envelope that is already decoded. Never throws. */
+/** Like `decodeCommand`, for a command whose header is already decoded. Never throws. */
 export function readCommand(envelope: Envelope, level: number): DecodedCommand {
   const { requestId, timestampMs, refusal } = envelope;
   if (refusal !== undefined) return { requestId, timestampMs, operations: [], refusal };

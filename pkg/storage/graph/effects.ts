@@ -6,7 +6,10 @@ import type { WriteSet } from "./write-set.js";
 
 /** Maximum length of a V8 string, and so of any string passed to SQLite. */
 const STRING_BYTES_MAX = 536_870_888;
-/** Bytes reserved for the JSON brackets that enclose a command's effects in the `applied` table. */
+/**
+ * Bytes reserved for the JSON brackets that enclose a command's effects (its change stream events)
+ * when they are stored.
+ */
 const BRACKETS = 4;
 
 /**

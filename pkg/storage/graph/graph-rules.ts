@@ -121,7 +121,10 @@ export class GraphRules implements StateRules {
     };
   }
 
-  /** Applies a write set to the store, the counts and the digest. */
+  /**
+   * Applies a write set to the store, and updates the record counts and the state digest (the
+   * checksum that replicas compare).
+   */
   commit(writeSet: WriteSet, digest: DigestSums): void {
     for (const [id, change] of writeSet.edges) this.#commitEdge(id, change, digest);
     for (const [id, change] of writeSet.nodes) this.#commitNode(id, change, digest);

@@ -11,7 +11,7 @@ import type { SchemaDefinition } from "../index/schema-definition.js";
 
 /**
  * The value of a node or edge property: a scalar, list or map. Map keys that begin with `$` require
- * format level 2.
+ * format level (the version of the rules for applying log entries) 2 or later.
  */
 export type PropertyValue = JsonValue;
 export type Properties = JsonObject;
@@ -116,8 +116,9 @@ interface Touch<Op extends string> {
 }
 
 /**
- * Read validation: the read is repeated against the state before the batch. It must match exactly
- * `count` records, none newer than `version`, or the batch fails with `VERSION_MISMATCH`.
+ * Validates an earlier read, for optimistic concurrency control. The read is repeated against the
+ * state before the batch. It must match exactly `count` records, none newer than `version`, or the
+ * batch fails with `VERSION_MISMATCH`.
  */
 interface Check {
   readonly op: "check";
@@ -261,9 +262,9 @@ export interface GraphCounts {
 }
 
 /**
- * Reads of the graph. Each call sees one consistent state at or after `atLeast`. A call may wait
- * for the writer's open transaction to commit, but never for replication; use `Replicator.read` for
- * that.
+ * Reads of the graph. Each call sees one consistent state at or after the log position `atLeast`. A
+ * call may wait for the writer's open transaction to commit, but never for replication. To wait for
+ * replication, call `Replicator.read` first.
  */
 export interface GraphReader {
   getNode(id: string, atLeast: Position): Promise<GraphNode | undefined>;
@@ -285,8 +286,8 @@ export interface GraphReader {
    */
   changes(after: LogIndex | Position, limit: number): Promise<readonly Change[]>;
   /**
-   * Start of each history (like a PostgreSQL timeline, begun for example by a restore) in this
-   * store's log. Optional.
+   * Returns the log position at which each history of this store begins. A history is like a
+   * PostgreSQL timeline: a restore, for example, begins a new one. Optional.
    */
   histories?(atLeast: Position): Promise<readonly NewHistory[]>;
   /**

@@ -37,8 +37,8 @@ export function checkApplied(applied: Position, atLeast: Position): void {
 }
 
 /**
- * A read may force a commit. If that commit failed on a full disk, returns a retryable `LAGGING`
- * error, because the entry is safe in the log. Returns any other error unchanged.
+ * Converts a disk-full error, raised by a commit that a read forced, to a retryable `LAGGING`
+ * error: the entry is safe in the log, but not readable yet. Returns any other error unchanged.
  */
 export function toLaggingError(error: unknown, atLeast: Position): unknown {
   if (!(error instanceof StateMachineError && error.code === "STORAGE_FULL")) return error;
@@ -188,7 +188,7 @@ export async function checkNotLost(
   );
 }
 
-/** The engine state that a change stream read needs. */
+/** The state machine metadata that a change stream read needs. */
 export type ChangesState = Pick<EngineState, "position" | "changesFrom" | "histories" | "forks">;
 
 /**
@@ -242,8 +242,8 @@ function checkRetained(after: LogIndex, floor: number): void {
 }
 
 /**
- * Converts stored effects to a page of at most `limit` change stream items.
- * @param rows - rows of the `applied` table with changes above `after`, oldest first
+ * Converts the stored changes of applied commands to a page of at most `limit` change stream items.
+ * @param rows - stored rows with changes above log index `after`, oldest first
  */
 export function toChanges<E = Effect>(
   rows: Iterable<AppliedRow>,

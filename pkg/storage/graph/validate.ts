@@ -20,13 +20,16 @@ type Fields = Readonly<Record<string, unknown>>;
 interface Budget {
   /** Remaining size budget for the strings of the command, in characters. */
   chars: number;
-  /** Format level against which the command is validated. */
+  /**
+   * The format level (the version of the rules for applying log entries) against which the command
+   * is validated.
+   */
   readonly level: number;
   /** The lowest format level that permits everything validated so far. */
   needs: number;
 }
 
-/** Operations that require a feature of a later format level. */
+/** The feature that each newer operation requires. Older format levels reject these operations. */
 const OPERATION_FEATURES: Readonly<Partial<Record<Operation["op"], LevelFeature>>> = {
   touch_node: "touch",
   touch_edge: "touch",

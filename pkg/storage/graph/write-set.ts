@@ -14,18 +14,21 @@ export interface GraphView {
   index(label: string, property: string): IndexRecord | undefined;
   /** Returns the index records of all named indexes and constraints. */
   definitions(): readonly IndexRecord[];
-  /** Up to `limit` ids of nodes with this key in the definition's index, in ascending order. */
+  /**
+   * Up to `limit` ids of nodes with this key in a named index or constraint, in ascending order.
+   */
   nodesWithKey(definition: IndexRecord, key: string, limit: number): readonly string[];
   /** True if an existing index proves that all nodes satisfy a new constraint, saving a scan. */
   isProvenByIndex(constraint: IndexRecord): boolean;
   /** Nodes with the label and an id greater than `after`, ordered by id. */
   nodesWithLabel(label: string, after: string, limit: number): readonly NodeRecord[];
   /**
-   * Versions of up to `limit` nodes that match a `check`.
+   * Versions of up to `limit` nodes that match a `check` operation, which validates an earlier
+   * read.
    * @returns undefined if there is no index and more than `limit` nodes would have to be scanned
    */
   checkedNodes(check: CheckNodes, limit: number): readonly number[] | undefined;
-  /** Versions of up to `limit` edges that match a `check`. */
+  /** Versions of up to `limit` edges that match a `check` operation. */
   checkedEdges(check: CheckEdges, limit: number): readonly number[];
 }
 
@@ -43,8 +46,8 @@ const NONE: ReadonlyMap<string, never> = new Map<string, never>();
  */
 export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "index"> {
   /**
-   * The underlying store, in its state before the command. Reads through it always reach the store,
-   * whereas `before` uses cached before images.
+   * The underlying store, in its state before the command. Unlike the `before` view, it does not
+   * use the write set's cached before images.
    */
   readonly base: GraphView;
   readonly nodes = new Map<string, Change<NodeRecord>>();

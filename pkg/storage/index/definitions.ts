@@ -8,9 +8,9 @@ import type { GraphView, WriteSet } from "../graph/write-set.js";
 import type { SchemaDefinition } from "./schema-definition.js";
 
 /**
- * Prefix that no property name can have. A named index or constraint is stored as an index record
- * whose `property` starts with this prefix, so it needs no table, digest or snapshot format of its
- * own.
+ * Prefix that no property name can have. A named index or constraint is stored like an ordinary
+ * property index, with this prefix and its definition in place of the property name. It therefore
+ * needs no table, checksum or snapshot format of its own.
  */
 const DEFINITION_PREFIX = "\u0001";
 
@@ -112,8 +112,9 @@ function hasValue(properties: { readonly [name: string]: JsonValue }, name: stri
 
 /**
  * Checks the write set against all constraints, including those that the command creates. From
- * format level 3 a node may keep an existing violation, which only a merge between regions can
- * cause.
+ * format level (the version of the rules for applying log entries) 3, a write to a node that
+ * already violates a constraint may leave that violation in place. Only a merge between regions can
+ * cause such a violation.
  * @returns a refusal for the first violation, or undefined
  */
 export function* findConstraintViolation(

@@ -2,8 +2,8 @@ import { crc32 } from "node:zlib";
 import { STORAGE_LIMITS } from "../limits.js";
 
 /**
- * Returns a record key's 20-bit position in the two-level hash tree that replicas compare: the low
- * 10 bits select the shard, the next 10 the bucket within the shard.
+ * Returns a record key's 20-bit position in the two-level hash tree that replicas compare. The low
+ * 10 bits select the top-level partition (shard), and the next 10 the bucket within it.
  */
 export function slotOf(key: string): number {
   return crc32(key) % (STORAGE_LIMITS.digestShards * STORAGE_LIMITS.digestShards);

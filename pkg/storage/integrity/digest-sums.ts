@@ -14,8 +14,9 @@ import { type RowRecord, rowHash, rowId } from "../tables/row.js";
 const MODULUS = 2 ** 48;
 
 /**
- * The incremental state digest: per-shard sums of 48-bit record hashes. Addition commutes, so the
- * digest does not depend on the order of writes.
+ * The state digest: an incrementally maintained checksum that replicas compare. Records are
+ * partitioned into shards by a hash of their key, and each shard sums its records' 48-bit hashes.
+ * Addition commutes, so the digest does not depend on the order of writes.
  */
 export class DigestSums {
   readonly #sums = new Float64Array(STORAGE_LIMITS.digestShards);
@@ -34,7 +35,7 @@ export class DigestSums {
     this.change(`i:${indexId(index)}`, before?.hash ?? 0, after?.hash ?? 0);
   }
 
-  /** Serializes the sums for storage with the engine state. */
+  /** Serializes the sums, to be stored with the state machine's metadata. */
   encode(): Uint8Array {
     return new Uint8Array(this.#sums.slice().buffer);
   }

@@ -65,7 +65,8 @@ const MODULUS = 2 ** 48;
 const POINT_READS_MAX = 16;
 
 /**
- * Serves a request of replica verification for the hashes, keys or records of a part of the store.
+ * Returns the hashes, keys or records of a part of the store, so that they can be compared with
+ * another replica's.
  */
 export async function inspectContent<R>(
   source: ContentSource<R>,
@@ -93,7 +94,10 @@ export async function inspectContent<R>(
   }
 }
 
-/** Accumulates per-shard hash sums and record counts during a scan. */
+/**
+ * Accumulates record counts and sums of record hashes during a scan. The sums are kept per shard (a
+ * hash partition of the record keys).
+ */
 export class ContentTotals {
   readonly #sums = new Array<number>(SHARDS).fill(0);
   readonly #counts = new Array<number>(SHARDS).fill(0);
@@ -160,7 +164,7 @@ interface Ranked {
   readonly key: string;
 }
 
-/** Mixes a seed over 32 bits, so that each seed yields a different sample order. */
+/** Scrambles a seed across all 32 bits, so that each seed samples the keys in a different order. */
 function spread(seed: number): number {
   return Math.imul(seed ^ (seed >>> 15), 0x9e3779b1) >>> 0;
 }
@@ -203,8 +207,8 @@ function firstOf(ranked: readonly Ranked[], keysMax: number): Ranked[] {
 }
 
 /**
- * Builds a sample of one digest shard for comparison with another replica: hashes of each record's
- * key and content. An unreadable record is omitted, so the comparison reports it as missing.
+ * Builds a sample of one shard for comparison with another replica: hashes of each record's key and
+ * content. An unreadable record is omitted, so the comparison reports it as missing.
  */
 function toSample<R>(
   { keyOf, hashOf }: ContentShape<R>,

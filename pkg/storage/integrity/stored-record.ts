@@ -14,7 +14,10 @@ import {
 import { type RowRecord, rowHash, rowId, rowRecord } from "../tables/row.js";
 import type { ContentShape } from "./inspect-content.js";
 
-/** A stored record that the digest covers: a node, an edge, an index or a table row. */
+/**
+ * A record covered by the state digest (the checksum that replicas compare): a node, an edge, an
+ * index or a table row.
+ */
 export type StoredRecord =
   | { readonly kind: "n"; readonly row: NodeRecord }
   | { readonly kind: "e"; readonly row: EdgeRecord }
@@ -96,7 +99,7 @@ function toRecord(v: { readonly [name: string]: JsonValue }): StoredRecord | und
   return undefined;
 }
 
-/** Accessors for the records of the graph model. */
+/** Accessors for the key, hash, version and value of a graph store's records. */
 export const graphShape: ContentShape<StoredRecord> = {
   keyOf,
   hashOf,

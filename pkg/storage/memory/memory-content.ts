@@ -46,8 +46,9 @@ export class MemoryContent implements ContentSource<StoredRecord> {
 }
 
 /**
- * Overwrites the given records and recomputes all hashes; see `ComparableContent.repair`.
- * @param proof - the expected digest shards. On a mismatch the repair is rolled back.
+ * Overwrites the given records to repair them, and recomputes all hashes.
+ * @param proof - the checksums expected afterwards, one per hash partition of the records. On a
+ * mismatch the repair is rolled back.
  */
 export function repairMemory(
   store: MemoryStore,

@@ -34,7 +34,8 @@ export function encodeSnapshot(store: MemoryStore, state: EngineState): Buffer {
 }
 
 /**
- * Verifies a snapshot written by `encodeSnapshot`, and returns its store and engine state.
+ * Verifies a snapshot written by `encodeSnapshot`, and returns its store and its metadata, such as
+ * the applied log position.
  * @throws StateMachineError `SNAPSHOT_INVALID`
  */
 export function decodeSnapshot(bytes: Buffer): { store: MemoryStore; state: EngineState } {

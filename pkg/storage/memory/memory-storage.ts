@@ -34,7 +34,10 @@ import { decodeSnapshot, encodeSnapshot } from "./memory-snapshot.js";
 import { MemoryStore } from "./memory-store.js";
 
 export interface MemoryStorageOptions {
-  /** The idempotency window in entries. Must be equal on all nodes. */
+  /**
+   * The number of recent log entries whose request ids are retained to detect retries. Must be
+   * equal on all nodes.
+   */
   readonly rememberedRequestsMax?: number | undefined;
 }
 
@@ -119,7 +122,7 @@ export class MemoryStorage extends OfflineWrites implements Storage {
     return { position: this.#engine.position, shards: this.#engine.shards() };
   }
 
-  /** Recomputes the digest from the records, ignoring stored hashes and sums. */
+  /** Recomputes the checksum that replicas compare from the records, ignoring stored hashes. */
   recomputeDigest(): Digest {
     const { nodes, edges, indexes, tableRows } = this.#store;
     const content = {

@@ -1,7 +1,10 @@
 import type { RowHead, RowRecord } from "../tables/row.js";
 import type { RowStore } from "../tables/row-store.js";
 
-/** Table rows in maps, by keyspace and key. Index declarations are stored but not used. */
+/**
+ * Holds SQL table rows in memory, with one map per keyspace (a named set of rows, such as a table
+ * or a unique index). Secondary index definitions are stored, but not used for lookups.
+ */
 export class MemoryTableRows implements RowStore {
   readonly #keyspaces = new Map<string, Map<string, RowRecord>>();
 

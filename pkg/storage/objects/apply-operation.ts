@@ -25,9 +25,9 @@ export interface AppliedOperation {
 }
 
 /**
- * Applies one operation to `writeSet`, which must be discarded after a refusal. Leases and pins are
- * checked by the proposer, not here.
- * @throws ReplicationError for a refusal
+ * Applies one object catalogue operation to `writeSet`, which must be discarded if the operation is
+ * refused. Read leases and eviction pins are checked before the operation is proposed, not here.
+ * @throws ReplicationError if the operation is refused
  */
 export function applyObjectOperation(
   writeSet: CatalogueWriteSet,
@@ -187,7 +187,7 @@ function evict(writeSet: CatalogueWriteSet, op: Step<"evict">, entry: EntryInfo)
   };
 }
 
-/** Reserves space for a replica on its segment. */
+/** Reserves space for one copy of an object on its segment (a mounted storage area). */
 function allocate(
   writeSet: CatalogueWriteSet,
   key: string,

@@ -100,7 +100,9 @@ export class CatalogueReader {
     return { objects, pending, segments };
   }
 
-  /** Recomputes the digest from the stored rows, ignoring stored hashes and sums. */
+  /**
+   * Recomputes the checksums that replicas compare from the stored rows, ignoring stored hashes.
+   */
   recomputeShards(): readonly number[] {
     return this.#connection.transaction(() => {
       const totals = new ContentTotals();

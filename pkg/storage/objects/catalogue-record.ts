@@ -9,7 +9,10 @@ import {
   segmentRecord,
 } from "./records.js";
 
-/** A stored record that the digest covers. Leases and pins are not covered. */
+/**
+ * An object or a storage segment, as covered by the checksum that replicas compare. Read leases and
+ * eviction pins are not replicated, so they are not covered.
+ */
 export type CatalogueRecord =
   | { readonly kind: "o"; readonly row: ObjectRecord }
   | { readonly kind: "s"; readonly row: SegmentRecord };

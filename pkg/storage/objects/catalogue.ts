@@ -35,7 +35,7 @@ export type ObjectOperation =
     }
   /** Discards the segment's replicas permanently: a remounted segment is empty. */
   | { readonly op: "unmount_segment"; readonly segment: string }
-  /** One eviction pass. Objects whose version has changed since planning are kept. */
+  /** Evicts the listed objects, except those whose version has changed since they were chosen. */
   | {
       readonly op: "evict";
       readonly objects: readonly { readonly key: string; readonly version: number }[];

@@ -3,10 +3,10 @@
  * identical on every replica.
  */
 export const OBJECT_LIMITS = {
-  /** UTF-8 bytes of a key and of a segment's name. */
+  /** Maximum UTF-8 bytes of an object key, and of the name of a segment (a storage area). */
   keyBytesMax: 512,
   addressBytesMax: 1_024,
-  /** Replicas of one object, each on a different segment. */
+  /** Maximum number of copies of one object, each on a different segment. */
   replicasMax: 16,
   /** Objects in one `evict` command. */
   evictedMax: 10_000,

@@ -18,7 +18,8 @@ export interface ObjectCatalogueOptions {
   readonly timers?: Timers | undefined;
   readonly logger?: Logger | undefined;
   /**
-   * The idempotency window in entries. Must be equal on all nodes; fixed when the file is created.
+   * The number of recent log entries whose request ids are retained to detect retries. Must be
+   * equal on all nodes; fixed when the file is created.
    */
   readonly rememberedRequestsMax?: number | undefined;
   /** Maximum size of the database file. Writes beyond it fail with `STORAGE_FULL`. */
@@ -27,7 +28,7 @@ export interface ObjectCatalogueOptions {
 
 /** A catalogue stored in one SQLite file and run in the calling thread. */
 export interface SqliteObjectCatalogue extends ObjectCatalogue {
-  /** Recomputes the digest from the stored rows, ignoring stored hashes and sums. */
+  /** Recomputes the checksum that replicas compare from the stored rows, ignoring stored hashes. */
   recomputeDigest(): Promise<Digest>;
 }
 

@@ -8,7 +8,10 @@ const SCANNED_MAX = 100_000;
 const PAGE = 1_000;
 
 export interface EvictionRequest {
-  /** Bytes to free. With 0, only objects without a mounted replica are evicted. */
+  /**
+   * Bytes to free. With 0, only objects that have no copy left on a mounted storage segment are
+   * evicted.
+   */
   readonly bytes: number;
   /** The minimum log position at which the catalogue is read; obtain it from `Replicator.read`. */
   readonly atLeast: Position;
@@ -21,9 +24,9 @@ export interface EvictionPlan {
 }
 
 /**
- * Plans one eviction pass: first objects without a mounted replica, then the oldest objects, then
- * pinned ones. Leased objects are never chosen. The plan depends on this node's leases and clock,
- * so the command lists its victims and every replica evicts the same ones.
+ * Plans one eviction pass: first objects with no copy on a mounted segment, then the oldest
+ * objects, then pinned ones. Objects with a read lease are never chosen. The plan depends on this
+ * node's leases and clock, so the command lists its victims and every node evicts the same ones.
  * @returns undefined if there is nothing to evict
  */
 export async function planEviction(

@@ -2,8 +2,8 @@ import { canonicalText, contentHash } from "../canonical.js";
 import type { Replica } from "./catalogue.js";
 
 /**
- * A stored replica of an object. The replica becomes invalid when its segment is unmounted, even if
- * the segment is mounted again.
+ * One stored copy of an object on a segment (a mounted storage area). The copy becomes invalid when
+ * its segment is unmounted, even if the segment is mounted again.
  */
 export interface MountedReplica extends Replica {
   readonly mount: number;
@@ -15,9 +15,9 @@ export interface MountedReplica extends Replica {
  */
 export interface ObjectRecord {
   readonly key: string;
-  /** 1 once the put has completed. */
+  /** 1 once the object's upload has completed. */
   readonly complete: 0 | 1;
-  /** Log index of the object's `put_start`. */
+  /** Log index of the `put_start` command that began the object's upload. */
   readonly put: number;
   readonly startedMs: number;
   readonly replicas: string;
@@ -30,7 +30,7 @@ export interface SegmentRecord {
   readonly address: string;
   readonly bytes: number;
   readonly used: number;
-  /** Log index of the segment's `mount_segment`. */
+  /** Log index of the command that mounted the segment. */
   readonly mount: number;
   readonly version: number;
   readonly hash: number;

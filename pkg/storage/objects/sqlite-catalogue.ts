@@ -37,7 +37,7 @@ export const OBJECT_COLUMNS =
   'key, complete, put, started_ms AS "startedMs", replicas, version, hash';
 export const SEGMENT_COLUMNS = "segment, address, bytes, used, mount, version, hash";
 
-/** Maximum rows, or keys, in one slice of a scan. */
+/** Maximum rows, or keys, in one batch of a scan. */
 const SLICE_ROWS_MAX = 256;
 const SLICE_KEYS_MAX = 1_024;
 
@@ -121,8 +121,8 @@ class SqliteCatalogueStore implements CatalogueStore {
 }
 
 /**
- * Overwrites the given records, recomputes every stored hash, and returns the new digest and
- * counts.
+ * Overwrites the given records, recomputes every stored hash, and returns the new record counts and
+ * the checksums that replicas compare.
  */
 function repair(
   connection: Connection,
@@ -149,7 +149,7 @@ function repair(
   return { content: totals.result(), counts };
 }
 
-/** Scans the records visible to a connection. No statement stays open between slices. */
+/** Scans the records visible to a connection. No statement stays open between batches. */
 export class CatalogueContent implements ContentSource<CatalogueRecord> {
   readonly shape: ContentShape<CatalogueRecord> = catalogueShape;
   readonly #connection: Connection;

@@ -11,8 +11,8 @@ const COLUMNS =
   'first_index AS "firstIndex", last_index AS "lastIndex", requests, results, effects';
 
 /**
- * The `applied` table: request ids, results and effects of applied commands. Every kind of state
- * machine has one.
+ * The `applied` table: the request ids, results and change stream events (effects) of applied
+ * commands. Every kind of state machine has one.
  */
 export class SqliteRows implements AppliedRows {
   readonly #connection: Connection;
@@ -40,7 +40,10 @@ export class SqliteRows implements AppliedRows {
     return this.#lastRow;
   }
 
-  /** @param lastRow - from the committed engine state; undefined if an older version wrote it */
+  /**
+   * @param lastRow - the last log index of the newest row, from the committed metadata; undefined
+   * if an older release wrote that metadata
+   */
   reload(lastRow: number | undefined): void {
     this.#lastRow = lastRow ?? (this.#newest.get() as number | null) ?? 0;
   }
@@ -78,7 +81,7 @@ export class SqliteRows implements AppliedRows {
 const SLICE_ROWS_MAX = 17;
 
 /**
- * Scans all rows in slices, verifying their checksums and their links to the previous row.
+ * Scans all rows in batches, verifying their checksums and their links to the previous row.
  * @throws StateMachineError `STORAGE_DAMAGED`
  */
 export function* checkedRows(
@@ -88,7 +91,7 @@ export function* checkedRows(
   const slice = connection.prepare(
     `SELECT ${COLUMNS} FROM applied WHERE last_index >= ? ORDER BY last_index LIMIT ${SLICE_ROWS_MAX}`,
   );
-  // Slices overlap by one row, so that a row lost between two slices is detected.
+  // Batches overlap by one row, so that a row lost between two batches is detected.
   let from = -1;
   for (;;) {
     const rows = slice.all(from) as AppliedRow[];
@@ -151,7 +154,10 @@ function hex(sum: number): string {
   return sum.toString(16).padStart(8, "0");
 }
 
-/** Verifies `requests`. A row from a version without checksums is only checked for valid JSON. */
+/**
+ * Verifies the checksum of a row's `requests` column. A row written by a release without checksums
+ * is only checked for valid JSON.
+ */
 function verifyRequests<R extends AppliedRow>(row: R): R {
   const found = SEAL.exec(row.requests);
   if (found === null) {

@@ -12,7 +12,10 @@ import type { Connection } from "./connection.js";
 
 /** A kind of state machine that a SQLite file can hold: its schema, rules and integrity checks. */
 export interface SqliteModel<Rules extends StateRules> {
-  /** Stored in the file. A file of another model is refused. */
+  /**
+   * The name of this kind of state machine. It is stored in the file, and a file of another kind is
+   * refused.
+   */
   readonly name: string;
   /** DDL for a new file. The tables `meta` and `applied` already exist. */
   readonly tables: string;
@@ -32,7 +35,10 @@ export interface SqliteModel<Rules extends StateRules> {
    */
   readonly hasLargeCommands?: true;
   open(connection: Connection): ModelStore<Rules>;
-  /** Answers a content query from the connection's snapshot, in slices; see `ComparableContent`. */
+  /**
+   * Returns the hashes, keys or records requested for a comparison of replicas. Reads the
+   * connection's snapshot in batches.
+   */
   inspect(
     connection: Connection,
     query: ContentQuery,
@@ -40,7 +46,8 @@ export interface SqliteModel<Rules extends StateRules> {
   ): Promise<ContentResults[keyof ContentResults]>;
   /**
    * Verifies all records and adds any corruption to `found`.
-   * @returns the recomputed digest shards
+   * @returns the recomputed digest: the sums of record hashes, one per hash partition, that
+   * replicas compare
    */
   check(connection: Connection, found: Findings, pause: Pause): Promise<readonly number[]>;
 }

@@ -14,7 +14,7 @@ import { keyspaceTable, listKeyspaces } from "./tables/table-rows.js";
  */
 const FORMAT_KEY = "format";
 
-/** Tables that the file of every model has. */
+/** Tables that every store has, whatever its kind of state machine. */
 const COMMON_TABLES = `
 CREATE TABLE meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE applied (
@@ -25,7 +25,7 @@ CREATE TABLE applied (
 
 /** Settings that are fixed when a file is created, and checked on every open. */
 export interface StoreIdentity {
-  /** Name of the file's `SqliteModel`. */
+  /** The file's model (its kind of state machine), such as `graph` or `region`. */
   readonly model: string;
   readonly clusterId: string | undefined;
   readonly rememberedRequestsMax: number;
@@ -121,7 +121,7 @@ function identityProblem(connection: Connection, identity: StoreIdentity): strin
     return otherModel(String(model), identity.model);
   }
   const window = readMeta(connection, "remembered_requests_max");
-  // No release stores a non-integer window, so this is corruption.
+  // Every release stores the idempotency window as an integer, so anything else is corruption.
   if (!Number.isInteger(window)) throw corruptionError("the store metadata");
   if (window !== identity.rememberedRequestsMax) {
     return `the store's idempotency window is ${String(window)} entries and cannot be changed to ${identity.rememberedRequestsMax}`;
@@ -137,12 +137,18 @@ function identityProblem(connection: Connection, identity: StoreIdentity): strin
 
 const otherModel = (stored: string, wanted: string) => `the file holds ${stored}, not ${wanted}`;
 
-/** Whether graph storage refused a file or snapshot only because it belongs to a region. */
+/**
+ * Whether a file or snapshot was refused as a plain graph only because it was written in
+ * multi-region mode.
+ */
 export function isRegionFileError(error: unknown): boolean {
   return error instanceof StateMachineError && error.message === otherModel("region", "graph");
 }
 
-/** The file's idempotency window, in log entries. */
+/**
+ * The file's idempotency window: the number of recent log entries whose request ids are retained to
+ * detect retries.
+ */
 export function idempotencyWindow(connection: Connection): number {
   return readMeta(connection, "remembered_requests_max") as number;
 }
@@ -179,7 +185,9 @@ const STATE_KEY = "state";
 const DIGEST_KEY = "digest";
 
 /**
- * Stores the engine state. Must run in the same transaction as the changes that `state` describes.
+ * Stores the engine state: the applied position, record counts, digest (the checksum that replicas
+ * compare) and other metadata. Must run in the same transaction as the changes that `state`
+ * describes.
  */
 export function writeState(connection: Connection, state: EngineState): void {
   const { digest, ...rest } = state;

@@ -106,8 +106,8 @@ export async function receiveSnapshot(
 }
 
 /**
- * Verifies a received snapshot. A snapshot of the model named by `growsFrom` is accepted too,
- * because opening the file converts it.
+ * Verifies a received snapshot. A snapshot of another kind of state machine is accepted if opening
+ * the file converts it (`growsFrom`), as from a plain graph to a region.
  * @throws StateMachineError `SNAPSHOT_INVALID` describing the defect
  */
 export async function checkSnapshot(

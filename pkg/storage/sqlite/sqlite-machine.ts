@@ -97,8 +97,9 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
   }
 
   /**
-   * Yields to the event loop, through a file system call, while a snapshot is verified. Without
-   * timers it does not yield: a simulated clock must not advance during real disk I/O.
+   * Yields to the event loop, through a file system call, while a snapshot is verified. Does not
+   * yield if no timers are configured, as in simulations, whose clock must not advance during real
+   * disk I/O.
    */
   readonly #pause = async (): Promise<void> => {
     if (this.#options.timers !== undefined) await stat(this.path);
@@ -208,7 +209,7 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return { reader: this.#reader, position };
   }
 
-  /** Returns a reader that sees at least `atLeast`, committing first if necessary. */
+  /** Returns a reader that sees at least log position `atLeast`, committing first if necessary. */
   readerAt(atLeast: Position): Reader {
     this.committed(atLeast);
     return this.#reader;

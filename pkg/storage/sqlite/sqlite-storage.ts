@@ -7,7 +7,8 @@ import type { Storage } from "../storage.js";
 export interface SqliteStorage extends Storage {
   readonly path: string;
   /**
-   * Commits applied entries if necessary, so that the caller's own connections see `atLeast`.
+   * Commits applied entries if necessary, so that the caller's own connections see log position
+   * `atLeast`.
    * @returns the committed position
    * @throws ReplicationError `LAGGING` if `atLeast` is not applied yet
    */
@@ -18,7 +19,7 @@ export interface SqliteStorage extends Storage {
    * @returns a function that unregisters the callback
    */
   onRelease(release: () => Awaitable<void>): () => void;
-  /** Recomputes the digest from the stored rows, ignoring stored hashes and sums. */
+  /** Recomputes the checksum that replicas compare from the stored rows, ignoring stored hashes. */
   recomputeDigest(read?: Int32Array): Awaitable<Digest>;
 }
 
@@ -35,15 +36,17 @@ export interface SqliteStorageOptions {
   /** If set, a file that belongs to another cluster is refused. */
   readonly clusterId?: string | undefined;
   /**
-   * With `single`: enables group commit; otherwise each batch is committed immediately. With
-   * `worker`: used only for the startup timeout, since the writer thread has its own timers.
+   * In `single` thread mode, timers enable group commit; without them each batch is committed
+   * immediately. In `worker` mode they are used only for the startup timeout, since the writer
+   * thread has its own timers.
    */
   readonly timers?: Timers | undefined;
-  /** With `worker`: called when a thread dies. All later calls fail. */
+  /** Called when a worker thread dies. All later calls to the storage fail. */
   readonly onFailure?: ((error: Error) => void) | undefined;
   readonly logger?: Logger | undefined;
   /**
-   * The idempotency window in entries. Must be equal on all nodes; fixed when the file is created.
+   * The number of recent log entries whose request ids are retained to detect retries. Must be
+   * equal on all nodes; fixed when the file is created.
    */
   readonly rememberedRequestsMax?: number | undefined;
   /** Maximum size of the database file. Writes beyond it fail with `STORAGE_FULL`. */

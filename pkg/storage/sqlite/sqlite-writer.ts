@@ -63,8 +63,8 @@ const COMMIT_INTERVAL_MS = 100;
  */
 const BACKLOG_COMMIT_INTERVAL_MS = 500;
 /**
- * For a model with `hasLargeCommands`, an entry of at least this size selects
- * `BACKLOG_COMMIT_INTERVAL_MS`.
+ * In a state machine with large commands (multi-region mode), an entry of at least this size
+ * indicates a backlog and selects the longer commit interval.
  */
 const BACKLOG_ENTRY_BYTES = 32 * 1024;
 /** Maximum number of entries in one transaction. */
@@ -92,8 +92,8 @@ const CLOSE_BUSY_TIMEOUT_MS = 1_000;
 /** Free space that a checkpoint must leave, so that the node can still start. */
 const CHECKPOINT_RESERVE_BYTES = 1024 * 1024;
 /**
- * Expired rows of the `applied` table are pruned once they exceed this fraction of the idempotency
- * window.
+ * Expired rows of the `applied` table (the results of applied commands) are pruned once they exceed
+ * this fraction of the idempotency window.
  */
 const PRUNE_FRACTION = 0.05;
 
@@ -207,7 +207,7 @@ export class SqliteWriter<Rules extends StateRules> {
     return this.#durable;
   }
 
-  /** See `StateMachine.reusableBytes`. */
+  /** Bytes in SQLite's free pages, which new data uses before the file grows. */
   get reusableBytes(): number {
     return this.#pragma("freelist_count") * this.#pragma("page_size");
   }
@@ -237,8 +237,10 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   /**
-   * Applies a cheap batch at once, returns a generator for a batch that can be applied in slices,
-   * and otherwise returns undefined. No other method may be called until the generator ends.
+   * Applies a batch without blocking the thread for long. A cheap batch is applied at once, and a
+   * batch that can be applied incrementally returns a generator. No other method may be called
+   * until that generator ends.
+   * @returns undefined if the batch can be applied in neither way
    */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     this.#begin(entries);
@@ -373,7 +375,10 @@ export class SqliteWriter<Rules extends StateRules> {
     return outcome;
   }
 
-  /** Overwrites the given records and recomputes the digest; see `ComparableContent.repair`. */
+  /**
+   * Overwrites the given records to repair them, and recomputes the checksums that replicas
+   * compare.
+   */
   async repair(records: readonly ContentRecord[], proof?: readonly number[]): Promise<Position> {
     this.commit();
     this.#inTransaction(() => {

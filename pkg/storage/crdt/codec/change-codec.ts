@@ -57,7 +57,7 @@ function runData({ origin, since, seq, ms, counter, total }: CounterRun) {
 
 /**
  * Decodes and validates a change from another region.
- * @param level - the format level at which the change is applied
+ * @param level - the format level (the version of the rules for applying log entries) in effect
  * @throws ReplicationError `INVALID` naming the bad field
  */
 export function parseChange(data: unknown, level: number = LEVEL_NEWEST): Change {

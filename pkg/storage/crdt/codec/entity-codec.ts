@@ -4,15 +4,16 @@ import type { Entity } from "../merge/entity.js";
 import type { CounterRun, Register, Version } from "../merge/register.js";
 
 /**
- * The identity and HLC timestamp of one write. An entity stores these in a table that its versions
- * refer to by position, since most versions come from the same few writes.
+ * The region, sequence number and HLC timestamp of one write. An encoded entity lists each write
+ * once, and its field versions refer to that list by position, since most come from the same few
+ * writes.
  */
 type WriteData = readonly [origin: RegionId, seq: number, ms: number, counter: number];
 type RunData = readonly [write: number, since: number, total: number];
 /**
- * The stored form of a register version. A tombstone normally omits the value. A tombstone that
- * cancels increments must list them after the value, so it stores null as the value and is
- * identified by a trailing 0.
+ * The stored form of one version of a field (a multi-value register). A tombstone normally omits
+ * the value. A tombstone that cancels counter increments must list them after the value, so it
+ * stores null as the value and is identified by a trailing 0.
  */
 type VersionData =
   | readonly [write: number]
@@ -52,14 +53,14 @@ export function decodeEntity(key: string, text: string): Entity {
 }
 
 /**
- * Encodes one entity and collects its table of distinct writes. Concatenates the JSON directly for
+ * Encodes one entity and collects its list of distinct writes. Concatenates the JSON directly for
  * speed, because it runs on every write.
  */
 class EntityEncoder {
   readonly #writes: (Version | CounterRun)[] = [];
 
   /**
-   * Returns the complete encoded entity: the table of writes, followed by the encoded registers in
+   * Returns the complete encoded entity: the list of writes, followed by the encoded fields in
    * `body`.
    */
   close(body: string): string {

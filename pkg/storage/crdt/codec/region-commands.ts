@@ -18,7 +18,7 @@ export const REGION_COMMAND = 140;
 export type RegionOperation =
   /** Bootstraps the region or updates its settings. It cannot rename the region. */
   | { readonly op: "settle"; readonly settings: RegionSettings }
-  /** Turns a restored snapshot of another region into a region of its own. */
+  /** Gives a store that was restored from another region's snapshot its own region identity. */
   | { readonly op: "adopt"; readonly settings: RegionSettings }
   /** Applies changes sent by another region, its own or relayed, in causal order. */
   | {
@@ -41,12 +41,12 @@ export type RegionOperation =
    * follow `after`.
    */
   | { readonly op: "forget"; readonly beforeMs: number; readonly after: string }
-  /** Replicates the indexes and constraints that the other regions have not been sent. */
+  /** Replicates the local indexes and constraints that have not yet been sent to other regions. */
   | { readonly op: "publish_schema" }
   | { readonly op: "give_up"; readonly region: RegionId }
   /**
-   * Records that `region` became the promoted region in `epoch`, whether the promotion was made
-   * here or reported by another region.
+   * Records a regional failover to `region`, made here or reported by another region. The promotion
+   * with the highest `epoch` wins. It is advisory: other regions still accept writes.
    */
   | { readonly op: "promote"; readonly region: RegionId; readonly epoch: number }
   | { readonly op: "readmit"; readonly region: RegionId; readonly contains: VersionVector };

@@ -6,7 +6,7 @@ import type { RegionMeta } from "../merge/region-state.js";
 import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
 import type { RegionSettings } from "./region-settings.js";
 
-/** The metadata of a bootstrapped region, apart from its entities and changes. */
+/** The settings and replication progress of a region that has been bootstrapped. */
 export interface Region {
   readonly settings: RegionSettings;
   readonly base: BaseWrite | undefined;

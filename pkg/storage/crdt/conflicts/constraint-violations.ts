@@ -69,7 +69,8 @@ function opponentOf(
   session: Session,
 ): ConflictVersion | undefined {
   const { view, entities, state } = session;
-  // A constraint produces conflicts only once it is replicated, which requires format level 3.
+  // A constraint produces conflicts only once it has been replicated, which requires format level
+  // (the version of the rules for applying log entries) 3 or later.
   const replicated = entities.get(schemaKeyOf(constraint));
   const created = replicated && state.conflictResolver.winner(replicated.shape);
   if (created === undefined) return undefined;

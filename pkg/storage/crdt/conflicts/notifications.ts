@@ -26,7 +26,7 @@ export class ConflictNotificationBuffer {
   readonly #notices: ConflictNotice[] = [];
   #total = 0;
 
-  /** Records the conflicts that involve one of the changes just applied. */
+  /** Buffers a notification for each conflict that involves one of the changes just applied. */
   note(changes: readonly EncodedChange[], entities: EntityWriteSet, state: RegionState): void {
     if (changes.length === 0) return;
     const keys = entities.conflictedKeys();

@@ -10,7 +10,7 @@ const PAGE = 1_000;
 
 export interface ViolationMarksDeps {
   readonly store: RegionStore;
-  /** Runs `body` on the committed state and stores the `Mark` flags that `body` sets. */
+  /** Runs `body` on the committed state, then stores the conflict flags that it set on entities. */
   withSession(body: (session: Session) => void): void;
   /** Reports a violation that did not exist before the command. */
   report(notice: ConflictNotice): void;

@@ -21,8 +21,8 @@ export interface EntityChange {
   readonly key: string;
   readonly existence: boolean;
   /**
-   * The write creates the entity anew: field versions from before the delete are dropped if the
-   * writer had observed them.
+   * True if the write recreates a deleted entity. Field versions from before the delete are then
+   * dropped if the writer had observed them.
    */
   readonly fresh?: boolean | undefined;
   readonly shape?: JsonValue | undefined;

@@ -1,9 +1,10 @@
 /**
- * The CRDT that merges the writes of several regions. Each field of an entity is a multi-value
- * register whose versions are identified by dots; increments form a PN-counter on top of it. A
- * change carries the version vector of its writer and is delivered in causal order, so it replaces
- * exactly the versions that its writer had observed. Hybrid logical clocks only rank concurrent
- * versions.
+ * The CRDT that merges the writes of several regions.
+ *
+ * Each field of an entity is a multi-value register whose versions are identified by dots (region
+ * and sequence number); increments form a PN-counter on top of it. A change carries the version
+ * vector of its writer and is delivered in causal order, so it replaces exactly the versions that
+ * its writer had observed. Hybrid logical clocks only rank concurrent versions.
  *
  * Invariants: regions that applied the same changes have the same state and conflicts, in any
  * delivery order; a tombstone is collected only once it is causally stable.
@@ -63,11 +64,14 @@ export type Received =
   /** The change was already applied and is ignored. */
   | { readonly outcome: "known" }
   /**
-   * `missing` must be applied first: earlier changes of the origin (`gap`) or of a third region
-   * (`early`).
+   * The change arrived out of causal order. The changes in `missing` must be applied first: they
+   * come from the same region (`gap`) or from a third region (`early`).
    */
   | { readonly outcome: "gap" | "early"; readonly missing: VersionVector }
-  /** The change originated here (`echo`), or in an unknown region (`stranger`). */
+  /**
+   * The change is not applied, because it was made in this region (`echo`) or in an unknown region
+   * (`stranger`).
+   */
   | { readonly outcome: "echo" | "stranger" };
 
 const NO_REGIONS: ReadonlySet<RegionId> = new Set();

@@ -47,9 +47,9 @@ export function addVersion(
 }
 
 /**
- * Returns a copy of the version that records `runs`, the per-region increment totals its writer had
- * observed, as included in its value. The change itself may omit a total that the writer's region
- * has garbage-collected but that still exists here.
+ * Returns a copy of the version, marked as already including `runs`: the per-region increment
+ * totals that its writer had observed. The received version may not list all of them, because the
+ * writer's region may have garbage-collected a total that still exists here.
  */
 function containing(version: Version, runs: readonly CounterRun[]): Version {
   if (runs.length === 0) return version;

@@ -7,24 +7,24 @@ import { covers, type Dot, type VersionVector } from "./version-vector.js";
  * one and verify that the checkers detect it. Production uses `REGION_RULES`.
  */
 export interface RegionRules {
-  /** MR-1: the clock reading for the next write. */
+  /** Returns the hybrid logical clock (HLC) reading for the next write (rule MR-1). */
   nextReading(clock: ClockReading, wallMs: number): ClockReading;
-  /** MR-2: a total order of HLC timestamps. Returns 0 only for the same timestamp. */
+  /** A total order of HLC timestamps. Returns 0 only for the same timestamp (rule MR-2). */
   compare(a: HlcTimestamp, b: HlcTimestamp): number;
-  /** MR-4: whether `other` happened before `writer`. */
+  /** Whether the write `other` causally precedes the write `writer` (rule MR-4). */
   knew(seen: VersionVector, writer: Dot, other: Dot): boolean;
-  /** MR-9: whether a change has returned to its origin. */
+  /** Whether a received change was originally made in this region (rule MR-9). */
   isEcho(origin: RegionId, self: RegionId): boolean;
   /**
-   * MR-10: classifies change `seq` of a region whose changes are applied up to `have`: next in
-   * sequence, a duplicate (`known`), or out of order (`gap`).
+   * Classifies a change with sequence number `seq` as next in sequence, a duplicate (`known`) or
+   * out of order (`gap`), given that its region's changes are applied up to `have` (rule MR-10).
    */
   order(have: number, seq: number): "next" | "known" | "gap";
-  /** MR-11: whether all causal dependencies have been applied. */
+  /** Whether all causal dependencies of a change have been applied (rule MR-11). */
   isReady(have: VersionVector, seen: VersionVector): boolean;
   /**
-   * MR-14: whether the write `dot` is causally stable (no concurrent write can still arrive), so
-   * its tombstones may be collected.
+   * Whether a write is causally stable (no concurrent write can still arrive), so that its
+   * tombstones may be collected (rule MR-14).
    */
   mayForget(stable: VersionVector, dot: Dot): boolean;
 }

@@ -124,9 +124,9 @@ function cancelEarlierRuns(entity: Entity, write: EntityWrite): PropertyWrite[] 
 }
 
 /**
- * Returns this region's increment total for the property after adding `by`. Once every version's
- * value includes the current total, a new total starts from zero. Otherwise a region that has
- * garbage-collected the old total would count its increments twice.
+ * Returns this region's running total of increments for the property, after adding `by`. If every
+ * concurrent value of the property already includes the current total, a new total starts from
+ * zero: a region that has garbage-collected the old total would otherwise count it twice.
  */
 function advanceRun(register: Register, by: number, { dot, reading }: WriteContext): CounterRun {
   invariant(Number.isSafeInteger(by), "an increment is a safe integer");

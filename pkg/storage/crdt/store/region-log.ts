@@ -10,7 +10,10 @@ import type { Connection, Statement } from "../../sqlite/connection.js";
 import type { RegionalRules } from "../apply/regional-rules.js";
 import type { ChangeRun } from "./region-store.js";
 
-/** The writer's `RegionLog`. It includes applied changes that SQLite has not committed yet. */
+/**
+ * Reads the changes retained for cross-region replication. It uses the write connection, and
+ * includes applied changes that SQLite has not committed yet.
+ */
 export class WriterRegionLog implements RegionLog {
   readonly resolves: boolean;
   readonly #rules: RegionalRules;

@@ -9,7 +9,10 @@ import { RegionContent, repairRegion } from "./region-content.js";
 import { WriterRegionLog } from "./region-log.js";
 import { REGION_TABLES, SqliteRegionStore } from "./sqlite-regions.js";
 
-/** The SQLite schema and state machine of a region. A plain graph file is upgraded in place. */
+/**
+ * The SQLite schema and state machine for multi-region mode. A file that holds a graph without
+ * region data is upgraded in place.
+ */
 export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules> {
   return {
     name: "region",

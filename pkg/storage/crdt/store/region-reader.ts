@@ -85,7 +85,10 @@ export class RegionFileReader extends SqliteReader {
     return { conflicts: page.map(toEnded), next: last && closedName(last) };
   }
 
-  /** Hashes every stored record, including the CRDT metadata. */
+  /**
+   * Recomputes the checksums that replicas compare, by hashing every stored record, including the
+   * CRDT metadata.
+   */
   override recomputeShards(read?: Int32Array): readonly number[] {
     return this.#inTransaction(() => {
       const totals = new ContentTotals();

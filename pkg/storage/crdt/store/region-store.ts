@@ -2,7 +2,10 @@ import { contentHash } from "../../canonical.js";
 import type { GraphStore } from "../../graph/graph-rules.js";
 import type { IndexRecord } from "../../graph/records.js";
 
-/** A row of encoded CRDT metadata, with the hash that it contributes to the state digest. */
+/**
+ * A row of encoded CRDT metadata. Its hash is summed into the state digest, the checksum that
+ * replicas compare.
+ */
 export interface TextRecord {
   readonly id: string;
   readonly text: string;

@@ -11,8 +11,8 @@ export interface BackfillSizes {
   /** Nodes or entries processed per backfill step. A write waits for at most one step. */
   readonly step: number;
   /**
-   * Entries that are collected and sorted before insertion. Inserted in node order, each entry
-   * would dirty a different page.
+   * Number of index entries that are collected and sorted by key before insertion. If they were
+   * inserted in node order, each entry would dirty a different page.
    */
   readonly batch: number;
 }
@@ -160,7 +160,7 @@ export class IndexEntries implements BackgroundWork {
     this.#sets = [...this.#sets, index];
     this.#setCursor(index.id, "");
     if (!isGradual || this.#isSmall(index)) this.complete(index);
-    // Add the range scan entries now, or the index would be reported online without them.
+    // Register the entries for range scans now, or the index would be reported ready without them.
     if (isGradual) this.addOrderedSets();
   }
 
@@ -342,7 +342,8 @@ export class IndexEntries implements BackgroundWork {
 
 /**
  * Returns the background work that backfills new indexes and deletes dropped ones. From format
- * level 2 it also builds range scan entries for indexes that lack them.
+ * level (the version of the rules for applying log entries) 2, it also builds range scan entries
+ * for indexes that lack them.
  */
 export function indexMaintenance(
   entries: IndexEntries,

@@ -97,7 +97,10 @@ export class SqliteReader {
     });
   }
 
-  /** Total bytes of properties of the existing nodes and edges with these record keys. */
+  /**
+   * Total bytes of properties of the nodes and edges with these keys (`n:ID` or `e:ID`). Missing
+   * ones count as 0.
+   */
   storedBytes(keys: readonly string[]): number {
     let bytes = 0;
     for (const key of keys) {
@@ -133,7 +136,7 @@ export class SqliteReader {
   }
 
   /**
-   * Recomputes the digest from the stored rows, ignoring stored hashes and sums.
+   * Recomputes the checksums that replicas compare from the stored rows, ignoring stored hashes.
    * @param read - progress counter: element 0 is incremented for each row
    */
   recomputeShards(read?: Int32Array): readonly number[] {

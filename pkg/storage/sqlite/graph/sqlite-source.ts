@@ -31,7 +31,7 @@ const FIRST: EdgePageRequest = { limit: 1 };
 /** Size limit of the cache of parsed label lists. A graph has few distinct ones. */
 const LABEL_CACHE_MAX = 1_000;
 
-/** Maximum number of duplicate node pairs that `indexed` reports. */
+/** Maximum number of node pairs with equal indexed values that an index's statistics list. */
 const DUPLICATES_MAX = 3;
 
 /**
@@ -74,7 +74,10 @@ export class SqliteSource implements GraphSource {
     return true;
   }
 
-  /** The engine state of the current snapshot; undefined if the store has never been written. */
+  /**
+   * The state machine's metadata in the current snapshot, such as the applied position and record
+   * counts; undefined if the store has never been written.
+   */
   get state(): EngineState | undefined {
     this.#state ??= readState(this.#connection);
     return this.#state;
@@ -273,8 +276,8 @@ export class SqliteSource implements GraphSource {
   }
 
   /**
-   * Returns, for each index, the entry set that serves equality lookups. Entry sets for range scans
-   * are omitted.
+   * Returns each index with its backfill progress for equality lookups. Its separate entries for
+   * range scans are not listed.
    */
   #declared(): readonly ReadableEntries[] {
     return this.#entries().filter(({ id }) => id > 0);

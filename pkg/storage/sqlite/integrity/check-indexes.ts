@@ -30,7 +30,7 @@ type Entry = readonly (string | number | Buffer)[];
 /**
  * Scans all secondary indexes. The caller has verified that every record has its entries, so a
  * correct count and order prove that no entry is extra or unreachable.
- * @returns per slice, the number of extra or missing entries; 1 for an index that cannot be scanned
+ * @returns per batch, the number of extra or missing entries; 1 for an index that cannot be scanned
  */
 export function* countOrphanedEntries(
   connection: Connection,

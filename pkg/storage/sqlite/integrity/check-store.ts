@@ -10,8 +10,8 @@ import type { SqliteModel } from "../model.js";
 import { idempotencyWindow, readState } from "../schema.js";
 
 /**
- * Verifies the engine state, all records and the `applied` table, and returns the corruption found.
- * `connection` must hold one read snapshot throughout.
+ * Verifies the state machine's metadata, all records and the stored results of applied commands,
+ * and returns the corruption found. `connection` must hold one read snapshot throughout.
  */
 export async function checkStore(
   connection: Connection,
@@ -23,8 +23,8 @@ export async function checkStore(
   const sums = await model.check(connection, found, pause);
   await checkRows(connection, state, found, pause);
   const stored = state === undefined ? sums : shardsOf(state);
-  // A corrupt record also causes a digest mismatch, so report mismatches only if no corruption
-  // was found. They then indicate missing or stale records.
+  // Report mismatches of the store-wide checksums only if no corruption was found, since a corrupt
+  // record causes one too. They then indicate missing or stale records.
   const explained = found.damagedCount > 0 || found.other.length > 0;
   const shards = explained ? [] : sums.flatMap((sum, at) => (sum === stored[at] ? [] : [at]));
   return { position: state?.position ?? NO_POSITION, shards, ...found };

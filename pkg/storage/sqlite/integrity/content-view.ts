@@ -61,9 +61,7 @@ export class ContentView {
     return result as ContentResults[Kind];
   }
 
-  /**
-   * See `ComparableContent.check`. Opens a snapshot, verifies all data, and closes the snapshot.
-   */
+  /** Runs an integrity check: opens a snapshot, verifies all data, and closes the snapshot. */
   async check(): Promise<ContentCheck> {
     this.fix();
     const connection = this.#opened();

@@ -14,8 +14,8 @@ import { keyspaceTable } from "../tables/table-rows.js";
 import { SqliteContent } from "./sqlite-content.js";
 
 /**
- * Overwrites the given records, recomputes every stored hash, and returns the new digest and
- * counts.
+ * Overwrites the given records, recomputes every stored hash, and returns the new record counts and
+ * the state digest (the checksum that replicas compare).
  */
 export function repairStore(
   connection: Connection,

@@ -45,10 +45,13 @@ const LAYOUTS: Readonly<Record<string, RecordLayout>> = {
   s: { table: "region_notes", head: "s:", id: "id", columns: ["id", "text"], indexed: 1 },
 };
 
-/** Versions are below 2^53. */
+/** Number of bits in a record's version (a log index) in which to search for a flipped bit. */
 const VERSION_BITS = 53;
 
-/** The layout of an SQL table row. Each keyspace has its own SQLite table. */
+/**
+ * The layout of an SQL table row. Each keyspace (a named set of rows, such as a table or a unique
+ * index) has its own SQLite table.
+ */
 function rowLayout(connection: Connection, key: string): RecordLayout | undefined {
   const end = key.indexOf("\0");
   const space = key.slice(2, end);
@@ -81,7 +84,7 @@ export function selfRepairRecord(connection: Connection, key: string): boolean {
     .raw()
     .all(key.slice(layout.named ?? 2)) as [number, number, number, ...Buffer[]][];
   return rows.some(([rowid, version, storedHash, ...parts]) => {
-    // A misplaced page may put a row of another table here.
+    // In a corrupt file, a page of another table may appear here, so check the column types.
     if (!Number.isSafeInteger(version) || !Number.isSafeInteger(storedHash)) return false;
     if (!parts.every(Buffer.isBuffer)) return false;
     const before = parts.slice(0, indexed).map((part) => part.toString("hex"));
@@ -129,7 +132,8 @@ function hashOf(
 const ZERO = Buffer.alloc(1);
 
 /**
- * Recovers a node or edge from the effects of its last write, if the change stream retains them.
+ * Recovers a node or edge from the change stream event of its last write, if that is still
+ * retained.
  */
 function recoverFromEffects(
   connection: Connection,

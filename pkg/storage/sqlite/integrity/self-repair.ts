@@ -10,8 +10,8 @@ import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
 import { selfRepairRecord } from "./self-repair-record.js";
 
 /**
- * Repairs the findings of a check from local data; see `ComparableContent.mend`. A record is
- * repaired only if its hash confirms the result. Must be called outside a transaction.
+ * Repairs the corruption that an integrity check found, using only local data. A record is repaired
+ * only if its hash confirms the result. Must be called outside a transaction.
  * @returns descriptions of the repaired items
  */
 export function selfRepairStore(connection: Connection, found: ContentCheck): readonly string[] {
@@ -75,8 +75,9 @@ export function selfRepairFile(path: string): readonly string[] {
 }
 
 /**
- * Maximum number of corrupt rows of the `applied` table to try to repair. Searching for a flipped
- * bit blocks writes, and more corrupt rows suggest a larger fault.
+ * Maximum number of corrupt rows to try to repair in the `applied` table, which stores the results
+ * of applied commands. Searching for a flipped bit blocks writes, and more corrupt rows suggest a
+ * larger fault.
  */
 const TRIED_MAX = 4;
 

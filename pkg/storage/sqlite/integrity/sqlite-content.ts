@@ -22,7 +22,7 @@ const COLUMNS = {
 } as const;
 const TABLE = { n: "nodes", e: "edges" } as const;
 
-/** Limits of one scan slice: rows, keys, and characters of properties. */
+/** Limits of one batch of a scan: rows, keys, and characters of properties. */
 const SLICE_ROWS_MAX = 256;
 const SLICE_KEYS_MAX = 1_024;
 const SLICE_CHARS_MAX = 256 * 1024;
@@ -30,12 +30,12 @@ const SLICE_CHARS_MAX = 256 * 1024;
 type Row = (NodeRecord | EdgeRecord) & { readonly rowid: number };
 type TableRow = RowRecord & { readonly rowid: number };
 
-/** Scans the records visible to a connection. No statement stays open between slices. */
+/** Scans the records visible to a connection. No statement stays open between batches. */
 export class SqliteContent implements ContentSource<StoredRecord> {
   readonly shape = graphShape;
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
-  /** Number of index entries that the records passed to `isFindable` so far should have. */
+  /** Number of index entries expected for the records that have been checked so far. */
   readonly #entries: IndexEntryCounts = { nodes: 0, edges: 0, labels: 0, values: 0 };
   /** The indexes and their backfill progress. Cached, because the snapshot does not change. */
   #declared: readonly ReadableEntries[] | undefined;
@@ -169,12 +169,12 @@ export class SqliteContent implements ContentSource<StoredRecord> {
       for (const row of slice.iterate(after) as IterableIterator<Row>) {
         after = row.rowid;
         records.push(toRecord(kind, row));
-        // The column may be missing if a page of another table is misplaced here.
+        // The column may be missing if corruption has put a page of another table here.
         chars += row.properties?.length ?? 0;
         if (chars > SLICE_CHARS_MAX) break;
       }
       if (records.length === 0) return;
-      // Swapped pages could make the scan loop forever.
+      // If corruption has swapped pages, rowids go backwards and the scan could loop forever.
       if (after <= before) throw corruptionError(`the key order of ${TABLE[kind]}`);
       yield records;
     }
