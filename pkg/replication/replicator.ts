@@ -39,11 +39,11 @@ export const READ_LEVELS = ["ONE", "LEADER", "QUORUM", "LOCAL_ONE", "LOCAL_QUORU
 export type ReadLevel = (typeof READ_LEVELS)[number];
 
 export interface ReadOptions extends ApplyOptions {
-  /** A bookmark: the read waits until this position is applied. */
+  /** The read waits until this log position is applied, for example to see an earlier write. */
   readonly after?: Position | undefined;
   /**
-   * Read level `ONE` only: the read fails with `LAGGING` if this node lags by more than this many
-   * entries.
+   * Only for read level `ONE`, a local read that may be stale: the read fails with `LAGGING` if
+   * this node lags by more than this many entries.
    */
   readonly maxLagEntries?: number | undefined;
   /**
@@ -77,7 +77,8 @@ export interface RegionHealth {
    * - `streaming`: changes are being sent.
    * - `waiting`: the region first needs changes from a third region.
    * - `asking`: the region is not responding.
-   * - `refused`, `needs_copy`: see `reason`.
+   * - `refused`: the region rejects the stream; `reason` gives the cause.
+   * - `needs_copy`: the region needs a snapshot, because changes it lacks are no longer retained.
    * - `given_up`: an operator declared the region lost.
    * - `unknown`: this node is not the leader.
    */
@@ -119,8 +120,8 @@ export interface Health {
   readonly leaderId: NodeId | null;
   readonly leaderAddr: string | null;
   /**
-   * `starting`, `ready`, `read_only` (writes are refused, see `reason`), `unavailable` (the state
-   * machine is stalled, diverges or waits for a snapshot, see `reason`), `stopping`, `failed`.
+   * The node's lifecycle state. `read_only`: writes are refused. `unavailable`: the state machine
+   * is stalled, has diverged or waits for a snapshot. In both cases `reason` gives the cause.
    */
   readonly state: "starting" | "ready" | "read_only" | "unavailable" | "stopping" | "failed";
   readonly reason: string | null;
@@ -146,14 +147,23 @@ export interface Health {
   readonly region: string | null;
   /** The remote regions. Only this region's leader knows their states. */
   readonly regions?: readonly RegionHealth[] | undefined;
-  /** HA standby only: the node's replication stage, such as `streaming` or `full_sync`. */
+  /**
+   * `ha_standby` mode only: the node's replication stage, such as `streaming`, or `full_sync` while
+   * it installs a snapshot.
+   */
   readonly stage?: string | undefined;
-  /** Standby only: it has every write that the primary acknowledged, so it can be promoted. */
+  /**
+   * True on a standby that has every write that the primary acknowledged, so it can be promoted.
+   */
   readonly inSync?: boolean | undefined;
-  /** HA pair without an arbiter only: both nodes may accept writes during a partition. */
+  /**
+   * True in a primary/standby pair that has no external arbiter and whose failover policy favors
+   * availability: both nodes may accept writes during a partition.
+   */
   readonly splitBrainPossible?: boolean | undefined;
   /**
-   * HA standby only: wall clock time until which automatic failover is paused; null if it is not.
+   * `ha_standby` mode only: wall clock time until which automatic failover is paused; null if it is
+   * not paused.
    */
   readonly failoverPausedUntilMs?: number | null | undefined;
   readonly peers: readonly PeerHealth[];
@@ -167,7 +177,10 @@ export type ReplicatorEvent =
       readonly term: Term;
       readonly at: number;
     }
-  /** The membership changed on this node. `outgoing` is not empty during joint consensus. */
+  /**
+   * This node's cluster membership changed. During joint consensus, `outgoing` lists the voters of
+   * the old configuration.
+   */
   | {
       readonly kind: "members";
       readonly voters: readonly string[];

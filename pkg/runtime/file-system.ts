@@ -5,8 +5,8 @@
  */
 export interface FileSystem {
   /**
-   * `create` fails with `EEXIST` if the file exists; `write` and `read` with `ENOENT` if it does
-   * not.
+   * Opens a file. Mode `create` fails with `EEXIST` if the file exists; modes `write` and `read`
+   * fail with `ENOENT` if it does not.
    */
   open(path: string, mode: "read" | "write" | "create"): File;
   /** Durably creates the directory and its parents. Succeeds if it already exists. */

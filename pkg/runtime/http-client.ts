@@ -6,11 +6,11 @@ export interface HttpRequest {
   readonly url: string;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly body?: string | undefined;
-  /** For `https`; the server's certificate is verified against its CA. */
+  /** TLS options for `https` URLs. The server's certificate is verified against their CA. */
   readonly tls?: TlsOptions | undefined;
-  /** Timeout for the whole response, or with `follow` for its headers. */
+  /** Timeout for the whole response; for a streamed response, only for its headers. */
   readonly timeoutMs: number;
-  /** Maximum size of the response, or with `follow` of one line. */
+  /** Maximum size of the response in bytes; for a streamed response, of one line. */
   readonly responseBytesMax: number;
   readonly signal?: AbortSignal | undefined;
 }

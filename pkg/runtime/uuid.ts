@@ -8,8 +8,8 @@ const VARIANT = ["8", "9", "a", "b"] as const;
 /** The counter within one millisecond: 12 bits of `rand_a` and 14 of `rand_b`. */
 const COUNTER_MAX = 2 ** 26 - 1;
 /**
- * The counter starts in its lower half, so at least 33 million ids fit before the timestamp must be
- * advanced.
+ * Upper bound of the counter's random initial value. It is half the counter's range, so at least 33
+ * million ids fit in one millisecond before the timestamp must be advanced.
  */
 const COUNTER_START_BOUND = 2 ** 25;
 const POOL_BYTES = 6 * 256;

@@ -2,8 +2,8 @@ import { ReplicationError, type ReplicatorClient } from "../replication/index.js
 import type { AdminAction, AdminActions } from "../service/index.js";
 
 /**
- * Timeout of an admin command. A membership change takes two commits, a leadership transfer an
- * election.
+ * Timeout of an admin command. It allows for the two commits of a membership change, or the
+ * election that a leadership transfer needs.
  */
 const ADMIN_TIMEOUT_MS = 8_000;
 
@@ -16,7 +16,10 @@ const CLUSTER_COMMANDS: Readonly<Partial<Record<AdminAction, string>>> = {
   "step down": "step down",
 };
 
-/** Standby pair actions with the same name in the replicator. Each runs on the contacted node. */
+/**
+ * Admin commands of a primary/standby pair that are passed to the replicator under the same name.
+ * Each runs on the node that receives it.
+ */
 const PAIR_COMMANDS: readonly AdminAction[] = [
   "promote",
   "switch over",
@@ -28,8 +31,9 @@ const PAIR_COMMANDS: readonly AdminAction[] = [
 ];
 
 /**
- * Timeouts of standby pair commands. A promotion waits for the failed primary's lease to expire;
- * replaying a salvage file waits for each write in the file.
+ * Timeouts of primary/standby commands. A promotion waits for the failed primary's lease to expire.
+ * Replaying a salvage file (the writes that only a former primary had) waits for each write in the
+ * file.
  */
 const PAIR_TIMEOUT_MS = 12_000;
 const REPLAY_TIMEOUT_MS = 120_000;
@@ -69,8 +73,8 @@ function replicaActions(replicator: ReplicatorClient): AdminActions {
 }
 
 /**
- * NC-52: rejects a request to pause failover. Raft needs elections to stay available, so the hint
- * suggests a leadership transfer.
+ * NC-52: rejects a request to pause failover, because a Raft cluster needs elections to stay
+ * available. The error suggests a leadership transfer instead.
  */
 function refusePause(): never {
   const cause =
@@ -79,7 +83,10 @@ function refusePause(): never {
   throw new ReplicationError("CONFLICT", cause, { hint });
 }
 
-/** Raft actions. Any node accepts them and forwards them to the leader. */
+/**
+ * Returns the admin commands of a Raft cluster. Any node accepts them and forwards them to the
+ * leader.
+ */
 export function clusterActions(replicator: ReplicatorClient): AdminActions {
   return {
     ...replicaActions(replicator),
@@ -96,8 +103,8 @@ export function clusterActions(replicator: ReplicatorClient): AdminActions {
 }
 
 /**
- * Region actions with the same name in the replicator. Any node forwards them to the region's
- * leader.
+ * Multi-region admin commands that are passed to the replicator under the same name. Any node
+ * forwards them to its region's leader.
  */
 const REGION_COMMANDS: readonly AdminAction[] = [
   "region status",
@@ -110,7 +117,7 @@ const REGION_COMMANDS: readonly AdminAction[] = [
 /** Timeout of a region command, which takes a round trip to another region and a commit. */
 const REGION_TIMEOUT_MS = 12_000;
 
-/** The Raft actions plus those that manage remote regions. */
+/** Returns the Raft admin commands plus those that manage remote regions. */
 export function regionActions(replicator: ReplicatorClient): AdminActions {
   return {
     ...clusterActions(replicator),
@@ -124,7 +131,7 @@ export function regionActions(replicator: ReplicatorClient): AdminActions {
   };
 }
 
-/** Standby pair actions. Each runs on the contacted node. */
+/** Returns the admin commands of a primary/standby pair. Each runs on the node that receives it. */
 export function pairActions(replicator: ReplicatorClient): AdminActions {
   const command =
     (action: AdminAction, timeoutMs: number) => (args: Parameters<ReplicatorClient["order"]>[1]) =>

@@ -12,7 +12,10 @@ export interface BoltOptions {
    * explicitly, so a listener that cannot start is an error.
    */
   readonly isEmbedded?: boolean | undefined;
-  /** False: drivers get no routing table and stay on this node, which forwards their writes. */
+  /**
+   * If false, client drivers get no routing table and stay on this node, which forwards their
+   * writes to the leader.
+   */
   readonly routesDrivers?: boolean | undefined;
 }
 

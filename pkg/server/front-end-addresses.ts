@@ -2,7 +2,10 @@ import { deferred, type JsonValue } from "../base/index.js";
 import type { ReplicatorClient } from "../replication/index.js";
 import type { Cancel, Timers } from "../runtime/index.js";
 
-/** Refresh interval, because members join, leave and restart on other ports. */
+/**
+ * Interval for refreshing the cached client addresses of the members, which may join, leave or
+ * restart on other ports.
+ */
 const REFRESH_MS = 5_000;
 /**
  * Initial retry delay, with exponential backoff: a starting member does not know its own addresses
@@ -11,7 +14,8 @@ const REFRESH_MS = 5_000;
 const RETRY_MS = 50;
 const REQUEST_TIMEOUT_MS = 2_000;
 /**
- * A write waits this long for the leader's address before it is forwarded instead of redirected.
+ * How long a write waits for the leader's address so that the client can be redirected. After that,
+ * this node forwards the write to the leader itself.
  */
 const LOOKUP_TIMEOUT_MS = 500;
 /**
@@ -67,7 +71,7 @@ export class FrontEndAddresses {
     return [...this.#known.values()].flatMap(({ bolt }) => (bolt === null ? [] : [bolt]));
   }
 
-  /** Like {@link of}, but on a cache miss triggers a refresh and waits briefly for it. */
+  /** Returns a member's HTTP URL. On a cache miss, triggers a refresh and waits briefly for it. */
   async find(nodeId: string): Promise<string | undefined> {
     if (!this.#known.has(nodeId)) {
       const late = deferred();

@@ -4,7 +4,10 @@ import { eventLoopDelay, prometheusMetrics } from "../runtime/node/index.js";
 import { MetricsText } from "./metrics-text.js";
 import { ProcessGauges } from "./process-gauges.js";
 
-/** The metrics that HTTP exports. A node without HTTP neither loads nor collects them. */
+/**
+ * The metrics served over HTTP. A node with HTTP disabled neither loads this module nor collects
+ * metrics.
+ */
 export class Monitoring {
   readonly metrics = prometheusMetrics();
 

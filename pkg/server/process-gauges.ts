@@ -5,7 +5,10 @@ import type { Gauge, Metrics } from "../runtime/index.js";
 import { freeBytes, volumeBytes } from "../runtime/node/index.js";
 import { expiryOf, toCertificates } from "../wiring/index.js";
 
-/** Process-level gauges of nodes and witnesses: identity, disk space and certificate expiry. */
+/**
+ * Process-level gauges: identity, disk space and certificate expiry. Used by database nodes and by
+ * witnesses (failover arbiters that store no data).
+ */
 export class ProcessGauges {
   readonly #directories: Readonly<Record<string, string>>;
   readonly #free: Gauge;

@@ -22,7 +22,7 @@ import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 import type { Monitoring } from "./monitoring.js";
 
-/** A handle on a running node or witness. */
+/** A handle on a running database node or witness (a failover arbiter that stores no data). */
 export interface RunningServer {
   readonly nodeId: NodeId;
   readonly httpUrl: string | null;
@@ -43,7 +43,7 @@ export interface RunningServer {
 }
 
 export interface ServerOptions extends BoltOptions {
-  /** Replaces TCP between the members of a cluster. */
+  /** A custom transport to use instead of TCP between the members of a cluster. */
   readonly network?: Network | undefined;
 }
 
@@ -232,7 +232,7 @@ function clusterDeps(config: Config, replicator: ReplicatorClient) {
   };
 }
 
-/** Wraps a storage snapshot in the container format, whose checksums let a backup be verified. */
+/** Wraps a storage snapshot in the backup file format, whose checksums let a backup be verified. */
 async function containedSnapshot(config: Config, storage: SqliteStorage) {
   const reader = await storage.snapshot();
   const manifest = {

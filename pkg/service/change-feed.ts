@@ -149,7 +149,8 @@ export class ChangeFeed {
   async #read(after: LogIndex | Position): Promise<ChangeRead> {
     const known = this.#appliedIndex;
     const applied = await this.#source.getWALPosition();
-    // Also lower the cached index: a write acknowledged by the leader may not be applied here yet.
+    // Reset the cached applied index to storage's value, even if that is lower: a write that the
+    // leader acknowledged may have raised it before being applied here.
     if (this.#appliedIndex === known) this.#appliedIndex = applied.index;
     return { applied, batch: await this.#source.changes(after, this.#limits.changesPerRead) };
   }

@@ -5,23 +5,23 @@ import { edgeKey, nodeKey, type Operation, STORAGE_LIMITS } from "../storage/ind
 import type { ServiceStorage } from "./service-storage.js";
 
 /**
- * A command that changes fewer entities than this cannot exceed `changedCharsMax`, even with each
- * entity counted at its maximum size before and after the change.
+ * A command that changes fewer graph nodes and edges than this cannot exceed the write set size
+ * limit (`changedCharsMax`), even if each has its maximum size before and after the change.
  */
 const ENTITIES_MIN = Math.floor(
   STORAGE_LIMITS.changedCharsMax / STORAGE_LIMITS.commandBytesMax / 2,
 );
 /**
- * V8's maximum string length. At format levels that do not enforce `changedCharsMax`, this is the
- * only bound on the size of a command's changes.
+ * V8's maximum string length. It is the only bound on the size of a write set until the cluster is
+ * upgraded to a format version that enforces `changedCharsMax`.
  */
 const STRING_LENGTH_MAX = 536_870_888;
 /** Entities looked up before yielding to the event loop. */
 const BATCH_SIZE = 500;
 
 /**
- * Refuses a small command that would rewrite too much data, before it enters the log. This is an
- * estimate; the exact limit is enforced when the entry is applied.
+ * Refuses a command that is itself small but would rewrite too much stored data, before it enters
+ * the log. This is an estimate; the exact limit is enforced when the entry is applied.
  * @throws ReplicationError `TOO_LARGE`
  */
 export async function checkChangeSize(

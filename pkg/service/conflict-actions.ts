@@ -61,8 +61,9 @@ function toId(id: JsonValue | undefined): string {
 }
 
 /**
- * Checks only the shape. The state machine validates the choice again, deterministically on every
- * node.
+ * Parses the operator's resolution of a conflict: keep the winning write, keep a losing one, or set
+ * a new value. Only the syntax is checked; the state machine validates the choice again,
+ * deterministically on every node.
  */
 function toChoice({ keep, origin, seq, value }: Args): Choice {
   if (keep === "winner" && origin === undefined && seq === undefined && value === undefined) {

@@ -84,7 +84,7 @@ export interface ServiceDeps {
   /** The default read consistency level. */
   readonly readLevel?: ReadLevel | undefined;
   readonly limits?: Partial<ServiceLimits> | undefined;
-  /** Free bytes on the data volume, for the `disk` check. */
+  /** Returns the free bytes on the data volume, for the `disk` health check. */
   readonly freeBytes?: (() => Awaitable<number>) | undefined;
   /** Opens a snapshot for a backup. Defaults to the storage's `snapshot` method. */
   readonly snapshot?: (() => Promise<SnapshotReader>) | undefined;
@@ -372,7 +372,8 @@ class NodeService implements Service {
   async #apply(operations: unknown, options: WriteOptions): Promise<Receipt> {
     const plain = normalizeOperations(operations);
     const { operations: valid, level } = inspectOperations(plain);
-    // Fast path: almost all operations are valid at every format level.
+    // Fast path: almost all operations are valid at every format level (the version of the rules by
+    // which log entries are applied), and need no check.
     if (level > LEVEL_FIRST) await this.#levels.check(plain, level, options.signal);
     const { storage, timers } = this.#deps;
     await checkChangeSize(valid, storage, timers, () => this.allows("changesBound"));
@@ -425,8 +426,8 @@ class NodeService implements Service {
       } catch (error) {
         const isLagging = error instanceof ReplicationError && error.code === "LAGGING";
         if (!isLagging || level !== "ONE" || after !== undefined) throw error;
-        // On a full disk, applying lags behind the commit index. Level `ONE` may read the older,
-        // applied state.
+        // On a full disk, the applied index lags behind the commit index. Read level `ONE` allows
+        // stale reads, so serve the read from the applied state.
         const applied = await this.#deps.storage.getWALPosition();
         return { value: await run(NO_POSITION), bookmark: toBookmark(applied) };
       }
@@ -436,16 +437,17 @@ class NodeService implements Service {
   }
 
   /**
-   * Waits until `given` is applied locally, in case this node lags. An index that is never reached
-   * comes from a different log, for example from before a restore, and streaming from that index
-   * would silently skip new writes.
+   * Waits until the resume position of a change stream is applied locally, in case this node lags.
+   * A position that is never reached comes from a different log, for example from before a restore,
+   * and streaming from it would silently skip new writes.
    * @throws ReplicationError `LAGGING`
    */
   async #awaitPosition(given: ChangesRequest["after"]): Promise<void> {
     const { storage, replicator } = this.#deps;
     const after = typeof given === "number" ? { ...NO_POSITION, index: given } : given;
     if (after.index <= (await storage.getWALPosition()).index) return;
-    // Fail fast if a restored store can already tell that the position predates the restore.
+    // Fail fast: this read throws if storage knows that the position predates a restore from
+    // backup.
     await storage.changes(given, 1);
     const maxLagEntries = Number.MAX_SAFE_INTEGER;
     const at = await replicator.read("ONE", { after, maxLagEntries });
@@ -465,8 +467,9 @@ class NodeService implements Service {
 }
 
 /**
- * Detects a reused request id by comparing operation kinds and ids with the cached result. The
- * state machine does this itself, but not for requests applied before format level 2.
+ * Detects a request id that was reused for a different request, by comparing operation kinds and
+ * ids with the cached result. The state machine does this itself, except for requests that were
+ * applied at format level 1, the oldest version of its rules.
  * @throws ReplicationError `KEY_REUSED`
  */
 function checkSameRequest(operations: readonly Operation[], result: JsonValue): void {

@@ -12,8 +12,9 @@ import type { AdminActions } from "./service.js";
 import type { ServiceStorage } from "./service-storage.js";
 
 /**
- * A new cluster raises its format level automatically within this many log entries. A cluster with
- * a longer log waits for an operator to raise the level.
+ * A new cluster raises its format level (the version of the rules by which log entries are applied)
+ * automatically within this many log entries. A cluster with a longer log waits for an operator to
+ * raise the level.
  */
 const NEW_CLUSTER_ENTRIES_MAX = 1_000;
 /** Maximum time that a write waits for a new cluster to raise its format level. */
@@ -57,7 +58,8 @@ export class FormatLevels {
   }
 
   /**
-   * Requires a feature, and waits as `check` does.
+   * Throws unless the format level allows the feature. In a new cluster, first waits for the
+   * automatic upgrade.
    * @param what - the feature's name in the error message
    * @throws ReplicationError `INVALID`
    */

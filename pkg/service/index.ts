@@ -1,11 +1,11 @@
 /**
  * The service layer: the protocol-independent API of one node, shared by HTTP, Bolt and SQL. It
- * provides authentication, admission control, bookmarks, change streams, health checks and admin
- * commands.
+ * provides authentication, admission control, bookmarks (tokens for log positions), change streams,
+ * health checks and admin commands.
  *
- * A write is validated, checked against the format level, encoded, admitted and passed to the
- * replicator. A read asks the replicator for a position that satisfies its consistency level, then
- * reads storage at or after that position.
+ * A write is validated, checked against the format version that the cluster has enabled, encoded,
+ * admitted and passed to the replicator. A read asks the replicator for a position that satisfies
+ * its consistency level, then reads storage at or after that position.
  *
  * Invariants:
  * - Requests, bytes, streams and listeners are bounded; excess load fails with `OVERLOADED`.

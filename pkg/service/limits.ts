@@ -16,7 +16,7 @@ export interface ServiceLimits {
   readonly changesPerRead: number;
   /** Interval at which waiting streams poll for changes written through other nodes. */
   readonly changesPollMs: number;
-  /** Role, leader and state events kept for `history`. */
+  /** Maximum number of role, leader and state change events kept in the node's event history. */
   readonly historyEventsMax: number;
   /** Maximum concurrent event listeners. */
   readonly eventListenersMax: number;

@@ -6,8 +6,9 @@ type Fields = Readonly<Record<string, unknown>>;
 const MAY_BE_NULL = ["labels", "properties", "detach", "if"] as const;
 
 /**
- * Normalizes operations before validation: drops null optional fields, and the `version` of an
- * entity that is written back as it was read. Anything invalid is left for validation to report.
+ * Normalizes a client's write operations before validation. Drops null optional fields, and the
+ * `version` field of a put or patch, so that a client can write an entity back as it read it.
+ * Anything invalid is left for validation to report.
  */
 export function normalizeOperations(input: unknown): unknown {
   if (!Array.isArray(input)) return input;

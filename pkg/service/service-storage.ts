@@ -2,17 +2,21 @@ import type { Awaitable, Position } from "../base/index.js";
 import type { Digest, StateMachine } from "../replication/ports/index.js";
 import type { ConflictReads, GraphReader } from "../storage/index.js";
 
-/** The storage methods that the service uses: reads, positions, digests and snapshots. */
+/**
+ * The storage methods that the service uses: reads, log positions, digests (checksums of all data)
+ * and snapshots.
+ */
 export type ServiceStorage = GraphReader &
   Pick<StateMachine, "getWALPosition" | "durablePosition" | "digest" | "snapshot" | "format"> & {
     /**
-     * Recomputes the digest from every row, independently of the incremental digest.
+     * Recomputes the digest from every row, independently of the digest that is updated with each
+     * write.
      * @param read - a shared progress counter; element 0 counts the rows read
      */
     recomputeDigest?(read?: Int32Array): Awaitable<Digest>;
     /**
-     * Total property size of these entities in bytes. Keys are in the format of
-     * `ComparableContent`.
+     * Total size in bytes of the properties of these graph nodes and edges. A key is `n:` for a
+     * node or `e:` for an edge, followed by the id.
      */
     storedBytes?(keys: readonly string[], atLeast: Position): Promise<number>;
   } & Partial<ConflictReads>;

@@ -53,7 +53,10 @@ export interface WriteResult {
 export interface ReadOptions {
   /** Defaults to the service's read level. */
   readonly level?: ReadLevel | undefined;
-  /** A bookmark. The read is served at or after its position. */
+  /**
+   * A bookmark: an opaque token for a log position, returned by an earlier read or write. The read
+   * is served at or after that position.
+   */
   readonly after?: string | undefined;
   readonly maxLagEntries?: number | undefined;
   readonly timeoutMs?: number | undefined;
@@ -68,7 +71,8 @@ export interface ReadResult<T> {
 
 export interface ChangesRequest {
   /**
-   * The position to resume after. A plain index is accepted only if the store was never restored.
+   * The log position after which the change stream resumes. An index without a term is accepted
+   * only if the store was never restored from a backup.
    */
   readonly after: LogIndex | Position;
   readonly follow: boolean;
@@ -106,8 +110,8 @@ export interface ReplicasReport {
 }
 
 /**
- * The result of comparing the incremental digest with a recomputed one, and the replicas with each
- * other.
+ * The result of two comparisons: the incremental digest (the data checksum that each write updates)
+ * against one recomputed from the rows, and the replicas against each other.
  */
 export interface VerifyReport {
   /** True if both comparisons matched. */
@@ -130,7 +134,10 @@ export type VerificationState =
   | {
       readonly running: true;
       readonly startedAt: number;
-      /** Nodes and edges read so far, out of `of`. 0 while the replicas are being compared. */
+      /**
+       * Number of graph nodes and edges read so far; the field `of` is the total. 0 while the
+       * replicas are being compared.
+       */
       readonly read: number;
       readonly of: number;
     }
@@ -199,8 +206,9 @@ export interface Service {
   /**
    * Atomically changes rows of SQL tables. The command must come from the SQL layer, never directly
    * from a client.
-   * @throws ReplicationError `INVALID` below the format level that supports tables;
-   * `VERSION_MISMATCH` if a row fails validation; the errors of `Replicator.apply`
+   * @throws ReplicationError `INVALID` if the cluster's format level (the version of the rules by
+   * which log entries are applied) predates tables; `VERSION_MISMATCH` if a row fails optimistic
+   * concurrency validation; the errors of `Replicator.apply`
    */
   writeRows(command: RowCommand, options?: RowWriteOptions): Promise<Receipt>;
 

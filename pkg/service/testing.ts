@@ -129,8 +129,8 @@ export class DirectReplicator implements Replicator {
   }
 
   /**
-   * Builds the log entry for a command. If the storage is below the newest format level, the entry
-   * also raises the level.
+   * Builds the log entry for a command. If the storage is below the newest format level (the
+   * version of the rules by which entries are applied), the entry also raises the level.
    */
   async #entry(index: LogIndex, payload: Uint8Array): Promise<Entry> {
     const format = await this.#machine.format?.();

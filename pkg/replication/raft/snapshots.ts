@@ -19,7 +19,7 @@ export interface RaftSnapshotsDeps extends SnapshotTransfersDeps {
   readonly members: MembersFile;
 }
 
-/** The callbacks that `RaftSnapshots` needs from its mode. */
+/** The callbacks from `RaftSnapshots` into the Raft node that owns it. */
 export interface SnapshotsHost extends SnapshotTransfersHost {
   input(input: RaftInput): void;
   configs(): readonly ConfigEntry[];
@@ -94,8 +94,9 @@ export class RaftSnapshots extends SnapshotTransfers {
   }
 
   /**
-   * RA-21: writes the members file, the state machine and the log in that order, each durably
-   * before the next. After a crash between any two, the next start completes the install.
+   * RA-21: installs a received snapshot. Writes the cluster membership file, the state machine and
+   * the log in that order, each durably before the next. After a crash between any two, the next
+   * start completes the install.
    */
   async install(position: Position, config: ConfigEntry, keepTail: boolean): Promise<void> {
     const { stateMachine, members, log } = this.#deps;
@@ -110,8 +111,8 @@ export class RaftSnapshots extends SnapshotTransfers {
       await this.#host.exclusively(async () => {
         if (!keepTail) await log.reset(position);
         this.#host.restored(position);
-        // Notify the core before the log is unlocked. Otherwise its next log write could carry the
-        // commit index from before the snapshot.
+        // Report the install to Raft before the log is unlocked. Otherwise Raft's next log write
+        // could carry the commit index from before the snapshot.
         this.#host.input({ kind: "installed", position });
       });
       await members.write({ configs: neededFrom(configs, position.index), installing: null });

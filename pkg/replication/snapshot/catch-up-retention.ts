@@ -25,7 +25,7 @@ export class CatchUpRetention {
     }
   }
 
-  /** The indexes after which the log must be retained. */
+  /** The snapshot index of each node that is catching up. Later log entries must be retained. */
   needed(): readonly LogIndex[] {
     return [...this.#nodes.values()].map(({ after }) => after);
   }

@@ -41,7 +41,7 @@ const DISCARDED_NAME = "discarded.snapshot";
 export interface ReceivedSnapshot {
   readonly offer: SnapshotOffer;
   readonly from: NodeId;
-  /** The bytes of the sender's `SnapshotReader.chunks`, to pass to `StateMachine.restore`. */
+  /** Streams the snapshot's bytes, to pass to `StateMachine.restore`. */
   chunks(): AsyncIterable<Uint8Array>;
 }
 
@@ -52,7 +52,7 @@ export interface SnapshotReceiverDeps {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly limits: SnapshotLimits;
-  /** The node's term or epoch at startup; see `raiseTerm`. */
+  /** The node's term or epoch at startup. Snapshots from senders with an older term are refused. */
   readonly term: Term;
   /** The node's applied index. Snapshots that are not newer are refused unless forced. */
   applied(): LogIndex;
@@ -94,7 +94,9 @@ export class SnapshotReceiver {
   readonly #queue: BoundedQueue<QueuedRequest>;
   readonly #responses = new Map<number, Deferred<SnapshotReply>>();
   #lastTicket = 0;
-  /** The request being handled. The `write` and `verify` effects take their data from it. */
+  /**
+   * The request being handled. Writing a chunk and verifying the SHA-256 take their data from it.
+   */
   #message: { readonly from: NodeId; readonly request: SnapshotRequest } | undefined;
   #discarded: Promise<void> = Promise.resolve();
   #shrinking: Promise<void> = Promise.resolve();

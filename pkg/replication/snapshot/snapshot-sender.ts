@@ -67,8 +67,9 @@ export interface SenderProgress {
 }
 
 /**
- * Sends one snapshot of the state machine to one peer. Chunks use the `bulk` priority, with at most
- * one window in flight, and acknowledged chunks are never resent. The owner must call `tick`.
+ * Sends one snapshot of the state machine to one peer. Chunks are sent at the transport's `bulk`
+ * priority, a sliding window limits those in flight, and acknowledged chunks are never resent. The
+ * caller must call `tick` periodically to drive timeouts and retries.
  */
 export class SnapshotSender {
   /** Resolves when the transfer has ended and the reader is closed. Never rejects. */
@@ -154,8 +155,8 @@ function sourceFailed(logger: Logger, error: unknown): Ended {
 }
 
 /**
- * Drives the sender state machine for one offer, and owns its buffered chunks and its calls in
- * flight.
+ * One attempt to transfer a snapshot. Drives the sender state machine, and owns the buffered chunks
+ * and the requests in flight.
  */
 class Attempt {
   readonly #deps: SnapshotSenderDeps;

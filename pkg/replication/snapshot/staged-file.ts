@@ -20,7 +20,10 @@ const VERSION = 1;
 const HEADER_BYTES = MAGIC.length + 8;
 const CRC_BYTES = 4;
 const HASH_BYTES = 32;
-/** Approximate size of the buffers read back. Each becomes one message to the writer thread. */
+/**
+ * Approximate size of the buffers in which the staged snapshot is read back. Each is sent as one
+ * message to the storage writer thread.
+ */
 const PIECE_BYTES = 1024 * 1024;
 const HEADER_JSON_BYTES_MAX = CONFIG_BYTES_MAX + 4096;
 

@@ -24,7 +24,7 @@ export interface SnapshotTransfersHost {
   connection(id: NodeId): PeerConnection | undefined;
 }
 
-/** The parameters of a snapshot offer. */
+/** The parameters of a snapshot offer, the request that starts a transfer. */
 export interface OfferOptions {
   readonly term: Term;
   /** If true, the receiver accepts the snapshot even if it has applied a later index. */
@@ -162,7 +162,7 @@ export abstract class SnapshotTransfers {
     return needed.length === 0 ? null : (Math.min(...needed) as LogIndex);
   }
 
-  /** Holds a received snapshot until the core installs or discards it. */
+  /** Holds a received snapshot until the replication protocol decides to install or discard it. */
   protected keep(snapshot: ReceivedSnapshot): void {
     this.#pending = snapshot;
   }

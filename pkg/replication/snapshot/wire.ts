@@ -30,7 +30,10 @@ export function replyToPeer(reply: SnapshotReply): PeerMessage {
   return { type: MessageType.installSnapshotResponse, payload: { ...reply } };
 }
 
-/** Encodes an offer for frames and for the header of the staging file. */
+/**
+ * Encodes an offer, the request that starts a snapshot transfer, as JSON. Used in network messages
+ * and in the header of the file that stages an incoming snapshot.
+ */
 export function offerToJson(offer: SnapshotOffer): { readonly [key: string]: JsonValue } {
   const { id, term, position, sizeBytes, chunkBytes, force, config } = offer;
   const { index } = position;

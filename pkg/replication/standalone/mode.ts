@@ -28,13 +28,13 @@ export interface StandaloneDeps {
   readonly nodeId: NodeId;
   readonly log: LogStore;
   /**
-   * Cache of the state machine's format level, which gates new behavior during an upgrade.
-   * Undefined if the state machine has no format levels.
+   * Cache of the state machine's format level, the version of the rules by which entries are
+   * applied. Undefined if the state machine has no format levels.
    */
   readonly level?: FormatLevelCache | undefined;
 }
 
-/** The mode of a single node without peers. */
+/** The replication mode of a single node without peers. */
 export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, never> {
   readonly core = standaloneCore;
   readonly #deps: StandaloneDeps;

@@ -12,7 +12,7 @@ export interface MemberResponse {
 
 /**
  * Asks each linked cluster (another cluster that receives this one's writes) for the highest format
- * level that all its members support.
+ * level (version of the rules by which entries are applied) that all its members support.
  */
 export type LinkedClusters = (
   timeoutMs: number,
@@ -41,8 +41,8 @@ const RETRY_MS = 1_000;
 /** Timeout for querying the linked clusters, in milliseconds. */
 const LINKED_TIMEOUT_MS = 5_000;
 /**
- * A leader whose term starts at or below this log index is the first leader of a new cluster; see
- * RA-9 and HA-4.
+ * A leader appends an entry when its term starts (RA-9). If that entry is at or below this log
+ * index, the leader is the first one of a new cluster.
  */
 const BOOTSTRAP_INDEX_MAX = 2;
 
@@ -97,7 +97,8 @@ export class Upgrade {
    * node queries the members itself, because the leader's release may be too old to know the
    * command.
    * @param toLeader - forwards the command, if another node is the leader
-   * @param args - with `brief`, the status has only the local level and members are not queried
+   * @param args - if `args.brief` is set, `upgrade status` reports only this node's format level
+   * and does not query the members
    * @returns undefined for any other action
    */
   begin(

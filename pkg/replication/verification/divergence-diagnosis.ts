@@ -3,8 +3,8 @@ import type { Logger } from "../../runtime/index.js";
 import { differences } from "./core/judge.js";
 
 /**
- * One replica's shard checksums before and after a repair, and the correct ones, all at the same
- * log index.
+ * One replica's checksums, one per hash partition of its keys: before a repair, after it, and the
+ * correct ones, all at the same log index.
  */
 export interface RepairDigests {
   /** The checksums before the repair. Undefined if the replica had no usable state. */

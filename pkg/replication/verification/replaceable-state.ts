@@ -15,7 +15,8 @@ import {
 interface Lost {
   readonly reason: string;
   /**
-   * The position of the last entry that was skipped instead of applied because the data is lost.
+   * The position of the last log entry that was skipped instead of applied because the state
+   * machine's data is lost (corrupt or too old to catch up).
    */
   position: Position;
   /** The last durable position before the data was lost. A restart needs the log from here. */
@@ -66,7 +67,10 @@ export class ReplaceableState implements StateMachine {
     return this.#lost?.reason;
   }
 
-  /** Returns the state machine's format levels, or the last known ones while its data is lost. */
+  /**
+   * Returns the state machine's current and newest supported format level (the version of the rules
+   * by which entries are applied), or the last known values while its data is lost.
+   */
   async format(): Promise<FormatInfo | undefined> {
     if (this.#lost === undefined) this.#format = await this.#inner.format?.();
     return this.#format;

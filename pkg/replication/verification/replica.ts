@@ -19,7 +19,10 @@ import { decodeMarker } from "./wire.js";
 export interface Members {
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
-  /** A joint configuration is in force. No round can report `equal` until it ends. */
+  /**
+   * True during a joint consensus membership change. Until it ends, verification cannot report the
+   * replicas as equal.
+   */
   readonly joint: boolean;
 }
 
@@ -58,7 +61,7 @@ export interface ReplicaDeps {
 interface PinnedContent {
   readonly index: LogIndex;
   readonly shards: readonly number[];
-  /** A read snapshot of the content is open for queries. */
+  /** True while a read snapshot of the replica's data is open for verification queries. */
   content: boolean;
 }
 
@@ -112,8 +115,8 @@ export class Replica {
   }
 
   /**
-   * The content is known to be wrong, so the replica refuses strong reads and must not lead
-   * (FC-130).
+   * True if this replica's data is known to be wrong. It then refuses linearizable reads and must
+   * not lead (FC-130).
    */
   get quarantined(): boolean {
     return this.#quarantined || this.#deps.stateMachine.lost !== undefined;
@@ -129,8 +132,8 @@ export class Replica {
     const { voters, learners } = this.#deps.host.members();
     // A single node has no peer to fail over to, so it only refuses reads of the corrupt records.
     this.#corruption = voters.length + learners.length > 1 ? found : undefined;
-    // A record with a bad hash is refused when read. Missing or stale records look valid, so they
-    // require quarantine.
+    // A record with a bad hash is refused when read. Missing or stale records cannot be detected by
+    // a read, so the whole replica is quarantined: it refuses linearizable reads.
     const { shards = [], lookUps = 0, other = [] } = this.#corruption ?? {};
     if (shards.length + lookUps + other.length > 0) this.#quarantined = true;
   }
@@ -155,9 +158,9 @@ export class Replica {
 
   /**
    * VF-17: handles a marker that was committed before this replica made contact with the leader.
-   * The leader assigns repairs only to replicas that responded, so any repair that the marker
-   * assigns is obsolete. A comparison at a recent marker may still be running, so a read snapshot
-   * is pinned for that comparison.
+   * Any repair that it assigns is obsolete, because the leader repairs only replicas that it is in
+   * contact with. The leader may still be comparing replicas at a recent marker, so a read snapshot
+   * is pinned for it.
    */
   async #replay(index: LogIndex, replayedUpTo: number): Promise<void> {
     const isQueried = this.#waiting.some((one) => one.index <= index);
@@ -258,7 +261,8 @@ export class Replica {
     if (query.kind === "digest" && (query.sample === null || content === undefined)) {
       return { shards: pinned.shards, sample: null };
     }
-    // Without inspectable content, the incremental checksums stand in for the recomputed ones.
+    // If the state machine cannot scan its records, return the checksums that it maintains during
+    // apply instead of recomputing them.
     if (query.kind === "sums" && content === undefined) {
       return { sums: pinned.shards, counts: pinned.shards.map(() => 0) };
     }
@@ -498,8 +502,8 @@ export class Replica {
 }
 
 /**
- * Answers a query with placeholder checksums while this replica's data is unusable. A leader of any
- * release then sees every shard differ, and sends a snapshot.
+ * Answers a query with placeholder checksums while this replica's data is unusable. The leader,
+ * even on an older release, then sees every checksum differ, and sends a snapshot.
  */
 function placeholderContent(
   self: NodeId,

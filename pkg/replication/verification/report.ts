@@ -1,23 +1,29 @@
 import type { LogIndex, NodeId } from "../../base/index.js";
 import type { Mismatch } from "./core/judge.js";
 
-/** A mismatched record, with the operations of the commands that last wrote it on each side. */
+/**
+ * A record that differs between a replica and the majority, with a description of the command that
+ * last wrote each of the two versions.
+ */
 export interface NamedMismatch extends Mismatch {
   readonly command: string | null;
   readonly rightCommand: string | null;
 }
 
-/** A round's result for one replica. */
+/** The result of one verification round (a comparison of all replicas) for one replica. */
 export interface NodeReport {
   readonly id: NodeId;
-  /** `unknown`: the replica did not respond (FC-124). */
+  /**
+   * Whether the replica's data matches the majority's; `unknown` if it did not respond (FC-124).
+   */
   readonly status: "equal" | "different" | "unknown";
   readonly reason: string | null;
-  /** Shards whose content differs from the majority's. */
+  /** The shards (hash partitions of the keys) whose content differs from the majority's. */
   readonly shards: readonly number[];
   /**
+   * The repair chosen for the replica:
    * - `repair`: fetch the records in `mismatches` from the majority.
-   * - `recount`: the content is correct; recompute the incremental checksums.
+   * - `recount`: the content is correct; recompute the checksums that are maintained during apply.
    * - `sync`: replace the state with a snapshot.
    * - `hand_over`: the replica is the leader and transfers leadership first.
    * - `wait`: another replica is repaired first.
@@ -32,7 +38,7 @@ export interface NodeReport {
 
 /** The result of comparing all replicas at one log position. */
 export interface RoundReport {
-  /** `unknown`: no difference was found, but not every replica responded. */
+  /** Whether all replicas match; `unknown` if no difference was found but not all responded. */
   readonly result: "equal" | "different" | "unknown";
   readonly depth: "sample" | "full";
   readonly index: LogIndex;

@@ -24,7 +24,10 @@ import type {
 import type { Members, ReplicaHost } from "./replica.js";
 import type { NamedMismatch, NodeReport, RoundReport } from "./report.js";
 
-/** The payload of a marker entry, before its id is assigned. */
+/**
+ * The payload of a marker (a log entry at which replicas are compared or repaired), before its id
+ * is assigned.
+ */
 export type MarkerRequest = Marker extends infer M
   ? M extends Marker
     ? Omit<M, "id">
@@ -74,8 +77,8 @@ export class Rounds {
   }
 
   /**
-   * VF-2, VF-5: compares the incremental checksums and a sample. Any difference triggers a full
-   * comparison at the same marker.
+   * VF-2, VF-5: compares the incremental checksums (those that replicas maintain during apply) and
+   * a sample of the records. Any difference triggers a full comparison at the same marker.
    */
   async sample(round: number, ratio?: number): Promise<RoundReport> {
     const { members, index } = await this.#mark();
@@ -90,7 +93,10 @@ export class Rounds {
     return this.#buildReport(members, index, "sample", replies, undefined, new Map());
   }
 
-  /** VF-3: compares the checksums of all shards, recomputed from the stored data. */
+  /**
+   * VF-3: compares the checksums of all shards (hash partitions of the keys), recomputed from the
+   * stored data.
+   */
   async full(): Promise<RoundReport> {
     const { members, index } = await this.#mark();
     return this.#full(members, index);
@@ -255,8 +261,8 @@ export class Rounds {
   }
 
   /**
-   * Waits for a repair to end. No other marker may be appended meanwhile: it would replace the
-   * pinned content that the repair reads.
+   * Waits for a repair to end. No other marker may be appended meanwhile: replicas would then
+   * replace the read snapshot from which the repair fetches records.
    * @returns whether the replica reported success
    */
   async #awaitRepair(node: NodeId, index: LogIndex): Promise<boolean> {
@@ -272,7 +278,10 @@ export class Rounds {
     return false;
   }
 
-  /** Narrows differing shards down to buckets and then to keys, within `narrowMax`. */
+  /**
+   * Finds the differing keys: compares the buckets (hash partitions) of each differing shard, then
+   * the keys in the differing buckets. At most `narrowMax` shards and buckets are searched.
+   */
   async #narrow(node: NodeId, source: NodeId, shards: readonly number[], index: LogIndex) {
     const unknown = { mismatches: [] as readonly NamedMismatch[], more: true };
     const { narrowMax, keysMax } = VERIFY_LIMITS;

@@ -65,9 +65,12 @@ export interface VerificationDeps {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Interval between periodic rounds. */
+  /** Interval between periodic verification rounds, each of which compares all replicas. */
   readonly intervalMs: number;
-  /** Fraction of the shards that a periodic round samples. Default: 0.1. */
+  /**
+   * Fraction of the shards (hash partitions of the keys) that a periodic round samples. Default:
+   * 0.1.
+   */
   readonly sampleRatio?: number | undefined;
 }
 
@@ -187,7 +190,7 @@ export class Verification {
   }
 
   /**
-   * VF-9: returns the error for strong reads while this replica is known to differ from the
+   * VF-9: returns the error for linearizable reads while this replica is known to differ from the
    * majority; otherwise undefined.
    */
   quarantine(): ReplicationError | undefined {
@@ -433,8 +436,8 @@ export class Verification {
     while (clock.monotonicMs() < untilMs && !this.#closed) {
       const leader = this.#host.leader();
       if (leader !== null && leader !== this.#host.self) {
-        // Release the round lock first, or two nodes that transfer leadership to each other would
-        // deadlock.
+        // Release the lock that serializes verification rounds before calling the new leader.
+        // Otherwise two nodes that transfer leadership to each other would deadlock.
         this.#running?.resolve();
         this.#running = undefined;
         return this.#host.verifyAtLeader(leader);
@@ -446,8 +449,8 @@ export class Verification {
 }
 
 /**
- * The result of the `verify` command: `rounds` in chronological order, and in `then` the next
- * leader's result.
+ * Builds the result of the `verify` command. `rounds` holds this node's reports, oldest first. If
+ * leadership was transferred, `then` holds the result of the new leader's verification.
  */
 function toJson(rounds: readonly RoundReport[], then: JsonValue): JsonValue {
   const first = rounds[0];

@@ -16,7 +16,10 @@ import type {
 } from "./core/messages.js";
 
 const { shards, sampleKeysMax, keysMax, narrowMax } = VERIFY_LIMITS;
-/** Maximum key length. A key is a kind followed by an id, or by a label and a property name. */
+/**
+ * Maximum length of a record's key. A key is the record type followed by an id, or by a label and a
+ * property name.
+ */
 const KEY_CHARS_MAX = 1_024;
 const COMMANDS_MAX = 4 * keysMax;
 

@@ -50,7 +50,7 @@ export class PayloadFields {
     this.#values = toRecord(value, where);
   }
 
-  /** The error to throw when the field is well formed but wrong. */
+  /** Builds the error for a field that is well formed but has an invalid value. */
   bad(name: string, mustBe: string): ReplicationError {
     return badField(`${this.#where}.${name}`, mustBe);
   }
@@ -130,7 +130,7 @@ export class PayloadFields {
     return value as readonly PeerPayload[];
   }
 
-  /** Reads any JSON value. Rejects an absent field and bytes. */
+  /** Reads a field that may hold any JSON value. Throws if the field is absent or binary. */
   json(name: string): JsonValue {
     const value = this.value(name);
     if (value === undefined || value instanceof Uint8Array) throw this.bad(name, "JSON");

@@ -16,7 +16,7 @@ import type { FileLock } from "../file-system.js";
 import { takeKernelLock } from "./kernel-lock.js";
 import { codeOf, hasCode, systemError } from "./system-error.js";
 
-/** Retries when the lock file changes concurrently. */
+/** Maximum number of attempts to create the lock file while other processes keep changing it. */
 const ATTEMPTS_MAX = 16;
 /**
  * Maximum nesting of the auxiliary locks used to take over a stale lock file: one level per process
@@ -62,8 +62,9 @@ interface Owner extends Process {
 const NO_OWNER: Owner = { pid: 0, start: "", boot: "", token: "unreadable" };
 
 /**
- * Acquires the lock at `path`, or throws `ELOCKED`. The kernel lock on `<path>.kernel` is
- * authoritative; the file at `path` identifies the holder and excludes older versions.
+ * Acquires the lock at `path`, or throws `ELOCKED`. A POSIX lock on `<path>.kernel` (the kernel
+ * lock) is authoritative. The lock file at `path` identifies the holder, and locks out older
+ * releases that check only that file.
  */
 export function takeFileLock(path: string): FileLock {
   const full = resolve(path);
@@ -80,8 +81,8 @@ export function takeFileLock(path: string): FileLock {
   try {
     take(full, owner, 0);
   } catch (error) {
-    // On a full disk the kernel lock suffices: older releases, which need the lock file, cannot
-    // start there either.
+    // The lock file cannot be written on a full disk, but the kernel lock suffices: only older
+    // releases rely on the file, and they cannot start on a full disk.
     if (!isNoSpace(error)) {
       kernel.release();
       throw error;
@@ -100,9 +101,9 @@ export function takeFileLock(path: string): FileLock {
 
 /**
  * Creates the lock file atomically, with its contents, by a hard link. To replace the file of a
- * dead owner, a process must hold an auxiliary lock named after that owner's token and then recheck
- * the file. A concurrent process either fails to get the auxiliary lock, or gets it later and sees
- * the new owner.
+ * dead owner, a process must hold an auxiliary lock named after the random token in that file, and
+ * then recheck the file. A concurrent process either fails to get the auxiliary lock, or gets it
+ * later and sees the new owner.
  */
 function take(path: string, owner: Owner, depth: number): void {
   const temporary = `${path}.${owner.token}.new`;

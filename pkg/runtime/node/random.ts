@@ -3,7 +3,10 @@ import { invariant } from "../../base/index.js";
 import type { Random } from "../random.js";
 
 const WORDS = 2 ** 32;
-/** Random words are fetched in bulk, because one call costs about as much as 200 words. */
+/**
+ * Random 32-bit words are fetched in bulk, because the overhead of one call to the generator equals
+ * the cost of about 200 words.
+ */
 const pool = new Uint32Array(256);
 let used = pool.length;
 

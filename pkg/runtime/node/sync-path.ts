@@ -41,7 +41,8 @@ export function syncFileNow(path: string): void {
 }
 
 function throwUnlessUnsupported(error: unknown, path: string): void {
-  // The file system has no directory sync, as with automounts. SQLite ignores this too.
+  // EINVAL means that the file system, such as an automount, cannot fsync a directory. SQLite
+  // ignores this error too.
   if (codeOf(error) === "EINVAL") return;
   if (codeOf(error) !== "EPERM") throw error;
   const message = `EPERM: the system does not permit fsync of the directory ${path}, so new files would not be durable; use a local file system`;

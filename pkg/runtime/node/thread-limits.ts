@@ -3,8 +3,9 @@ import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import type { ResourceLimits } from "node:worker_threads";
 
 /**
- * Default heap limits of a worker. Its objects live for one batch, so a larger young generation is
- * no faster, and six default-sized ones would dominate the node's memory use.
+ * Default heap limits of a worker thread. Its objects live for one batch of commands, so a larger
+ * young generation is no faster. With V8's default size, the young generations of six workers would
+ * dominate the node's memory use.
  */
 export const THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeMb: 6 };
 
@@ -17,7 +18,9 @@ export const NODE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGeneration
  */
 export const WIDE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeMb: 24 };
 
-/** Heap growth over the live size that triggers a major collection; V8's default is 300. */
+/**
+ * Heap growth, in percent of the live size, that triggers a major collection. V8's default is 300.
+ */
 const GARBAGE_PERCENT = 60;
 
 /**
@@ -32,8 +35,8 @@ const SEMI_SPACE_BYTES_MAX = 8 * 1024 * 1024;
  */
 export function tuneGarbageCollector(): void {
   setFlagsFromString(`--heap-growing-percent=${GARBAGE_PERCENT}`);
-  // After one large command, pretenuring would allocate the objects of all small ones in the old
-  // generation.
+  // Disable pretenuring: after one large command, V8 would allocate the short-lived objects of all
+  // later small commands directly in the old generation.
   setFlagsFromString("--no-allocation-site-pretenuring");
   const options = [...process.execArgv, process.env.NODE_OPTIONS].join(" ");
   if (!/semi[-_]space/.test(options)) limitYoungGeneration();

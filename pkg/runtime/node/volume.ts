@@ -54,10 +54,13 @@ function blockSizeFromStat(path: string): number | undefined {
   }
 }
 
-/** File systems that several machines can mount without sharing their locks. */
+/**
+ * File system types that several machines can mount, but whose file locks are visible only on the
+ * machine that took them.
+ */
 const LOCKS_STAY_LOCAL = /^(9p|virtiofs|vboxsf|prl_fs|afs|fuse(\..+)?)$/;
 const LOCKS_ARE_SHARED = /^fuse\.(glusterfs|fuse-overlayfs|ceph)/;
-/** Mount options that disable shared locks. */
+/** Mount options that keep file locks from being visible to other machines. */
 const LOCKS_OFF = /(^|,)(nolock|nobrl|localflock|local_lock=(all|posix))(,|$)/;
 
 /**

@@ -25,8 +25,8 @@ export interface Principal {
 }
 
 /**
- * The credentials a client presented, in any protocol. With a tokens file, a password is treated as
- * a token.
+ * The credentials that a client presented, in any protocol. If the server is configured with a file
+ * of access tokens, a password is treated as a token.
  */
 export type Credentials =
   | { readonly kind: "none" }
@@ -90,7 +90,7 @@ export type AuthenticationPolicy =
 /** The verifiers for SCRAM authentication. */
 export interface Scram {
   readonly salts: ScramSalts;
-  /** By user or token name. Several tokens may share a name. */
+  /** The SCRAM verifiers, by user or token name. Several tokens may share a name. */
   readonly keys: ReadonlyMap<string, readonly ScramEntry[]>;
 }
 
@@ -216,7 +216,10 @@ interface UsedCredential extends TokenEntry {
 const hasRole = (role: Role, requiredRole: Role): boolean =>
   ROLES.indexOf(role) >= ROLES.indexOf(requiredRole);
 
-/** Whether the credential would authenticate under `policy`, with its name and at least its role. */
+/**
+ * Whether a credential that was accepted earlier still authenticates under `policy`, with the same
+ * name and the same or a higher role.
+ */
 function isValid(policy: AuthenticationPolicy, used: TokenEntry, method: Method): boolean {
   if (policy.kind === "none") return false;
   if (policy.kind === "password")
@@ -254,7 +257,7 @@ export class Authenticator {
   readonly #knownGood = new Set<string>();
   /**
    * The credentials that clients have used, by user or token name. All clients of one credential
-   * share one `Principal` and one `Grant`.
+   * share one `Principal` and one `Grant`, the handle through which their access is revoked.
    */
   readonly #used = new Map<string, readonly UsedCredential[]>();
   readonly #grants = new WeakMap<Principal, Grant>();

@@ -49,8 +49,8 @@ export class ScramSalts {
 }
 
 /**
- * Recovers the ClientKey from a proof and hashes it. The result is the same for every attempt with
- * one secret.
+ * Recovers the ClientKey from a SCRAM proof and hashes it into the StoredKey (RFC 5802). The result
+ * is the same for every login attempt with the same secret.
  */
 export function recoverStoredKey({ storedKey }: ScramKeys, message: string, proof: Buffer): Buffer {
   const signature = hmac(storedKey, message);

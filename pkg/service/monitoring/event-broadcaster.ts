@@ -13,7 +13,7 @@ export interface EventSources {
 
 /**
  * Broadcasts the node's events to a bounded number of listeners. While there is a listener, it also
- * polls lag and conflicts and emits an event when they change.
+ * polls replication lag and write conflicts between regions, and emits an event when they change.
  */
 export class EventBroadcaster {
   readonly #replicator: Replicator;

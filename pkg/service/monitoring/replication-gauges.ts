@@ -38,8 +38,8 @@ export class ReplicationGauges {
   }
 
   /**
-   * If `health` is undefined because the node did not respond, only the readiness gauges are
-   * updated.
+   * Updates the gauges from a health report and the health check results. If `health` is undefined
+   * because the node did not respond, only the gauges of the checks are updated.
    */
   set(health: Health | undefined, checks: readonly CheckResult[]): void {
     const gauges = this.#gauges;

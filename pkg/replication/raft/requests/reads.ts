@@ -10,7 +10,7 @@ export interface RaftReadsDeps {
   readonly leaderWaitMs: number;
   leader(): NodeId | null;
   readonly self: NodeId;
-  /** Requests a read index from the core. */
+  /** Requests a read index (Raft's ReadIndex) from the Raft state machine. */
   requestIndex(
     level: "LEADER" | "QUORUM",
     callback: (response: { readonly index: LogIndex } | Refusal) => void,
@@ -63,8 +63,8 @@ export class RaftReads {
   }
 
   /**
-   * Requests a read index from the core. Only the leader has a lease, so other nodes serve a lease
-   * read as a quorum read, which is at least as strong.
+   * Requests a read index. Only the leader has a lease, so other nodes serve a lease read as a
+   * quorum read, which is at least as strong.
    */
   #requestIndex(read: Read): void {
     const leads = this.#deps.leader() === this.#deps.self;
@@ -86,7 +86,7 @@ export class RaftReads {
 
   /**
    * Completes the reads whose awaited write has been applied. If leadership was lost, the other
-   * waiting reads are queued for a retry. Called after every step of the core.
+   * waiting reads are queued for a retry. Called after every Raft state transition.
    */
   release(): void {
     if (this.#held.length === 0) return;

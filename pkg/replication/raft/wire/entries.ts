@@ -14,8 +14,8 @@ export function toWireEntries(entries: readonly Entry[]): PeerPayload {
 }
 
 /**
- * Decodes entries. Their indexes must be consecutive from `follows`, and their terms must not
- * decrease or exceed `termMax`.
+ * Decodes log entries. Their indexes must be consecutive, starting after `follows.index`, and their
+ * terms must not decrease or exceed `follows.termMax`.
  * @throws ReplicationError `INVALID` naming the field
  */
 export function toEntries(

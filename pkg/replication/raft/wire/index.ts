@@ -1,6 +1,6 @@
 /**
- * Encodes Raft messages in NornicDB's wire format, with extension fields under `x`. Decoding
- * validates every field and the sender's id before a message reaches the core.
+ * Encodes Raft messages in NornicDB's wire format; fields that the format lacks are nested under
+ * the key `x`. Decoding validates every field and the sender's id before Raft handles a message.
  */
 
 export { WIRE_LIMITS } from "./limits.js";

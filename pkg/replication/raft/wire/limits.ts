@@ -1,7 +1,7 @@
 /** Limits on one message from another Raft node. */
 export const WIRE_LIMITS = {
-  /** Entries per append. */
+  /** Maximum number of entries in one AppendEntries request. */
   entriesMax: 65_536,
-  /** Characters in a disk id. */
+  /** Maximum length, in characters, of the id that identifies a node's disk. */
   diskIdLengthMax: 128,
 } as const;

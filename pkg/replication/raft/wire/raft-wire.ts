@@ -40,7 +40,10 @@ const VOTE_REFUSALS: Readonly<Record<VoteRefusal, string>> = {
 };
 const VOTE_REFUSALS_BY_WIRE_NAME = invertNames(VOTE_REFUSALS);
 
-/** Encodes a message. Types 1 to 4 use NornicDB's format, with extension fields under `x`. */
+/**
+ * Encodes a Raft message. RequestVote, AppendEntries and their responses use NornicDB's wire
+ * format; fields that the format lacks are nested under the key `x`.
+ */
 export function toPeerMessage(body: RaftMessage, sender: WireSender): PeerMessage {
   const { term } = body;
   switch (body.kind) {

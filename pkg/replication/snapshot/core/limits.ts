@@ -2,7 +2,7 @@ import { invariant } from "../../../base/index.js";
 
 const KIB = 1024;
 
-/** Maximum size of an offer's membership configuration, as JSON. */
+/** Maximum size, as JSON, of the cluster membership that is sent with a snapshot. */
 export const CONFIG_BYTES_MAX = 64 * KIB;
 
 /** Limits of a snapshot transfer. A tick is about 100 ms. */
@@ -22,9 +22,9 @@ export interface SnapshotLimits {
    * it (`finish`).
    */
   readonly retryTicks: number;
-  /** The sender fails after this long without progress. */
+  /** The sender fails the transfer after this many ticks without progress. */
   readonly stallTicksMax: number;
-  /** The receiver discards a partial snapshot after this long without a message. */
+  /** The receiver discards a partial snapshot after this many ticks without a message. */
   readonly idleTicksMax: number;
   /** Maximum number of responses that the receiver may defer until the next fsync. */
   readonly waitingMax: number;

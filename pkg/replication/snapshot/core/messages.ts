@@ -33,7 +33,7 @@ export type SnapshotRequest =
       readonly runningCrc: number;
       readonly bytes: Uint8Array;
     }
-  /** `sha256` is the hexadecimal digest of the whole snapshot. */
+  /** Ends the transfer. `sha256` is the hexadecimal digest of the whole snapshot. */
   | { readonly kind: "finish"; readonly id: string; readonly sha256: string }
   | { readonly kind: "abort"; readonly id: string };
 

@@ -7,7 +7,8 @@ export type Ticket = number;
 
 export type ReceiverInput =
   /**
-   * The staging file found at startup: its valid chunks, and whether it is complete and verified.
+   * The staging file (a snapshot received so far) found at startup: its valid chunks, and whether
+   * it is complete and verified.
    */
   | {
       readonly kind: "recovered";
@@ -27,7 +28,8 @@ export type ReceiverInput =
     }
   /**
    * A chunk arrived. `check` is the result of its checksum test, which is only run for the next
-   * expected chunk; `foreign` means that it fails the running checksum.
+   * expected chunk. `foreign` means that the chunk is intact but does not match the running
+   * checksum of this snapshot.
    */
   | {
       readonly kind: "chunk";
@@ -49,7 +51,7 @@ export type ReceiverInput =
   | { readonly kind: "tick" };
 
 export type ReceiverEffect =
-  /** Create an empty staging file for this offer, replacing any previous one. */
+  /** Create an empty staging file for the offered snapshot, replacing any previous one. */
   | { readonly kind: "begin"; readonly offer: SnapshotOffer }
   /** Write the chunk of the current request. */
   | { readonly kind: "write"; readonly index: number }
@@ -66,8 +68,8 @@ export type ReceiverEffect =
   | { readonly kind: "reply"; readonly ticket: Ticket; readonly reply: SnapshotReply };
 
 /**
- * A request that is answered once chunk `index` is durable. An offer uses -1: it waits for the
- * staging file itself.
+ * A request that is answered once chunk `index` is durable. The request that starts a transfer has
+ * index -1, and is answered once the empty staging file is durable.
  */
 interface Waiting {
   readonly ticket: Ticket;
@@ -86,7 +88,7 @@ export interface Transfer {
   readonly syncing: boolean;
   /** Requests whose response waits for an fsync. */
   readonly waiting: readonly Waiting[];
-  /** Finish requests that wait for the checksum verification. */
+  /** The sender's end-of-transfer requests that wait for the SHA-256 verification. */
   readonly finishRequests: readonly Ticket[];
   /** Number of times that the next expected chunk has arrived corrupt. */
   readonly attempts: number;

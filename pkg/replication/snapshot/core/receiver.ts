@@ -139,8 +139,8 @@ function onOffer(state: ReceiverState, input: InputOf<"offer">): ReceiverStep {
 }
 
 /**
- * Handles an offer that the sender repeated after losing its connection or the response. The
- * response names the chunk at which to resume.
+ * Handles a repeated offer (the request that starts a transfer), sent after the sender lost its
+ * connection or the response. The response names the chunk at which to resume.
  */
 function onRepeatedOffer(state: ReceiverState, transfer: Transfer, ticket: Ticket): ReceiverStep {
   const { id } = transfer.offer;

@@ -3,8 +3,9 @@ import { type SnapshotLimits, windowChunks } from "./limits.js";
 import type { Refusal, SnapshotReply } from "./messages.js";
 
 /**
- * Identifies the request that a response belongs to. `round` increases each time the sender
- * rewinds; a response from an earlier round can only advance the count of acknowledged chunks.
+ * Identifies the request that a response belongs to. `round` increases each time the sender goes
+ * back to resend chunks; a response from an earlier round can only advance the count of
+ * acknowledged chunks.
  */
 export interface SentMessage {
   readonly round: number;
@@ -13,7 +14,7 @@ export interface SentMessage {
 
 export type SenderInput =
   | { readonly kind: "start" }
-  /** The chunk at `index` is in memory. */
+  /** The snapshot chunk at `index` has been read into memory. */
   | { readonly kind: "loaded"; readonly index: number }
   | { readonly kind: "source_failed" }
   | { readonly kind: "reply"; readonly to: SentMessage; readonly reply: SnapshotReply }
@@ -34,7 +35,7 @@ export type SenderEffect =
 
 export type SenderOutcome =
   | { readonly kind: "installed" }
-  /** The receiver has already applied up to `index`. */
+  /** The receiver does not need the snapshot: it has already applied the log up to `index`. */
   | { readonly kind: "not_needed"; readonly index: LogIndex }
   | { readonly kind: "older_term"; readonly term: Term }
   /**
@@ -69,7 +70,10 @@ export interface SenderState {
    * exceeds the window size.
    */
   readonly inFlight: number;
-  /** Ticks until the offer or the finish request is repeated; 0 if no retry is scheduled. */
+  /**
+   * Ticks until the request that starts the transfer (the offer) or ends it (finish) is repeated; 0
+   * if no retry is scheduled.
+   */
   readonly waitTicks: number;
   /** Ticks since the last progress. */
   readonly stalledTicks: number;

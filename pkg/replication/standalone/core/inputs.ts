@@ -1,7 +1,7 @@
 import type { Position } from "../../../base/index.js";
 import type { HardState } from "../../ports/index.js";
 
-/** The input specific to standalone mode. */
+/** The startup event of standalone mode: the state recovered from disk. */
 export interface StandaloneInput {
   readonly kind: "recovered";
   readonly hard: HardState;

@@ -10,15 +10,18 @@ export interface PendingBatch {
 }
 
 /**
- * The state of the single-node core. Invariants: `applied <= applying <= durable <= last`, and the
- * batches in `waiting` ascend by index, all above `applied`.
+ * The replication state of a single node. Invariants: the log indexes satisfy `applied <= applying
+ * <= durable <= last`, and the batches in `waiting` ascend by index, all above `applied`.
  */
 export interface StandaloneState {
   readonly phase: "starting" | "ready" | "stopping";
   readonly term: Term;
   readonly last: LogIndex;
   readonly durable: LogIndex;
-  /** The index requested from the state machine; equal to `applied` when no apply is in flight. */
+  /**
+   * The log index up to which the state machine was asked to apply; equal to `applied` when no
+   * apply is in flight.
+   */
   readonly applying: LogIndex;
   readonly applied: LogIndex;
   /**

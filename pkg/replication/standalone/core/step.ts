@@ -75,7 +75,8 @@ function refusalOf(
 
 /**
  * SA-11: converts proposals to log entries. The first command of a new log is wrapped in a `level`
- * entry, which sets the newest format level before the command is applied.
+ * entry, which first selects the newest format level (the version of the rules by which entries are
+ * applied).
  */
 function toEntries(state: StandaloneState, proposals: readonly Proposal[]): Entry[] {
   const { newest, last, term } = state;
@@ -89,8 +90,8 @@ function toEntries(state: StandaloneState, proposals: readonly Proposal[]): Entr
 }
 
 /**
- * SA-5: commits and applies, in order, the entries that became durable. The input's `upTo` index
- * identifies them, so its sequence number `seq` is unused.
+ * SA-5: commits and applies, in order, the entries that an fsync has made durable. The log index
+ * `upTo` identifies them, so the input's sequence number is not needed.
  */
 function onPersisted(state: StandaloneState, input: Of<"persisted">): StandaloneStep {
   // A sync may cover entries that were rolled back because the disk was full.
@@ -113,7 +114,10 @@ function applyDurable(state: StandaloneState): StandaloneStep {
   };
 }
 
-/** SA-6: a full disk refuses the newest writes and leaves the log as it was. */
+/**
+ * SA-6: handles a log write that failed on a full disk. The writes in it and all later ones are
+ * refused, and the log stays as it was.
+ */
 function onPersistRefused(state: StandaloneState, input: Of<"persist_refused">): StandaloneStep {
   invariant(input.from > state.durable, "durable entries are never refused");
   const kept = state.waiting.filter((batch) => batch.first < input.from);
@@ -252,7 +256,8 @@ function view(state: StandaloneState): CoreView {
 }
 
 /**
- * The single-node core, in which an entry is committed once it is durable (rules SA-1 to SA-11).
+ * The replication logic of a single node, as a pure state machine: an entry is committed once it is
+ * durable (rules SA-1 to SA-11).
  */
 export const standaloneCore: Core<StandaloneState, StandaloneInput, never> = {
   initial: INITIAL_STATE,

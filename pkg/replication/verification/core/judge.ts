@@ -96,11 +96,11 @@ export function judge(votersCount: number, nodes: readonly ReplicaChecksums[]): 
 }
 
 /**
- * Returns the correct checksum of a shard, or undefined if there is no majority. The majority of
- * the incremental checksums takes precedence, provided that some replica's stored data matches it,
- * because stored data can be corrupt and a snapshot copies that corruption to other replicas.
- * Otherwise the majority of the recomputed checksums decides, provided that some voter has that
- * value as both its incremental and its recomputed checksum.
+ * Returns the correct checksum of a shard, or undefined if there is no majority.
+ * Stored data can be corrupt, and a snapshot copies that corruption to other replicas. So the
+ * majority of the incremental checksums takes precedence, provided that some replica's stored data
+ * matches it. Otherwise the majority of the recomputed checksums decides, provided that some voter
+ * has that value as both its incremental and its recomputed checksum.
  */
 function correctChecksum(
   shard: number,

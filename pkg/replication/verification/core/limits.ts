@@ -1,7 +1,13 @@
-/** Limits of replica verification. */
+/**
+ * Limits of replica verification, which compares the replicas' data in periodic rounds and repairs
+ * differences.
+ */
 export const VERIFY_LIMITS = {
   shards: 1_024,
-  /** By default, sampling covers every shard once in this many rounds. */
+  /**
+   * By default, sampling covers every shard (hash partition of the keys) once in this many
+   * verification rounds.
+   */
   sampleRounds: 10,
   /** Keys sampled per shard. */
   sampleKeysMax: 100,
@@ -16,8 +22,8 @@ export const VERIFY_LIMITS = {
    */
   gapEntriesMax: 1_000,
   /**
-   * Maximum number of differing shards, and then of buckets within them, that are searched for the
-   * differing keys.
+   * Maximum number of differing shards, and then of buckets (hash partitions of a shard), that are
+   * searched for the differing keys.
    */
   narrowMax: 10,
   /** Maximum number of keys that one replica may list for the differing buckets. */
@@ -26,18 +32,21 @@ export const VERIFY_LIMITS = {
   responseMsMax: 60_000,
   /** Timeout for a replica to apply the marker, the log entry at which replicas are compared. */
   reachMsMax: 10_000,
-  /** Timeout of the peer queries for a repair, during which the replica's apply is paused. */
+  /**
+   * Timeout of the queries that a replica sends to its peers during a repair. The replica applies
+   * no log entries meanwhile.
+   */
   repairMsMax: 3_000,
   /** Interval for polling whether a snapshot transfer or a repair is still in progress. */
   transferPollMs: 500,
   /** Consecutive failed polls after which the transfer or repair is considered failed. */
   pollFailuresMax: 20,
-  /** A pinned read snapshot is released after this long without a query. */
-  idleMsMax: 15_000,
   /**
-   * Maximum number of queries that may wait for this replica to apply the log entry at which they
-   * compare it.
+   * A replica releases the read snapshot that it holds for a comparison after this long without a
+   * query.
    */
+  idleMsMax: 15_000,
+  /** Maximum number of verification queries that may wait for a replica to apply the marker. */
   waitingMax: 256,
   /**
    * Maximum number of verification rounds that one `verify` command runs to complete and confirm

@@ -15,8 +15,8 @@ export type Marker = { readonly id: string } & (
 );
 
 /**
- * Requests the incremental checksums and, if the state machine supports it, a sample of the
- * content.
+ * Requests the per-partition checksums that a replica maintains as it applies entries and, if the
+ * state machine supports it, a sample of its records.
  */
 export interface DigestQuery {
   readonly kind: "digest";
@@ -32,7 +32,10 @@ export type VerifyQuery =
   | { readonly kind: "progress" }
   /** Asks whether the snapshot taken at the marker is still being sent. */
   | { readonly kind: "snapshot" }
-  /** Ends the round. `matchesMajority` is true if this node's content matches the majority's. */
+  /**
+   * Ends the verification round. `matchesMajority` is true if the receiving node's data matches the
+   * majority's.
+   */
   | { readonly kind: "end"; readonly matchesMajority: boolean };
 
 export interface VerifyAnswers extends ContentResults {
@@ -51,7 +54,10 @@ export interface VerifyRequest {
   readonly query: VerifyQuery;
 }
 
-/** `unknown` means that the replica could not respond. It never counts as equal (FC-124). */
+/**
+ * A replica's response to a verification query. Status `unknown` means that the replica could not
+ * answer; it is then never counted as matching the others (FC-124).
+ */
 export type VerifyReply<Kind extends keyof VerifyAnswers = keyof VerifyAnswers> =
   | {
       readonly status: "ready";
@@ -59,7 +65,7 @@ export type VerifyReply<Kind extends keyof VerifyAnswers = keyof VerifyAnswers> 
       readonly applied: LogIndex;
       /**
        * The node has known corruption, or is quarantined: it was found to diverge, and refuses
-       * strong reads until it is repaired.
+       * linearizable reads until it is repaired.
        */
       readonly quarantined: boolean;
       readonly result: VerifyAnswers[Kind];
