@@ -39,7 +39,10 @@ export interface QueryAnswer<R = PlainRecord> {
   readonly columns: readonly string[];
   readonly records: R[];
   readonly summary: Summary;
-  /** Pass it to a later read, on any node, to see at least this state. */
+  /**
+   * A token for the log position of this result. A later read that is given the token, on any node,
+   * sees this state or a newer one.
+   */
   readonly bookmark: string;
 }
 
@@ -62,7 +65,7 @@ export type PlainEdge<P = { readonly [name: string]: Plain }> = WithPlainPropert
 type ToPlain<O> = O extends { readonly properties?: Properties }
   ? Omit<O, "properties"> & { readonly properties?: PlainProperties }
   : O;
-/** One operation of `write`; see `Operation`. */
+/** One operation of an atomic write, with its properties as JavaScript values. */
 export type PlainOperation = ToPlain<Operation>;
 
 /** An equality (`value`) or range condition on a property. `Date` and `bigint` are valid values. */
@@ -117,7 +120,9 @@ const TRANSACTION_ATTEMPTS_MAX = 10;
  * it is durable as the mode requires. Methods throw `ReplicationError`, and queries `QueryError`.
  */
 export class Graph implements AsyncDisposable {
-  /** The underlying replicator, for roles, events and log positions. */
+  /**
+   * The replication layer's API, which reports this node's role, cluster events and log positions.
+   */
   readonly replicator: Replicator;
   /** The Bolt URL for Neo4j drivers; null unless Bolt is enabled. */
   readonly boltUrl: string | null;
@@ -391,7 +396,10 @@ function toOrder(orderBy: NonNullable<FindQuery["orderBy"]>): NodeQuery["orderBy
   return { ...order, property: storedName(order.property) };
 }
 
-/** Converts the condition's name and values to their stored form. */
+/**
+ * Converts a filter condition's property name and JavaScript values to the JSON encoding used in
+ * storage.
+ */
 function toCondition({ property, ...values }: Condition): StoredCondition {
   const given = Object.entries(values).filter(([, value]) => value !== undefined);
   const isMixed = given.length > 1 && "value" in Object.fromEntries(given);

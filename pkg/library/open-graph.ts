@@ -23,7 +23,7 @@ export interface OpenGraphOptions extends ConfigSources {
    * Without a logger, configuration warnings become process warnings and nothing else is logged.
    */
   readonly logger?: Logger | undefined;
-  /** Replaces TCP between the members of a cluster. */
+  /** A custom transport between the members of a cluster, used instead of TCP. */
   readonly network?: Network | undefined;
 }
 
@@ -65,8 +65,8 @@ async function open(
 }
 
 /**
- * Unlike nornicd, the library enables HTTP and Bolt only if one of their settings is set
- * explicitly.
+ * Returns the configuration with HTTP and Bolt disabled unless their `enabled` or `addr` setting
+ * was given explicitly. The standalone server, nornicd, does not have this restriction.
  */
 function withRequestedListeners({ config, origins }: LoadedConfig): Config {
   const isEnabled = (name: "http" | "bolt") =>

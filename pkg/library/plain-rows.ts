@@ -5,7 +5,10 @@ import { fromStored, type Plain, toPlain } from "../values/index.js";
 /** A record keyed by column name. */
 export type PlainRecord = { readonly [column: string]: Plain };
 
-/** @param batch - rows encoded as JSON with type tags */
+/**
+ * @param batch - rows encoded as JSON in which a key such as `$node` (a type tag) names a value's
+ * type
+ */
 export function toRecords(columns: readonly string[], batch: Batch): PlainRecord[] {
   const text = batch.rows as string;
   let from = 0;
@@ -27,7 +30,10 @@ function plainOf(value: JsonValue): Plain {
   return fieldsOf(map);
 }
 
-/** Converts a node, a relationship or a path. The elements of a path carry no type tag. */
+/**
+ * Converts a node, a relationship or a path from JSON to a JavaScript object. The nodes and
+ * relationships inside a path have no type tag, so they are recognized by field name.
+ */
 function entityOf(entity: JsonObject): Plain {
   return Object.fromEntries(
     Object.entries(entity).map(([name, item]) => {

@@ -1,8 +1,9 @@
 import type { RequestId } from "../base/index.js";
 
 /**
- * NornicDB's command type codes, as used on the wire and in the log. `pkg/storage` defines the
- * `data` of each; the replication layer treats it as opaque.
+ * Command type codes, as used on the wire and in the log. They match those of the original
+ * NornicDB. `pkg/storage` defines the payload of each type; the replication layer treats it as
+ * opaque.
  */
 export const CommandType = {
   unknown: 0,

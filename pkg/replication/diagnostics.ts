@@ -28,8 +28,9 @@ export interface DiagnosticsResponse {
 }
 
 /**
- * Classifies a failed diagnostics request: `older` if the node runs a release that rejects the
- * action as unknown, otherwise `silent` with the error message.
+ * Classifies a failed diagnostics request. Returns `{ older: true }` if the node runs an older
+ * release that does not know the request, and otherwise `{ silent: message }` with the error
+ * message.
  */
 function toUnavailable({ code, message }: ReplicationError) {
   return code === "CONFLICT" || code === "INVALID" ? { older: true } : { silent: message };

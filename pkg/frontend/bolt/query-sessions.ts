@@ -178,7 +178,10 @@ function toResult(result: RunningResult, bookmark?: string): QueryResult {
   };
 }
 
-/** Returns the latest bookmark. Compares terms first, because a restore can lower the index. */
+/**
+ * Returns the latest bookmark. A bookmark encodes a log position (term and index). Terms are
+ * compared first, because restoring a snapshot can lower the index.
+ */
 function latestBookmark(bookmarks: readonly string[]) {
   return bookmarks
     .map((text) => parseBookmark(text, "bookmarks"))

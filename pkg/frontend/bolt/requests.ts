@@ -60,7 +60,7 @@ export function stringField({ name, fields }: BoltRequest, at: number): string {
   throw invalidRequest(`${name}: field ${at + 1} must be a string`);
 }
 
-/** Names that select the only database. */
+/** The database names that a client may request. All of them select the server's only database. */
 const DATABASES: readonly Value[] = [null, "", "neo4j"];
 
 /** @throws BoltError for an unknown database or an impersonation request */

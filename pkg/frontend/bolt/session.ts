@@ -111,7 +111,7 @@ export interface QuerySummary {
   readonly notices?: readonly Notice[] | undefined;
   /** Set for an autocommit statement. */
   readonly bookmark?: string | undefined;
-  /** Set for EXPLAIN and PROFILE respectively, in Neo4j's format. */
+  /** The query plan in Neo4j's format. EXPLAIN sets `plan`, and PROFILE sets `profile`. */
   readonly plan?: ValueMap | undefined;
   readonly profile?: ValueMap | undefined;
 }

@@ -2,21 +2,26 @@
 export interface HttpLimits {
   /** Maximum size of a request body. */
   readonly bodyBytesMax: number;
-  /** A request body above this size reserves memory from admission control while it is read. */
+  /**
+   * A request body above this size counts against the node's memory limit for requests (admission
+   * control) while it is read.
+   */
   readonly largeBodyBytes: number;
   /** Maximum nesting depth of arrays and objects in a body. */
   readonly jsonDepthMax: number;
   /** Maximum length of an id in a path, in decoded characters. */
   readonly pathParameterCharsMax: number;
-  /** Maximum and default page size. */
+  /** Maximum number of items in one page of results. */
   readonly pageItemsMax: number;
+  /** Page size if the request does not specify one. */
   readonly pageItemsDefault: number;
   /** Maximum number of filter conditions per request. */
   readonly conditionsMax: number;
   /** Maximum concurrent connections. Further ones are closed immediately. */
   readonly connectionsMax: number;
-  /** Timeouts for receiving the headers and the whole request. */
+  /** Timeout for receiving the request headers. */
   readonly headersTimeoutMs: number;
+  /** Timeout for receiving the whole request. */
   readonly requestTimeoutMs: number;
   /** Idle timeout of a keep-alive connection. */
   readonly keepAliveTimeoutMs: number;
@@ -28,7 +33,10 @@ export interface HttpLimits {
   readonly streamHeartbeatMs: number;
   /** Maximum buffered bytes per `/events` client before it is disconnected. */
   readonly eventBytesMax: number;
-  /** Grace period that `close` gives requests in flight. Writes then fail with `COMMIT_UNKNOWN`. */
+  /**
+   * Grace period for requests in flight at shutdown. Writes that are still pending afterwards fail
+   * with `COMMIT_UNKNOWN`.
+   */
   readonly drainMs: number;
   /** Further delay after `drainMs` before the remaining sockets are destroyed. */
   readonly forceCloseMs: number;

@@ -15,9 +15,10 @@ import {
 export type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * Converts the properties of operations to their stored form. In storage, a key with a single
- * leading `$` is a type tag, so user keys such as `$ref` are escaped with a second `$` on write and
- * unescaped on read. With `exact`, the client sends the tags and escapes itself.
+ * Converts the properties of write operations to the JSON form used in storage. There, a key with a
+ * single leading `$` is a type tag, as in `{"$int": "1"}`, so user keys such as `$ref` are escaped
+ * with a second `$` on write and unescaped on read. With `?types=exact`, the client supplies the
+ * tags and does the escaping.
  * @throws ReplicationError `INVALID` for an unknown tag or an invalid tagged value
  */
 export function toStoredData(operations: unknown, jsonFormat: JsonFormat): unknown {

@@ -81,8 +81,8 @@ export interface Problem {
   readonly replayed?: true;
   readonly retryAfterMs?: number;
   /**
-   * The log position at which the write committed in this region. Whether other regions have the
-   * write is unknown.
+   * The log position of a write that committed although the request failed, for example because
+   * other replicas or regions did not confirm the write.
    */
   readonly committed?: { readonly index: number; readonly term: number };
   readonly leader?: { readonly id: string; readonly http?: string };

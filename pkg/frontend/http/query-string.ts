@@ -98,7 +98,10 @@ export function enumParam<T extends string>(
   throw invalid(name, `must be one of ${allowed.join(", ")}`);
 }
 
-/** Parses `?types=`, which selects plain or tagged JSON for values that JSON cannot represent. */
+/**
+ * Parses `?types=`, which selects how values that JSON lacks, such as dates, are encoded: as plain
+ * JSON (`readable`, the default) or with type tags (`exact`).
+ */
 export function jsonFormatParam(query: Query): JsonFormat {
   return enumParam(query, "types", ["readable", "exact"] as const) ?? "readable";
 }
@@ -116,8 +119,8 @@ export function consistency(query: Query): ReadLevel | undefined {
 }
 
 /**
- * One `where.KEY=VALUE` filter. If `or` is set, it holds VALUE as a string, and a property matches
- * if it equals either `value` or `or`.
+ * One `where.KEY=VALUE` filter. `value` is the parsed VALUE. The optional field `or` is the same
+ * VALUE as a string; a property matches if it equals either field.
  */
 export interface Condition {
   readonly property: string;
@@ -181,7 +184,7 @@ function toValue(text: string): Omit<Condition, "property"> {
   if (typeof scalar === "string") return { value: scalar };
   if (typeof scalar === "object" && scalar !== null) return { value: text };
   if (typeof scalar === "number" && !Number.isFinite(scalar)) return { value: text };
-  // Parsed as a double, this integer would be rounded and match a neighbouring one.
+  // A large integer would be rounded as a double, and the filter would match a different value.
   if (findRoundedInteger(text) !== undefined) {
     const exact = BigInt(text);
     const isInt64 = BigInt.asIntN(64, exact) === exact;

@@ -48,7 +48,10 @@ export function sendRead<T>(
   sendJsonText(reply, 200, serializeResponse(body, jsonFormat));
 }
 
-/** Serializes the public fields of a receipt. The operation results are sent separately. */
+/**
+ * Serializes a write's acknowledgement: its log index and term, its durability level, and whether
+ * it came from the idempotency cache. The operation results are sent separately.
+ */
 export function receiptText(receipt: Receipt): string {
   return `{"index":${receipt.index},"term":${receipt.term},"durability":"${receipt.durability}","replayed":${receipt.replayed}}`;
 }
@@ -97,7 +100,8 @@ export function sendProblem(
 
 /**
  * Redirects a write to the leader without attempting it here, if the leader's address is known. A
- * request with credentials is forwarded instead, because clients drop them on a redirect.
+ * request with credentials is not redirected, because clients drop credentials on a redirect; this
+ * node forwards that write to the leader itself.
  */
 export async function redirectFromFollower(
   context: HttpContext,
@@ -114,9 +118,9 @@ export async function redirectFromFollower(
 }
 
 /**
- * FC-151: sends a 307 redirect whose URL omits `?redirect`. The target node therefore forwards the
- * write instead of redirecting again, so two nodes that each take the other for the leader cannot
- * loop.
+ * Sends a 307 redirect to the leader. The new URL omits the `?redirect` parameter, so a target that
+ * is not the leader forwards the write instead of redirecting again. This prevents a redirect loop
+ * between two nodes that each consider the other the leader (FC-151).
  */
 function redirect(request: FastifyRequest, reply: FastifyReply, http: string): void {
   const location = new URL(request.raw.url ?? "/", http);

@@ -83,7 +83,10 @@ const DISCOVERY = {
   health: "/health",
   metrics: "/metrics",
   nodes: "/nodes",
-  /** Clients of Neo4j's Query API require these two fields and the `query` URL. */
+  /**
+   * Clients of Neo4j's Query API require `neo4j_version`, `neo4j_edition` and the `query` URL in
+   * the discovery document.
+   */
   neo4j_version: NEO4J_VERSION,
   neo4j_edition: "community",
 };
@@ -319,8 +322,9 @@ class BodyScheduler {
   }
 
   /**
-   * Batches small bodies until the end of this event loop iteration, in order. Handling many
-   * requests with no system call in between saves about 10 % of this thread's time.
+   * Queues a small request body. The queued bodies are handled together, in order, at the end of
+   * this event loop iteration. Handling many requests with no system call in between saves about 10
+   * % of this thread's time.
    */
   batch(read: () => void): void {
     if (this.#small.push(read) > 1) return;

@@ -69,7 +69,8 @@ export function transactionOptions(
   const { level, timeoutMs, signal, after } = readOptions(context, request, query);
   const { requestId } = writeOptions(context, request, query);
   const allBookmarks = [...(after === undefined ? [] : [after]), ...parsed.bookmarks];
-  // Pick the latest bookmark by term, then by index, because a restore can lower the index.
+  // Pick the latest bookmark (a log position) by term, then by index, because restoring a snapshot
+  // can lower the index.
   const latest = allBookmarks
     .map((text) => parseBookmark(text))
     .sort((a, b) => a.term - b.term || a.index - b.index)

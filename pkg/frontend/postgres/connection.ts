@@ -42,8 +42,8 @@ const NONCE_BYTES = 18;
 const LINGER_MS = 1_000;
 
 /**
- * One PostgreSQL connection. Drives the protocol generator and performs its effects: socket I/O,
- * timers and calls to the SQL session.
+ * One PostgreSQL connection. The wire protocol is a generator that yields effects (requests for
+ * I/O), and this class performs them: socket I/O, timers and calls to the SQL session.
  */
 export class PostgresConnection {
   readonly #deps: ConnectionDeps;
@@ -304,7 +304,7 @@ export class PostgresConnection {
     await this.#flush();
     for (;;) {
       if (this.#isClosed) throw new ConnectionEnded();
-      // The message may have arrived during the flush.
+      // Check the input buffer before waiting: the next message may have arrived during the flush.
       const frame = this.#frames.take(isFirst, bytesMax);
       if (frame !== undefined) {
         this.#isReadyForQuery = false;

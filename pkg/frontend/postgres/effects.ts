@@ -10,8 +10,9 @@ import type {
 import type { Frame } from "./frames.js";
 
 /**
- * An effect that the protocol generator yields. The connection performs it and resumes the
- * generator with the result, or throws the error into it.
+ * An effect: a request for I/O or for a SQL session call, yielded by the generator that implements
+ * the wire protocol. The connection performs the effect and resumes the generator with the result,
+ * or throws the error into the generator.
  */
 export type Effect =
   | { readonly kind: "read"; readonly isFirst: boolean; readonly bytesMax: number }
@@ -28,7 +29,7 @@ export type Effect =
     }
   | { readonly kind: "nonce" }
   | { readonly kind: "authenticated"; readonly client: AuthenticatedClient }
-  /** Starts the statement timeout; 0 cancels it. */
+  /** Starts the statement timeout. A duration of 0 ms cancels the timeout. */
   | { readonly kind: "timeout"; readonly ms: number }
   /** The request is complete, and the connection is idle until the next one. */
   | { readonly kind: "idle"; readonly isInTransaction: boolean }
@@ -50,7 +51,7 @@ export type Effect =
   | { readonly kind: "begin" }
   /** Pins the snapshot of the next statement for the rest of the transaction. */
   | { readonly kind: "keep-snapshot" }
-  /** Commits or rolls back. */
+  /** Commits or rolls back the open transaction. */
   | { readonly kind: "finish"; readonly isCommit: boolean }
   /** Replaces the set of channels listened on. */
   | { readonly kind: "listen"; readonly channels: ReadonlySet<string> }
@@ -61,7 +62,7 @@ export type Effect =
   | { readonly kind: "notices"; readonly until: "own" | "any" }
   | { readonly kind: "savepoint" }
   | { readonly kind: "release" | "roll-back-to"; readonly savepoint: number }
-  /** Asks whether this node is the leader, before a write. */
+  /** Checks before a write whether this node is the leader. */
   | { readonly kind: "is-leader" }
   | {
       readonly kind: "write";

@@ -17,8 +17,8 @@ export function readFirstPacket(bytes: Buffer): FirstPacket {
   if (bytes.length < ENCRYPTION_REQUEST_BYTES) return { kind: "incomplete" };
   const code = bytes.readInt32BE(4);
   if (code === SSL_REQUEST || code === GSSENC_REQUEST) {
-    // Plaintext sent before the server's response could be injected into the TLS session, so reject
-    // the packet (FC-169).
+    // Reject bytes that follow an encryption request before the server has responded: an attacker
+    // could use them to inject plaintext into the TLS session (FC-169).
     if (bytes.length > ENCRYPTION_REQUEST_BYTES) return { kind: "invalid" };
     return { kind: code === SSL_REQUEST ? "ssl-request" : "gssenc-request" };
   }

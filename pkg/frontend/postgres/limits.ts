@@ -6,16 +6,22 @@ export interface PostgresLimits {
   readonly authTimeoutMs: number;
   /** Send timeout for a client that has stopped reading. */
   readonly stallTimeoutMs: number;
-  /** Maximum message size after and before authentication. */
+  /**
+   * Maximum size of a message from an authenticated client. Before authentication,
+   * `preAuthBytesMax` applies.
+   */
   readonly messageBytesMax: number;
   readonly preAuthBytesMax: number;
   /** Buffered input at which the socket is paused. Also the maximum size of COPY data. */
   readonly waitingBytesMax: number;
-  /** Maximum prepared statements, portals and savepoints per connection, each. */
+  /**
+   * Maximum number of prepared statements per connection. The same limit applies separately to
+   * portals and to savepoints.
+   */
   readonly statementsMax: number;
   /** Buffered output that triggers a flush. */
   readonly sendBytes: number;
-  /** Grace period that `close` gives statements and transactions. */
+  /** Grace period at shutdown for running statements and open transactions. */
   readonly drainMs: number;
 }
 

@@ -70,7 +70,10 @@ const ALLOWED_WHEN_ABORTED: readonly SqlAction["kind"][] = ["commit", "rollback"
 /** Statements that take a snapshot, after which the isolation level is fixed. */
 const TAKES_SNAPSHOT: readonly SqlAction["kind"][] = ["select", "write", "copy", "declare"];
 
-/** Statements whose effects an error later in the same message must undo. */
+/**
+ * Statements that need an implicit transaction, so that they are rolled back if a later statement
+ * in the same message fails.
+ */
 const NEEDS_TRANSACTION: readonly SqlAction["kind"][] = ["write", "listen", "unlisten"];
 
 /**
@@ -105,7 +108,7 @@ class PostgresProtocol {
     readonly pendingChannels: ReadonlySet<string>;
     readonly settings: SettingsState;
   }[] = [];
-  /** The channels listened on now, and the set that takes effect if the transaction commits. */
+  /** The LISTEN channels now in effect. Changes stay in `#pendingChannels` until the commit. */
   #listening: ReadonlySet<string> = new Set();
   #pendingChannels = this.#listening;
   /** A message that was read ahead to decide whether a write can autocommit. */
@@ -114,11 +117,13 @@ class PostgresProtocol {
   #isImplicitTransaction = false;
   /** The current Query message has several statements, which form an implicit transaction block. */
   #isInImplicitBlock = false;
-  /** Whether the open transaction has written, and whether a write was committed since the last ReadyForQuery. */
+  /** True if the open transaction has written. */
   #hasWritten = false;
+  /** True if a write was committed since the last ReadyForQuery. */
   #hasCommitted = false;
   /**
-   * The settings last reported in ParameterStatus messages, and the `Settings.text` they came from.
+   * The settings last reported in ParameterStatus messages. `text` serializes all settings at that
+   * time, so that one string comparison detects a change.
    */
   #reported: { readonly text: string; readonly values: ReadonlyMap<string, string> };
 
@@ -177,8 +182,8 @@ class PostgresProtocol {
   }
 
   /**
-   * Sends ReadyForQuery. Outside a transaction block, first closes all portals and ends local
-   * settings.
+   * Sends ReadyForQuery. Outside a transaction block, first closes all portals and discards `SET
+   * LOCAL` values.
    */
   *#readyForQuery(): Routine {
     const isListening = this.#state === "I" && this.#listening.size > 0;

@@ -139,7 +139,8 @@ function readBind(fields: FieldReader): Request {
   const formats = fields.list(format);
   const values = fields.list(() => {
     const size = fields.int32();
-    // Copy the value: posting a view to a worker would clone the whole receive buffer.
+    // Copy the parameter's bytes. Posting a slice of the receive buffer to a worker thread would
+    // clone the whole buffer.
     return size === -1 ? null : new Uint8Array(fields.bytes(size));
   });
   return {

@@ -99,7 +99,7 @@ export class PostgresServer {
 
   #dispatch(packet: FirstPacket, socket: Socket, hasTls: boolean, cancel: Cancel): void {
     if (packet.kind === "cancel") {
-      // A wrong secret key gets no error response (FC-152).
+      // A CancelRequest with a wrong secret key is ignored without an error response (FC-152).
       const connection = this.#connections.get(packet.processId);
       if (connection?.secret === packet.secret) connection.cancel();
       socket.end();

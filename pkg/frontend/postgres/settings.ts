@@ -89,7 +89,7 @@ const SETTINGS: readonly Setting[] = [
     "is_superuser=off",
   ].map((text) => ({ ...fixed(text), isReported: true })),
   ...["lc_collate=C", "lc_ctype=C.UTF-8", "max_identifier_length=63", "row_security=on"].map(fixed),
-  // Accepted for client compatibility, but they have no effect.
+  // The following settings are accepted for client compatibility, but have no effect.
   ...["lock_timeout", "idle_in_transaction_session_timeout", "idle_session_timeout", "jit"].map(
     (name) => ({ name, value: "0", allowed: ANY }),
   ),
@@ -164,8 +164,8 @@ export class Settings {
     if (value !== undefined) return value;
     if (key === ISOLATION) return this.#committed.get(ISOLATION_DEFAULT);
     if (key !== READ_ONLY) return undefined;
-    // Setting `default_transaction_read_only = off` enables write forwarding even in the open
-    // transaction.
+    // `default_transaction_read_only = off` lets a follower forward writes to the leader. It takes
+    // effect at once, even in the open transaction.
     const isForwarding = this.#clientValue(READ_ONLY_DEFAULT) === "off";
     return this.#committed.get(READ_ONLY_DEFAULT) ?? (isForwarding ? "off" : undefined);
   }
@@ -174,7 +174,10 @@ export class Settings {
     return this.#clientValue(key) ?? this.#defaults.get(key) ?? "";
   }
 
-  /** All settings, serialized as `SqlEnvironment` expects them. */
+  /**
+   * All settings as a JSON array of name-value pairs, the form in which SQL execution receives
+   * them.
+   */
   get text(): string {
     this.#text ??= JSON.stringify([...this.#defaults.keys()].map((key) => [key, this.#get(key)]));
     return this.#text;
@@ -236,7 +239,10 @@ export class Settings {
     this.#text = undefined;
   }
 
-  /** On RELEASE SAVEPOINT, READ ONLY reverts to its saved value and other settings stay. */
+  /**
+   * Handles RELEASE SAVEPOINT: the read-only mode reverts to its value at the savepoint, and all
+   * other settings keep their current values.
+   */
   release(saved: SettingsState): void {
     const { session, local } = this.#state;
     if (local.get(READ_ONLY) !== saved.local.get(READ_ONLY))
@@ -278,7 +284,7 @@ export class Settings {
       );
     }
     const isCharacteristic = key === ISOLATION || key === READ_ONLY;
-    // The startup message precedes all transactions.
+    // No transaction exists during startup, so set the session default for this characteristic.
     if (isCharacteristic && this.#startup === undefined) {
       this.set(`default_${key}`, value);
       return;

@@ -33,13 +33,13 @@ export interface SocketServerDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
-  /** The log event and message for a listener error. */
+  /** The event name and message that are logged when the listening socket reports an error. */
   readonly failure: { readonly event: string; readonly text: string };
   readonly tls: ServerTls | undefined;
   /** ALPN protocol names. */
   readonly protocols?: string[];
   readonly connectionsMax: number;
-  /** Grace period that `close` gives work in flight. */
+  /** Grace period at shutdown for work in flight. */
   readonly drainMs: number;
   readonly connections: () => Iterable<ClientConnection>;
   /** @param isSecure - true for the TLS socket that wraps a previously accepted socket */

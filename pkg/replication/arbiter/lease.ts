@@ -10,13 +10,16 @@ import {
 import { ARBITER_LIMITS } from "./limits.js";
 
 /**
- * The durable part of a cluster's lease. Whether the lease is still held depends on the arbiter's
- * clock.
+ * The durable record of the lease that lets one node of a cluster act as primary. It has no expiry
+ * time: the arbiter (the service that grants the lease) tracks expiry on its own clock.
  */
 export interface StoredLease {
   readonly epoch: Term;
   readonly holder: NodeId;
-  /** Sorted and deduplicated; includes the holder. */
+  /**
+   * The in-sync set: the nodes that are eligible to acquire the lease. It is sorted, has no
+   * duplicates and includes the lease holder.
+   */
   readonly inSync: readonly NodeId[];
   readonly ttlMs: number;
   readonly released: boolean;
@@ -35,7 +38,7 @@ export type LeaseRequest =
   | ({ readonly kind: "release" } & ReleaseRequest);
 
 /**
- * Decides a lease request. The witness and the etcd backend share these rules.
+ * Decides a lease request. Both arbiter backends, the witness process and etcd, use these rules.
  * @returns the next lease record, or undefined if the request is refused
  */
 export function decide(state: LeaseState, request: LeaseRequest): StoredLease | undefined {

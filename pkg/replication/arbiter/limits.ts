@@ -1,8 +1,13 @@
-/** Limits of the arbiter clients and of the witness. */
+/**
+ * Limits of the arbiter, which grants the primary's lease in hot standby mode. The arbiter is
+ * either etcd or a witness, a separate process that stores only the lease records.
+ */
 export const ARBITER_LIMITS = {
   /** Longest lease TTL, so that a typo cannot block failover for days. */
   ttlMsMax: 600_000,
-  /** Maximum number of nodes in an in-sync set. */
+  /**
+   * Maximum number of nodes that a lease record lists as in sync, and thus eligible for promotion.
+   */
   inSyncMax: 64,
   /** Maximum number of clusters that one witness serves. */
   clustersMax: 1_024,

@@ -5,11 +5,14 @@ import type { EtcdLogin } from "./etcd/etcd-gateway.js";
 import { peerArbiter } from "./peer-arbiter.js";
 import { WitnessArbiter } from "./witness/witness-arbiter.js";
 
-/** Plain data, so that it can be passed to a worker thread. */
+/**
+ * Settings for connecting to the arbiter: the witness process or etcd cluster that grants the
+ * primary's lease. They are plain data, so that they can be passed to a worker thread.
+ */
 export interface ArbiterSettings {
   readonly kind: "peer" | "witness" | "etcd";
   readonly clusterId: string;
-  /** `host:port`: the one witness, or the members of etcd. */
+  /** The `host:port` of the witness, or of each etcd member. */
   readonly addresses: readonly string[];
   /** The lease TTL. An arbiter operation times out after a third of it. */
   readonly leaseTtlMs: number;
@@ -22,15 +25,21 @@ export interface ArbiterSettings {
 export interface ArbiterDeps {
   /** The node's transport, used to reach a witness. The caller closes it. */
   readonly transport: Transport;
-  /** Used for etcd, and closed with the arbiter. */
+  /** The HTTP client for etcd. Closing the arbiter closes it. */
   readonly http: HttpClient;
   readonly timers: Timers;
 }
 
-/** An operation times out after the lease TTL divided by this; a later result would be useless. */
+/**
+ * The timeout of an arbiter operation is the lease TTL divided by this number. A later result would
+ * be useless.
+ */
 const OPERATIONS_PER_TTL = 3;
 
-/** Connects lazily, so an unreachable arbiter only makes later calls fail. */
+/**
+ * Creates the arbiter client. It connects lazily, so an unreachable arbiter causes errors in later
+ * calls, not here.
+ */
 export function openArbiter(settings: ArbiterSettings, deps: ArbiterDeps): Arbiter {
   const { kind, addresses, leaseTtlMs, clusterId, login, tls } = settings;
   const timeoutMs = Math.max(1, Math.floor(leaseTtlMs / OPERATIONS_PER_TTL));

@@ -3,7 +3,10 @@ import type { PayloadFields } from "../wire/index.js";
 import type { StoredLease } from "./lease.js";
 import { ARBITER_LIMITS } from "./limits.js";
 
-/** Encodes a lease record for the witness's disk and for etcd. */
+/**
+ * Encodes the record of the primary's lease as JSON, for storage in etcd or on the disk of the
+ * witness (the process that grants leases when etcd is not used).
+ */
 export function storedJson(stored: StoredLease): JsonObject {
   return {
     epoch: stored.epoch,

@@ -16,7 +16,10 @@ export interface OperationOptions {
 }
 
 export interface SnapshotOptions extends OperationOptions {
-  /** The snapshot contains every write that a read at this level would see. Default: `LEADER`. */
+  /**
+   * The snapshot contains every write that a read at this consistency level would see. Default:
+   * `LEADER`.
+   */
   readonly level?: ReadLevel | undefined;
 }
 
@@ -54,7 +57,9 @@ export const BULK_TIMEOUT_MS = 240_000;
 
 /** Base class with the admin operations that every replication mode supports. */
 export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
-  /** Equal to `mode()`; as a property it lets TypeScript narrow an `AnyReplicator`. */
+  /**
+   * The replication mode, as a property so that TypeScript can narrow a union of replicator types.
+   */
   readonly kind: M;
   readonly #stateMachine: ReplicatorDeps["stateMachine"];
 
@@ -86,14 +91,15 @@ export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
   }
 
   /**
-   * Raises the format to the newest level. Older versions cannot join afterwards.
+   * Finishes a rolling upgrade by raising the cluster's format level to the newest one. Nodes of
+   * older releases cannot join afterwards.
    * @throws ReplicationError `CONFLICT` naming the members that are not ready
    */
   finishUpgrade(options?: OperationOptions): Promise<UpgradeStatus & { readonly raised: boolean }> {
     return this.admin("finish upgrade", {}, options);
   }
 
-  /** Sends an admin command, without the arguments that are undefined. */
+  /** Sends an admin command to the node. Arguments whose value is undefined are omitted. */
   protected async admin<Response>(
     action: string,
     args: Readonly<Record<string, JsonValue | undefined>>,

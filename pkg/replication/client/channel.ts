@@ -8,7 +8,8 @@ import type { Durability, Health, ReplicatorEvent } from "../replicator.js";
 
 /**
  * Messages from the client to the node. The client numbers its calls, and each response echoes that
- * number. The writes of a `propose` are numbered `firstCall`, `firstCall + 1`, and so on.
+ * number. A `propose` message carries several writes, which are numbered `firstCall`, `firstCall +
+ * 1`, and so on.
  */
 export type ToNode =
   | { readonly kind: "propose"; readonly firstCall: number; readonly packed: PackedPayloads }
@@ -16,7 +17,10 @@ export type ToNode =
   | { readonly kind: "order"; readonly call: number; readonly order: AdminCommand }
   | { readonly kind: "health"; readonly call: number }
   | { readonly kind: "metrics"; readonly call: number }
-  /** Replaces the peer credentials. The response is that of an admin command. */
+  /**
+   * Replaces the credentials that the node uses with its peers. The node responds with the same
+   * message kinds as for an admin command.
+   */
   | { readonly kind: "renew"; readonly call: number; readonly proof: PeerCredentials }
   | { readonly kind: "stop" };
 
@@ -50,9 +54,14 @@ export type FromNode =
 /** An ordered message channel to a node in this thread or another. */
 export interface NodeChannel {
   send(message: ToNode): void;
-  /** Closes the channel without stopping the node. Call after `stopped`. */
+  /**
+   * Closes the channel without stopping the node. Call it after the `stopped` message has arrived.
+   */
   close(): Promise<void>;
 }
 
-/** Starts the node; the channel delivers `started` or `start_failed` first, `stopped` last. */
+/**
+ * Starts the node and opens a channel to it. The first message delivered is `started` or
+ * `start_failed`, and the last is `stopped`.
+ */
 export type OpenChannel = (deliver: (message: FromNode) => void) => NodeChannel;

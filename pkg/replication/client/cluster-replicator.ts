@@ -29,8 +29,8 @@ export interface VerificationResult {
 
 interface VerifyResponse extends VerificationResult {
   /**
-   * If the leader's own data differed, it stepped down, and this is the result of its successor's
-   * verification.
+   * The result of the verification that the next leader ran. Set if the first leader found that its
+   * own data differed from the other replicas, and stepped down.
    */
   readonly then?: VerifyResponse | null;
 }

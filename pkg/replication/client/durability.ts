@@ -1,7 +1,7 @@
 import { ReplicationError } from "../errors.js";
 import { DURABILITIES, type Durability, type Mode } from "../replicator.js";
 
-/** The strongest durability that each mode can provide. */
+/** The strongest write durability level that each replication mode can provide. */
 const STRONGEST: Readonly<Record<Mode, Durability>> = {
   standalone: "local",
   ha_standby: "persisted",

@@ -19,9 +19,11 @@ export interface PromotionResult extends Position {
 }
 
 export interface FailoverPauseResult {
-  /** When automatic failover resumes, in milliseconds since the epoch; null if it is not paused. */
+  /**
+   * The time at which automatic failover resumes, in Unix milliseconds; null if it is not paused.
+   */
   readonly until: number | null;
-  /** Unreachable nodes, which keep their previous setting. */
+  /** The nodes that could not be reached. Failover on them stays paused or enabled, as it was. */
   readonly failed: readonly { readonly node: string; readonly reason: string }[];
 }
 
@@ -35,7 +37,7 @@ export interface SalvageFile {
   readonly lastIndex: number;
   readonly commands: number;
   readonly sizeBytes: number;
-  /** Milliseconds since the epoch. */
+  /** Creation time of the file, in Unix milliseconds. */
   readonly createdAt: number;
   readonly replayedAt: number | null;
 }
@@ -103,7 +105,7 @@ interface ReplayResponse extends Pick<SalvageReplayResult, "applied" | "refused"
  * primary) act on this node; the other operations act on the whole pair.
  */
 export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
-  /** Use `createReplicator`. */
+  /** Do not call directly; `createReplicator` creates the instance. */
   constructor(deps: ReplicatorDeps) {
     super("ha_standby", deps);
   }

@@ -1,6 +1,6 @@
 import type { Health, ReplicatorEvent } from "../replicator.js";
 
-/** Applies an event to the cached health report. */
+/** Returns the cached health report, updated for a change of the node's role, leader or state. */
 export function applyHealthEvent(health: Health, event: ReplicatorEvent): Health {
   if (event.kind === "members") return health;
   if (event.kind === "role") return { ...health, role: event.role, term: event.term };

@@ -27,7 +27,7 @@ export interface RegionConflict {
   readonly field: string;
   /** The type of conflict, such as `value` or `update_delete`. */
   readonly kind: string;
-  /** The write that reads return. */
+  /** The winning write, whose value reads return. */
   readonly winner: ConflictSide;
   readonly losers: readonly ConflictSide[];
   /** How the conflict ended; undefined while it is open. */
@@ -63,7 +63,7 @@ export interface ResolveConflictOptions extends WriteOptions {
 export interface RegionPromotionResult {
   readonly promoted: string;
   readonly epoch: number;
-  /** The previously promoted region; null if there was none. */
+  /** The region that clients were previously directed to by a promotion; null if there was none. */
   readonly was: string | null;
   /** For each region, how many of its changes are known to exist and have not arrived here. */
   readonly missing: readonly { readonly region: string; readonly missing: number }[];
@@ -94,7 +94,7 @@ const PAGE_MAX = 1_000;
 export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
   readonly #deps: MultiRegionDeps;
 
-  /** Use `createReplicator`. */
+  /** Do not call directly; `createReplicator` creates the instance. */
   constructor(deps: MultiRegionDeps) {
     super("multi_region", deps);
     this.#deps = deps;
@@ -105,7 +105,10 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     return (await this.admin<Health>("describe", {}, options)).regions ?? [];
   }
 
-  /** Marks this region as the promoted one, and reports the changes that it lacks. */
+  /**
+   * Records this region as the one that clients should use, for example after the loss of another
+   * region, and reports how many remote changes it lacks. Other regions still accept writes.
+   */
   promoteRegion(options?: OperationOptions): Promise<RegionPromotionResult> {
     return this.admin("promote region", {}, options);
   }
@@ -123,7 +126,7 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     await this.admin("readmit region", { region }, options);
   }
 
-  /** Assigns this region's identity to data that was restored from another region's snapshot. */
+  /** Relabels data that was restored from another region's snapshot as belonging to this region. */
   adoptRegion(
     options?: OperationOptions,
   ): Promise<{ readonly region: string; readonly was: string }> {

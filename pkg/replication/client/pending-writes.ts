@@ -9,7 +9,9 @@ interface Waiter {
   readonly reject: (error: ReplicationError) => void;
   readonly deadlineMs: number;
   readonly timeoutMs: number;
-  /** The calls that share this write's abort signal, including this one. */
+  /**
+   * The call numbers of all pending writes that share this write's abort signal, including its own.
+   */
   readonly watched: Set<number> | undefined;
 }
 
@@ -21,10 +23,13 @@ export class PendingWrites {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #waiters = new InFlightMap<number, Waiter>();
-  /** One listener per signal, because a connection uses one signal for all its writes. */
+  /**
+   * The pending writes of each abort signal. A signal gets a single listener, because a connection
+   * uses one signal for all its writes.
+   */
   readonly #signals = new WeakMap<AbortSignal, Set<number>>();
   #sweep: Cancel | undefined;
-  /** The highest position of an acknowledged write. */
+  /** The highest log position of an acknowledged write. */
   lastAcknowledged: Position = NO_POSITION;
 
   constructor(clock: Clock, timers: Timers) {

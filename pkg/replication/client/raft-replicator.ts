@@ -83,7 +83,10 @@ export abstract class RaftGroupReplicator<
     return this.admin("transfer leadership", { target: options.target }, options);
   }
 
-  /** Transfers leadership to the best voter. Refused if no other voter is responding. */
+  /**
+   * Transfers leadership to another voter, preferring one with free disk space and then the most
+   * up-to-date one. Refused if no other voter is responding.
+   */
   stepDown(options?: OperationOptions): Promise<TransferResult> {
     return this.admin("step down", {}, options);
   }
@@ -91,7 +94,7 @@ export abstract class RaftGroupReplicator<
 
 /** Mode `raft`: a write is acknowledged once a majority of the voters has it on disk. */
 export class RaftReplicator extends RaftGroupReplicator<"raft"> {
-  /** Use `createReplicator`. */
+  /** Do not call directly; `createReplicator` creates the instance. */
   constructor(deps: ReplicatorDeps) {
     super("raft", deps);
   }

@@ -41,8 +41,8 @@ export async function fetchReplicaStatus(
   let ofRegions: RegionStatusResponse | undefined;
   let leader: Health;
   try {
-    // Query the regions before the leader's term: if that term is still the write's term, the same
-    // leader sent both responses.
+    // Request the region status first and the leader's term second. If the term is still the one in
+    // which the write committed, the leader did not change, so the same leader sent both responses.
     if (mode === "multi_region") ofRegions = (await request("region status")) as never;
     leader = (await request("describe")) as never;
   } catch {

@@ -44,9 +44,15 @@ export interface ClientDeps {
   readonly timers: Timers;
   readonly createRequestId: () => RequestId;
   readonly limits: ReplicationLimits;
-  /** Default maximum lag of a read at `ONE`; unlimited if null or undefined. */
+  /**
+   * Default for how many log entries this node may lag the leader and still serve a read at
+   * consistency level `ONE`. Unlimited if null or undefined.
+   */
   readonly maxLagEntries?: number | null;
-  /** If undefined, writes wait only for the mode's own acknowledgement. */
+  /**
+   * The write consistency required of every write. If undefined, a write is acknowledged as soon as
+   * the replication mode's default rule allows.
+   */
   readonly writePolicy?: WritePolicy | undefined;
   /**
    * Abandons a call into the application's state machine that has made no progress for `idleMs`.
@@ -73,7 +79,10 @@ const SUFFIXED_ID_LENGTH_MAX = 125;
 
 type NodeResponse = Position | Health | JsonValue;
 
-/** The application's end of a node: batches writes, matches responses and enforces timeouts. */
+/**
+ * The client through which the application calls its local replication node. It batches writes,
+ * matches responses to requests and enforces timeouts.
+ */
 export class ReplicatorClient implements Replicator {
   readonly #deps: ClientDeps;
   readonly #batcher: WriteBatcher;
@@ -281,7 +290,8 @@ export class ReplicatorClient implements Replicator {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#phase !== "open" && this.#phase !== "closing") throw this.#refusal();
     const after = options.after?.index ?? 0;
-    // A standalone node acknowledged every write itself, so the last one satisfies any read level.
+    // A standalone node acknowledges every write itself, so the position of its last acknowledged
+    // write satisfies every read consistency level.
     const seen = this.#pending.lastAcknowledged;
     if (this.#deps.mode === "standalone" && after <= seen.index) return seen;
     const timeoutMs = options.timeoutMs || this.#deps.limits.commitTimeoutMs;
@@ -467,7 +477,8 @@ export class ReplicatorClient implements Replicator {
   }
 
   /**
-   * Unsent writes fail definitely. In-flight writes may be in the log, so their outcome is unknown.
+   * Rejects all pending calls after the node has failed. Unsent writes were certainly not applied.
+   * Writes in flight may be in the log, so their outcome is unknown.
    */
   #fail(error: ErrorData): void {
     this.#failure ??= fromErrorData(error);
@@ -497,7 +508,7 @@ export class ReplicatorClient implements Replicator {
     this.#batcher.flush();
     this.#channel?.send({ kind: "stop" });
     const { timers, abandonStateMachine } = this.#deps;
-    // A node with a hung disk may never report `stopped`.
+    // Limit the wait, because a node with a hung disk may never report that it has stopped.
     const cancel = timers.after(stopMs, () => this.#stopped.reject(notClosed(stopMs, stuck)));
     const cancelAbandon =
       abandonStateMachine &&

@@ -14,9 +14,10 @@ export interface Write extends Command {
 }
 
 /**
- * Batches writes from the client to the node. Writes of one event loop turn share one message. Each
- * message costs an append, a sync and a round trip on every node, so while enough messages are in
- * flight, new writes wait for the next response or for the batch's time or size limit.
+ * Batches writes from the client to the node. Writes of one event loop iteration share one message.
+ * Each message costs a log append, an fsync and a round trip on every node. While several messages
+ * are in flight, new writes therefore wait for the next response, or until the batch reaches its
+ * time or size limit.
  */
 export class WriteBatcher {
   readonly #timers: Timers;
@@ -37,8 +38,8 @@ export class WriteBatcher {
 
   /**
    * Adds a write to the current batch.
-   * @param call - the write's call number, which must be the previous write's plus 1 unless `flush`
-   * was called in between
+   * @param call - the number that matches the write to its response. Numbers must be consecutive,
+   * unless `flush` was called in between.
    */
   add(call: number, { type, data, timestamp, requestId, durability }: Write): void {
     if (this.#packer.count === 0) this.#firstCall = call;

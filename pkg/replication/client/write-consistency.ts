@@ -12,7 +12,10 @@ import {
 import { PendingWrites } from "./pending-writes.js";
 import { fetchReplicaStatus, type ReplicaProgress, type ReplicaStatus } from "./replica-status.js";
 
-/** The write consistency required of every write, in addition to the mode's own rule. */
+/**
+ * The write consistency required of every write, in addition to the replication mode's default
+ * acknowledgement rule, such as Raft's majority.
+ */
 export interface WritePolicy {
   /** The name of the configured write consistency level, for error messages. */
   readonly level: string;
@@ -30,7 +33,7 @@ export interface WriteConsistencyDeps {
   readonly policy: WritePolicy;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Replicates a write with the mode's own acknowledgement rule. */
+  /** Replicates a write and resolves once the replication mode has acknowledged it. */
   submit(command: Command, timeoutMs: number, options: WriteOptions): Promise<Receipt>;
   request(action: string, timeoutMs: number): Promise<JsonValue>;
 }
@@ -39,13 +42,13 @@ interface Waiter {
   readonly call: number;
   readonly receipt: Receipt;
   /**
-   * The write was acknowledged with durability `region`, so the leader's count of this region's
-   * changes includes it.
+   * True if the write was acknowledged with durability `region` (stored in a second region). Only
+   * then is it certain that the leader's count of this region's changes includes the write.
    */
   readonly isCounted: boolean;
   /**
-   * The number of changes that this region had made, from the first replica status requested after
-   * the commit. Other regions must reach it.
+   * How many of this region's changes every other region must have applied to confirm the write. It
+   * is this region's change count in the first status fetched from the leader after the commit.
    */
   regionSeq?: number;
   missing: readonly string[];
@@ -169,7 +172,8 @@ export class WriteConsistency {
     try {
       return await confirmed;
     } catch (error) {
-      // If the waiter is still registered, a timeout, an abort or a shutdown ended the wait.
+      // If the write is still registered as waiting, the error came from a timeout, an abort or a
+      // shutdown. Report the write as committed but not confirmed by enough replicas.
       throw this.#waiters.delete(waiter) ? this.#unconfirmed(waiter) : error;
     }
   }
@@ -217,9 +221,10 @@ export class WriteConsistency {
   }
 
   /**
-   * Returns an error if a leader change makes the write impossible to confirm. A committed Raft
-   * entry keeps its index under every later leader, but a primary's log index and a region's change
-   * count may not identify the write afterwards.
+   * Returns an error if a leader change makes the write impossible to confirm. Confirmation
+   * compares each replica's progress with the write's position. In Raft, a committed entry keeps
+   * its index under every later leader. After a hot standby failover the index may hold another
+   * write, and a new region leader's change count may not include this write.
    */
   #unprovable(waiter: Waiter, status: ReplicaStatus): ReplicationError | undefined {
     const isLater = status.term > waiter.receipt.term;
@@ -251,7 +256,10 @@ export class WriteConsistency {
     return [...this.#shortfall(nodes, passes), ...namesFailing(regions, passes)];
   }
 
-  /** Returns the nodes that fail the predicate, or none if enough others pass it. */
+  /**
+   * Returns the nodes that fail the predicate, or an empty list if the number of nodes that pass
+   * meets the required replica count.
+   */
   #shortfall(nodes: readonly ReplicaProgress[], passes: (node: ReplicaProgress) => boolean) {
     const { replicas } = this.#deps.policy;
     const failing = namesFailing(nodes, passes);

@@ -4,8 +4,8 @@ import type { PendingBatch } from "./state.js";
 import { type LogTurn, note } from "./turn.js";
 
 /**
- * Asks the state machine to apply the entries up to `upTo`, which must be committed and durable.
- * Does nothing while an earlier apply is in flight.
+ * Requests that the state machine apply the entries up to `upTo`, which must be committed and
+ * durable. Does nothing while an earlier apply is in flight.
  */
 export function applyUpTo({ s, effects }: LogTurn, upTo: LogIndex): void {
   if (s.applying !== s.applied || s.obstacles.storageFull || upTo <= s.applied) return;
@@ -46,7 +46,10 @@ function withoutFirst({ first, term, tickets, wants }: PendingBatch, count: numb
   };
 }
 
-/** Releases the reads whose read index is applied, as decided by `hasReached`. */
+/**
+ * Lets the waiting reads proceed whose read index has been applied.
+ * @param hasReached - tests whether the applied index satisfies a read index
+ */
 export function releaseReads(
   { s, effects }: LogTurn,
   hasReached: (applied: LogIndex, index: LogIndex) => boolean,

@@ -20,7 +20,8 @@ export interface RecoveredLog {
 }
 
 /**
- * Loads the recovered state, and requests a sync so that it is durable before any message is sent.
+ * Loads the recovered state, and requests an fsync so that the state is durable before any message
+ * is sent.
  * @returns false if the log ends before the persisted commit index
  */
 export function recoverLog(turn: LogTurn, input: RecoveredLog): boolean {
@@ -71,8 +72,8 @@ export function appendEntries({ s, persist }: LogTurn, entries: readonly Entry[]
 }
 
 /**
- * Drops the entries from index `from` on from the in-memory log state, and from the log writes that
- * are not yet durable.
+ * Removes the entries at index `from` and above from the in-memory log state. Pending disk writes
+ * no longer count those entries as durable when they complete.
  */
 export function truncateState({ s }: Pick<LogTurn, "s">, from: LogIndex): void {
   const end = (from - 1) as LogIndex;
@@ -105,7 +106,10 @@ export function markPersisted({ s }: Pick<LogTurn, "s">, seq: number): boolean {
   return true;
 }
 
-/** The log is full: rolls back the entries from `from` on and refuses their writes. */
+/**
+ * Handles a full log disk: removes the entries at index `from` and above, which could not be
+ * stored, and rejects the client writes that wait for them.
+ */
 export function refuseTail(turn: LogTurn, from: LogIndex): void {
   const { s } = turn;
   invariant(from > s.durable && from > s.hard.commit, "durable entries are never refused");

@@ -10,8 +10,9 @@ import {
 import { type LogTurn, setPeer } from "./turn.js";
 
 /**
- * Tells the driver to read and send entries `from` to `upTo`, as many as fit `bytesMax` and
- * `entriesMax` but at least one, and then to report `sent`.
+ * An instruction from the protocol logic to the driver, which performs its I/O: read the log
+ * entries `from` to `upTo` and send them to a follower. The driver sends as many as `bytesMax` and
+ * `entriesMax` allow, but at least one, and then reports the result as `EntriesSent`.
  */
 export interface SendEntries {
   readonly kind: "send_entries";
@@ -27,8 +28,8 @@ export interface SendEntries {
 }
 
 /**
- * The driver's synchronous report of which entries it sent for a `send_entries` effect. Nothing was
- * sent if `upTo` is below `from`.
+ * The driver's synchronous report of which entries it sent for a `SendEntries` instruction. Nothing
+ * was sent if `upTo` is below the first requested index.
  */
 export interface EntriesSent {
   readonly kind: "sent";
@@ -55,9 +56,9 @@ interface SendingTurn {
 }
 
 /**
- * Asks the driver to send the next entries to the follower `to`. The caller must have checked
- * `maySend`. @returns false if the entry before them was compacted, so that the follower needs a
- * snapshot
+ * Instructs the driver to send the next entries to the follower `to`. The caller must have checked
+ * that flow control allows another message (`maySend`).
+ * @returns false if the preceding entry was compacted, so that the follower needs a snapshot
  */
 export function requestEntries(turn: SendingTurn, to: NodeId, progress: Progress): boolean {
   const { s, options } = turn;
@@ -89,7 +90,7 @@ export function markSent(turn: SendingTurn, input: EntriesSent): boolean {
   const progress = s.lead?.peers.get(input.to)?.progress;
   if (progress === undefined || input.term !== s.hard.term) return false;
   if (input.compacted) {
-    // The entries were just compacted. Sending resumes after the `compacted` input that follows.
+    // The entries were just compacted. Pause sending until the driver reports the compaction.
     setPeer(turn, input.to, { progress: { ...toProbe(progress), paused: true } });
     return false;
   }

@@ -7,7 +7,9 @@ import type { LogTerms } from "../progress/index.js";
 /** How far a write has been replicated when it is acknowledged. */
 export type Durability = Extract<Effect, { kind: "answer" }>["durability"];
 
-/** A persist request that is not yet durable. */
+/**
+ * A request to write log entries or hard state (term, vote, commit index) that is not yet durable.
+ */
 export interface PendingPersist {
   readonly seq: number;
   /** The last log index at the time of the request, lowered by later truncations. */
@@ -17,7 +19,7 @@ export interface PendingPersist {
    * durable.
    */
   readonly promise: boolean;
-  /** Tick of the request. */
+  /** The time of the request, in timer ticks since startup. */
   readonly at: number;
 }
 
@@ -28,8 +30,8 @@ export interface HeldMessage<Message> {
 }
 
 /**
- * A batch of pending writes in one term. `tickets[i]` identifies the request that waits for entry
- * `first + i`.
+ * A batch of pending writes in one term. `tickets[i]` is the number that identifies the client
+ * request waiting for log entry `first + i`.
  */
 export interface PendingBatch {
   readonly first: LogIndex;
@@ -49,12 +51,13 @@ export interface ReadyRead {
 }
 
 /**
- * The log state and pending requests shared by the Raft and HA standby cores. Invariants: `applied
- * <= applying <= min(commit, durable)`, `durable <= log.last`, `commit <= log.last`.
+ * The log state and pending requests that the Raft and hot standby protocols have in common.
+ * Invariants: `applied <= applying <= min(commit, durable)`, `durable <= log.last`, `commit <=
+ * log.last`.
  */
 export interface LogState<Message = unknown> {
   readonly phase: "starting" | "ready" | "stopping";
-  /** Ticks since startup. */
+  /** The logical clock: the number of timer ticks since startup. */
   readonly now: number;
   readonly hard: HardState;
   readonly log: LogTerms;
@@ -73,7 +76,7 @@ export interface LogState<Message = unknown> {
   readonly waiting: readonly PendingBatch[];
   readonly readyReads: readonly ReadyRead[];
   readonly obstacles: DiskConditions;
-  /** This node lost entries that it had acknowledged or committed. */
+  /** True if this node's log is missing entries that the node had acknowledged or committed. */
   readonly lost: boolean;
 }
 

@@ -3,7 +3,11 @@ import type { Effect, Step } from "../driver/effects.js";
 import type { Entry } from "../ports/index.js";
 import type { HeldMessage, LogState } from "./state.js";
 
-/** The types that a replication mode (Raft or HA standby) supplies to the shared core functions. */
+/**
+ * The types that a replication mode (Raft or hot standby) supplies to the functions shared by all
+ * cores. A core is a mode's protocol logic without I/O: each step handles one input and returns the
+ * new state and a list of effects (I/O actions for the caller to perform).
+ */
 export interface CoreTypes {
   readonly state: LogState;
   readonly message: unknown;
@@ -15,8 +19,8 @@ export interface CoreTypes {
 
 export interface CoreOptions {
   /**
-   * Tick length in milliseconds, used only to format durations in log and error messages. Defaults
-   * to `DEFAULT_TICK_MS`.
+   * Length of one logical clock tick in milliseconds, used only to format durations in log and
+   * error messages. Defaults to `DEFAULT_TICK_MS`.
    */
   readonly tickMs?: number;
   readonly limits: {
@@ -29,7 +33,10 @@ export interface CoreOptions {
 }
 
 export interface CoreRules {
-  /** Messages are held while a change of term or vote is not yet durable. */
+  /**
+   * Whether outgoing messages must be held back, given whether a change of term or vote is still
+   * waiting to become durable.
+   */
   mustHold(isHardStatePending: boolean): boolean;
 }
 
@@ -56,14 +63,18 @@ interface Note<Name extends string> {
   readonly reason: string;
 }
 
-/** A write-only list, so that an array of a wider type is assignable to it. */
+/**
+ * A list type that allows only `push`, so that an array with a wider element type is assignable to
+ * it.
+ */
 interface Sink<Item> {
   push(item: Item): unknown;
 }
 
 /**
- * The working state of one step: a shallow copy of the core's state, and the effects collected so
- * far. Handlers assign the fields of `s` but never mutate their values. `finishTurn` ends the step.
+ * The working state of one step: `s`, a shallow copy of the core's state, and the effects collected
+ * so far. Handlers may reassign the fields of `s`, but never mutate the objects in those fields.
+ * `finishTurn` ends the step.
  */
 export interface Turn<K extends CoreTypes> extends SharedCoreDeps<K> {
   readonly s: Mutable<K["state"]>;

@@ -9,8 +9,8 @@ export interface CompactorDeps {
   readonly limits: ReplicationLimits;
   readonly logger: Logger;
   /**
-   * Lets the replication mode save state that only the log holds. Returns the index up to which the
-   * log may be compacted.
+   * Lets the replication mode (such as Raft) save any state that exists only in the log entries
+   * about to be dropped. Returns the index up to which the log may be compacted.
    */
   beforeCompaction(upTo: LogIndex): Promise<LogIndex>;
   cut(base: Position): void;

@@ -1,8 +1,11 @@
 /** The disk conditions that currently restrict writes. Several may hold at once. */
 export interface DiskConditions {
-  /** Free space is below the reserve, so the node admits only deletes. */
+  /** Free disk space is below the configured minimum, so the only writes accepted are deletes. */
   readonly diskLow: boolean;
-  /** The log had no space for the last batch. Cleared by the next disk check. */
+  /**
+   * The log had no disk space for the last batch of entries. The next free space check clears this
+   * flag.
+   */
   readonly logFull: boolean;
   /** The state machine ran out of space and is behind the log. */
   readonly storageFull: boolean;
@@ -14,7 +17,9 @@ export const NEARLY_FULL =
   "the disk is nearly full: writes wait for space, reads and deletes go on";
 export const FULL = "the disk is full: writes wait for space, reads go on";
 
-/** Returns why all writes are refused, including deletes; null if they are not. */
+/**
+ * Returns the error message if the disk is so full that even deletes are refused; otherwise null.
+ */
 export function diskFullReason({ logFull, storageFull }: DiskConditions): string | null {
   return logFull || storageFull ? FULL : null;
 }

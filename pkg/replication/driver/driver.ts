@@ -14,8 +14,10 @@ import { WalApplier, type WalApplierDeps } from "./wal-applier.js";
 export type TicketResult = WriteResult & { readonly ticket: number };
 
 /**
- * The driver's callbacks. `onNote` reports a protocol event as soon as the core's effect is
- * executed; `onResults` delivers responses after the core's step has ended.
+ * The callbacks of the driver, which runs the core (the replication protocol's logic, without I/O).
+ * Each step of the core handles one input and returns effects: I/O actions that the driver
+ * executes. `onNote` reports a protocol event immediately; `onResults` delivers write results after
+ * the step has ended.
  */
 export interface DriverListener {
   onResults(results: readonly TicketResult[]): void;
@@ -30,7 +32,10 @@ export interface DriverListener {
 
 export interface DriverDeps<E> extends WalApplierDeps {
   readonly listener: DriverListener;
-  /** Executes a mode-specific effect. It may call `input`, which is queued until the step ends. */
+  /**
+   * Executes an effect specific to one replication mode. Any input that it passes to the driver is
+   * queued until the current step ends.
+   */
   readonly carryOut: (effect: E) => void;
 }
 
@@ -59,10 +64,13 @@ export class Driver<
   #running = false;
   #paused = false;
   #syncing = false;
-  /** Sequence number of the newest `persist` effect. */
+  /** Sequence number of the newest `persist` effect (a request to write to the log). */
   #persistSeq = 0;
   #syncWanted = false;
-  /** Results of applied writes whose acknowledgement is deferred, by ticket. */
+  /**
+   * Results of applied writes whose acknowledgement is deferred, keyed by the write's request
+   * number.
+   */
   readonly #held = new Map<number, { readonly result: ApplyResult; readonly term: number }>();
   #results: TicketResult[] = [];
   #failure: Error | undefined;
@@ -101,7 +109,8 @@ export class Driver<
   }
 
   /**
-   * Steps the core and executes its effects. Queues the input during another step or `exclusively`.
+   * Passes one input to the core and executes the resulting effects. The input is queued if another
+   * step or an `exclusively` callback is running.
    */
   input(input: Input | I): void {
     if (this.#failure !== undefined || this.#ended) return;
@@ -124,10 +133,7 @@ export class Driver<
     this.#report();
   }
 
-  /**
-   * Runs `body` between two steps of the core (the protocol state machine). Inputs are queued until
-   * `body` ends.
-   */
+  /** Runs `body` between two steps of the core. Inputs are queued until `body` ends. */
   async exclusively(body: () => Promise<void>): Promise<void> {
     invariant(!this.#paused, "exclusive sections must not overlap");
     this.#paused = true;
@@ -144,7 +150,7 @@ export class Driver<
     this.#core.assertInvariants(step.state);
     this.#state = step.state;
     for (const effect of step.effects) this.#execute(effect);
-    // The `applied` step has consumed every apply result that a write was waiting for.
+    // The core has now passed the state machine's results to the waiting writes, so drop them.
     if (input.kind === "applied") this.applier.clearResults();
   }
 

@@ -4,14 +4,15 @@ import type { Entry, HardState } from "../ports/index.js";
 import type { Durability, Health } from "../replicator.js";
 
 /**
- * A write as the core sees it: the entry payload and a ticket, the number under which the
- * `TicketBook` keeps the write's callback.
+ * A write as submitted to the core (the replication protocol's logic, without I/O). It consists of
+ * the log entry's payload and a ticket: the number by which the write's callback is found later.
  */
 export interface Proposal {
   readonly ticket: number;
   /**
-   * The entry kind; a command by default. A `marker` (replica verification point) or a `level`
-   * (format upgrade) completes with the result null once it is applied.
+   * The kind of log entry; a client command by default. A `marker` entry is a point at which
+   * replicas compare their data, and a `level` entry upgrades the cluster's data format. Both
+   * complete with the result null once they are applied.
    */
   readonly kind?: "marker" | "level" | undefined;
   readonly payload: Uint8Array;
@@ -20,13 +21,17 @@ export interface Proposal {
 }
 
 /**
- * The inputs common to all cores; each mode adds its own, including `recovered`. Completions such
- * as `persisted` and `applied` report on effects, and carry enough data to be recognized when they
- * are stale.
+ * The input events common to the cores of all replication modes; each mode adds its own. A core
+ * responds to an input with effects: I/O actions that the driver executes. Inputs such as
+ * `persisted` and `applied` report that an effect has completed, and carry a sequence number or
+ * position so that the core can detect a stale report.
  */
 export type Input =
   | { readonly kind: "propose"; readonly proposals: readonly Proposal[] }
-  /** Every `persist` up to `seq` is durable, and so is the log up to `upTo`. */
+  /**
+   * All log writes (`persist` effects) with sequence numbers up to `seq` are durable, and so is the
+   * log up to index `upTo`.
+   */
   | { readonly kind: "persisted"; readonly seq: number; readonly upTo: LogIndex }
   /**
    * The log had no space for the entries of the `persist` effect numbered `seq`, which start at
@@ -35,17 +40,18 @@ export type Input =
    */
   | { readonly kind: "persist_refused"; readonly seq: number; readonly from: LogIndex }
   | { readonly kind: "applied"; readonly upTo: Position }
-  /** The state machine ran out of space and is now at `position`. */
+  /** The state machine ran out of disk space and has applied entries only up to `position`. */
   | { readonly kind: "apply_refused"; readonly position: Position }
   /** Retry the apply that ran out of space. */
   | { readonly kind: "apply_retry" }
-  /** Free disk space fell below the reserve, or rose above it again. */
+  /** Free disk space fell below the configured minimum, or rose above it again. */
   | { readonly kind: "disk"; readonly low: boolean }
   | { readonly kind: "stop" };
 
 /**
  * The effects common to all cores; each mode adds its own. The driver executes them in list order.
- * A core emits an effect that depends on a `persist` only after its `persisted` input.
+ * If an effect requires a log write to be durable, the core emits it only after the `persisted`
+ * input for that write.
  */
 export type Effect =
   /**
@@ -69,8 +75,8 @@ export type Effect =
     }
   /**
    * The write was applied but cannot be acknowledged yet. The state machine's result is available
-   * only while the core handles the `applied` input, so the driver keeps the result until a
-   * `settle` or `refuse` effect for this ticket.
+   * only while the core handles the `applied` input, so the driver stores the result until a later
+   * effect acknowledges (`settle`) or rejects (`refuse`) the write.
    */
   | {
       readonly kind: "hold";
@@ -84,12 +90,12 @@ export type Effect =
       readonly tickets: readonly number[];
       readonly code: ErrorCode;
       readonly reason: string;
-      /** The suggested next command or setting. */
+      /** A command or setting that the error message suggests to the operator. */
       readonly hint?: string | undefined;
     }
   | { readonly kind: "note"; readonly event: string; readonly reason: string };
 
-/** The status that every core exposes between steps. */
+/** The status of a core, which can be read between two inputs. */
 export interface CoreView {
   readonly role: string;
   readonly state: Health["state"];
@@ -97,7 +103,10 @@ export interface CoreView {
   readonly isLeader: boolean;
   /** The leader known to this node. Undefined in standalone mode. */
   readonly leaderId?: NodeId | null;
-  /** The leader's commit index as last received; null or missing: no leader is in contact. */
+  /**
+   * The commit index last received from the leader. Null or undefined if this node is not in
+   * contact with a leader.
+   */
   readonly leaderCommit?: LogIndex | null;
   readonly term: Term;
   readonly commitIndex: LogIndex;

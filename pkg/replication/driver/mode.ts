@@ -7,15 +7,21 @@ import type { Core, CoreView, Input } from "./effects.js";
 import type { LatencyMinute } from "./latency-history.js";
 import type { TicketBook, Write } from "./tickets.js";
 
-/** Completes a read with the position that it must see, or with an error. */
+/**
+ * Completes a read with the log position that must be applied before the read runs, or with an
+ * error.
+ */
 export type SettleRead = (outcome: Position | ReplicationError) => void;
 export type SettleAdminCommand = (outcome: JsonValue | ReplicationError) => void;
 
-/** The services that a replication node provides to its replication mode. */
+/** The services that a node provides to its replication mode, such as Raft or hot standby. */
 export interface ModeHost<State, I> {
   readonly tickets: TicketBook;
   input(input: Input | I): void;
-  /** Proposes writes to the local core, subject to the free space check. */
+  /**
+   * Proposes writes to this node's core (the mode's protocol logic, without I/O), subject to the
+   * check for free disk space.
+   */
   append(writes: readonly Write[]): void;
   state(): State;
   view(): CoreView;
@@ -25,9 +31,12 @@ export interface ModeHost<State, I> {
   latencyHistory(): readonly LatencyMinute[];
   /** Reports that the mode restored a snapshot. Call only with no apply in flight. */
   restored(position: Position): void;
-  /** DR-13: applies committed entries without the batching delay until `work` ends. */
+  /**
+   * Runs `work`. Until it ends, committed entries are applied at once, although a non-leader
+   * normally delays them to form larger batches (DR-13).
+   */
   withImmediateApply<T>(work: () => Promise<T>): Promise<T>;
-  /** Runs `body` between two steps of the core. */
+  /** Runs `body` while the core is paused between two inputs. */
   exclusively(body: () => Promise<void>): Promise<void>;
   /** Emits an event to this node's listeners. */
   emit(event: ReplicatorEvent): void;
@@ -46,21 +55,22 @@ export interface AdminCommand {
 }
 
 /**
- * Connects a replication mode to the node that runs it. The node calls `bind` once, feeds
- * `recovered` to the core, and calls `started` when the core is ready. Effects are executed from
- * inside a step; the request methods are called between steps.
+ * Connects a replication mode to the node that runs it. The node calls `bind` once, passes the
+ * result of `recovered` to the core, and calls `started` when the core is ready. `carryOut`
+ * performs the I/O that the core requests while it handles an input. The methods for client
+ * requests are called between inputs.
  */
 export interface Mode<State, I, E> {
   readonly core: Core<State, I, E>;
   bind(host: ModeHost<State, I>): void;
-  /** Builds the first input of the core (the protocol state machine) from the state on disk. */
+  /** Builds the core's first input from the state on disk. */
   recovered(applied: Position): I;
   /** Starts communicating with peers. Rejects if the mode cannot serve. */
   started(): Promise<void>;
   carryOut(effect: E): void;
   /** Routes writes from this node's clients to the leader. */
   propose(writes: readonly Write[]): void;
-  /** Returns an error from the core, extended with details that only the mode knows. */
+  /** Adds details that only the mode knows to an error from the core. */
   explain?(refusal: ReplicationError): ReplicationError;
   /** @param key - the key that is read, for a single-key read */
   read(level: ReadLevel, key: string | undefined, settle: SettleRead): void;
@@ -72,8 +82,8 @@ export interface Mode<State, I, E> {
    */
   atMarker?(marker: Entry): Promise<void>;
   /**
-   * Called with the scrub result when this node has corruption that it cannot repair locally, and
-   * with undefined once the corruption is gone.
+   * Called with the result of an integrity check when this node has corruption that it cannot
+   * repair locally, and with undefined once the corruption is gone.
    */
   damaged?(found: ContentCheck | undefined): void;
   /**
@@ -81,7 +91,7 @@ export interface Mode<State, I, E> {
    * The node is not ready while one is reported.
    */
   defect?(): string | undefined;
-  /** Asks to transfer leadership because this leader's state machine is stalled. */
+  /** Requests a leadership transfer because this leader's state machine is stalled. */
   abdicate?(): void;
   order(command: AdminCommand, settle: SettleAdminCommand): void;
   describe(note: string): { readonly level: LogLevel; readonly text: string };

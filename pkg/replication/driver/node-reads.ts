@@ -10,14 +10,20 @@ export interface NodeReadsDeps {
   readonly pendingReadsMax: number;
   view(): CoreView;
   applied(): Position;
-  /** Applies the entries delayed for batching. Returns undefined if there are none. */
+  /**
+   * Immediately applies the committed entries that were being delayed to form a larger batch.
+   * Returns undefined if there are none.
+   */
   catchUp(): Promise<void> | undefined;
-  /** Asks the mode for the position that the read must see. */
+  /**
+   * Requests from the replication mode, such as Raft, the log position that must be applied before
+   * the read runs (its read index).
+   */
   requestPosition(request: ReadRequest, settle: SettleRead): void;
   respond(call: number, outcome: Position | ReplicationError): void;
 }
 
-/** Tracks each read from its arrival until this node has applied the position it must see. */
+/** Tracks each read from its arrival until this node has applied the log up to the read index. */
 export class NodeReads {
   readonly #deps: NodeReadsDeps;
   /**
@@ -32,7 +38,10 @@ export class NodeReads {
     this.#waiting = new WaitingReads(deps.pendingReadsMax);
   }
 
-  /** DR-13: every read sees the entries that this node knew to be committed when it arrived. */
+  /**
+   * Starts a read. Delayed entries are applied first, so that the read sees every entry that this
+   * node knew to be committed when the read arrived (DR-13).
+   */
   begin(call: number, request: ReadRequest): void {
     const caughtUp = this.#deps.catchUp();
     if (caughtUp === undefined) this.#begin(call, request);
@@ -63,7 +72,7 @@ export class NodeReads {
     });
   }
 
-  /** Continues a read once the mode has determined its position. */
+  /** Continues a read once the replication mode has determined its read index. */
   #settled(call: number, request: ReadRequest, outcome: Position | ReplicationError): void {
     const { respond, applied, clock } = this.#deps;
     this.#unsettledCount -= 1;
@@ -82,7 +91,8 @@ export class NodeReads {
   }
 
   /**
-   * Completes the reads whose required index is now applied. Called after every step of the core.
+   * Completes the reads whose required index is now applied. Called after each input that the
+   * replication protocol handles.
    */
   release(): void {
     const applied = this.#deps.applied();

@@ -1,7 +1,10 @@
 import type { JsonObject, JsonValue } from "../../../base/index.js";
 import { fromStored, toJson } from "../../../values/index.js";
 
-/** Converts a row from tagged JSON to the plain JSON format of Neo4j's Query API. */
+/**
+ * Converts a row from tagged JSON, in which a key such as `$node` names a value's type, to the
+ * plain JSON format of Neo4j's Query API.
+ */
 export function neo4jRow(row: readonly JsonValue[]): readonly JsonValue[] {
   return row.map(toNeo4j);
 }

@@ -60,7 +60,8 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
   const run = async (transaction: QueryTransaction, call: RouteCall, parsed: StatementRequest) => {
     if (parsed.statement === "") return {};
     const result = await transaction.run(parsed.statement, parsed.parameters, ROWS);
-    // A read-only request must not write, even in a write transaction. The error rolls it back.
+    // A read-only request must not write, even in a write transaction. Throwing here rolls the
+    // transaction back.
     if (parsed.readOnly && result.type !== "r") {
       const message = "Writing is not allowed in read access mode; the transaction was rolled back";
       throw new QueryError("Neo.ClientError.Statement.AccessMode", message);

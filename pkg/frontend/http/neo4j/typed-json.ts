@@ -29,7 +29,7 @@ const TYPE_OF_TAG: Readonly<Record<string, string>> = {
 
 /**
  * Converts a value to Neo4j's typed JSON.
- * @param value in this project's tagged JSON form (`types=exact`)
+ * @param value in this project's tagged JSON, in which a key such as `$node` names the type
  */
 export function toTyped(value: JsonValue): JsonObject {
   if (value === null) return typed("Null", null);

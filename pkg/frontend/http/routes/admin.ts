@@ -175,7 +175,7 @@ interface ActionRoute {
   readonly action: AdminAction;
   readonly fields?: Readonly<Record<string, Schema>>;
   readonly query?: Readonly<Record<string, Schema>>;
-  /** Accepts an `Idempotency-Key`, so it is safe to retry. */
+  /** True if the route accepts an `Idempotency-Key` header, which makes a retry safe. */
   readonly isIdempotent?: boolean;
 }
 

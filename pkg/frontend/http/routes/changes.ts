@@ -34,8 +34,9 @@ function serializeChange(change: Change, jsonFormat: JsonFormat): string {
 }
 
 /**
- * Returns the server-sent event id of a change: its log index, because clients may parse the id as
- * a number. After a restore from a snapshot an index is ambiguous, so the id is a bookmark.
+ * Returns the server-sent event id of a change. Normally this is its log index, because clients may
+ * parse the id as a number. After a restore from a snapshot, log indexes can repeat, so the id is
+ * then a bookmark: a token that encodes both index and term.
  */
 function toEventId(change: Change): string {
   return isTermOfNewHistory(change.term) ? toBookmark(change) : String(change.index);

@@ -329,8 +329,9 @@ function addBatchRoutes(app: FastifyInstance, context: HttpContext): void {
 }
 
 /**
- * Builds an operation from the body. The body may contain `id` and `version` as they were read, but
- * only `If-Match` enforces a version.
+ * Builds a write operation from the request body. The body may repeat the `id` and `version` fields
+ * of a GET response, but that `version` is not checked; only the `If-Match` header makes the write
+ * conditional.
  */
 function operationFromBody(
   request: FastifyRequest,

@@ -1,6 +1,9 @@
 import type { Health } from "../../../service/index.js";
 
-/** The `replication` object of `/health`, with NornicDB's field names. */
+/**
+ * Builds the `replication` object of the `/health` response. Its field names are compatible with
+ * the original NornicDB.
+ */
 export function replicationHealth(health: Health) {
   return {
     mode: health.mode,
@@ -55,8 +58,8 @@ function pairHealth({ stage, inSync, splitBrainPossible, failoverPausedUntilMs }
 }
 
 /**
- * Lists the reporting node and its peers. `match_index` is the last log index a member has, or null
- * if only the leader knows it.
+ * Lists the reporting node and its peers. `match_index` is the last log index that a member has
+ * stored; it is null if this node does not know the member's progress.
  */
 export function members(health: Health) {
   const self = {

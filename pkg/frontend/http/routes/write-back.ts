@@ -12,16 +12,16 @@ interface WriteBack {
 interface StoredOperations {
   readonly operations: unknown;
   /**
-   * True if converting the operations required reading stored properties, so a retry may produce
-   * different operations.
+   * True if the conversion read the entity's current properties from storage. A retry of the same
+   * request may then produce different operations.
    */
   readonly depends: boolean;
 }
 
 /**
- * Converts plain JSON operations to their stored form. An operation that names a version is a
- * read-modify-write, so unchanged values keep their stored type: a date that was read as a string
- * stays a date.
+ * Converts write operations from plain JSON to the typed JSON used in storage. An operation with an
+ * expected version is a read-modify-write, so values that the client did not change keep their
+ * stored type: a date that the client read as a string stays a date.
  */
 export function storedOperations(
   service: Service,

@@ -34,7 +34,10 @@ export interface EtcdArbiterDeps extends Omit<EtcdGatewayDeps, "timeoutMs"> {
   readonly timers: Timers;
 }
 
-/** A consistent read of the lease record key and the holder key at one etcd revision. */
+/**
+ * Both etcd keys, read at one revision: the persistent record of the primary's lease, and the
+ * holder key, which exists only while that lease is held.
+ */
 interface KeyState extends LeaseState {
   readonly record: EtcdValue | undefined;
   readonly holder: EtcdValue | undefined;
@@ -43,18 +46,22 @@ interface KeyState extends LeaseState {
 
 const ABSENT = "0";
 /**
- * One etcd request may take the operation's timeout divided by this, so a hung member leaves time
- * to try another.
+ * The timeout of one etcd request is the operation's timeout divided by this number, so that time
+ * remains to try another member if one hangs.
  */
 const REQUESTS_PER_OPERATION = 2;
-/** Retry even with one member: a keep-alive connection may turn out to be dead. */
+/**
+ * Minimum attempts per operation. Even a single etcd member gets a retry, because a reused HTTP
+ * connection may turn out to be dead.
+ */
 const TRIES_MIN = 2;
 /** Restart a watch after this long: a hung member neither sends events nor closes the stream. */
 const WATCH_MS = 10_000;
 
 /**
- * An arbiter backed by etcd. It uses two keys: a persistent lease record, and a holder key attached
- * to an etcd lease. Every change is a compare-and-swap transaction on the revisions that were read.
+ * An arbiter backed by etcd. It grants the lease that lets one node act as primary. It uses two
+ * keys: a persistent lease record, and a holder key attached to an etcd lease. Every change is a
+ * compare-and-swap transaction on the revisions that were read.
  */
 export class EtcdArbiter implements Arbiter {
   readonly #deps: EtcdArbiterDeps;

@@ -58,8 +58,8 @@ const GRPC = { invalid: 3, notFound: 5, denied: 7, exhausted: 8, unauthenticated
 const NO_LOGIN =
   /authentication failed|user name is empty|authentication is not enabled|CommonName/;
 /**
- * Errors for a stale token. A signed token embeds the auth revision, so any change of users or
- * roles invalidates it.
+ * Matches etcd's errors for a stale auth token. A signed token embeds the auth revision, so any
+ * change of users or roles invalidates the token.
  */
 const STALE_TOKEN = /auth token|auth: revision|auth store is old/;
 /**

@@ -20,7 +20,7 @@ export interface LeaseRegisterDeps {
   readonly timers: Timers;
   readonly metrics: Metrics;
   /**
-   * Called after a failed write or fsync. The register rejects all further requests, and the
+   * Called after a failed write or fsync. The lease store rejects all further requests, and the
    * process must exit.
    */
   readonly onFailed: (reason: Error) => void;
@@ -37,8 +37,9 @@ interface Slot {
 }
 
 /**
- * The witness's store: one durable lease record per cluster. A cluster's requests are serialized,
- * and a response never shows state that is not yet durable.
+ * The lease store of the witness, the process that decides which node of a cluster may be primary.
+ * It keeps one durable lease record per cluster. A cluster's requests are serialized, and a
+ * response never shows state that is not yet durable.
  */
 export class LeaseRegister {
   readonly #deps: LeaseRegisterDeps;

@@ -4,7 +4,10 @@ import { PayloadFields } from "../../wire/index.js";
 import type { LeaseRequest } from "../lease.js";
 import { nodeIds } from "../stored-lease.js";
 
-/** A request to the witness: change the lease, read the record, or wait for it to change. */
+/**
+ * A request to the witness, the process that grants the primary's lease: change the lease, read the
+ * lease record, or wait for the record to change.
+ */
 export type WitnessRequest =
   | LeaseRequest
   | { readonly kind: "read" }

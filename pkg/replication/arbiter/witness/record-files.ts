@@ -11,8 +11,9 @@ const SUFFIX = ".json";
 const TEMP_SUFFIX = ".tmp";
 
 /**
- * Stores one file per cluster and replaces it atomically, so a crash leaves the old record or the
- * new one. An unreadable record is never skipped, because an epoch could then be granted twice.
+ * Stores each cluster's lease record in its own file and replaces the file atomically, so a crash
+ * leaves the old record or the new one. An unreadable record is never skipped, because the same
+ * epoch (the primary's term number) could then be granted twice.
  */
 export class RecordFiles {
   readonly #directory: string;

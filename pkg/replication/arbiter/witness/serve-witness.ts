@@ -3,7 +3,10 @@ import { ArbiterError, MessageType, type PeerMessage } from "../../ports/index.j
 import type { LeaseRegister } from "./lease-register.js";
 import { responseMessage, toRequest } from "./messages.js";
 
-/** The witness's request handler. `cluster` is the cluster that the node authenticated for. */
+/**
+ * The request handler of the witness, the process that grants each cluster's primary lease.
+ * `cluster` is the cluster for which the requesting node authenticated.
+ */
 export function witnessHandler(
   register: LeaseRegister,
 ): (from: NodeId, message: PeerMessage, cluster: string) => Promise<PeerMessage> {

@@ -22,7 +22,10 @@ import { requestMessage, toResponse, type WitnessRequest } from "./messages.js";
 const WAIT_MS = 10_000;
 
 export interface WitnessArbiterDeps {
-  /** The node's transport; the witness is one more connection on it. */
+  /**
+   * The node's peer transport, which also opens the connection to the witness (the process that
+   * grants the primary's lease).
+   */
   readonly transport: Transport;
   readonly address: string;
   /** Timeout of one request. */
@@ -32,7 +35,10 @@ export interface WitnessArbiterDeps {
   readonly timers: Timers;
 }
 
-/** The client of a witness. The connection's handshake identifies the cluster. */
+/**
+ * The client that sends lease requests to a witness. Requests do not name the cluster, because the
+ * connection's handshake identifies it.
+ */
 export class WitnessArbiter implements Arbiter {
   readonly #deps: WitnessArbiterDeps;
   readonly #connection: PeerConnection;
