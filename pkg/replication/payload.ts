@@ -2,7 +2,10 @@ import type { RequestId } from "../base/index.js";
 import type { CommandTypeCode } from "./command.js";
 import type { Durability } from "./replicator.js";
 
-/** The characters that JSON must escape, plus those that NornicDB's encoder escapes. */
+/**
+ * Matches what must be escaped in a request id: quotes and backslashes, as JSON requires, and the
+ * HTML characters that NornicDB, whose wire format this follows, also escapes.
+ */
 const NEEDS_ESCAPE = /["\\<>&]/;
 const ESCAPES: Readonly<Record<string, string>> = {
   '"': '\\"',
@@ -30,7 +33,8 @@ export interface PackedPayloads {
   readonly bytes: Uint8Array;
   readonly ends: Uint32Array;
   /**
-   * `[payload index, durability level]` for each write that requests a specific durability level.
+   * The writes that request their own durability level (how far they must be replicated before they
+   * are acknowledged), as pairs of payload index and level.
    */
   readonly wants?: readonly (readonly [number, Durability])[];
 }

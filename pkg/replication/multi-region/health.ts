@@ -18,7 +18,10 @@ export interface RegionHealthInput {
    */
   readonly links: Pick<RegionLinks, "isConnected" | "addressOf">;
   clockAheadMs(region: RegionId): number;
-  /** The local reason for not exchanging changes with the region, if any. */
+  /**
+   * Why this node withholds changes from the region or refuses its changes, such as a settings
+   * mismatch; undefined if it does neither.
+   */
   objection(region: RegionId): string | undefined;
 }
 

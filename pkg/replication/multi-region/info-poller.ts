@@ -14,8 +14,8 @@ export interface RegionInfoPollerDeps {
 }
 
 /**
- * MR-45: polls the state machine for its `RegionInfo` after entries are applied, one poll at a
- * time.
+ * MR-45: polls the state machine for the region's replication metadata, such as its version vector,
+ * after log entries are applied. Only one poll runs at a time.
  */
 export class RegionInfoPoller {
   readonly #deps: RegionInfoPollerDeps;

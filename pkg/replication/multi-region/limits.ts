@@ -19,6 +19,6 @@ export const REGION_STREAM_LIMITS = {
   relayMs: 5_000,
   /** Minimum interval between messages that carry a version vector but no changes. */
   reportMs: 1_000,
-  /** Maximum number of write groups that wait for another region's acknowledgement. */
+  /** Maximum number of write batches that may wait for another region's acknowledgement. */
   waitsMax: 4_096,
 } as const;

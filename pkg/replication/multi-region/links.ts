@@ -18,7 +18,7 @@ export interface RegionLinksDeps {
   readonly callTimeoutMs: number;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** The metadata sent with every message. */
+  /** Returns the metadata sent with every message, such as the settings that must match. */
   metadata(): MessageMetadata;
   readonly formats: Pick<RegionFormats, "heard" | "objection">;
 }
@@ -64,7 +64,8 @@ export class RegionLinks {
     if (link === undefined) throw new Error(`no address of region ${region} is known`);
     const { transport, callTimeoutMs, metadata, formats } = this.#deps;
     const objection = message.runs.length === 0 ? undefined : formats.objection(region);
-    // The region's format level is too low. `failed` makes the sender back off and retry.
+    // The region's format level (its version of the rules for applying changes) is below the local
+    // one. Withhold the changes and report a failure, so that the sender retries later.
     if (objection !== undefined) return { kind: "failed" };
     link.isTried = true;
     link.connection ??= transport.connect({ address: link.address });
@@ -76,9 +77,10 @@ export class RegionLinks {
   }
 
   /**
-   * Asks one member for the format levels that its whole region supports. Reuses the existing link,
-   * because a second connection from this node would replace the first.
-   * @param isStreaming - whether the link carries changes; if so, a timeout does not close it
+   * Requests from one member the format level in effect in its region and the highest level that
+   * the whole region supports. Reuses the existing connection, because a second connection from
+   * this node would replace the first.
+   * @param isStreaming - whether the connection carries changes; if so, a timeout does not close it
    * @throws Error if no member responded
    */
   async survey(

@@ -14,13 +14,13 @@ export type RegionMessageHandler = (from: string, payload: PeerPayload) => Promi
 export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "formats"> {
   readonly settings: RegionSettings;
   /**
-   * Opens the Raft cluster within the region. The multi-region mode owns the result. `work` handles
-   * the region admin commands.
+   * Opens the Raft cluster within the region, which the multi-region mode then owns. `work` is the
+   * handler for admin commands that concern regions.
    */
   readonly openRaft: (work: RegionAdminHandler, neighbours: LinkedClusters) => RaftMode;
   /**
-   * Cache of the state machine's format level. Omitted if the state machine does not support format
-   * levels.
+   * Cache of the state machine's format level, the version of the rules by which it applies log
+   * entries. Omitted if the state machine is unversioned.
    */
   readonly level?: FormatLevelCache | undefined;
   readonly regionCore: RegionCore;
@@ -32,7 +32,7 @@ export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "for
    * If true, the response to every write is delayed until another region acknowledges the write.
    */
   readonly semiSync: boolean;
-  /** Timeout for a remote acknowledgement. */
+  /** How long a write waits for another region's acknowledgement, in milliseconds. */
   readonly waitMs: number;
   /** How long a tombstone is retained before it may be garbage-collected, in milliseconds. */
   readonly tombstoneMs: number;

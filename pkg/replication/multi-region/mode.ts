@@ -175,7 +175,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       retarget: (region, leader) => this.#links.retarget(region, leader),
       propose: (operation, done) => this.#receive(operation, done),
       release: (request, reached) => this.#waits.released(request, reached),
-      // `ClockAlarms` logs clock drift, at a limited rate.
+      // Skip clock drift events here: they are logged separately, with a rate limit.
       note: (event, region, reason) => {
         if (event !== "region_clock_ahead") this.#note(event, region, reason);
       },
@@ -291,15 +291,19 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   }
 
   /**
-   * Returns the minimum interval between polls of the region's metadata. The leader polls once per
-   * tick, or immediately if a write or the bootstrap is waiting.
+   * Returns the minimum interval between reads of the region's replication metadata from the state
+   * machine, in milliseconds. The leader reads it once per timer tick, or immediately if a write or
+   * the region's bootstrap is waiting for it.
    */
   #pauseMs(): number {
     if (!this.#leads()) return MAINTENANCE_MS;
     return this.#bootstrap.isOpen && !this.#waits.areFresh ? this.#deps.tickMs : 0;
   }
 
-  /** Proposes remote changes or a `give_up` on behalf of the streamer. */
+  /**
+   * Proposes an operation of the cross-region stream to the Raft log: either changes received from
+   * another region, or the decision to stop replicating to a region.
+   */
   #receive(operation: RegionProposal, done: (outcome: Proposed) => void): void {
     this.#proposals.propose(operation, (outcome) => {
       const proposed = toProposed(outcome);
@@ -359,7 +363,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#metrics.measure(this.#regions());
     this.#tombstoneGc.tick();
     this.#promotions.tick();
-    // `publish_schema` is idempotent, so it is proposed repeatedly until it has been applied.
+    // Replicate indexes and constraints that other regions have not been sent yet. The operation is
+    // idempotent, so it is proposed repeatedly until it has been applied.
     if (this.#info?.hasUnpublishedSchema) this.#propose({ op: "publish_schema" }, () => {});
   }
 
@@ -369,7 +374,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     const { leader, role } = this.#bound().state();
     if (leading === was && leader === this.#leader) return;
     this.#leader = leader;
-    // A leader that is not serving yet must not redirect to itself.
+    // A leader that is not serving yet must not redirect other regions to its own address.
     const elsewhere = role === "leader" ? null : this.#raft.health().leaderAddr;
     this.#streamer.input({ kind: "role", leading, leader: elsewhere });
     if (leading && !was) this.#promotions.begin();
@@ -400,8 +405,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   }
 
   /**
-   * Requests the supported format levels of each other region, except those excluded from
-   * replication by `give_up`.
+   * Requests from each other region, except those excluded from replication, the format levels
+   * (versions of the rules for applying log entries) that it supports.
    */
   #surveyFormats(timeoutMs: number): ReturnType<LinkedClusters> {
     const { self, others } = this.#deps.settings;

@@ -30,7 +30,7 @@ export interface MultiRegionSettings {
   /** How long a tombstone is retained before it may be garbage-collected. */
   readonly tombstoneMs: number;
   /**
-   * Replication to a region stops (`give_up`) once more changes than this are retained for it. 0
+   * Replication to a region stops once more unacknowledged changes than this are retained for it. 0
    * disables the limit.
    */
   readonly keptChangesMax: number;
@@ -39,14 +39,16 @@ export interface MultiRegionSettings {
 export interface OpenMultiRegionDeps extends Omit<OpenRaftDeps, "work" | "neighbours"> {
   readonly region: MultiRegionSettings;
   /**
-   * The outgoing cross-region transport. It identifies itself as `region.node` and never listens.
+   * The transport for outgoing cross-region connections. It authenticates with a name of the form
+   * `<region>.<node>` and never listens.
    */
   readonly links: Pick<Transport, "connect" | "close">;
   readonly encode: EncodeRegionOperation;
 }
 
 /**
- * Opens the mode after crash recovery. The mode takes ownership of both transports.
+ * Opens multi-region replication after crash recovery. The result owns both the intra-region and
+ * the cross-region transport.
  * @throws ReplicationError `INVALID` if the state machine does not support regions;
  * `STORAGE_FAILED` if the membership file is unreadable
  */

@@ -6,24 +6,28 @@ import type { OperationOutcome } from "./region-proposals.js";
 export interface PromotionsDeps {
   facts(): RegionInfo | undefined;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
-  /** Sends a message to the region now. Rejects if there is no response. */
+  /**
+   * Notifies the region of the latest promotion, the operator's choice of the region that clients
+   * should use. Rejects if there is no response.
+   */
   tell(region: RegionId): Promise<void>;
-  /** Called when the promotion has changed since the last tick. */
+  /** Called when the periodic check finds that the latest promotion has changed. */
   changed(promotion: Promotion): void;
 }
 
 /**
- * MR-50: propagates the latest promotion (the promoted region and its epoch), which every region
- * stores. Every cross-region message carries the promotion, and the leader sends an extra message
- * to regions that it has not yet notified.
+ * MR-50: propagates the latest promotion, which every region stores. A promotion names the region
+ * that clients should use and has an increasing epoch. It is advisory: other regions still accept
+ * writes. Every cross-region message carries it, and the leader sends an extra message to regions
+ * that it has not yet notified.
  */
 export class Promotions {
   readonly #deps: PromotionsDeps;
   readonly #notified = new Map<RegionId, string>();
   readonly #notifying = new Set<RegionId>();
-  /** The promotion at the last tick; undefined before the first. */
+  /** The promotion found by the last periodic check; undefined before the first check. */
   #seen: string | undefined;
-  /** The promotion being proposed. */
+  /** The promotion that is being proposed to the local Raft log, if any. */
   #written: string | undefined;
 
   constructor(deps: PromotionsDeps) {
@@ -74,7 +78,7 @@ export class Promotions {
       await this.#deps.tell(region);
       this.#notified.set(region, name);
     } catch {
-      // The region stays unnotified, so the next tick retries.
+      // The region is not marked as notified, so the next periodic check retries.
     } finally {
       this.#notifying.delete(region);
     }

@@ -16,7 +16,10 @@ export type OperationOutcome =
   | { readonly ok: true; readonly value: JsonValue }
   | { readonly ok: false; readonly error: ReplicationError };
 
-/** Region operations are idempotent, so they need no request id. */
+/**
+ * The empty request id. Region operations (internal commands, such as applying another region's
+ * changes) are idempotent, so they need no deduplication.
+ */
 const NO_ID = "" as RequestId;
 
 /** Encodes a region operation, appends it to the local log and reports the outcome. */

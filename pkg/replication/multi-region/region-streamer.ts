@@ -126,8 +126,8 @@ export class RegionStreamer {
 
   async #load(effect: EffectOf<"load">): Promise<void> {
     const { region, ticket, origin, after, charsMax } = effect;
-    // The storage may be ahead of the core's version vector; changes beyond that vector must not be
-    // sent.
+    // Storage may hold newer changes than the version vector that is sent with them covers. Limit
+    // the read so that those are not sent.
     const known = (this.#state.view.have.get(origin) ?? 0) - after;
     const countMax = Math.max(1, Math.min(effect.countMax, known));
     try {

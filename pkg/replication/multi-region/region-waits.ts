@@ -11,11 +11,11 @@ export interface RegionWaitsDeps {
    * `region` durability do.
    */
   readonly all: boolean;
-  /** Timeout for a remote acknowledgement. */
+  /** How long a write waits for another region's acknowledgement, in milliseconds. */
   readonly timeoutMs: number;
   /**
-   * Asks the streamer to call `released` when the wait for a remote acknowledgement of change `seq`
-   * ends, unless it is cancelled first.
+   * Starts waiting for another region to acknowledge the local change with sequence number `seq`.
+   * The outcome is reported through `released`, unless the wait is cancelled first.
    */
   wait(request: RequestId, seq: number): void;
   cancel(request: RequestId): void;
@@ -31,9 +31,9 @@ interface Group {
 }
 
 /**
- * MR-47: delays write responses until another region acknowledges the writes. A write's result does
- * not include its sequence number. The write therefore waits for the region's latest sequence
- * number, as read by the next poll of the state machine.
+ * MR-47: delays write responses until another region acknowledges the writes. Regions acknowledge
+ * changes by sequence number, but a write's result does not include its own. The write therefore
+ * waits for this region's latest sequence number, as read by the next poll of the state machine.
  */
 export class RegionWaits {
   readonly #deps: RegionWaitsDeps;
@@ -95,7 +95,7 @@ export class RegionWaits {
     } else this.#giveUp(group.answers, "the leader of the region changed, or too many wait");
   }
 
-  /** Fails the waits that have timed out. Called at every tick. */
+  /** Fails the waits that have timed out. Called periodically. */
   tick(): void {
     if (this.#groups.size === 0) return;
     const nowMs = this.#deps.clock.monotonicMs();

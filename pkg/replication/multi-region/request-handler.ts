@@ -19,13 +19,16 @@ import {
 export interface RequestHandlerDeps {
   facts(): RegionInfo | undefined;
   isLeading(): boolean;
-  /** Passes the request to the streamer. */
+  /** Passes another region's changes to the streaming protocol and returns its response. */
   take(message: ChangesMessage): Promise<ChangesResponse>;
-  /** Receives the promoted region and its epoch, as known to the sending region. */
+  /**
+   * Receives the latest promotion known to the sender: the region that an operator designated for
+   * clients, and the epoch of that decision.
+   */
   promoted(promotion: Promotion | undefined): void;
-  /** The format level of this node's state machine. */
+  /** This node's format level: the version of the rules by which it applies log entries. */
   format(): FormatInfo | undefined;
-  /** The format levels that all members of this region support. */
+  /** Returns the format level in effect and the highest that all members of this region support. */
   surveyFormat(): Promise<FormatInfo>;
   /** Reports that the sending region has reached this format level. */
   followFormat(level: number): void;
@@ -44,7 +47,8 @@ export class RequestHandler {
   }
 
   /**
-   * The latest sequence number that the region reported to this node for its own changes, if any.
+   * The sequence number of the given region's newest change, as that region last reported it to
+   * this node; undefined if it has not.
    */
   reportedSeq(region: RegionId): number | undefined {
     return this.#reported.get(region);
@@ -56,7 +60,8 @@ export class RequestHandler {
   }
 
   /**
-   * @param from - the caller's authenticated name, `region.node`
+   * Handles one request from another region.
+   * @param from - the caller's authenticated name, of the form `<region>.<node>`
    * @throws ReplicationError `INVALID` naming the bad field
    */
   async handle(from: string, payload: PeerPayload): Promise<PeerMessage> {

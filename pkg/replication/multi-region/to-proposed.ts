@@ -4,8 +4,8 @@ import type { Proposed } from "./core/index.js";
 type Outcome = { readonly ok: true; readonly value: JsonValue } | { readonly ok: false };
 
 /**
- * Converts the result of a region operation into the `Proposed` outcome that the streaming protocol
- * takes as input.
+ * Converts the result of a Raft proposal, such as a batch of another region's changes, into the
+ * input that the cross-region streaming protocol expects.
  */
 export function toProposed(outcome: Outcome): Proposed {
   if (!outcome.ok) return { ok: false };

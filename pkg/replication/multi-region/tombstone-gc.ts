@@ -10,13 +10,16 @@ export interface TombstoneGcDeps {
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
 }
 
-/** Bounds of the interval between full GC passes. */
+/** Minimum and maximum interval between full garbage collection passes, in milliseconds. */
 const PASS_MS_MIN = 10_000;
 const PASS_MS_MAX = 3_600_000;
 /** Interval between the commands of one pass, each of which scans a bounded key range. */
 const BATCH_INTERVAL_MS = 1_000;
 
-/** MR-48: the leader's schedule for collecting causally stable tombstones. */
+/**
+ * MR-48: schedules, on the leader, the garbage collection of tombstones that are causally stable,
+ * meaning that every region has applied the deletion.
+ */
 export class TombstoneGc {
   readonly #deps: TombstoneGcDeps;
   readonly #passMs: number;

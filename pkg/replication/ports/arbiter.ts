@@ -6,7 +6,10 @@ export interface LeaseRecord {
   readonly epoch: Term;
   /** Holder of the newest lease, even if it has expired; null before the first grant. */
   readonly holder: NodeId | null;
-  /** The nodes eligible for automatic promotion. Always includes the holder. */
+  /**
+   * The in-sync set: the nodes that are up to date enough to be promoted automatically. Always
+   * includes the lease holder.
+   */
   readonly inSync: readonly NodeId[];
   /**
    * True while the lease is active and other candidates are refused. False after expiry or release.
@@ -38,9 +41,9 @@ export interface AcquireRequest {
    */
   readonly ifEpoch?: Term | undefined;
   /**
-   * Compare-and-set on the in-sync set, in any order. Without it, the candidate could bypass a
-   * standby that joined the set after the candidate's read and is the only one with the latest
-   * acknowledged writes.
+   * Compare-and-set on the in-sync set, ignoring order. A standby may have joined the set since the
+   * candidate read it, and may be the only node with the latest acknowledged writes. Without this
+   * check the candidate could take over and lose those writes.
    */
   readonly ifInSync?: readonly NodeId[] | undefined;
 }

@@ -1,19 +1,21 @@
 import type { Awaitable, JsonValue, Position } from "../../base/index.js";
 
 /**
- * Record-level access to a state machine, for comparing replicas and repairing a divergent one.
- * Optional: see `StateMachine.content`. A record's key is its kind, a colon and its id. Its shard
- * is `crc32(key) % 1024` and its bucket is `(crc32(key) >>> 10) % 1024`.
+ * Record-level access to a state machine, for comparing replicas and repairing a divergent one. A
+ * state machine need not provide it. A record's key is its kind (such as node or edge), a colon and
+ * its id. For comparison, keys are hashed into 1,024 partitions called shards (`crc32(key) %
+ * 1024`), each with 1,024 buckets (`(crc32(key) >>> 10) % 1024`). The checksum of a shard or bucket
+ * is the sum of its records' hashes.
  */
 export interface ComparableContent {
   /**
-   * Pins a read snapshot of the applied state for `inspect`, replacing any earlier one. Call only
-   * between batches.
+   * Pins a read snapshot of the applied state for `inspect`, replacing any earlier one. Must not be
+   * called while a batch of log entries is being applied.
    */
   fix(): Awaitable<Position>;
   /**
-   * Queries the pinned snapshot in slices, without blocking applies. Hashes are recomputed from the
-   * stored bytes; stored hashes and sums are not trusted.
+   * Queries the pinned snapshot incrementally, so that log entries can be applied meanwhile. Hashes
+   * are recomputed from the stored bytes; stored hashes and checksums are not trusted.
    * @throws Error if no snapshot is pinned or it cannot be read
    */
   inspect<Kind extends keyof ContentResults>(
@@ -23,24 +25,24 @@ export interface ComparableContent {
   release(): Awaitable<void>;
   /**
    * Overwrites records with the values of other replicas, and recomputes shard checksums, counts
-   * and stored hashes. Atomic and durable on return; the position does not change. Call only
-   * between batches.
+   * and stored hashes. Atomic and durable on return; the applied log position does not change. Must
+   * not be called while a batch is being applied.
    * @param proof - the shard checksums expected afterwards; on a mismatch nothing is changed.
-   * Omitted when an operator accepts the loss of corrupt data, including cached request results and
-   * changes.
+   * Omitted when an operator accepts data loss. The idempotency cache and the change stream history
+   * are then discarded if they are corrupt.
    * @throws StateMachineError `STORAGE_DAMAGED` if the checksums do not match
    */
   repair(records: readonly ContentRecord[], proof?: readonly number[]): Awaitable<Position>;
   /**
-   * Scrubs all committed data from its own read snapshot, against the hashes and sums maintained
-   * while applying. Throttled by a pause after every slice. Undefined if the state machine cannot
-   * scrub.
+   * Scrubs the store: reads all committed data from a separate read snapshot and verifies it
+   * against the stored hashes and checksums. Pauses regularly to limit the load. Undefined if the
+   * state machine cannot scrub.
    */
   check?(): Promise<ContentCheck>;
   /**
    * Repairs corruption whose original value can be proven locally: a single flipped bit, a record
    * whose last write is still retained, or a secondary index entry. Anything else is left
-   * unchanged. Call only between batches. Durable on return.
+   * unchanged. Must not be called while a batch is being applied. Durable on return.
    * @param found - the result of `check`; only the records it names are examined
    * @returns a description of each repair
    */
@@ -94,7 +96,7 @@ export type ContentQuery =
 export interface ContentResults {
   readonly sums: ContentSums;
   readonly sample: readonly ShardSample[];
-  /** The 1,024 bucket sums of each requested shard, in request order. */
+  /** The 1,024 bucket checksums of each requested shard, in request order. */
   readonly buckets: readonly (readonly number[])[];
   /**
    * The keys in the requested buckets, in ascending order; null if there are more than `keysMax`.
@@ -107,7 +109,7 @@ export interface ContentResults {
   readonly commands: readonly (string | null)[];
 }
 
-/** Hash sums modulo 2^48 and record counts, by shard. */
+/** Each shard's checksum (the sum of its record hashes modulo 2^48) and record count. */
 export interface ContentSums {
   readonly sums: readonly number[];
   readonly counts: readonly number[];

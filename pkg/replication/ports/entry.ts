@@ -6,7 +6,8 @@ import type { LogIndex, Term } from "../../base/index.js";
  * - `noop`: the first entry of a leader's term.
  * - `config`: a cluster membership configuration.
  * - `marker`: a position at which all replicas record their checksums for comparison.
- * - `level`: raises the state machine's format level. Releases without format levels reject it.
+ * - `level`: raises the format level, the version of the rules by which the state machine applies
+ *   commands. Releases that predate format levels reject it.
  */
 export type EntryKind = "command" | "noop" | "config" | "marker" | "level";
 

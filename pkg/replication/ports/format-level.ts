@@ -10,7 +10,7 @@ export interface FormatInfo {
   readonly newest: number;
 }
 
-/** The format of versions that predate format levels. */
+/** The format level assumed for releases that predate format levels. */
 export const FIRST_FORMAT: FormatInfo = { level: 1, newest: 1 };
 
 /** Parses a peer's reported format. A peer that reports none predates format levels. */

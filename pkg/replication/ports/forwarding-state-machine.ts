@@ -6,8 +6,9 @@ import type { RegionLog } from "./regions.js";
 import type { ApplyResult, Digest, SnapshotReader, StateMachine } from "./state-machine.js";
 
 /**
- * Base of decorators: passes every call through `invoke`. Optional members that the inner state
- * machine lacks stay missing, because replication chooses its behaviour by their presence.
+ * Base class for state machine decorators. It forwards calls to the wrapped state machine through
+ * `invoke`, which subclasses implement. Optional properties that the wrapped one lacks stay
+ * undefined, because replication enables features according to their presence.
  */
 export abstract class ForwardingStateMachine implements StateMachine {
   readonly applyAheadMax: number;

@@ -35,7 +35,8 @@ export interface LogStore {
   /** Index of the oldest retained entry, or `last.index + 1` if the log is empty. */
   readonly firstIndex: LogIndex;
   /**
-   * Position of the last compacted entry, just before `firstIndex`; 0/0 if nothing was compacted.
+   * Index and term of the last compacted entry, just before `firstIndex`. Both are 0 if nothing was
+   * compacted.
    */
   readonly base: Position;
   readonly last: Position;
@@ -52,10 +53,12 @@ export interface LogStore {
   append(entries: readonly Entry[]): void;
   saveHardState(state: HardState): void;
   /**
-   * Optional optimization: `saveHardState` and `append` in one write, unless the term, vote or
-   * epoch changed. `state.commit` must not extend into `entries`.
-   * @throws LogError `LOG_FULL` if no entry was appended. `hardState` then shows whether `state`
-   * was saved, although a restart may recover the new commit index either way.
+   * Optional optimization: saves the hard state and appends the entries in one disk write if only
+   * the commit index changed, and separately otherwise. The commit index in `state` must be below
+   * the first new entry.
+   * @throws LogError `LOG_FULL` if the disk is full and no entry was appended. `hardState` then
+   * shows whether `state` was saved, although a restart may recover the new commit index either
+   * way.
    */
   extend?(state: HardState, entries: readonly Entry[]): void;
   /**

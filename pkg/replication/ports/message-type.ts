@@ -1,4 +1,7 @@
-/** The values of `PeerMessage.type`. Codes 1 to 18 are NornicDB's; the rest are extensions. */
+/**
+ * The type codes of messages between nodes. Codes 1 to 18 come from the cluster protocol of
+ * NornicDB, with which this one is compatible; the rest are extensions.
+ */
 export const MessageType = {
   voteRequest: 1,
   voteResponse: 2,

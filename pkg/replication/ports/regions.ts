@@ -3,7 +3,10 @@ import type { Awaitable, RegionId } from "../../base/index.js";
 /** A version vector: the number of contiguous changes from each region. An absent region is 0. */
 export type Vector = ReadonlyMap<RegionId, number>;
 
-/** The most recent region promotion. On equal epochs, the greater region name wins. */
+/**
+ * An operator's most recent choice of the region that clients should use. The highest epoch wins,
+ * and the greater region name breaks ties.
+ */
 export interface Promotion {
   readonly region: RegionId;
   /** Starts at 1. Each promotion uses the highest epoch known to its region, plus one. */
@@ -27,15 +30,15 @@ export interface RegionInfo {
   readonly floor: Vector;
   /** The changes that each remote region is known to have applied. */
   readonly known: ReadonlyMap<RegionId, Vector>;
-  /** Regions that an operator has declared lost. */
+  /** Regions excluded from replication, by an operator or because their backlog grew too large. */
   readonly lost: ReadonlySet<RegionId>;
   /** Undefined if no region was ever promoted. */
   readonly promotion?: Promotion | undefined;
   /** The physical part of the region's hybrid logical clock, in Unix milliseconds. */
   readonly clockMs: number;
   /**
-   * True if some indexes or constraints predate schema replication. The `publish_schema` operation
-   * replicates them to the other regions.
+   * True if some indexes or constraints were created before schema changes were replicated between
+   * regions, and have yet to be sent to the other regions.
    */
   readonly hasUnpublishedSchema?: boolean | undefined;
 }

@@ -16,15 +16,21 @@ export type ApplyResult = {
       readonly ok: false;
       readonly code: ErrorCode;
       readonly message: string;
-      /** With `COMMIT_UNKNOWN`: the command was applied, and only its result is unavailable. */
+      /**
+       * Set with error code `COMMIT_UNKNOWN` if the command is known to have been applied and only
+       * its result is unavailable.
+       */
       readonly applied?: true;
     }
 );
 
-/** The 1,024 shard checksums of all replicated data at exactly `position`. */
+/**
+ * Checksums of all replicated data at exactly `position`, for comparing replicas. Keys are hashed
+ * into 1,024 partitions (shards), each with its own checksum.
+ */
 export interface Digest {
   readonly position: Position;
-  /** One sum per shard, each an integer from 0 to 2^48 - 1. */
+  /** One checksum per shard, each an integer from 0 to 2^48 - 1. */
   readonly shards: readonly number[];
 }
 
@@ -56,7 +62,7 @@ export interface StateMachine {
    */
   readonly content?: ComparableContent | undefined;
   /**
-   * Set while the state is unreadable, to a description of the cause. Cleared when `restore`
+   * Why the stored state is unreadable; undefined if it is readable. Cleared when `restore`
    * installs a snapshot.
    */
   readonly lost?: string | undefined;
@@ -66,8 +72,9 @@ export interface StateMachine {
    */
   readonly regions?: RegionLog | undefined;
   /**
-   * Reports the format level. If the method or its result is undefined, the state machine is
-   * unversioned and `level` entries only advance the position.
+   * Returns the format level: the version of the rules by which commands are applied. Log entries
+   * of kind `level` raise it. If the method or its result is undefined, the state machine is
+   * unversioned and those entries only advance the applied position.
    */
   format?(): Awaitable<FormatInfo | undefined>;
   /**

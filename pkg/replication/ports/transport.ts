@@ -53,8 +53,8 @@ export interface PeerAddress {
   readonly id?: NodeId | undefined;
   readonly address: string;
   /**
-   * True if the peer is a witness, which applies no log entries and so need not support the state
-   * machine's current format level.
+   * True if the peer is a witness, a node that only arbitrates failover. It applies no log entries,
+   * so the handshake skips the check that its version can apply this node's entries.
    */
   readonly appliesNothing?: true | undefined;
 }

@@ -24,7 +24,8 @@ export interface VersionGuards {
    */
   rewrite(payload: Uint8Array, versionOf: (guard: VersionGuard) => number): Uint8Array;
   /**
-   * @returns the versions, by key, of the records that a command with this result did not modify
+   * @returns the versions, by key, of the records that a command's result reports as left
+   * unmodified
    */
   unchanged(result: JsonValue): Readonly<Record<string, number>>;
 }

@@ -29,7 +29,7 @@ export class CatchUp {
   #target: LogIndex | null = null;
   #progressMs = 0;
 
-  /** Called after every step of the core. */
+  /** Records the node's current position. Called after every step of the replication protocol. */
   observe(position: ReplicaPosition, nowMs: number): void {
     const { term, applied, leaderCommit } = position;
     const before = this.#position;

@@ -1,9 +1,9 @@
 /**
  * Per-follower replication progress (probe, replicate, snapshot) with an in-flight window, as in
- * etcd, and the run-length encoded terms of a log. Shared by the Raft and HA standby cores.
+ * etcd, and the run-length encoded terms of a log. Shared by Raft and primary/standby replication.
  *
- * An append is requested, reported as sent, and then acknowledged or rejected. `match < next`
- * always holds.
+ * The protocol requests an append, the I/O layer reports it as sent, and the follower then
+ * acknowledges or rejects it. A follower's match index is always below its next index.
  */
 
 export { CatchUp, type ReplicaPosition } from "./catch-up.js";

@@ -4,7 +4,7 @@ import { invariant, type LogIndex } from "../../base/index.js";
 export interface Inflight {
   readonly upTo: LogIndex;
   readonly bytes: number;
-  /** The sender's tick when it was sent. */
+  /** The sender's timer tick at which the append was sent. */
   readonly at: number;
 }
 
@@ -24,14 +24,17 @@ export interface Progress {
   readonly next: LogIndex;
   readonly inflight: readonly Inflight[];
   readonly inflightBytes: number;
-  /** A probe is in flight, or the driver has not yet reported the result of `send_entries`. */
+  /**
+   * True while a probe is in flight, or while the I/O layer has not yet reported which of the
+   * requested entries it sent.
+   */
   readonly paused: boolean;
-  /** The tick at which the sender last asked its driver to send entries to this receiver. */
+  /** The tick at which sending entries to this receiver was last requested. */
   readonly requestedAt: number;
   /**
-   * The highest index that the receiver has reported as matching, durable or not, and the tick at
-   * which the heartbeat that prompted this report was sent. Used to tell a slow receiver from lost
-   * appends.
+   * `verified` is the highest index that the receiver has reported as matching, durable or not.
+   * `at` is the send tick of the heartbeat that prompted that report. Used to distinguish a slow
+   * receiver from lost appends.
    */
   readonly lastAdvance: { readonly verified: LogIndex; readonly at: number };
   /** The receiver rejected a pipelined append, so an earlier one was lost or reordered. */
@@ -87,7 +90,7 @@ export function maySend(progress: Progress, limits: WindowLimits): boolean {
   );
 }
 
-/** Pauses sending until the driver reports the result of `send_entries`. */
+/** Pauses sending until the I/O layer reports which of the requested entries it sent. */
 export function onSendRequested(progress: Progress, at: number): Progress {
   return changed(progress, { paused: true, requestedAt: at });
 }

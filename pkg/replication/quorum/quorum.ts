@@ -20,7 +20,8 @@ export function reachedBy<Member>(
 ): number {
   const values = members.map(reached);
   const needed = majority(values.length);
-  // Quadratic, but faster than sorting for a few members.
+  // Counting for each value how many members have reached it is quadratic, but faster than sorting
+  // for a few members.
   let highest = Number.NEGATIVE_INFINITY;
   for (const value of values) {
     let count = 0;

@@ -16,12 +16,12 @@ import type { RaftEffect, RaftInput } from "./core/effects.js";
 export interface RaftAdminCommandsDeps {
   readonly self: NodeId;
   leader(): NodeId | null;
-  /** Submits a request to the core. */
+  /** Submits a request, such as a membership change, to the Raft state machine. */
   submit(request: CoreRequest<RaftInput>, callback: (response: Done | Refusal) => void): void;
   /** True while a membership change is in progress. */
   isChanging(): boolean;
   readonly clock: Clock;
-  /** How long a membership change waits for the previous one. */
+  /** How long a membership change waits for the previous one to finish, in milliseconds. */
   readonly waitMs: number;
   forward(leader: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
   /**

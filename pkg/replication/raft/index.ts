@@ -7,7 +7,7 @@
  *
  * Invariants: there is at most one leader per term; term, vote and entries are durable before a
  * message depends on them; committed entries are never truncated; and a member counts toward a
- * quorum only with the disk id in the configuration.
+ * quorum only with the data directory recorded in the configuration, so not after a wipe.
  *
  * A write is forwarded to the leader, appended to its log and replicated. It commits once it is
  * durable on a quorum, and is acknowledged after it is applied.

@@ -24,8 +24,8 @@ export interface RaftModeDeps {
   readonly openSnapshots: (host: SnapshotsHost) => Promise<RaftSnapshots>;
   readonly openVerification: (host: VerificationHost) => Verification;
   /**
-   * Cache of the state machine's format level, which gates new behavior during a rolling upgrade.
-   * Undefined if the state machine has no format levels.
+   * Cache of the state machine's format level: the version of the rules by which it applies log
+   * entries, raised during a rolling upgrade. Undefined if the state machine is unversioned.
    */
   readonly level?: FormatLevelCache | undefined;
   /**

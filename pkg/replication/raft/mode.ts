@@ -50,7 +50,10 @@ import { RaftReads } from "./requests/reads.js";
 import type { RaftSnapshots } from "./snapshots.js";
 
 type SharedKind = "persist" | "apply" | "answer" | "refuse" | "note";
-/** The Raft-specific effects, which the shared driver does not handle. */
+/**
+ * The I/O requests (effects) of the Raft core that are specific to Raft. The others, such as
+ * persisting and applying entries, are executed by code that all replication modes share.
+ */
 export type RaftOwnEffect = Exclude<RaftEffect, { readonly kind: SharedKind }>;
 
 const VERIFY = "verify";

@@ -10,7 +10,7 @@ import { isRaftType, toPeerMessage, toRaftMessage, type WireSender } from "./wir
 export interface RaftPeersDeps {
   readonly transport: Transport;
   readonly own: WireSender;
-  /** Member addresses from the settings; see `tryAlternateAddresses`. */
+  /** Member addresses from the settings, tried when the address in the log is unreachable. */
   readonly configured: readonly { readonly id: NodeId; readonly address: string }[];
   readonly clock: Clock;
   /** Timeout of one call, in milliseconds. */

@@ -5,7 +5,8 @@ import type { RaftInput } from "./core/effects.js";
 import { type ConfigEntry, decodeMembership } from "./core/membership.js";
 
 /**
- * Builds the core's `recovered` input from the log and the members file.
+ * Builds the startup input of the Raft state machine from the log and from the stored cluster
+ * configurations that were compacted out of it.
  * @throws ReplicationError `STORAGE_FAILED` if a configuration entry cannot be decoded
  */
 export function recoveredInput(

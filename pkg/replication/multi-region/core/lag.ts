@@ -5,11 +5,17 @@ import { seqOf } from "./vectors.js";
 export interface RegionLag {
   /** Number of local changes that the other region has not acknowledged. */
   readonly entries: number;
-  /** Age of the oldest unacknowledged change, in ticks. */
+  /** Age of the oldest unacknowledged change, in timer ticks. */
   readonly ticks: number;
-  /** Why the stream to the region is in state `refused`; null if there is no refusal. */
+  /** Why streaming to the region is refused, such as differing settings; null if it is not. */
   readonly reason: string | null;
-  /** `asking` means that the version vector of the region is unknown or it does not respond. */
+  /**
+   * The state of the stream to the region:
+   * - `asking`: its version vector is unknown, or it does not respond.
+   * - `waiting`: it must first receive changes that the next ones causally depend on.
+   * - `needs_copy`: the changes that it lacks are no longer retained, so it needs a snapshot.
+   * - `given_up`: replication to it has been stopped.
+   */
   readonly state: "asking" | "streaming" | "waiting" | "refused" | "needs_copy" | "given_up";
 }
 

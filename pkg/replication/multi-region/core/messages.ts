@@ -23,9 +23,10 @@ export interface ChangesMessage {
 }
 
 /**
- * Why the receiver refuses the sender. `stranger`: the sender is not in its region list. `lost`: it
- * has stopped replicating with the sender (`give_up`). `settings`: their strategies or region lists
- * differ.
+ * Why the receiver refuses the sender's changes:
+ * - `stranger`: the sender is not in the receiver's region list.
+ * - `lost`: the receiver has stopped replicating with the sender.
+ * - `settings`: their conflict resolution strategies or region lists differ.
  */
 export type Refusal = "stranger" | "lost" | "settings";
 
@@ -43,15 +44,15 @@ export type ChangesResponse =
        */
       readonly learned: boolean;
     }
-  /** The changes in `missing` must be applied first. */
+  /** The receiver lacks earlier changes. It must first reach the version vector `missing`. */
   | { readonly kind: "gap" | "missing_dependency"; readonly have: Vector; readonly missing: Vector }
-  /** Too many proposals are in flight; nothing was accepted. */
+  /** The receiver has too many Raft proposals in flight and accepted none of the changes. */
   | { readonly kind: "busy"; readonly have: Vector }
   /** The request failed, and it is unknown whether its changes were applied. */
   | { readonly kind: "failed" }
   | { readonly kind: "not_leader"; readonly leader: string | null }
   /**
    * The receiver refuses all changes from the sender until an operator corrects the settings or
-   * reseeds the region.
+   * restores the region from a snapshot.
    */
   | { readonly kind: "refused"; readonly reason: Refusal };

@@ -28,10 +28,10 @@ export interface RegionCoreOptions {
    * that record such vectors.
    */
   readonly reportTicks: number;
-  /** Maximum number of pending waits for another region to acknowledge a write. */
+  /** Maximum number of requests that may wait at once for another region to acknowledge a write. */
   readonly waitsMax: number;
   /**
-   * Replication to a region stops (`give_up`) once more changes than this are retained for it. 0
+   * Replication to a region stops once more unacknowledged changes than this are retained for it. 0
    * disables the limit.
    */
   readonly keptChangesMax: number;

@@ -5,7 +5,10 @@ import { EMPTY_VECTOR, type Proposal, type Receiver } from "./state.js";
 import { note, receiverOf, setReceiver, type Turn, takeTicket } from "./turn.js";
 import { includes, join, seqOf } from "./vectors.js";
 
-/** MR-33, MR-34: proposes another region's changes, and responds once they are applied. */
+/**
+ * MR-33, MR-34: proposes the changes received from another region to the local Raft log, and
+ * responds once they are applied.
+ */
 export function onRequest(turn: Turn, call: number, message: ChangesMessage): void {
   const refusal = refusalOf(turn, message.from);
   if (refusal !== undefined) {
@@ -45,8 +48,9 @@ function newTexts({ origin, firstSeq, texts }: ChangesRun, planned: Vector): rea
 }
 
 /**
- * Handles a message whose changes are all applied or in flight. Recording the sender's version
- * vector costs a log entry and only serves to drop retained changes, so it is rate-limited.
+ * Handles a message whose changes are all applied or already proposed, so that only the sender's
+ * version vector may be new. Recording that vector costs a log entry and only allows changes
+ * retained for the sender to be deleted, so it is rate-limited.
  */
 function onNothingNew(turn: Turn, call: number, message: ChangesMessage, receiver: Receiver): void {
   const { s, options } = turn;

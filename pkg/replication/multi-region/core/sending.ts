@@ -6,7 +6,8 @@ import { includes, join, seqOf } from "./vectors.js";
 import { releaseWaits } from "./waits.js";
 
 /**
- * Takes the next step for a region: probe its position, load changes or report the version vector.
+ * Advances the stream to one region: requests that region's version vector, reads the next changes
+ * to send, or reports the local version vector.
  */
 export function advanceSender(turn: Turn, region: RegionId): void {
   const { s, options } = turn;
@@ -37,8 +38,8 @@ export function advanceSender(turn: Turn, region: RegionId): void {
 }
 
 /**
- * Returns a third region that is excluded from replication (`give_up`) and whose last changes the
- * receiver lacks. The receiver can get those changes only by relay.
+ * Returns a third region that has been excluded from replication and whose last changes the
+ * receiver lacks. That region no longer delivers them, so this one must relay them.
  */
 function orphanOf({ s }: Turn, position: Vector): RegionId | undefined {
   return [...s.view.lost].find((lost) => seqOf(s.view.have, lost) > seqOf(position, lost));
@@ -108,7 +109,8 @@ function sendMessage(turn: Turn, region: RegionId, runs: readonly ChangesRun[]):
   const own = runs.find(({ origin }) => origin === self);
   const upTo = own === undefined ? sender.next : own.firstSeq + own.texts.length - 1;
   const inFlight = [...sender.inFlight, { ticket, upTo, contains }];
-  // Never move back: the receiver may have reported changes that an earlier leader sent.
+  // The send position never decreases: the receiver may already have later changes, which an
+  // earlier leader sent.
   const next = Math.max(sender.next, upTo);
   setSender(turn, region, { inFlight, next, reportedAt: turn.s.now, waitingSince: null });
   const message = { from: self, contains, runs };
@@ -116,8 +118,8 @@ function sendMessage(turn: Turn, region: RegionId, runs: readonly ChangesRun[]):
 }
 
 /**
- * Sends the loaded changes, except those beyond the core's version vector (`view.have`), because a
- * message's version vector must cover its changes.
+ * Sends the changes that were read from storage. Storage may be ahead of the version vector sent
+ * with the message, which must cover every change in it, so later changes are left out.
  */
 export function onLoaded(turn: Turn, region: RegionId, ticket: number, run: ChangesRun): void {
   if (senderOf(turn, region).loading?.ticket !== ticket) return;
@@ -130,8 +132,8 @@ export function onLoaded(turn: Turn, region: RegionId, ticket: number, run: Chan
 }
 
 /**
- * MR-37: handles a read of changes that are no longer retained. They are never skipped: the
- * receiver is probed again, in case it has been reseeded from a snapshot.
+ * MR-37: handles a read of changes that are no longer retained. They are never skipped. Instead the
+ * receiver's version vector is requested again, in case it has been restored from a snapshot.
  */
 export function onNotKept(turn: Turn, region: RegionId, ticket: number): void {
   const { loading } = senderOf(turn, region);
@@ -150,7 +152,8 @@ export function onReply(
   const sender = senderOf(turn, region);
   const sent = sender.inFlight.find((message) => message.ticket === ticket);
   if (sent === undefined) {
-    // The message is no longer tracked as in flight, but its missing dependency still counts.
+    // This response is to a message that is no longer tracked as in flight. If it reports a missing
+    // causal dependency, the stream must still pause.
     if (answer.kind === "missing_dependency" && sender.position !== null)
       hold(turn, region, answer.missing);
     return;
@@ -176,7 +179,8 @@ export function onReply(
       if (sender.refused === null) note(turn, "region_refuses", region, answer.reason);
       return;
     case "not_leader":
-      // The region is reachable, so reset the backoff to find its leader quickly.
+      // A redirect shows that the region is reachable, so reset the backoff to find its leader
+      // fast.
       setSender(turn, region, { failures: 0 });
       turn.effects.push({ kind: "retarget", region, leader: answer.leader });
       backOff(turn, region, {});
@@ -252,7 +256,10 @@ function onAccepted(
   releaseWaits(turn, own);
 }
 
-/** Rewinds to the receiver's position, so that all later changes are sent again. */
+/**
+ * Moves the send position back to the last change that the receiver has, so that all later changes
+ * are sent again.
+ */
 function rewind(turn: Turn, region: RegionId, have: Vector): void {
   const { next } = senderOf(turn, region);
   setSender(turn, region, {
@@ -263,7 +270,7 @@ function rewind(turn: Turn, region: RegionId, have: Vector): void {
   });
 }
 
-/** Discards the receiver's position and probes it again after a delay. */
+/** Discards the receiver's known version vector and requests it again after a delay. */
 function backOff(turn: Turn, region: RegionId, change: Partial<Sender>): void {
   const { failures } = senderOf(turn, region);
   const { backoffTicks, backoffTicksMax } = turn.options;

@@ -17,8 +17,8 @@ export interface RegionView {
 export interface SentMessage {
   readonly ticket: number;
   /**
-   * The sequence number of this region's last change that the receiver has once it accepts this
-   * message.
+   * Once the receiver accepts this message, it has this region's changes up to this sequence
+   * number.
    */
   readonly upTo: number;
   readonly contains: Vector;
@@ -26,14 +26,14 @@ export interface SentMessage {
 
 /** The state of the outgoing stream to one region. */
 export interface Sender {
-  /** The receiver's reported version vector; null if it must be probed. */
+  /** The version vector that the receiver last reported; null if it must be requested first. */
   readonly position: Vector | null;
   /** The highest local sequence number sent. */
   readonly next: number;
   readonly inFlight: readonly SentMessage[];
-  /** The pending read of changes to send (a `load` effect), if any. */
+  /** The storage read in progress that fetches the next changes to send; null if there is none. */
   readonly loading: { readonly ticket: number; readonly origin: RegionId } | null;
-  /** Nothing is sent before this tick. */
+  /** The timer tick before which nothing is sent to this region. */
   readonly retryAt: number;
   readonly failures: number;
   /**
@@ -60,7 +60,10 @@ export interface Proposal {
   readonly ticket: number;
   /** Identifies the remote request to respond to once this proposal completes. */
   readonly call: number;
-  /** The sender's sequence number that must be applied before its version vector is recorded. */
+  /**
+   * The sending region's latest sequence number when it sent the request. Its version vector is
+   * recorded only once its changes up to this number are applied here.
+   */
   readonly upTo: number;
 }
 
@@ -84,14 +87,11 @@ export interface RegionState {
   readonly waits: readonly { readonly request: RequestId; readonly seq: number }[];
   /** Samples of when local changes were applied, oldest first, for measuring lag. */
   readonly marks: readonly { readonly seq: number; readonly at: number }[];
-  /**
-   * The id of the pending proposal to stop replicating to a region (`give_up`); null if there is
-   * none.
-   */
+  /** The id of the pending Raft proposal to stop replicating to a region; null if there is none. */
   readonly givingUp: number | null;
   /**
-   * The earliest tick for the next `give_up` proposal. An applied proposal reaches `view` with a
-   * delay, during which it could otherwise be proposed again.
+   * The earliest tick for the next proposal to stop replicating to a region. This state reflects an
+   * applied proposal only after a delay, during which it must not be proposed again.
    */
   readonly giveUpAt: number;
 }

@@ -110,8 +110,8 @@ function onApplied(turn: Turn, view: RegionView): void {
 }
 
 /**
- * MR-41: stops replicating to a region (`give_up`) whose backlog exceeds `keptChangesMax`, before
- * the backlog fills the disk.
+ * MR-41: stops replicating to a region whose backlog of unacknowledged changes exceeds the
+ * configured limit, before the backlog fills the disk.
  */
 function enforceRetentionLimit(turn: Turn): void {
   const { s, options } = turn;

@@ -38,7 +38,10 @@ export function runOf(origin: RegionId, firstSeq: number, lastSeq: number): Chan
   return { origin, firstSeq, texts };
 }
 
-/** Drives a core step by step and records its effects. */
+/**
+ * Test helper that feeds inputs to the cross-region streaming state machine and records the effects
+ * (I/O requests) that it emits.
+ */
 export class CoreDriver {
   readonly #core;
   state: RegionState;
@@ -53,7 +56,7 @@ export class CoreDriver {
     this.see({});
   }
 
-  /** A leader whose peer region has acknowledged `have`. */
+  /** Creates a leader whose peer region has already acknowledged the version vector `have`. */
   static streaming(
     have: Readonly<Record<string, number>> = {},
     options: Partial<RegionCoreOptions> = {},
@@ -89,7 +92,7 @@ export class CoreDriver {
     return all;
   }
 
-  /** Completes the last `load` effect. */
+  /** Completes the storage read requested by the last step, supplying generated changes. */
   loaded(region: RegionId = US): readonly RegionEffect[] {
     const load = this.effects.find((effect) => effect.kind === "load");
     if (load?.kind !== "load") throw new Error("no load is pending");

@@ -25,7 +25,10 @@ export interface MessageMetadata {
   readonly agreement?: RegionAgreement | undefined;
   readonly promotion?: Promotion | undefined;
   readonly format?: FormatInfo | undefined;
-  /** Requests the format levels of the whole region, not only of the responding node. */
+  /**
+   * Requests the format level (the version of the rules for applying changes) that the whole region
+   * supports, not only the responding node.
+   */
   readonly survey?: boolean | undefined;
 }
 

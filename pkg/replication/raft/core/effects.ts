@@ -22,7 +22,10 @@ export type MemberChange =
 
 type Shared<Kind extends Input["kind"]> = Extract<Input, { kind: Kind }>;
 
-/** The inputs of the Raft core. */
+/**
+ * The inputs of the Raft core, a pure state machine. The driver is the code around it that performs
+ * I/O and runs the timer.
+ */
 export type RaftInput =
   | Shared<
       | "propose"
@@ -74,7 +77,7 @@ export type RaftInput =
       readonly position: Position;
       readonly config: ConfigEntry;
     }
-  /** The `install` effect is complete: state machine, log base and membership are durable. */
+  /** The received snapshot is installed: state machine, log base and membership are durable. */
   | { readonly kind: "installed"; readonly position: Position }
   /** The log was compacted up to `base`. */
   | { readonly kind: "compacted"; readonly base: Position }

@@ -23,7 +23,10 @@ import {
   type Turn,
 } from "./turn.js";
 
-/** RA-3, RA-18, RA-22: whether this node is eligible to campaign. */
+/**
+ * RA-3, RA-18, RA-22: whether this node may start an election. It must be a voter, and must not be
+ * stopping, installing a snapshot, stalled on a disk write or missing acknowledged entries.
+ */
 export function mayCampaign(turn: Turn): boolean {
   const { s, options } = turn;
   if (s.phase !== "ready" || s.quiet || s.lost || s.installing !== null) return false;

@@ -104,9 +104,9 @@ export function replicateAll(turn: Turn): void {
 }
 
 /**
- * RA-14, RA-15, RA-24: records that the peer still recognized this leader in the heartbeat round
- * that it answers, which confirms reads and extends the lease. Also updates the peer's replication
- * progress.
+ * RA-14, RA-15, RA-24: handles a heartbeat response. It proves that the peer still recognized this
+ * leader when that heartbeat arrived, which counts toward confirming reads and extending the leader
+ * lease. Also updates the peer's replication progress.
  */
 export function onHeartbeatResponse(turn: Turn, from: NodeId, response: HeartbeatResponse): void {
   const { s, rules, options } = turn;

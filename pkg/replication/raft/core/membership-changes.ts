@@ -200,7 +200,7 @@ export function onMembershipCommitted(turn: Turn): void {
 /** RA-18, RA-26: proposes the leader's automatic membership changes, one at a time. */
 export function reconcileMembership(turn: Turn): void {
   const { s } = turn;
-  // Retry: a full disk may have refused the entry that leaves joint consensus.
+  // Try again to leave joint consensus: an earlier append may have failed on a full disk.
   onMembershipCommitted(turn);
   if (leadershipOf(turn).transfer !== null || !mayChange(turn)) return;
   const membership = membershipOf(s);

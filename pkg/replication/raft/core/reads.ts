@@ -116,7 +116,10 @@ export function onReadIndex(turn: Turn, from: NodeId, message: ReadIndex): void 
   }
 }
 
-/** RA-14: accepts a response only if its request id, leader and term all match. */
+/**
+ * RA-14: handles the leader's ReadIndex response on a follower. The reads are served only if the
+ * request id, leader and term all match.
+ */
 export function onReadIndexResponse(turn: Turn, from: NodeId, response: ReadIndexResponse): void {
   const { s } = turn;
   const { forwarded } = s;

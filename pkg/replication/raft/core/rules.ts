@@ -59,7 +59,7 @@ export interface Rules {
    * counted.
    */
   isCurrentTermResponse(responseTerm: Term, term: Term): boolean;
-  /** RA-17: the voter sets that form quorums. */
+  /** RA-17: returns the voters from which quorums are formed: both sets in joint consensus. */
   electorate(membership: Membership): Electorate<Member>;
   /**
    * RA-18: true if a response counts toward a quorum: the sender's disk id (the identity of its
@@ -103,8 +103,8 @@ export interface Rules {
     readonly forfeited: boolean;
   }): boolean;
   /**
-   * RA-15: returns the earliest send tick of a heartbeat that may grant a lease after an event loop
-   * stall. Heartbeats sent before the stall must not.
+   * RA-15: called after an event loop stall. Returns the tick from which newly sent heartbeats may
+   * grant a leader lease; heartbeats sent before the stall must not grant one.
    */
   leaseFloor(now: number, before: number): number;
   /** RA-16: a read is served only after its read index is applied. */
@@ -115,8 +115,8 @@ export interface Rules {
    */
   mayApply(commit: LogIndex, durable: LogIndex): number;
   /**
-   * RA-12: true if a write keeps waiting for its result after leadership is lost, which only a
-   * committed write does.
+   * RA-12: true if a write keeps waiting for its result after leadership is lost. Only committed
+   * writes keep waiting.
    */
   staysPending(index: LogIndex, commit: LogIndex): boolean;
   /** RA-21: only a snapshot beyond the commit index is installed. */

@@ -110,7 +110,7 @@ export interface RaftState extends LogState<RaftMessage> {
   readonly random: number;
   readonly leader: NodeId | null;
   readonly configs: readonly ConfigEntry[];
-  /** The log matches that of `leader` up to this index, as verified in this term. */
+  /** This node's log is known to match the current leader's up to this index, durable or not. */
   readonly verified: LogIndex;
   /** The highest commit index accepted from `leader` in this term. */
   readonly receivedCommit: LogIndex;

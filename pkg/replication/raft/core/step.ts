@@ -24,7 +24,10 @@ import { configIndexOf, type Raft, type Turn } from "./turn.js";
 import { type RaftView, viewOf } from "./view.js";
 import { onDisk, onPropose, onStop } from "./writes.js";
 
-/** Raft as a pure function of state and input. It implements rules RA-1 to RA-28. */
+/**
+ * Raft as a pure function of state and input. It implements rules RA-1 to RA-28 of
+ * `docs/architecture/raft.md`.
+ */
 export interface RaftCore {
   readonly initial: RaftState;
   step(state: RaftState, input: RaftInput): RaftStep<RaftState>;
@@ -54,7 +57,10 @@ export function createRaftCore(options: RaftOptions, rules: Rules = RULES): Raft
   };
 }
 
-/** Runs the follow-up work that any input may have unblocked. */
+/**
+ * Runs after every input and does the work that it may have unblocked, such as a deferred snapshot
+ * install or the leader's handling of newly committed entries.
+ */
 function afterInput(turn: Turn, commitBefore: number): void {
   const { s } = turn;
   if (s.installing !== null) startInstall(turn);

@@ -26,8 +26,8 @@ export interface TestNode {
   entries: Entry[];
   effects: RaftEffect[];
   /**
-   * Sequence numbers of the log writes not yet reported as durable. Used only while a test has
-   * turned `syncs` off to simulate a slow disk.
+   * Sequence numbers of the log writes not yet reported as durable. Used only while a test
+   * withholds fsync completions to simulate a slow disk.
    */
   unsynced: number[];
   syncs: boolean;
@@ -70,8 +70,8 @@ export class TestCluster {
   }
 
   /**
-   * Starts an established member. Entry 1 is the configuration, followed by one entry per given
-   * term.
+   * Starts a node as a member of an already bootstrapped cluster. Its log holds the configuration
+   * at index 1, followed by one entry for each element of `terms`.
    */
   boot(
     id: string,
@@ -184,7 +184,7 @@ export class TestCluster {
     return this.input(to, { kind: "message", from: name(from), body });
   }
 
-  /** Delivers messages until none is left. Those on a cut link are dropped. */
+  /** Delivers messages until none is left. Messages between partitioned nodes are dropped. */
   deliver(): void {
     for (let count = 0; this.messages.length > 0; count += 1) {
       if (count > 10_000) throw new Error("message delivery does not terminate");

@@ -10,8 +10,8 @@ import type { Rules } from "./rules.js";
 import type { RaftState } from "./state.js";
 
 /**
- * Binds the generic types of the shared replication core (state, messages, effects) to those of
- * Raft.
+ * The Raft types (state, messages, effects) that instantiate the generic protocol code shared with
+ * primary/standby replication.
  */
 export interface Raft {
   readonly state: RaftState;

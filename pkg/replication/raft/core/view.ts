@@ -43,7 +43,8 @@ export interface RaftView extends CoreView {
    */
   readonly committedVoters: readonly NodeId[];
   /**
-   * True while the leader lease is valid, so that reads at level `LEADER` need no heartbeat round.
+   * True while the leader lease is valid, so that the leader can serve reads at consistency level
+   * `LEADER` without confirming its leadership by a heartbeat round.
    */
   readonly hasLease: boolean;
   readonly hearsQuorum: boolean;

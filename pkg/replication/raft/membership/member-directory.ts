@@ -37,8 +37,8 @@ export class MemberDirectory {
   }
 
   /**
-   * Returns this node's client addresses (action `front ends`) or its health (`describe`);
-   * undefined for any other action.
+   * Handles the admin actions that query only this node: `front ends` returns the addresses at
+   * which it serves clients, and `describe` its health. Returns undefined for any other action.
    */
   queryLocal(action: string): JsonValue | undefined {
     if (action === "front ends") return this.#frontEnds.own;

@@ -5,7 +5,7 @@ import type { LogStore } from "../../ports/index.js";
 export interface WrittenKeys {
   /** Empty if the command has no request id. */
   readonly requestId: string;
-  /** Each key is an entity kind, a colon and an id; see `ComparableContent`. */
+  /** Each key is an entity kind (such as node or edge), a colon and an id. */
   readonly keys: readonly string[];
 }
 
@@ -23,10 +23,7 @@ export interface BlockedKeysDeps {
 
 /** Maximum payload bytes per log read. */
 const SCAN_BYTES_MAX = 1024 * 1024;
-/**
- * Number of stale map entries, those of writes already committed, that may accumulate before they
- * are removed.
- */
+/** How many already committed writes may stay in the lookup maps before they are removed. */
 const STALE_MAX = 1_024;
 
 /**

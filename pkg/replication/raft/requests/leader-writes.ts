@@ -19,16 +19,17 @@ export interface LeaderWritesDeps {
   readonly outageMs: number;
   silentMs(): number;
   state(): RaftState;
-  /** Proposes the writes to the core. */
+  /** Proposes the writes to the Raft log. */
   append(writes: readonly Write[]): void;
 }
 
 /**
- * Admission control for writes in front of the core.
+ * Admission control for writes before they are proposed to the Raft log.
  *
- * RB-9: a write that reaches a new leader before its first commit (RA-13) is queued until that
- * commit or the end of the leadership, because a refusal would only cause a retry. The queue is
- * bounded by the in-flight limits of clients and forwarding nodes.
+ * RB-9: a new leader serves no requests until it has committed an entry of its own term (RA-13). A
+ * write that arrives earlier is queued until that commit or the end of the leadership, because a
+ * refusal would only cause a retry. The queue is bounded by the in-flight limits of clients and
+ * forwarding nodes.
  */
 export class LeaderWrites {
   readonly #deps: LeaderWritesDeps;

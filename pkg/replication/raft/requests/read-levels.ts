@@ -7,7 +7,7 @@ import type { RaftReads } from "./reads.js";
 
 /**
  * The admin action that makes a voter run a quorum read and return its applied log position. Used
- * for reads at consistency level `ALL`.
+ * for reads at consistency level `ALL`, which every voter must confirm.
  */
 export const READ_HERE = "read here";
 
@@ -16,8 +16,8 @@ export interface ReadLevelsDeps {
   readonly reads: RaftReads;
   membership(): Membership;
   /**
-   * Returns the error for reads above level `ONE` while this node's data differs from the
-   * majority's and is being repaired; otherwise undefined.
+   * Returns an error while this node's data differs from the majority's and is being repaired;
+   * otherwise undefined. Only local reads (level `ONE` or `LOCAL_ONE`) are served in that state.
    */
   quarantine(): ReplicationError | undefined;
   /** This node's applied position. */
