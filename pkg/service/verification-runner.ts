@@ -1,7 +1,10 @@
 import type { Clock } from "../runtime/index.js";
 import type { VerificationState, VerifyReport } from "./service.js";
 
-/** Runs one verification at a time. Concurrent callers share its result. */
+/**
+ * Runs one verification (a consistency check of the stored graph) at a time. Concurrent callers
+ * share its result.
+ */
 export class VerificationRunner {
   readonly #clock: Clock;
   readonly #run: (read: Int32Array) => Promise<VerifyReport>;
@@ -11,8 +14,9 @@ export class VerificationRunner {
   #last: VerificationState = { running: false };
 
   /**
-   * @param run - performs the verification and reports progress in `read`
-   * @param count - returns the total number of entities to read
+   * @param run - performs the verification, and reports progress by storing the number of nodes and
+   * edges read so far in `read[0]`
+   * @param count - returns the total number of nodes and edges to read
    */
   constructor(
     clock: Clock,

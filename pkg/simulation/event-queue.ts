@@ -34,7 +34,7 @@ export class EventQueue {
     return this.peek() && this.#take();
   }
 
-  /** Events that were scheduled and neither ran nor were cancelled. */
+  /** Returns the number of scheduled events that have neither run nor been cancelled. */
   pending(): number {
     return this.#heap.reduce((count, event) => count + (event.cancelled ? 0 : 1), 0);
   }

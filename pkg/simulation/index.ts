@@ -1,7 +1,8 @@
 /**
- * The simulated world: virtual time, disks that lose unsynced writes and a network that fails, as
- * implementations of the runtime ports. Events run one at a time and all randomness is seeded, so a
- * seed always gives the same run. Used by this repository's simulations and by the published `simulate`.
+ * The deterministic simulator: virtual time, disks that lose unsynced writes and a network that
+ * fails, as implementations of the runtime's clock, file system and network interfaces. Events run
+ * one at a time and all randomness is seeded, so a seed always gives the same run. Used by this
+ * repository's simulations and by the published `simulate`.
  */
 export { NodeTime } from "./node-time.js";
 export { ProcessNetwork } from "./process-network.js";

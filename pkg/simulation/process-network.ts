@@ -10,8 +10,8 @@ import type {
 } from "../runtime/index.js";
 
 /**
- * One process's view of the network. Events run on its own event loop, so they are delayed while it
- * is paused and dropped after it exits.
+ * One simulated process's view of the network. Network events run on the process's event loop, so
+ * they are delayed while the process is paused and dropped after it exits.
  */
 export class ProcessNetwork implements Network {
   readonly #network: Network;
@@ -24,7 +24,10 @@ export class ProcessNetwork implements Network {
     this.#timers = timers;
   }
 
-  /** Marks the process as exited. The host resets its open connections. */
+  /**
+   * Marks the process as exited. Its open connections are closed separately, by the simulated
+   * network.
+   */
   end(): void {
     this.#ended = true;
   }

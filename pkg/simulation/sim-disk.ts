@@ -52,7 +52,10 @@ export class SimDisk implements FileSystem {
     sync_stalled: 0,
     bit_flipped: 0,
   };
-  /** How long each sync takes, in milliseconds of virtual time; with 0 it needs no event. */
+  /**
+   * The latency of each sync, in milliseconds of virtual time. With 0, a sync completes without a
+   * scheduled event.
+   */
   syncDelayMs = 0;
   capacityBytes: number;
   readonly #time: VirtualTime;
@@ -176,7 +179,10 @@ export class SimDisk implements FileSystem {
     this.#failures.read = code;
   }
 
-  /** The next `File.sync` fails, and later syncs do not retry its pages (FC-035). */
+  /**
+   * Makes the next `File.sync` fail. As on Linux, later syncs do not retry the pages that it failed
+   * to write (FC-035).
+   */
   failNextSync(code: string): void {
     this.#failures.sync = code;
   }
@@ -201,7 +207,7 @@ export class SimDisk implements FileSystem {
     for (const go of waiting) this.#time.soon(go);
   }
 
-  /** Silently flips one bit on the medium. */
+  /** Silently flips one bit of a file, to simulate disk corruption. */
   corrupt(path: string, offset: number, bit: number): void {
     const full = normal(path);
     const entry = this.#folders.get(full);
@@ -237,7 +243,10 @@ export class SimDisk implements FileSystem {
     return new Map(this.#folders.files().map(([path, inode]) => [path, inode.view.slice()]));
   }
 
-  /** Copies of all files as they are after a crash that keeps nothing but what was synced. */
+  /**
+   * Returns copies of all files, by path, as they would be after a crash that loses all unsynced
+   * data.
+   */
   syncedFiles(): Map<string, Uint8Array> {
     return new Map(
       this.#folders.syncedFiles().map(([path, inode]) => [path, inode.synced.slice()]),

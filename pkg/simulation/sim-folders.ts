@@ -36,12 +36,12 @@ export class SimFolders {
     return this.#view.get(path);
   }
 
-  /** All files that readers see, by path in sorted order. */
+  /** Returns all currently visible files, synced or not, sorted by path. */
   files(): [string, SimInode][] {
     return filesOf(this.#view);
   }
 
-  /** All files that are there after a crash even if everything not synced is lost. */
+  /** Returns the files that would survive a crash that loses all unsynced changes. */
   syncedFiles(): [string, SimInode][] {
     return filesOf(reachable(this.#disk));
   }
@@ -65,7 +65,10 @@ export class SimFolders {
     this.#change(posix.dirname(to), { kind: "rename", from, to, entry });
   }
 
-  /** Completes a directory sync that started at `mark`. */
+  /**
+   * Completes a directory sync.
+   * @param mark - the number of directory changes when the sync started
+   */
   makeDurable(folder: string, mark: number): void {
     const kept: Pending[] = [];
     for (const item of this.#changes) {
@@ -102,7 +105,8 @@ function perform(names: Map<string, Entry>, change: Change): void {
   if (change.kind === "link") names.set(change.path, change.entry);
   else if (change.kind === "unlink") names.delete(change.path);
   else {
-    // Remove the file's current name, which may be an older one if an earlier rename was lost.
+    // To replay a rename, remove whichever name the file has now. That may be an older name, if an
+    // earlier rename was lost in a crash.
     for (const [name, entry] of names) if (entry === change.entry) names.delete(name);
     names.set(change.to, change.entry);
   }

@@ -62,7 +62,10 @@ export class SimInode {
     }
   }
 
-  /** Completes a sync that started at `mark`. */
+  /**
+   * Completes a sync.
+   * @param mark - the number of changes to the file when the sync started
+   */
   makeDurable(mark: number): void {
     for (const change of this.#takeUpTo(mark)) {
       if (change.kind === "write") this.#disk.patch(change.position, change.bytes);
@@ -71,8 +74,9 @@ export class SimInode {
   }
 
   /**
-   * Fails a sync that started at `mark`. The kernel marks the pages clean: they stay readable, only
-   * some are durable, and no later sync writes the rest (FC-035).
+   * Simulates a failed sync. The kernel marks the pages clean: they stay readable, only some are
+   * durable, and no later sync writes the rest (FC-035).
+   * @param mark - the number of changes to the file when the sync started
    * @returns whether any data was lost
    */
   failSync(mark: number, random: SeededRandom, chances: CrashChances): boolean {

@@ -83,7 +83,9 @@ export class SimNetwork {
     }
   }
 
-  /** The process on the host has died: its listeners are gone, its peers get resets. */
+  /**
+   * Simulates a process kill on the host: its listeners are closed and its connections are reset.
+   */
   killHost(name: string): void {
     this.#leave(name, (own) => own.reset());
   }

@@ -7,9 +7,12 @@ import type { VirtualTime } from "./virtual-time.js";
 export interface StreamLink {
   readonly delayMsMin: number;
   readonly delayMsMax: number;
-  /** Bandwidth; 0 is unlimited. */
+  /** Bandwidth in bytes per millisecond; 0 is unlimited. */
   readonly bytesPerMs: number;
-  /** Delays data and the close until the link heals, as TCP retransmission does. */
+  /**
+   * True while the link is partitioned. Data and a connection close are delayed until it heals, as
+   * with TCP retransmission.
+   */
   readonly cut: boolean;
   /** Refuses new connections. */
   readonly refuse: boolean;
@@ -113,7 +116,10 @@ export class SimStream implements Stream {
     this.#inFlight = [];
   }
 
-  /** Delivers the data that is due in random chunks, then a pending close. */
+  /**
+   * Delivers to the peer, in chunks of random size, the data whose link delay has elapsed. Then
+   * delivers a pending connection close.
+   */
   wake(): void {
     const { time, random, link } = this.#ports;
     const peer = this.#peer;

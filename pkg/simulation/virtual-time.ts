@@ -30,7 +30,7 @@ export interface RunLimit {
  * `settle`), so code that awaits simulated I/O takes the same path in every run.
  */
 export class VirtualTime implements Clock, Timers {
-  /** The hash of all events so far, including those of the simulated ports. */
+  /** The hash of all events so far, including simulated disk and network events. */
   readonly trace = new TraceHash();
   readonly #queue = new EventQueue();
   readonly #wallStartMs: number;
@@ -84,7 +84,7 @@ export class VirtualTime implements Clock, Timers {
     return new NodeTime(this, options);
   }
 
-  /** Events waiting to run. */
+  /** The number of events waiting to run. */
   pending(): number {
     return this.#queue.pending();
   }
@@ -125,7 +125,10 @@ export class VirtualTime implements Clock, Timers {
     }
   }
 
-  /** Waits for a promise by running events; the same limits as `runUntil`. */
+  /**
+   * Runs events until the promise settles. Fails like `runUntil` if the event limit is reached or
+   * the queue runs empty.
+   */
   async run<T>(promise: Promise<T>, limit: RunLimit): Promise<T> {
     let done = false;
     const end = () => {

@@ -19,7 +19,10 @@ function reject(code: RejectionCode, message: string): never {
   throw new Rejection(`${REJECTION_CODES.includes(code) ? code : "INVALID"}:${message}`);
 }
 
-/** One instance of an application's state. Every call into its definition is made here. */
+/**
+ * One instance of an application's state. All calls to the functions that the application passed to
+ * `defineStateMachine` go through this class.
+ */
 export class ApplicationState<State extends object> {
   readonly value: State;
   readonly #definition: AnyDefinition<State>;
@@ -40,15 +43,19 @@ export class ApplicationState<State extends object> {
     definition: AnyDefinition<State>,
     bytes: Uint8Array,
   ): ApplicationState<State> {
-    // Copy the bytes: the state's typed arrays become views of the buffer, which apply() may
-    // change.
+    // Copy the bytes before deserializing: typed arrays in the restored state share the buffer's
+    // memory, so `apply` would otherwise modify the snapshot.
     const snapshot = deserialize(Buffer.from(bytes));
     return new ApplicationState(definition, "restore", () =>
       definition.restore ? definition.restore(snapshot) : snapshot,
     );
   }
 
-  /** @throws ReplicationError `STORAGE_FAILED`: the command may be half applied */
+  /**
+   * Applies one command to the state.
+   * @throws ReplicationError `STORAGE_FAILED` if the application throws anything but a rejection;
+   * the command may then be partly applied
+   */
   apply(command: unknown, info: Omit<ApplyContext, "reject">): Outcome {
     const { index, timestampMs, requestId, reportProgress } = info;
     let result: unknown;
@@ -67,7 +74,7 @@ export class ApplicationState<State extends object> {
       );
     }
     const problem = findNonJson(result, "result", true);
-    // Serialized now: the result may be part of the state, which the next command changes.
+    // Serialize the result now: it may refer to part of the state, which the next command changes.
     if (problem === undefined) return { kind: OutcomeKind.applied, text: JSON.stringify(result) };
     return { kind: OutcomeKind.unavailable, text: `${problem}, and results must be JSON` };
   }
@@ -80,7 +87,7 @@ export class ApplicationState<State extends object> {
    * Serializes the state and verifies that it can be restored. The log is truncated up to a
    * snapshot, so a field that the snapshot omits would be lost on every replica.
    * @param reportProgress - called between the passes over the state
-   * @throws ReplicationError `STORAGE_FAILED` naming the field that does not survive
+   * @throws ReplicationError `STORAGE_FAILED` naming the field that differs after the restore
    */
   serialize(reportProgress = () => {}): Buffer {
     const definition = this.#definition;
@@ -110,7 +117,7 @@ export function hashApplication<State extends object>(
 ): number {
   const { hash, hasInstances } = hashState(comparedPart(definition, state));
   if (!hasInstances || definition.digest || !definition.snapshot) return hash;
-  // Private fields are visible only through the snapshot.
+  // The hash cannot see the private fields of class instances, so also hash the snapshot.
   return mix(hash, hashState(snapshotOf(definition, state)).hash) >>> 0;
 }
 

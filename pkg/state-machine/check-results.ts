@@ -58,8 +58,9 @@ export function malformedCommand({ index, payload }: Entry): ApplyResult {
 
 /**
  * Builds the `COMMIT_UNKNOWN` result of a write that was applied but whose result cannot be
- * returned. It is never marked as replayed: the client would read that as the cached rejection of
- * an earlier attempt and apply the write again.
+ * returned. Its `replayed` flag (served from the idempotency cache) is always false. Otherwise the
+ * client would take the error for a cached rejection of an earlier attempt, and send the write
+ * again.
  */
 export function resultUnavailable(index: LogIndex, reason: string): ApplyResult {
   const message = `the write was applied at entry ${index}, but its result cannot be returned: ${reason}`;

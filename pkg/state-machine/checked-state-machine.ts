@@ -74,8 +74,8 @@ export class CheckedStateMachine extends ForwardingStateMachine {
   }
 
   /**
-   * Returns the application's durable position after validating it. The log is truncated up to this
-   * position, so a value that is too high would destroy entries.
+   * Validates and returns the log position up to which the application's state is durable. The log
+   * is truncated up to this position, so a value that is too high would destroy entries.
    */
   override durablePosition(): Awaitable<Position> {
     return andThen(super.durablePosition(), (returned) =>

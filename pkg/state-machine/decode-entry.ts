@@ -5,7 +5,10 @@ import { decodeEnvelope } from "../storage/apply/envelope.js";
 export interface DecodedEntry {
   readonly type: number;
   readonly data: Buffer;
-  /** An entry can be logged twice after a failover: apply each id once. Empty if there is none. */
+  /**
+   * The command's idempotency key; empty if it has none. A command can be logged twice after a
+   * failover, so apply each id only once.
+   */
   readonly requestId: string;
   /** Wall clock of the node that accepted the command, in milliseconds; equal on every replica. */
   readonly timestampMs: number;

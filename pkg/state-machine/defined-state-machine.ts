@@ -32,8 +32,9 @@ export interface DefinedStateMachineDeps {
  */
 export class DefinedStateMachine<State extends object> implements StateMachine {
   /**
-   * Maximum batches submitted ahead. Applying is synchronous, so queued batches hide the message
-   * latency between the replication thread and the application's thread.
+   * Maximum number of batches in flight to this state machine. It applies them synchronously, so
+   * queueing several hides the message latency between the replication thread and the application's
+   * thread.
    */
   readonly applyAheadMax = 4;
   readonly #definition: AnyDefinition<State>;
@@ -44,7 +45,10 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   /** The durable position: the log may be truncated up to this entry. */
   #durable: Position;
   #stateBytes: number;
-  /** Work accumulated since the last attempt to save a snapshot. */
+  /**
+   * The log index and time of the last attempt to save a snapshot, and the bytes of commands
+   * applied since then.
+   */
   #backlog: { readonly index: number; readonly sinceMs: number; commandBytes: number };
   /**
    * True if commands were applied since the state was last verified by a round trip through
@@ -143,7 +147,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       try {
         this.#checkRoundTrip(() => ({ stateBytes: state.application.serialize().length }));
       } catch {
-        // `#checkRoundTrip` has logged the error. The replicas can still be compared.
+        // Ignore the failed snapshot check: `#checkRoundTrip` has logged it, and the state's hash
+        // can still be compared between replicas.
       }
     }
     return state.digest();
@@ -165,8 +170,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     return this.#enqueue(async () => {
       this.#validState();
       const state = MachineState.fromImage(this.#definition, image);
-      // Older snapshots may hold a diverged state or discarded log entries, so retain only this
-      // one.
+      // Retain only the snapshot being restored: older ones may hold a diverged state or the
+      // effects of discarded log entries.
       await this.#deps.store.save(image.position.index, await this.#encode(image), 1);
       this.#state = state;
       this.#saved = image.position;
@@ -214,7 +219,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     try {
       await this.#save();
     } catch (error) {
-      // A defect in the definition is already logged, and a closed machine needs no snapshot.
+      // No warning is needed: a failure of the application's `snapshot` or `restore` is already
+      // logged, and a closed state machine needs no snapshot.
       if (error instanceof ReplicationError) return;
       const text = "[snapshot] A snapshot could not be saved; the log is kept until one is";
       logger.log("warn", "snapshot_failed", text, { reason: String(error) });
@@ -240,7 +246,10 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     });
   }
 
-  /** Synchronous, so that the image reflects exactly one position. */
+  /**
+   * Serializes the state. This is synchronous, so that the snapshot reflects exactly one log
+   * position.
+   */
   #capture(): MachineImage {
     const state = this.#validState();
     return this.#checkRoundTrip(() => state.toImage(this.#reportProgress));

@@ -1,9 +1,11 @@
 /**
- * State machines of applications. `CheckedStateMachine` is the boundary around any of them.
- * `defineStateMachine` builds one from a few functions: a command is JSON in a log entry,
- * `MachineState` applies it once per request id, and `DefinedStateMachine` makes the state durable
- * through snapshots. Invariant: the log is truncated only up to a snapshot that is on disk and has
- * been restored and compared with the state.
+ * Replicated state machines supplied by applications. `CheckedStateMachine` wraps any of them and
+ * validates what it returns. `defineStateMachine` builds one from a few functions: a command is
+ * JSON in a log entry, `MachineState` applies it once per request id, and `DefinedStateMachine`
+ * makes the state durable through snapshots.
+ *
+ * Invariant: the log is truncated only up to a snapshot that is on disk and has been restored and
+ * compared with the state.
  */
 export { CheckedStateMachine } from "./checked-state-machine.js";
 export { type DecodedEntry, decodeEntry } from "./decode-entry.js";

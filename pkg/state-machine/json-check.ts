@@ -5,11 +5,12 @@
 const DEPTH_MAX = 1_000;
 
 /**
- * Finds a value that `JSON.stringify` would reject or silently change, such as a BigInt or a Map.
- * A property that is `undefined` counts as missing.
- * @param name - of the whole value, for the description
- * @param strict - also reject what JSON converts by rule: class instances, `toJSON`, `undefined` in
- * an array, functions in an object. For values that must arrive with their declared type.
+ * Finds a value that `JSON.stringify` would reject or silently change, such as a BigInt or a Map. A
+ * property that is `undefined` counts as missing.
+ * @param name - the name of the root value in the returned description
+ * @param strict - also reject what `JSON.stringify` converts or drops by design: class instances,
+ * objects with `toJSON`, `undefined` in an array, functions in an object. Use it for values that
+ * must keep their declared type.
  * @returns a description such as `result.total is a BigInt`; undefined if there is no such value
  */
 export function findNonJson(value: unknown, name: string, strict: boolean): string | undefined {
@@ -51,7 +52,8 @@ function visitObject(value: object, strict: boolean, depth: number): string | un
   }
   const fields = value as Readonly<Record<string, unknown>>;
   if (!strict && typeof fields.toJSON === "function") return visit(fields.toJSON(), strict, depth);
-  // Map, Set, Promise and typed arrays carry a tag; JSON would drop or mangle their content.
+  // `Symbol.toStringTag` identifies Map, Set, Promise and typed arrays, whose content JSON would
+  // drop or alter.
   if (!isPlainObject(value) && (strict || Symbol.toStringTag in value)) {
     return ` is an instance of ${value.constructor?.name}`;
   }
@@ -62,7 +64,10 @@ function visitObject(value: object, strict: boolean, depth: number): string | un
   return undefined;
 }
 
-/** Also true for the plain objects of another realm, such as a test runner's sandbox. */
+/**
+ * Whether the value is a plain object, including one from another JavaScript realm such as a test
+ * runner's sandbox.
+ */
 export function isPlainObject(value: object): boolean {
   const prototype = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

@@ -3,17 +3,20 @@
  * limits: they affect command results, which must be equal on all replicas.
  */
 export const MACHINE_LIMITS = {
-  /** The idempotency window: log entries whose request ids are retained. */
+  /**
+   * The idempotency window: the number of most recent log entries whose request ids are retained.
+   */
   rememberedRequestsMax: 200_000,
-  /** Total size of the cached results, in characters. */
+  /** Maximum total size of the command results in the idempotency cache, in characters. */
   rememberedResultCharsMax: 32 * 1024 * 1024,
-  /** Characters of a rejection message that are cached. */
+  /** Maximum length of a cached rejection message, in characters. */
   rememberedMessageCharsMax: 256,
   /** How often the node checks whether a snapshot is due, in milliseconds. */
   snapshotCheckMs: 1_000,
   /**
-   * A state up to this size is saved whenever a snapshot threshold is reached, and its round trip
-   * through `snapshot` and `restore` is checked whenever replicas are verified.
+   * A state of at most this many bytes is saved in a snapshot whenever the configured number of log
+   * entries has accumulated. Its round trip through `snapshot` and `restore` is also checked
+   * whenever replicas are compared.
    */
   smallStateBytes: 1024 * 1024,
   /** A larger state is saved once the log has grown by this multiple of the state's size. */

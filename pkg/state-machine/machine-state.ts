@@ -19,11 +19,14 @@ import { hashString, mix } from "./state-hash.js";
 /** The command type used by `defineStateMachine`. Its data is the command as JSON. */
 export const JSON_COMMAND = 128;
 
-/** The body of a snapshot: a big-endian u32, that many bytes of `Header`, then the application's state. */
+/**
+ * A snapshot in memory. Its body is the header length as a big-endian u32, the header (idempotency
+ * cache and hash of command outcomes), then the application's state.
+ */
 export interface MachineImage {
   readonly position: Position;
   readonly body: readonly Uint8Array[];
-  /** Size of the application's part. */
+  /** Size of the application's serialized state, in bytes. */
   readonly stateBytes: number;
 }
 
@@ -35,12 +38,18 @@ interface Header {
 const EXPIRED =
   "this request id is older than the idempotency window, so it is unknown whether it was applied; read the state, then use a new id";
 
-/** Everything that is replicated: the application's state and the idempotency cache, at a position. */
+/**
+ * Everything that is replicated: the application's state and the idempotency cache, as of one log
+ * position.
+ */
 export class MachineState<State extends object> {
   readonly application: ApplicationState<State>;
   readonly #requests: RequestCache;
   #position: Position;
-  /** Hash of all outcomes so far. Detects nondeterministic results even if the states agree. */
+  /**
+   * Running hash of all command outcomes so far. It detects nondeterministic results even if the
+   * replicas' states agree.
+   */
   #outcomesHash: number;
 
   private constructor(
@@ -129,7 +138,8 @@ export class MachineState<State extends object> {
         ? NOT_A_COMMAND
         : this.application.apply(parsed, { index, timestampMs, requestId, reportProgress });
     if (requestId !== "") this.#requests.add(requestId, index, checksum, outcome);
-    // Hash the text of results only: the wording of an error may change between versions.
+    // Hash the text of successful results only: the wording of an error may change between
+    // versions.
     const text = outcome.kind === OutcomeKind.applied ? outcome.text : "";
     this.#outcomesHash = mix(this.#outcomesHash + outcome.kind, hashString(text));
     return toResult(index, outcome, false);

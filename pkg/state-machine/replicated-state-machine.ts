@@ -15,15 +15,15 @@ import { JSON_COMMAND } from "./machine-state.js";
 
 export interface CommandOptions extends WriteOptions {
   /**
-   * 1 to 128 printable ASCII characters. A command is applied once under its id, and a retry
-   * receives the first result. Generated if missing.
+   * The idempotency key: 1 to 128 printable ASCII characters. A command is applied once per id, and
+   * a retry receives the first result. Generated if missing.
    */
   readonly requestId?: string | undefined;
 }
 
 export interface StateReadOptions
   extends Pick<ReadOptions, "after" | "maxLagEntries" | "timeoutMs"> {
-  /** Default: `NORNICDB_CLUSTER_READ_CONSISTENCY`. */
+  /** The read consistency level. Default: the setting `NORNICDB_CLUSTER_READ_CONSISTENCY`. */
   readonly level?: ReadLevel | undefined;
 }
 
@@ -38,7 +38,7 @@ export interface CommandReceipt<Result> extends Omit<Receipt, "result"> {
 
 /** One running node of a state machine; see `openStateMachine`. */
 export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDisposable {
-  /** For leadership, membership and events. */
+  /** The underlying replicator, which exposes leadership, membership and events. */
   readonly replicator: AnyReplicator;
   /**
    * Replicates a command through the leader, from any node.
@@ -47,9 +47,9 @@ export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDis
    */
   apply(command: Command, options?: CommandOptions): Promise<CommandReceipt<Result>>;
   /**
-   * Runs `query` on this node's state once that satisfies the read level. `query` must be
-   * synchronous and must not change the state. Later commands change any object that it returns
-   * from the state, so copy what you keep.
+   * Runs `query` on this node's state once the state is recent enough for the read consistency
+   * level. `query` must be synchronous and must not change the state. If it returns an object from
+   * the state, later commands change that object, so copy what you keep.
    */
   read<T>(query: (state: Readonly<State>) => T, options?: StateReadOptions): Promise<T>;
   /** As `Replicator.health`; `reason` also reports a snapshot that cannot be taken. */

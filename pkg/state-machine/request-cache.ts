@@ -8,13 +8,17 @@ const WINDOW = MACHINE_LIMITS.rememberedRequestsMax;
  * and must not change.
  */
 export const OutcomeKind = {
-  /** `text` is the result as JSON, or empty for undefined. */
+  /**
+   * The command was applied. The outcome's `text` is the result as JSON, or empty for undefined.
+   */
   applied: 0,
-  /** `text` is the error code, a colon and the message. */
+  /** The command was rejected. The outcome's `text` is the error code, a colon and the message. */
   rejected: 1,
-  /** Applied, without a result to return; `text` is the reason. */
+  /**
+   * The command was applied, but its result cannot be returned. The outcome's `text` is the reason.
+   */
   unavailable: 2,
-  /** Applied; the result was dropped from the cache. */
+  /** The command was applied, but its result has been evicted from the cache. */
   evicted: 3,
 } as const;
 
@@ -46,7 +50,7 @@ export interface RequestCacheImage {
  * the replicated state, so its content depends only on the log.
  */
 export class RequestCache {
-  // Ring buffers, indexed by log index modulo the window.
+  // The cached fields are held in ring buffers, indexed by log index modulo the cache's capacity.
   readonly #ids = new Array<string>(WINDOW).fill("");
   readonly #texts = new Array<string>(WINDOW).fill("");
   readonly #kinds = new Uint8Array(WINDOW);
@@ -58,8 +62,8 @@ export class RequestCache {
   #evictFrom = 0;
 
   /**
-   * Advances the idempotency window to `index`, dropping the oldest entry. Must be called for every
-   * log entry, in order.
+   * Advances the idempotency window (the range of log entries that the cache covers) to `index`,
+   * dropping the oldest entry. Must be called for every log entry, in order.
    */
   advance(index: number, timestampMs: number): void {
     const slot = index % WINDOW;

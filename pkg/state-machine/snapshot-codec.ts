@@ -2,7 +2,7 @@ import { StateMachineError } from "../replication/ports/index.js";
 import { decodeSnapshot, encodeSnapshot } from "../replication/snapshot/container.js";
 import { type MachineImage, splitImage } from "./machine-state.js";
 
-/** Names the format of the body in the container's manifest. */
+/** The format identifier that a snapshot's manifest records for the snapshot's body. */
 const BODY_FORMAT = "state-machine-1";
 
 export interface SnapshotOrigin {
@@ -12,8 +12,8 @@ export interface SnapshotOrigin {
 }
 
 /**
- * Encodes an image in the checksummed snapshot container, which is the same on disk and between
- * nodes. The returned chunks share the image's memory.
+ * Encodes an in-memory snapshot in the checksummed container format, which is used both on disk and
+ * for transfer between nodes. The returned chunks share the input's memory.
  */
 export async function encodeImage(
   { position, body }: MachineImage,

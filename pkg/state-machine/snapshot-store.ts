@@ -33,7 +33,8 @@ export class SnapshotStore {
     await deps.fileSystem.makeDirectory(deps.directory);
     const store = new SnapshotStore(deps);
     store.#removeTemporary();
-    // A killed process may have renamed a snapshot without a sync, and log truncation relies on it.
+    // Sync the directory: a killed process may have renamed a snapshot into place without a sync,
+    // and the snapshot must be durable before the log is truncated up to it.
     await deps.fileSystem.syncDirectory(deps.directory);
     return store;
   }

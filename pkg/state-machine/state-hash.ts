@@ -2,13 +2,17 @@ import { types } from "node:util";
 import { crc32 } from "node:zlib";
 import { isPlainObject } from "./json-check.js";
 
-/*
- * A structural hash of an application's state, 32 bits. It ignores what a correct snapshot may
- * change: the order of properties, Map entries and Set members, object identity, and properties that
- * are undefined. Replicas of different versions compare these hashes, so the algorithm is a format.
+/**
+ * A 32-bit structural hash of an application's state. It ignores what a correct snapshot may
+ * change: the order of properties, Map entries and Set members, object identity, and properties
+ * that are undefined. Replicas of different versions compare these hashes, so the algorithm must
+ * not change.
  */
 
-/** Deeper states, and all cyclic ones, are hashed as a graph. */
+/**
+ * Maximum nesting depth for hashing a state recursively, as a tree. Deeper states, and all cyclic
+ * ones, are hashed as an object graph.
+ */
 const TREE_DEPTH_MAX = 200;
 /** Strings longer than this are hashed with the native CRC32. */
 const SHORT_STRING_CHARS = 48;
@@ -95,7 +99,10 @@ class Hasher {
     return this.#object(value, (child) => this.tree(child, depth + 1));
   }
 
-  /** Numbers the objects breadth-first and hashes each once, with references as numbers. */
+  /**
+   * Hashes an object graph. Objects are numbered breadth-first and each is hashed once; a reference
+   * is hashed as its target's number.
+   */
   graph(root: object): number {
     const numbers = new Map<object, number>([[root, 0]]);
     const reference = (child: unknown) =>

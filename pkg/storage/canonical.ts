@@ -94,8 +94,10 @@ export function contentHash(content: string): number {
 }
 
 /**
- * Returns the digest shard (one of the partial sums of record hashes) that covers a record.
- * @param key - record key: the id prefixed with its kind, such as `n:`, `e:` or `i:`
+ * Returns the digest shard that covers a record. The digest is split into shards, each the sum of
+ * the hashes of its records.
+ * @param key - record key: the id prefixed with `n:` for a node, `e:` for an edge or `i:` for an
+ * index
  */
 export function shardOf(key: string): number {
   return crc32(key) % STORAGE_LIMITS.digestShards;

@@ -76,7 +76,9 @@ function contentsOf(relations: readonly Relation[], userSchemas: readonly string
   };
 }
 
-/** Resolves the names and OIDs of tables, views, graph relations and system catalogs. */
+/**
+ * Resolves the names and OIDs of tables, views, the SQL views of the graph, and system catalogs.
+ */
 export class Catalog implements Relations {
   readonly #contents: Contents;
   /** The schemas of the search path that exist, in its order. */
@@ -295,7 +297,10 @@ export class Catalog implements Relations {
 const qualified = (schema: string | undefined, localName: string) =>
   `${quoteName(schema ?? "public")}.${quoteName(localName)}`;
 
-/** Splits a qualified name. `last` keeps its original spelling, including quotes. */
+/**
+ * Splits a qualified name into its schema and its last part. The last part keeps its original
+ * spelling, including quotes.
+ */
 function splitName(text: string): { readonly last: string; readonly schema: string | undefined } {
   const objects = text.match(/"(?:[^"]|"")*"|[^.]+/g) ?? [];
   const schema = objects.at(-2);

@@ -48,7 +48,7 @@ function* classes(source: CatalogSource): Iterable<Row> {
       relam: view.table === undefined ? 0 : HEAP,
       relhasindex: objects.some((object) => object.kind === "index" && object.tableOid === oid),
       relchecks: view.table?.checks.length ?? 0,
-      // psql lists foreign keys only for tables that have this flag.
+      // psql lists a table's foreign keys only if `relhastriggers` is set.
       relhastriggers: hasForeignKeys(view),
       relpersistence: "p",
       relreplident: "n",
@@ -263,7 +263,10 @@ type Known = CatalogSource["views"][number];
 const isTable = ({ view: { table } }: Known) => table !== undefined;
 const isView = (one: Known) => !isTable(one);
 
-/** The statistics views list the tables, but no statistics are collected. */
+/**
+ * Generates the rows of the statistics views. They list the tables, but no statistics are
+ * collected.
+ */
 const tableNames: Rows = ({ views }) =>
   views.filter(isTable).map(({ oid, view }) => ({
     relid: oid,
@@ -348,7 +351,8 @@ export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
       (name) => [`pg_catalog.pg_${name}`, tableNames],
     ),
   ),
-  // Graph views are omitted, because tools that reset a database drop every view listed here.
+  // `pg_views` omits the built-in views of the graph, because tools that reset a database drop
+  // every view that it lists.
   "pg_catalog.pg_views": ({ views, user }) =>
     views.flatMap(({ view }) =>
       view.view === undefined

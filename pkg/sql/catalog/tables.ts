@@ -33,8 +33,8 @@ export const COLUMNS_MAX = Math.max(...[...TABLES.values()].map(({ columns }) =>
 export type Row = Readonly<Record<string, Cell | number | boolean>>;
 
 /**
- * Converts a catalog row to cells. An omitted column defaults by type to false, 0, an empty string
- * or NULL.
+ * Converts a catalog row to SQLite values in column order. An omitted column defaults by type to
+ * false, 0, an empty string or NULL.
  */
 export function toCells({ columns }: CatalogTable, row: Row): readonly Cell[] {
   return columns.map(({ name, type }) => {

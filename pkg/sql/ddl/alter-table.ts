@@ -100,7 +100,8 @@ function columnsToRewrite(
   const column = after.columns.find((one) => one.name === name);
   const existed = before.columns.some((one) => one.name === name);
   if (column === undefined || existed || !hasVolatileDefault(column)) return [];
-  // The column's sequence is not created yet, so number the existing rows from 1 instead.
+  // The new serial or identity column's sequence does not exist yet, so number the existing rows
+  // from 1 with `row_number()`.
   if (column.sequence !== undefined)
     return [{ name, value: parseExpression("row_number() OVER ()") }];
   return [{ name, value: defaultOf(column, step.position) }];
@@ -350,7 +351,7 @@ function withoutConstraint(
   const tables = ddl.tables.map((one) => (one.name === table.name ? table : one));
   if (table.primary?.name === name) {
     checkUnreferenced({ name, keyspace: table.keyspace }, tables);
-    // Existing rows keep their row keys.
+    // Dropping the primary key does not change the keys under which existing rows are stored.
     return { ...table, primary: null };
   }
   const unique = table.unique.find((one) => one.name === name && one.isConstraint);

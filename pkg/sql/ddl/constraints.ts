@@ -14,8 +14,8 @@ import type { SqlType } from "../types/types.js";
 
 export interface ConstraintContext {
   /**
-   * Generates a name that no keyspace has ever had. The kind is `t` for tables and sequences, and
-   * `u` for the entries of a unique index or foreign key.
+   * Generates a never-used name for a keyspace (a named key-value collection in the store). The
+   * kind is `t` for tables and sequences, and `u` for the entries of a unique index or foreign key.
    */
   readonly newKeyspace: (kind: "t" | "u") => string;
   /**
@@ -134,8 +134,8 @@ export const primaryKeyOf = ({ primary, unique }: TableDefinition): TableIndex |
   primary ?? unique.find(({ isPrimary }) => isPrimary);
 
 /**
- * Adds a primary key to an existing table. It is stored as a unique index, so that row keys do not
- * change.
+ * Adds a primary key to an existing table. It is stored as a unique index, so that the keys under
+ * which existing rows are stored do not change.
  */
 export function withPrimary(
   table: TableDefinition,
@@ -260,7 +260,10 @@ export function unusedName(table: TableDefinition, requested: string): string {
   return name;
 }
 
-/** Generates the storage name of a new index. The numbers of dropped indexes are reused. */
+/**
+ * Generates the internal name of a new index: the table's keyspace name plus the lowest unused
+ * number. The numbers of dropped indexes are reused.
+ */
 export function newIndexStorageName(table: TableDefinition): string {
   const taken = new Set(indexesOf(table).map(({ storageName }) => storageName));
   let number = 1;

@@ -90,7 +90,8 @@ export function executeDdl(command: DdlCommand, ddl: DdlContext): string {
 }
 
 /**
- * Resolves the schema and stored name for a relation.
+ * Resolves the schema of a relation and the name under which it is stored: `schema.name`, or just
+ * `name` in `public`.
  * @throws SqlError `3F000` if the schema does not exist
  */
 function resolveTarget(
@@ -170,7 +171,7 @@ function findTables(
     }
     if (table !== undefined) return [table];
     if (ifExists && (name === undefined || !relationExists(name, ddl))) return [];
-    // Throws the specific error if the relation is unknown or read-only.
+    // `resolveWritable` throws the specific error for an unknown or read-only relation.
     return resolveWritable(relations, { path, position }).table as VersionedTable;
   });
 }
@@ -315,7 +316,8 @@ function dropTables(command: DropCommand, ddl: DdlContext): void {
     const hint = "Use DROP ... CASCADE to drop the dependent objects too.";
     throw new SqlError("2BP01", message, { detail, hint });
   }
-  // Fail the commit if any definition changes concurrently: it could be a new dependent object.
+  // Fail the commit if any table or view definition changes concurrently: the change could add an
+  // object that depends on one being dropped.
   const { changes, source } = ddl;
   if (named.length > 0)
     changes.rangeGuards.push({ space: TABLES, prefix: "", ...source.many(TABLES, "") });

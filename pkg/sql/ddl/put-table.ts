@@ -10,8 +10,8 @@ import {
 import { encodeDefinition } from "../tables/definition-codec.js";
 
 /**
- * Returns, by name, the entries that tell the storage layer to maintain a table's keyspaces and
- * secondary indexes.
+ * Returns, by name, the entries that declare a table's keyspaces (the key-value collections that
+ * hold its data) and secondary indexes to the storage layer.
  */
 function storageDefinitions(table: TableDefinition): ReadonlyMap<string, string> {
   return new Map([

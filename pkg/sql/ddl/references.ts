@@ -5,8 +5,8 @@ import { constraintContext, type DdlContext } from "./context.js";
 import { putTable } from "./put-table.js";
 
 /**
- * Registers the table with each table that it references, so that writes there enforce its foreign
- * keys.
+ * Records the table in the definition of each table that its foreign keys reference, so that writes
+ * to those tables enforce the foreign keys.
  */
 export function registerReferences(table: TableDefinition, ddl: DdlContext): void {
   for (const { parent } of table.foreign ?? []) {

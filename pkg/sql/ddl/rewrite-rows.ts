@@ -42,7 +42,8 @@ export function rewriteRows(
     conflict: null,
     returning: null,
   } as const;
-  // Existing rows keep their row keys.
+  // An UPDATE of a table without a primary key reuses each row's storage key, so `newKey` is
+  // unused.
   const dml = { source, changes, tables, parameters: {}, newKey: () => newKeyspace("t") };
   const { count } = executeDml(update, dml);
   for (const { sequence } of after.columns.slice(before.columns.length))

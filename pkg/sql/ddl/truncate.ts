@@ -39,9 +39,10 @@ export function truncateTables(
 }
 
 /**
- * Returns the table's definition with new, empty keyspaces; the old ones are dropped.
- * @param keyspaces - receives the old-to-new names of the row and unique index keyspaces, which
- * foreign keys refer to
+ * Returns the table's definition with new, empty keyspaces (the key-value collections that hold its
+ * rows and index entries). The old ones are dropped.
+ * @param keyspaces - receives the new name, by old name, of each row and unique index keyspace, so
+ * that foreign keys that refer to them can be updated
  */
 function truncated(
   table: VersionedTable,

@@ -8,10 +8,10 @@ import type { DdlContext } from "./context.js";
 type Expressions = Pick<DdlContext, "context" | "relations">;
 
 /**
- * Compiles the defaults and checks, so that an invalid expression fails the DDL and not the first
- * INSERT.
- * @returns a query for one row of defaults, and a query for the first check that each given row
- * violates
+ * Compiles the column defaults and CHECK constraints, so that an invalid expression fails the DDL
+ * and not the first INSERT.
+ * @returns a query that evaluates all column defaults, and a query that finds, for each input row,
+ * the first CHECK constraint that it violates
  */
 export function checkExpressions(table: TableDefinition, { context, relations }: Expressions) {
   const position = 1;

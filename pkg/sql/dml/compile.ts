@@ -53,7 +53,8 @@ export interface PreparedWrite {
   readonly sources: readonly string[];
   readonly assignedColumns: readonly number[];
   /**
-   * Query over `@rows` that returns, for each row, the index of the first violated CHECK, or null.
+   * A query that returns, for each row in the parameter `@rows`, the index of the first violated
+   * CHECK constraint, or NULL. Null for a DELETE or a table without CHECK constraints.
    */
   readonly checks: string | null;
   readonly conflict: PreparedConflict | null;
@@ -61,7 +62,10 @@ export interface PreparedWrite {
   readonly returning: Query | null;
 }
 
-/** Internal relation names. The NUL character keeps them out of reach of statements. */
+/**
+ * Names of internal relations. They contain a NUL character, so no user statement can refer to
+ * them.
+ */
 const TARGET = "\0target";
 const GIVEN = "\0given";
 const OLD = "\0old";

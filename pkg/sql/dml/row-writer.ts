@@ -27,7 +27,10 @@ export interface RowWriterContext {
   readonly newKey: () => string;
 }
 
-/** The referenced key of a deleted or updated row, pending its referential action. */
+/**
+ * A key that foreign keys may reference and whose row was deleted or updated. Its ON DELETE or ON
+ * UPDATE action has yet to run.
+ */
 interface RemovedKey {
   readonly foreign: ForeignKey;
   readonly table: TableDefinition;
@@ -41,7 +44,7 @@ interface PendingReference {
   readonly foreign: ForeignKey;
   readonly table: TableDefinition;
   readonly row: Row;
-  /** The key of the referencing row's entry in the foreign key's keyspace. */
+  /** The key of the referencing row's entry in the index that backs the foreign key. */
   readonly entry: string;
 }
 

@@ -15,11 +15,11 @@ export interface RowSource {
   /** Scans the rows whose keys start with the prefix. */
   under(space: string, prefix: string): Iterable<readonly [key: string, data: string]>;
   /**
-   * The count and newest version of the committed rows with the prefix, ignoring the transaction's
-   * writes.
+   * Returns the count and the highest version of the committed rows whose keys have the prefix,
+   * ignoring the transaction's writes.
    */
   many(space: string, prefix: string): Omit<RangeGuard, "space" | "prefix">;
-  /** Scans a whole keyspace. */
+  /** Scans all rows of a keyspace (the key-value collection that holds one table or index). */
   rows(space: string): Iterable<readonly [key: string, data: string, version: number]>;
 }
 

@@ -4,10 +4,11 @@ import { SqlError, unsupported } from "../errors.js";
 import { elementOf, isArray, isNumber, type SqlType, typeInfo } from "../types/types.js";
 
 /**
- * The scalar function signatures, one `name(argument types) result type` per line. An optional `=
- * …` is the SQLite expression, with `$1`, `$2`, … for the arguments; without it the call goes to
- * `_name`, implemented in this directory. `any`, `anyarray`, `number`, `ordered` and `element` are
- * polymorphic, and `item` is the element type of the array argument.
+ * The scalar function signatures, one `name(argument types) result type` per line. An optional `=`
+ * introduces the SQLite expression, with `$1`, `$2`, … for the arguments. Without it, the call goes
+ * to the function `_name`, implemented in this directory. The types `any`, `anyarray`, `number`,
+ * `ordered` (any sortable type) and `element` are polymorphic, and `item` is the element type of
+ * the array argument.
  */
 const SCALARS = `
 lower(text) text

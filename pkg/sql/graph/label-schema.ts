@@ -2,7 +2,10 @@ import type { JsonObject, JsonValue } from "../../base/index.js";
 import type { SqlType } from "../types/types.js";
 import { typeOfStored, widerType } from "./property-types.js";
 
-/** The inferred schema of a label: the properties seen on its sampled nodes, and their types. */
+/**
+ * The schema inferred for a graph node label: the properties seen on a sample of the nodes with
+ * that label, and their types.
+ */
 export class LabelSchema {
   /**
    * The id of the last sampled node, after which sampling resumes; empty to start at the first

@@ -144,7 +144,10 @@ function textOf(stored: JsonValue): string {
 
 const readableJson = (stored: JsonValue) => JSON.stringify(toJson(fromStored(stored), "readable"));
 
-/** All properties of a node or edge as JSON, in the readable format of the HTTP API. */
+/**
+ * Returns all properties of a node or edge as plain JSON without type tags, like the HTTP API's
+ * `readable` format.
+ */
 export function readableMap(stored: JsonObject): string {
   const shown: [string, JsonValue][] = Object.entries(stored).map(([key, item]) => [
     key.startsWith("$$") ? key.slice(1) : key,

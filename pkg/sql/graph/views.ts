@@ -30,7 +30,7 @@ const EDGES: Relation = {
   isWatched: true,
 };
 
-/** The column of a label's view that holds the node id. */
+/** The name of the node id column in the SQL view of a node label. */
 export const ID_COLUMN = "_id";
 
 /**

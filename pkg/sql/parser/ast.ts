@@ -342,7 +342,7 @@ export type DdlCommand =
       readonly name: string;
       readonly position: number;
     }
-  /** A no-op: the functions of the accepted extensions are built in. */
+  /** CREATE EXTENSION is a no-op: the functions of the accepted extensions are built in. */
   | { readonly kind: "create-extension"; readonly position: number }
   /** ANALYZE and VACUUM only check that the tables exist; no manual maintenance is needed. */
   | {
@@ -420,7 +420,10 @@ export interface CopyIn extends Located {
   readonly options: CopyOptions;
 }
 
-/** Transaction characteristics in the order given, as names and values of their settings. */
+/**
+ * Transaction modes, such as `READ ONLY`, in statement order. Each is a pair of the equivalent
+ * setting's name and its value.
+ */
 export type TransactionModes = readonly (readonly [
   setting: "transaction_isolation" | "transaction_read_only",
   value: string,
@@ -453,7 +456,7 @@ export type Command =
     }
   | { readonly kind: "commit" | "rollback"; readonly chain: boolean }
   | { readonly kind: "savepoint" | "release" | "rollback-to"; readonly name: string }
-  /** Releases a prepared statement or a cursor; a null name means ALL. */
+  /** DEALLOCATE of a prepared statement, or CLOSE of a cursor. A null name means ALL. */
   | { readonly kind: "deallocate" | "close"; readonly name: string | null }
   | { readonly kind: "discard"; readonly what: string }
   | { readonly kind: "reset-all" }
@@ -466,6 +469,9 @@ export type Command =
       readonly select: Select;
       readonly isHeld: boolean;
     }
-  /** `rows` is null for ALL. `move` advances the cursor without returning rows. */
+  /**
+   * FETCH or MOVE on a cursor. `rows` is the row count, or null for ALL. MOVE advances the cursor
+   * without returning rows.
+   */
   | { readonly kind: "fetch" | "move"; readonly name: string; readonly rows: number | null }
   | { readonly kind: "empty" };

@@ -240,8 +240,8 @@ export abstract class ExpressionParser extends TokenCursor {
   #match(left: Expression, isNot: boolean, position: number): Expression {
     const { text } = this.next();
     const found = this.#matching(text, left, isNot, position);
-    // IN and quantified operators already include the NOT: in `NOT LIKE ALL` it applies to each
-    // comparison, not to the overall result.
+    // IN and ANY/ALL expressions already include the NOT, so do not negate them again. In `NOT LIKE
+    // ALL`, the NOT applies to each comparison, not to the overall result.
     const isNegated = found.kind === "in" || found.kind === "each";
     return isNegated || !isNot ? found : { kind: "not", of: found, position };
   }

@@ -16,8 +16,8 @@ const STORED_NAMES = {
 const CODE_NAMES = invertNames(STORED_NAMES);
 
 /**
- * Encodes a table definition as a row with one JSON string. `version` is omitted, because it is the
- * version of that row itself.
+ * Encodes a table definition as a stored row that holds one JSON string. The `version` field is
+ * omitted, because decoding takes it from the version of the stored row.
  */
 export function encodeDefinition(table: TableDefinition & { readonly version?: number }): string {
   const { version: _, ...definition } = table;

@@ -23,17 +23,23 @@ export interface TableColumn extends Column {
 export interface TableIndex {
   readonly name: string;
   readonly columns: readonly number[];
-  /** The name under which the storage maintains the index. */
+  /** The internal name of the index in the storage layer. */
   readonly storageName: string;
   /** Source text of a partial index's predicate. For display only: the index covers all rows. */
   readonly where?: string;
 }
 
 export interface UniqueIndex extends TableIndex {
-  /** The keyspace that maps each distinct index key to its row key. */
+  /**
+   * The name of the keyspace (a key-value collection in the store) that maps each distinct index
+   * key to the key under which its row is stored.
+   */
   readonly keyspace: string;
   readonly isConstraint: boolean;
-  /** True for a primary key added by ALTER TABLE, whose values are not the row keys. */
+  /**
+   * True for a primary key added by ALTER TABLE. Unlike one from CREATE TABLE, it does not
+   * determine the keys under which rows are stored.
+   */
   readonly isPrimary?: boolean;
 }
 
@@ -80,8 +86,8 @@ export const storedName = (schema: string | undefined, name: string) =>
   schema === undefined || schema === "public" ? name : `${schema}.${name}`;
 
 /**
- * Returns the definition under which a schema is stored: that of a table whose unqualified name is
- * empty.
+ * Returns the stored definition of a schema. A schema is stored as a table definition whose
+ * unqualified name is empty.
  */
 export const schemaDefinition = (schema: string): TableDefinition => ({
   name: storedName(schema, ""),
@@ -131,10 +137,13 @@ export interface VersionedTable extends TableDefinition {
 
 /** The keyspace of table, view and schema definitions. */
 export const TABLES = "tables";
-/** The keyspace whose rows tell the storage which keyspaces and secondary indexes to maintain. */
+/**
+ * The keyspace whose rows declare the keyspaces and secondary indexes that the storage layer
+ * maintains.
+ */
 export const INDEX_DEFINITIONS = "look_ups";
 
-/** The keyspace that stores each sequence's first unreserved value. */
+/** The keyspace that stores, for each sequence, the first value not yet reserved for `nextval`. */
 export const SEQUENCES = "sequences";
 
 /** The name that PostgreSQL would give the column's sequence: `table_column_seq`. */

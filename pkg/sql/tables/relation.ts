@@ -3,7 +3,8 @@ import { type Column, quoteText } from "../compile/typed.js";
 import { indexesOf, type TableDefinition } from "./definition.js";
 
 /**
- * `tableOf` and `itemOf` must produce exactly the table names and index expressions that the
+ * Returns the name of the SQLite table that holds a keyspace (one table's rows). This name and the
+ * column expressions of `itemOf` must exactly match the tables and index expressions that the
  * storage layer creates, or SQLite does not use the indexes.
  */
 const tableOf = (keyspace: string) => `rows_${keyspace}`;

@@ -82,7 +82,7 @@ const WIN1252 = singleByte("WIN1252", "€ ‚ƒ„…†‡ˆ‰Š‹Œ Ž  ‘
 const ENCODINGS: ReadonlyMap<string, Encoding> = new Map([
   ["utf8", UTF8],
   ["unicode", UTF8],
-  // No conversion, but the bytes must be valid in the server's encoding.
+  // SQL_ASCII does no conversion, but the bytes must be valid UTF-8, the server's encoding.
   ["sqlascii", { ...UTF8, name: "SQL_ASCII" }],
   ["latin1", LATIN1],
   ["iso88591", LATIN1],

@@ -4,18 +4,21 @@ import { INDEX_KEYSPACE } from "../tables/row-store.js";
 
 /**
  * Highest cost, in records touched, of a batch that is applied without yielding on a thread shared
- * with replication: about 100 ms, more on a busy machine. The limit affects where a batch runs,
- * never its result.
+ * with replication: about 100 ms, more on a busy machine. The limit affects how and on which thread
+ * a batch is applied, never its result.
  */
 export const SHORT_COST_MAX = 2_000;
 /**
  * Highest cost, in records touched, of a batch that is applied in slices (short steps between which
  * the thread runs other work). A limit is needed because parsing a command and serializing its
- * effects cannot yield.
+ * changed records cannot yield.
  */
 export const SLICED_COST_MAX = 10_000;
 export const SLICED_BYTES_MAX = 4 * 1024 * 1024;
-/** Cost of a `check` (read validation) operation that has no index and may scan 10,000 nodes. */
+/**
+ * Estimated cost of a `check` operation (commit-time validation of an earlier read) that cannot use
+ * an index and may scan 10,000 nodes.
+ */
 const SCAN_COST = 250;
 /** Schema operations have unbounded cost: they may process a whole label or index. */
 const SCHEMA_OPERATION = /index|schema/;
@@ -57,8 +60,8 @@ function checkCost(check: Extract<Operation, { op: "check" }>, stats: StoreStats
 }
 
 /**
- * Estimates how many records a row command touches. Returns infinity if the command drops a
- * keyspace, changes an index declaration or has a key prefix precondition.
+ * Estimates how many records a write to SQL tables touches. Returns infinity if the command drops a
+ * table's storage, changes an index definition or has a precondition on a key range.
  */
 export function estimateRowsCost({ rows, drop = [] }: RowCommand): number {
   const isBounded =

@@ -14,7 +14,7 @@ export interface Envelope {
    */
   readonly type: unknown;
   readonly data: Buffer;
-  /** Set if the payload is malformed. The command must then have no effect. */
+  /** The error to return if the payload is malformed. The command must then have no effect. */
   readonly refusal?: Refusal | undefined;
 }
 
@@ -28,8 +28,8 @@ export type Fields = { readonly [key: string]: unknown };
 const NO_DATA = Buffer.alloc(0);
 
 /**
- * Decodes the command header from an entry's payload. Never throws: a malformed payload yields a
- * refusal that is identical on every replica.
+ * Decodes the command header from a log entry's payload. Never throws: a malformed payload yields
+ * an error result that is identical on every replica.
  */
 export function decodeEnvelope(payload: Uint8Array): Envelope {
   const envelope = parseObject(asText(payload));

@@ -14,13 +14,16 @@ export const FEATURE_LEVELS = {
   /** The `note` operation, which stores a string in the command's result. */
   note: 2,
   /**
-   * Map keys that begin with `$`, both in user data and in tagged values such as `{"$float":
-   * "NaN"}`.
+   * Map keys may begin with `$`, both in user data and in type-tagged values such as
+   * `{"$float": "NaN"}`.
    */
   dollarKeys: 2,
   /** Property values may contain any nested key and any finite double. */
   anyData: 2,
-  /** The idempotency cache stores a checksum, to reject a different request under a used id. */
+  /**
+   * The idempotency cache stores each request's checksum, to reject a different request that reuses
+   * the same request id.
+   */
   requestSums: 2,
   /** The size limit of a write set, `STORAGE_LIMITS.changedCharsMax`, is enforced. */
   changesBound: 2,
@@ -43,7 +46,7 @@ export const FEATURE_LEVELS = {
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;
 
-/** The level of stores written by the first release, which record no level. */
+/** The format level of stores written by the first release, which did not record a level. */
 export const LEVEL_FIRST = 1;
 
 /** The highest level that this version can apply. New clusters start at it. */

@@ -12,7 +12,8 @@ export const NON_REPEATABLE_SUFFIX = ',"anew":true}';
 const NON_REPEATABLE_BYTES = [...Buffer.from(NON_REPEATABLE_SUFFIX)];
 
 /**
- * Returns the checksum of a batch write, used to detect a different request under a reused id.
+ * Returns the checksum of a batch of graph writes, used to detect a different request under a
+ * reused id.
  * @returns undefined for other command types, and for commands marked with `NON_REPEATABLE_SUFFIX`
  */
 export function requestChecksum({
@@ -89,7 +90,7 @@ export class IdempotencyCache {
     const { window, idAt } = this.#options;
     const hash = this.#hash(requestId);
     let index = this.#newest[hash & (this.#newest.length - 1)] as number;
-    // Chains are never pruned: the search stops at the edge of the window.
+    // Hash chains are never pruned, so stop at the first entry that is older than the window.
     while (index > 0 && at - index < window) {
       if (this.#hashes[index % window] === hash && idAt(index) === requestId) return index;
       const back = this.#back[index % window] as number;

@@ -54,7 +54,7 @@ function command(operation: Operation, expect?: DecodedCommand["expect"]): Decod
 }
 
 /**
- * Extracts the operation's result from the outcome of a command.
+ * Extracts the result of a single-operation command from the command's outcome.
  * @throws ReplicationError if the command was refused
  */
 export function toOperationResult(outcome: Outcome): OperationResult {

@@ -40,7 +40,7 @@ export interface AppliedRow {
   readonly effects: string;
 }
 
-/** Record counts by kind. */
+/** The number of stored records of each kind, such as nodes and edges. */
 export type Counts = Readonly<Record<string, number>>;
 
 /** Engine metadata, committed atomically with the data that it describes. */
@@ -50,20 +50,23 @@ export interface EngineState {
   readonly horizonMs: number;
   readonly digest: Uint8Array;
   /**
-   * The change stream cannot serve entries at or below this log index, even inside the idempotency
-   * window.
+   * The change stream cannot serve entries at or below this log index, even if their rows of the
+   * `applied` table are still retained.
    */
   readonly changesFrom: number;
-  /** The format level, which versions the command semantics. Default: `LEVEL_FIRST`. */
+  /**
+   * The format level: the cluster-wide version of the command semantics. Default: `LEVEL_FIRST`.
+   */
   readonly level?: number | undefined;
   /**
-   * Start of each history (like a PostgreSQL timeline, begun for example by a restore) in this log,
-   * oldest first. Omitted if empty.
+   * The log position at which each history began, oldest first. A history is like a PostgreSQL
+   * timeline: a restore, for example, starts a new one. Omitted if empty.
    */
   readonly histories?: readonly NewHistory[] | undefined;
   /**
-   * The start of every term since the first failover that may have lost entries, oldest first. Used
-   * to detect client positions that refer to lost entries. Omitted if empty.
+   * The start of each leader term, oldest first, recorded from the first failover that may have
+   * lost entries. Used to detect that a log position sent by a client refers to a lost entry.
+   * Omitted if empty.
    */
   readonly forks?: readonly ForkedTerm[] | undefined;
   /** Last log index in the `applied` table, to detect lost rows. Older releases omit it. */
@@ -84,11 +87,14 @@ type StoredOutcome = Outcome & {
  */
 export interface Prepared {
   readonly outcome: Outcome;
-  /** JSON array of effects for the change stream; `[]` for a refusal. */
+  /** JSON array of the changed records, for the change stream; `[]` if the command was rejected. */
   readonly effects: string;
   /** The outcome's value as JSON, if already serialized. */
   readonly valueText?: string;
-  /** Writes the changes to the store and updates the counts and the digest. */
+  /**
+   * Writes the changes to the store, and updates the record counts and the digest (the checksum of
+   * all data, which replicas compare).
+   */
   commit(digest: DigestSums): void;
 }
 
@@ -104,7 +110,10 @@ interface SlicedCommand {
 
 /** A decoded command that has not been evaluated yet. */
 export interface ParsedCommand {
-  /** Estimated number of records touched; see `SHORT_COST_MAX`. */
+  /**
+   * Estimates the number of records that the command touches, to decide whether it can be applied
+   * without yielding the thread.
+   */
   cost(): number;
   /**
    * Evaluates the command without modifying the store.
@@ -152,7 +161,7 @@ interface ParsedEntry<Command = Pick<ParsedCommand, "prepare">> {
   readonly command: Command;
 }
 
-/** A prepared command that only returns the refusal. */
+/** Returns a prepared command that changes nothing and whose outcome is the given error. */
 export function refusedCommand(refusal: Refusal): Prepared {
   return { outcome: { ok: false, ...refusal }, effects: "[]", commit: () => {} };
 }
@@ -250,9 +259,9 @@ export class StateEngine<Rules extends StateRules = StateRules> {
 
   /**
    * Variant of `apply` for a thread that also runs replication and must not block for long.
-   * @returns the results if the batch costs at most `SHORT_COST_MAX`. Otherwise nothing has been
-   * applied: the result is a generator that applies the batch in short slices, or undefined if the
-   * batch cannot be sliced.
+   * @returns the results if the batch touches at most `SHORT_COST_MAX` records. Otherwise nothing
+   * has been applied: the result is a generator that applies the batch in slices (short steps
+   * between which it yields the thread), or undefined if the batch cannot be split that way.
    */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     const parsed: ParsedEntry<ParsedCommand>[] = [];
@@ -289,7 +298,8 @@ export class StateEngine<Rules extends StateRules = StateRules> {
       const { envelope, command } = sliced.shift() as ParsedEntry<SlicedCommand>;
       const prepared = yield* command.prepare(entry.index);
       yield;
-      // A refused or duplicate request never calls `commit`, so `changes` stays empty.
+      // `apply` does not call `commit` for a rejected or duplicate request, which thus writes
+      // nothing.
       let changes: Iterable<void> = [];
       const commit = (digest: DigestSums) => {
         changes = prepared.commit(digest);
@@ -395,7 +405,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     const { refusal } = envelope;
     const prepared = refusal === undefined ? command.prepare(index) : refusedCommand(refusal);
     const { outcome, effects } = prepared;
-    // Effects may be as long as the maximum string length, and then need a row of their own.
+    // Flush first if needed: one command's effects can reach JavaScript's maximum string length.
     if (this.#pending.chars + effects.length > ROW_CHARS_MAX) this.flushRow();
     const { level = 0 } = this.#rules;
     const hasChecksum = outcome.ok && requestId !== "" && isFeatureEnabled("requestSums", level);
@@ -464,7 +474,8 @@ function toSliced(
 
 /**
  * Whether an entry that raises the format level is the last of its batch and embeds no command.
- * Only then can the batch be decoded up front: any later command must be decoded at the new level.
+ * Only then can the whole batch be decoded before it is applied, because any later command must be
+ * decoded at the new level.
  */
 function isTrailingBareLevel(level: Entry, entries: readonly Entry[]): boolean {
   return level === entries.at(-1) && decodeLevel(level.payload)?.command === undefined;
@@ -476,14 +487,17 @@ const EXPIRED: Refusal = {
     "request id expired: it was made before the oldest request that is remembered, so whether it was applied is not known; look before you write again with a new id",
 };
 
-/** @returns a `StoredOutcome` as JSON */
+/** Serializes a command's outcome and request checksum as JSON, for the `applied` table. */
 function storedOutcomeJson({ outcome, valueText }: Prepared, request: number | undefined): string {
   const end = request === undefined ? "}" : `,"request":${request}}`;
   if (valueText !== undefined) return `{"ok":true,"value":${valueText}${end}`;
   return `${JSON.stringify(outcome).slice(0, -1)}${end}`;
 }
 
-/** Accumulates the applied commands of a batch as JSON, so that they cost one insert. */
+/**
+ * Accumulates the applied commands of a batch as JSON, so that one insert into the `applied` table
+ * stores them all.
+ */
 class RowBuilder {
   #requests = "";
   #results = "";

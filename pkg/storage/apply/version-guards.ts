@@ -3,7 +3,7 @@ import type { VersionGuard, VersionGuards } from "../../replication/ports/index.
 import type { OperationResult } from "../graph/graph.js";
 import { decodeEnvelope } from "./envelope.js";
 
-/** The fields of a graph operation or row step that carry version preconditions. */
+/** The fields that carry a version precondition in a graph operation or an SQL row write. */
 interface GuardedStep {
   readonly op?: unknown;
   readonly id?: unknown;
@@ -14,9 +14,10 @@ interface GuardedStep {
 }
 
 /**
- * Rewrites the version preconditions (guards) of graph operations and SQL row writes. A record's
- * version is a log index, so preconditions must be adjusted when commands salvaged after a failover
- * are replayed at other indexes.
+ * Rewrites the version preconditions (guards) of graph operations and SQL row writes. After a
+ * failover, the former primary's unreplicated commands can be replayed on the new primary, where
+ * they get other log indexes. A record's version is a log index, so their preconditions must be
+ * adjusted.
  */
 export const VERSION_GUARDS: VersionGuards = {
   rewrite(payload, versionOf) {
@@ -29,8 +30,8 @@ export const VERSION_GUARDS: VersionGuards = {
     if (changed.length === 0) return payload;
     const envelope = JSON.parse(Buffer.from(payload).toString("utf8"));
     const rewritten = Buffer.from(JSON.stringify(command)).toString("base64");
-    // Replace only `Data`: a standby re-encodes the entry, so the other fields must keep their
-    // bytes.
+    // Replace only the payload's `Data` field, as text, so that the other fields keep their exact
+    // wire encoding.
     const text = Buffer.from(payload).toString("utf8");
     return Buffer.from(text.replace(`"${envelope.Data}"`, () => `"${rewritten}"`));
   },

@@ -6,16 +6,18 @@ import type { HlcTimestamp } from "../merge/hlc.js";
 import type { Register, Version } from "../merge/register.js";
 
 /**
- * The synthetic write that stands for all data from before the region was bootstrapped. It has no
- * rows of its own: a graph record without CRDT metadata is attributed to this write.
+ * A synthetic write that stands for all data that existed before the region was bootstrapped for
+ * multi-region replication. A node or edge without CRDT metadata counts as written by it, so that
+ * data needs no metadata rows.
  */
 export interface BaseWrite extends HlcTimestamp {
   readonly seq: number;
 }
 
 /**
- * Builds the entity for a graph record that has no CRDT metadata, attributed to the base write.
- * @returns undefined if the graph has no such record
+ * Builds the CRDT state of a node or edge that has no CRDT metadata, as if the base write had set
+ * all its fields.
+ * @returns undefined if the graph has no such node or edge
  */
 export function baseEntity(
   view: GraphView,

@@ -7,33 +7,48 @@ import type { Region } from "../codec/region-record.js";
 import type { Change } from "../merge/change.js";
 import type { Session } from "./materialize.js";
 
-/** An applied change with its JSON encoding, which is sent to other regions. */
+/**
+ * An applied change (the replicated effect of one command) with its JSON encoding, which is sent to
+ * other regions.
+ */
 export interface EncodedChange {
   readonly change: Change;
   readonly text: string;
 }
 
-/** The uncommitted result of one command in a bootstrapped region. */
+/**
+ * The uncommitted result of one command in a region that has been bootstrapped for multi-region
+ * replication.
+ */
 export interface CommandResult extends Session {
   readonly changes: readonly EncodedChange[];
   /** The changes that replicate indexes and constraints created before schema replication began. */
   readonly published?: readonly EncodedChange[] | undefined;
   readonly value: JsonValue;
-  /** Set if the command changed the region's settings or promotion. */
+  /**
+   * The region's new metadata. Set if the command changed the region's settings, or the choice of
+   * the region that clients should use.
+   */
   readonly region?: Region | undefined;
-  /** Keys of entities that did not change but whose graph records must be recomputed. */
+  /**
+   * Keys of the nodes, edges and indexes whose CRDT state did not change but whose stored records
+   * must be recomputed from it.
+   */
   readonly keys?: readonly string[] | undefined;
-  /** The graph records that the command writes. Set only for a client command. */
+  /** The node, edge and index records that the command writes. Set only for a client command. */
   readonly writeSet?: WriteSet | undefined;
 }
 
-/** Bytes of a `receive` command reserved for its header line. */
+/**
+ * Bytes reserved for the header line of a `receive` command, the log entry in which another region
+ * applies changes from this one.
+ */
 const HEADER_BYTES = 64 * 1024;
 
 /**
  * Encodes a local change for replication.
  * @throws ReplicationError `TOO_LARGE` if it would not fit in a `receive` command; `CONFLICT` if
- * the region's increment total is no longer a safe integer
+ * the sum of this region's increments to a property is no longer a safe integer
  */
 export function encodeLocalChange(change: Change): EncodedChange {
   for (const { key, runs } of change.entities) {

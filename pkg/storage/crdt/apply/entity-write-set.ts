@@ -15,21 +15,28 @@ import { type BaseWrite, baseEntity } from "./base-write.js";
 interface StagedEntity {
   readonly key: string;
   readonly before: TextRecord | undefined;
-  /** The entity as stored before the command ran; undefined if there was none. */
+  /**
+   * The CRDT state of the entity (node, edge or index) before the command ran; undefined if there
+   * was none.
+   */
   readonly was: Entity | undefined;
   entity: Entity | undefined;
   changed: boolean;
   marks: number;
 }
 
-/** The range of keys that one tombstone GC command scans, which bounds its duration. */
+/**
+ * The range of keys that one tombstone GC command scans. Limiting the range bounds the command's
+ * duration.
+ */
 export interface GcRange {
   readonly after: string;
   readonly limit: number;
 }
 
 /**
- * One command's uncommitted entity changes, layered over the store. Discarding it has no effect.
+ * One command's uncommitted changes to the CRDT state of entities, layered over the store.
+ * Discarding the write set leaves the store unchanged.
  */
 export class EntityWriteSet implements EntityStore {
   readonly #store: RegionStore;
@@ -88,8 +95,9 @@ export class EntityWriteSet implements EntityStore {
   }
 
   /**
-   * Sets the entity's `Mark` flags. If the entity has no CRDT metadata row, one is created for a
-   * constraint violation or for an edge that is hidden because an endpoint is deleted.
+   * Sets the entity's status flags (`Mark`). The flags are stored in its CRDT metadata row. If it
+   * has none, a row is created only to flag a constraint violation, or an edge that is hidden
+   * because an endpoint is deleted.
    */
   mark(key: string, marks: number): void {
     const staged = this.#load(key);
@@ -97,7 +105,10 @@ export class EntityWriteSet implements EntityStore {
     if (staged.before === undefined && (marks & NEEDS_ROW) !== 0) staged.changed = true;
   }
 
-  /** The keys of the entities that this command flagged `Mark.conflicted` or `Mark.hidden`. */
+  /**
+   * Returns the keys of the entities that this command flagged as having conflicting versions, or
+   * as edges hidden by a deleted endpoint.
+   */
   conflictedKeys(): readonly string[] {
     return this.#keysWhere(
       ({ marks }) => marks !== UNKNOWN && (marks & (Mark.conflicted | Mark.hidden)) !== 0,

@@ -6,8 +6,9 @@ import { diffImages, type EntityWrite } from "../merge/write-change.js";
 import type { Session } from "./materialize.js";
 
 /**
- * Converts a client command's graph write set into entity writes. Deleting a node also deletes its
- * hidden edges, which are absent from the graph because their other endpoint is deleted.
+ * Converts a client command's graph write set into CRDT writes, one per changed node or edge.
+ * Deleting a node also deletes its hidden edges: those that still exist in the CRDT state but are
+ * absent from the graph because their other endpoint is deleted.
  */
 export function toEntityWrites(writeSet: WriteSet, session: Session): EntityWrite[] {
   const writes: EntityWrite[] = [];
@@ -38,8 +39,9 @@ export function toEntityWrites(writeSet: WriteSet, session: Session): EntityWrit
 }
 
 /**
- * Replicates a property that was only incremented as a delta, so that concurrent increments are not
- * lost. A property that the same command also assigned stays an assignment.
+ * If the command only incremented a property, replicates the delta instead of the new value, so
+ * that concurrent increments are not lost. A property that the same command also assigned stays an
+ * assignment.
  */
 function withIncrements(
   write: EntityWrite,

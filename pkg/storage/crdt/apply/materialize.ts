@@ -13,7 +13,7 @@ import { isSchemaKey, reconcileSchema } from "./schema-replication.js";
 export interface Session {
   readonly state: RegionState;
   readonly entities: EntityWriteSet;
-  /** The stored graph and CRDT metadata, without the uncommitted changes in `entities`. */
+  /** The stored graph and CRDT metadata, without the current command's uncommitted changes. */
   readonly view: RegionStore;
 }
 
@@ -25,8 +25,9 @@ interface MaterializeOptions {
 }
 
 /**
- * Computes the graph records of the entities with these keys, and of the edges that become visible
- * or hidden because an endpoint was created or deleted.
+ * Derives the stored graph records from the merged CRDT state of the entities (nodes, edges and
+ * indexes) with these keys. Also covers the edges that become visible or hidden because an endpoint
+ * was created or deleted.
  */
 export function materialize(
   { state, entities, view }: Session,
@@ -75,7 +76,10 @@ export function materialize(
   return writeSet;
 }
 
-/** Returns the `Mark` flags that depend on no other entity: `hasTombstone` and `conflicted`. */
+/**
+ * Returns the status flags that depend only on the entity itself: whether it contains a tombstone,
+ * and whether it has conflicting versions.
+ */
 export function marksOf(entity: Entity | undefined, conflictResolver: ConflictResolver): number {
   return summarize(entity, conflictResolver).marks;
 }
@@ -110,8 +114,8 @@ function edgeOf(
 interface EntitySummary {
   readonly marks: number;
   /**
-   * No field has concurrent versions or increments, so the graph record that a local command wrote
-   * can be used without merging.
+   * True if no field of the entity has concurrent versions or increments. The graph record that a
+   * local command wrote can then be used without merging.
    */
   readonly isPlain: boolean;
 }
@@ -120,7 +124,8 @@ function summarize(entity: Entity | undefined, conflictResolver: ConflictResolve
   if (entity === undefined) return { marks: 0, isPlain: true };
   let hasTombstone = false;
   let isPlain = true;
-  // A callback, not a generator: this runs for every entity that any command changes.
+  // Visit the fields with a callback, because a generator is slower and this runs for every entity
+  // that any command changes.
   const inspect = ({ versions, runs }: Register) => {
     if (versions.length > 1 || runs !== undefined) isPlain = false;
     for (const { value } of versions)

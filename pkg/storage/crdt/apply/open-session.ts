@@ -13,12 +13,13 @@ import type { Session } from "./materialize.js";
 export interface RegionalOptions {
   readonly rules: RegionRules;
   /**
-   * Required by the `resolver` strategy. Must be the same function on every node of every region.
+   * The application's conflict resolution function, required if the conflict strategy is
+   * `resolver`. It must be the same function on every node of every region.
    */
   readonly resolver: Resolver | undefined;
 }
 
-/** Opens the CRDT state over its store, for one command or one read. */
+/** Loads the region's CRDT state from its store, for the duration of one command or one read. */
 export function openSession(
   store: RegionStore,
   region: Region,
@@ -36,8 +37,9 @@ export function openSession(
 }
 
 /**
- * Returns the conflict strategy that the settings name.
- * @throws StateMachineError `STORAGE_FAILED` if the strategy needs a resolver and none was given
+ * Returns the conflict resolution strategy that the region's settings select.
+ * @throws StateMachineError `STORAGE_FAILED` if the strategy needs a resolver function and none was
+ * given
  */
 export function strategyOf({ strategy }: RegionSettings, resolver: Resolver | undefined): Strategy {
   if (strategy !== "resolver") return strategy;

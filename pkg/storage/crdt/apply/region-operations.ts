@@ -27,7 +27,10 @@ export interface OperationContext {
   readonly counts: Counts;
   readonly rules: RegionRules;
   open(region: Region, slice?: GcRange): Session;
-  /** Creates and returns one change for each index and constraint that is not replicated yet. */
+  /**
+   * Creates and returns one change (a write that is sent to other regions) for each index and
+   * constraint that is not replicated yet.
+   */
   publishSchema(session: Session): readonly EncodedChange[];
 }
 
@@ -36,8 +39,9 @@ interface BootstrappedContext extends OperationContext {
 }
 
 /**
- * Executes a region operation in memory. The caller commits the result.
- * @throws ReplicationError if the operation is refused
+ * Executes a multi-region command in memory, such as a settings update, a merge of remote changes
+ * or a conflict resolution. The caller commits the result.
+ * @throws ReplicationError if the command is refused
  */
 export function runRegionOperation(
   operation: RegionOperation,
@@ -83,8 +87,8 @@ function configure(settings: RegionSettings, context: OperationContext): Command
 }
 
 /**
- * Creates the region's metadata. Existing data counts as the region's first write. No change is
- * recorded for that write, so other regions can get the data only from a snapshot.
+ * Creates the region's metadata. Existing data counts as the region's first write. That write is
+ * not streamed to other regions, so they can get the data only from a snapshot.
  */
 function bootstrap(settings: RegionSettings, context: OperationContext): CommandResult {
   const hasContent = Object.values(context.counts).some((count) => count > 0);
@@ -104,8 +108,8 @@ function bootstrap(settings: RegionSettings, context: OperationContext): Command
 }
 
 /**
- * Replaces the region's settings. A new conflict strategy can pick different winners, so the graph
- * records of entities in conflict are then recomputed.
+ * Replaces the region's settings. A new conflict resolution strategy can pick different winning
+ * versions, so the stored records of all nodes, edges and indexes in conflict are then recomputed.
  */
 function applySettings(
   settings: RegionSettings,
@@ -148,8 +152,8 @@ function adopt(settings: RegionSettings, context: BootstrappedContext): CommandR
 function receive(operation: Step<"receive">, context: BootstrappedContext): CommandResult {
   const session = context.open(context.region);
   const { from, upTo, contains } = operation;
-  // Replicate the local schema first, so that a remote definition of the same name is concurrent
-  // with the local one.
+  // First record a change for each local index and constraint that is not replicated yet, so that a
+  // remote definition of the same name is treated as a concurrent write.
   const published = context.publishSchema(session);
   const { encoded, stopped, clockAheadMs } = receiveChanges(
     operation,
@@ -162,7 +166,10 @@ function receive(operation: Step<"receive">, context: BootstrappedContext): Comm
   return { ...session, changes: [...published, ...encoded], published, value };
 }
 
-/** Applies changes in order, up to the first that cannot be applied yet. */
+/**
+ * Applies changes received from another region in order, and stops at the first that cannot be
+ * applied yet, for example because a causal dependency is missing.
+ */
 function receiveChanges(
   { changes, texts, from }: Step<"receive">,
   state: RegionState,
@@ -239,8 +246,8 @@ function giveUp(region: RegionId, context: BootstrappedContext): CommandResult {
 }
 
 /**
- * Records which region is promoted. The highest epoch wins and the greater region name breaks ties,
- * so all regions converge.
+ * Records the operator's choice of the region that clients should use. The choice with the highest
+ * epoch wins and the greater region name breaks ties, so all regions converge.
  */
 function promote({ region, epoch }: Step<"promote">, context: BootstrappedContext): CommandResult {
   const { settings, promotion: before, meta } = context.region;

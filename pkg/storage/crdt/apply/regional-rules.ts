@@ -50,8 +50,9 @@ import { schemaKeyOf, schemaWrites, unpublishedSchema } from "./schema-replicati
 const OMITTED = '[{"kind":"omitted"}]';
 
 /**
- * Applies log entries to the graph of a region: every write also records CRDT metadata, and remote
- * changes are merged in. Before bootstrap, commands are passed on to `GraphRules`.
+ * Applies log entries to the graph of a region: every write also records CRDT metadata, and changes
+ * from other regions are merged in. Until the region is bootstrapped for multi-region replication,
+ * commands are passed on to `GraphRules`, the single-region implementation.
  */
 export class RegionalRules implements StateRules {
   readonly #store: RegionStore;
@@ -62,15 +63,15 @@ export class RegionalRules implements StateRules {
   #region: Region | undefined;
   #note: TextRecord | undefined;
   /**
-   * Log index of an update to the region's metadata that `settle` has yet to encode; undefined if
-   * none is pending.
+   * Log index of an update to the region's metadata that has not been encoded and hashed yet;
+   * undefined if none is pending.
    */
   #noteDue: number | undefined;
   #closed = new Map<string, TextRecord>();
   #droppedTo: Region["floor"] = new Map();
   /**
-   * Set once `unpublishedSchema` finds nothing. Later schema writes are replicated as they happen,
-   * so the scan need not be repeated.
+   * True once a scan has found no index or constraint that still has to be replicated to other
+   * regions. Later schema writes are replicated as they happen, so the scan need not be repeated.
    */
   #isSchemaPublished = false;
 
@@ -132,8 +133,8 @@ export class RegionalRules implements StateRules {
   }
 
   /**
-   * Writes the buffered changes and the region's metadata row. Runs before every commit, after
-   * `settle`.
+   * Writes the buffered changes and the region's metadata row to the store. Runs before every
+   * commit, after `settle` has encoded the metadata.
    */
   flush(): void {
     this.#writeChanges();
@@ -148,7 +149,8 @@ export class RegionalRules implements StateRules {
   #writeChanges(): void {
     const region = this.#region;
     for (const run of this.#pending.take()) {
-      // Remote changes are kept only to relay them, which is unnecessary with two regions.
+      // Changes from other regions are stored only to relay them, so skip those that every region
+      // already has. With two regions, that is all of them.
       const isRelayed = run.origin !== region?.settings.self;
       const floor = isRelayed ? (region?.floor.get(run.origin as RegionId) ?? 0) : 0;
       if (run.firstSeq + run.texts.length - 1 > floor) this.#store.appendChanges(run);
@@ -206,8 +208,8 @@ export class RegionalRules implements StateRules {
   }
 
   /**
-   * Returns one change per unreplicated index or constraint, because a single change for all of
-   * them could exceed the size limit.
+   * Returns one change per index or constraint that is not replicated to other regions yet. A
+   * single change for all of them could exceed the size limit.
    */
   #publishSchema({ state }: Session, wallMs: number): readonly EncodedChange[] {
     return this.#unpublishedSchema().map((write) =>
@@ -280,9 +282,10 @@ export class RegionalRules implements StateRules {
   }
 
   /**
-   * Replaces the region's metadata. The state digest is updated only if the encoded metadata
-   * differs. Applying changes always alters it, so encoding is then deferred to `settle`; otherwise
-   * it is encoded now for comparison.
+   * Replaces the region's metadata. The state digest (the checksum that replicas compare) must be
+   * updated only if the encoded metadata differs. If the command applied changes, it always
+   * differs, so encoding is deferred to `settle`. Otherwise the metadata is encoded now, to compare
+   * it.
    */
   #updateRegion(region: Region, { digest, version, isChanged }: RegionUpdate): void {
     if (this.#region?.meta.closed !== region.meta.closed) {
@@ -341,6 +344,9 @@ function noteOf(entry: ClosedEntry): string {
 interface RegionUpdate {
   readonly digest: DigestSums;
   readonly version: number;
-  /** The command applied a change, so the region's metadata is certain to differ. */
+  /**
+   * True if the command applied a local or remote write, so the region's metadata is certain to
+   * differ.
+   */
   readonly isChanged: boolean;
 }

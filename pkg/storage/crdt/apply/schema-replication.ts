@@ -7,9 +7,10 @@ import type { EntityWrite } from "../merge/write-change.js";
 import type { RegionStore } from "../store/region-store.js";
 
 /**
- * Indexes and constraints are replicated as entities with an existence and a `shape` register, so
- * they merge, conflict and leave tombstones as edges do. A named definition has the key `d:NAME`,
- * an unnamed index `i:["LABEL","PROPERTY"]`.
+ * The definition of an index or constraint. Between regions it is replicated as a CRDT entity with
+ * two multi-value registers: one for its existence and one, `shape`, for this definition.
+ * Definitions therefore merge, conflict and leave tombstones as graph edges do. A named definition
+ * has the key `d:NAME`, an unnamed index `i:["LABEL","PROPERTY"]`.
  */
 type SchemaShape = SchemaDefinition | { readonly label: string; readonly property: string };
 
@@ -39,8 +40,8 @@ export function isShapeOf(key: string, shape: Readonly<Record<string, unknown>>)
 }
 
 /**
- * Returns the entity writes for a command's index and constraint changes. A drop and a create of
- * the same name become one write.
+ * Returns the CRDT writes for a command's index and constraint changes. A drop and a create of the
+ * same name become one write.
  */
 export function schemaWrites(writeSet: WriteSet): readonly EntityWrite[] {
   const writes = new Map<string, EntityWrite>();
@@ -55,9 +56,10 @@ export function schemaWrites(writeSet: WriteSet): readonly EntityWrite[] {
 }
 
 /**
- * Returns a creating write for each index and constraint that is not replicated yet, because it
- * predates the region's bootstrap or format level 3. The writes are sorted by key, so that all
- * members assign them the same sequence numbers.
+ * Returns a CRDT write that creates each index and constraint that is not replicated yet. Such a
+ * definition predates the region's bootstrap, or the cluster's upgrade to the format version that
+ * replicates schema (level 3). The writes are sorted by key, so that all nodes of the region assign
+ * them the same sequence numbers.
  */
 export function unpublishedSchema(store: RegionStore): readonly EntityWrite[] {
   return [...store.allIndexes()]
