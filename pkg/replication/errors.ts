@@ -68,7 +68,7 @@ export interface ErrorDetails {
   readonly replayed?: true | undefined;
 }
 
-/** Match on `code`, never on the message. */
+/** A replication failure with a stable error code. Match on `code`, never on the message. */
 export class ReplicationError extends Error {
   override readonly name = "ReplicationError";
   constructor(

@@ -9,8 +9,8 @@ const LINES_MAX = 2 * FAILOVER_EVENTS_MAX;
 const CAUSE_CHARACTERS_MAX = 500;
 
 /**
- * The cause to record for this startup, keyed by the last start, stop or failure event that the
- * previous process recorded.
+ * Describes how the previous process ended, keyed by the last start, stop or failure event that it
+ * recorded. The text is recorded as the cause of this startup.
  */
 const STARTED_AFTER: Readonly<Record<string, string>> = {
   started: "the previous process was killed or crashed, or its machine went down",
@@ -25,7 +25,10 @@ export interface FailoverEvent {
   readonly event: string;
   readonly epoch: Term;
   readonly cause: string;
-  /** Number of unreplicated log entries that a former primary moved to a salvage file. */
+  /**
+   * Number of unreplicated log entries that a former primary removed from its log and saved to a
+   * recovery file (the salvage file).
+   */
   readonly entries?: number | undefined;
   /** Name of the salvage file that holds a former primary's unreplicated entries. */
   readonly salvage?: string | undefined;

@@ -44,8 +44,9 @@ export interface ReplicationLimits {
   /** Minimum number of removable entries that triggers log compaction. */
   readonly compactionThresholdEntries: number;
   /**
-   * Entries after which the log starts a new segment; 0: by size only. The log is truncated in whole
-   * segments, so this decides how closely compaction follows a snapshot.
+   * Number of entries after which the log starts a new segment; 0 starts one by size only.
+   * Compaction removes whole segments, so a smaller value lets it remove more of the entries that a
+   * snapshot covers.
    */
   readonly segmentEntries: number;
   /** Writes are refused when the log's volume has fewer free bytes than this. */

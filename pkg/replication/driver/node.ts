@@ -60,7 +60,9 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> {
   readonly listener: NodeListener;
 }
 
-/** A write from this node's client. `call` is the client's request number. */
+/**
+ * A write from this node's client. `call` is the number that matches the request to its response.
+ */
 export interface ClientWrite extends Pick<Write, "payload" | "durability"> {
   readonly call: number;
 }
@@ -78,7 +80,10 @@ export interface NodeListener {
   onFailure(error: Error): void;
 }
 
-/** Assumed write amplification: the log, the state machine's journal and its data file. */
+/**
+ * Assumed bytes of disk space per payload byte: a write goes to the WAL, the state machine's
+ * journal and its data file.
+ */
 const DISK_BYTES_PER_BYTE = 3;
 /**
  * Minimum free disk space for accepting a delete. With less, the delete could be logged and then
@@ -96,8 +101,9 @@ const DISK_CHECK_BYTES = 1024 * 1024;
 const ABDICATION_INTERVAL_MS = 5_000;
 
 /**
- * One replication node on one thread: recovery, the driver, admission control, log compaction and
- * disk monitoring. It owns the log and the state machine it is given.
+ * One replication node on one thread. It runs recovery, the replication protocol (the core) and its
+ * I/O (the driver), admission control, log compaction and disk monitoring. It owns the log and the
+ * state machine it is given.
  */
 export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #deps: NodeDeps<State, I, E>;
@@ -109,8 +115,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #pendingCount = 0;
   #pendingBytes = 0;
   /**
-   * Number of requests from other nodes that need committed entries applied without the batching
-   * delay.
+   * Number of pending requests from other nodes that wait for entries to be applied. While there is
+   * one, committed entries are applied at once instead of being delayed to form a batch.
    */
   #urgentCount = 0;
   readonly #tickets = new TicketBook();
@@ -131,8 +137,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   /** Payload bytes written since the last free space check. */
   #bytesSinceCheck = 0;
   /**
-   * Free bytes above the disk reserve that the largest refused write needed. Disk space counts as
-   * low until that many are available.
+   * Space that the largest refused write needed, in bytes above the reserved free space. Disk space
+   * counts as low until that much is available.
    */
   #bytesNeeded = 0;
   /** The last reason why the state machine could not serve, as reported to event listeners. */
@@ -341,7 +347,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
 
   /**
    * Buffers a response for the client. A microtask flushes the buffer, because some responses, such
-   * as the leader's to a forwarded write, arrive outside a step of the core.
+   * as the leader's response to a forwarded write, do not come from the core, whose results are
+   * flushed explicitly.
    */
   #respond(call: number, result: WriteResult): void {
     if (this.#results.length === 0) void Promise.resolve().then(() => this.#flushResults());
@@ -469,15 +476,15 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     }
     if (watchdog?.stall === undefined || clock.monotonicMs() < this.#nextAbdicationMs) return;
     const view = this.#driver.view();
-    // `isLeader` stays false on a new leader until it has applied its first entry.
+    // Compare ids: `isLeader` stays false on a new leader until it has applied its first entry.
     if (this.#leaderOf(view) !== identity.nodeId && view.role !== "primary") return;
     this.#nextAbdicationMs = clock.monotonicMs() + ABDICATION_INTERVAL_MS;
     mode.abdicate?.();
   }
 
   /**
-   * Compacts the log. A leader with a full disk keeps its trailing entries, which followers may
-   * need.
+   * Compacts the log. A leader with a full disk does not compact, because followers may still need
+   * its entries.
    */
   async #reclaimSpace(): Promise<void> {
     const { identity, stateMachine } = this.#deps;
@@ -491,7 +498,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     try {
       this.#reusableBytes = (await stateMachine.reusableBytes?.()) ?? 0;
     } catch {
-      // The driver will hit the same error and fail the node.
+      // Ignore the state machine's error: the driver will hit it too and fail the node.
     }
   }
 
@@ -611,7 +618,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return this.#closing;
   }
 
-  /** Tolerates a full disk at shutdown, because the next start replays the log. */
+  /**
+   * Flushes the state machine at shutdown. A full disk is tolerated, because the next start replays
+   * the log.
+   */
   async #flushOnStop(): Promise<void> {
     try {
       await this.#deps.stateMachine.flush();

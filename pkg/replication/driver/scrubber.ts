@@ -38,8 +38,8 @@ const PAUSE_FACTOR = 4;
 const RESULTS = ["sound", "mended", "damaged"] as const;
 
 /**
- * DR-10: periodically verifies all stored data and repairs corruption. A scrub pauses after each
- * slice, so it uses about a fifth of one CPU while it runs.
+ * DR-10: periodically verifies all stored data and repairs corruption. One such pass (a scrub) is
+ * throttled to about a fifth of one CPU.
  */
 export class Scrubber {
   readonly #deps: ScrubberDeps;
@@ -92,7 +92,8 @@ export class Scrubber {
       if (this.#deps.stateMachine.lost === undefined) await this.#check();
       else this.#corruptRecords.set(1);
     } catch (error) {
-      // The state was replaced or closed during the scrub. The next one sees the new state.
+      // The state machine's data was replaced or closed during the scrub. The next scrub checks the
+      // new data.
       const reason = error instanceof Error ? error.message : String(error);
       logger.log(
         "debug",

@@ -18,28 +18,29 @@ export interface Applied {
 export type WriteResult = Applied | Refusal;
 
 /**
- * A write before it enters the protocol core. On entry, the `onResult` callback is replaced by a
- * ticket, a number that identifies the callback.
+ * A write before it enters the core (the protocol state machine). On entry, the `onResult` callback
+ * is replaced by a ticket, a number that identifies the callback.
  */
 export interface Write extends Omit<Proposal, "ticket"> {
   /** Called once with the write's result, unless the node stops first. */
   readonly onResult: (result: WriteResult) => void;
 }
 
-/** A core's read and admin inputs, before the `TicketBook` assigns their ticket number. */
+/** A read or an admin command for the core, before it has a ticket number. */
 export type CoreRequest<I> = I extends { readonly ticket: number } ? Omit<I, "ticket"> : never;
 
 /**
  * DR-14: maps tickets to callbacks. A core's state is plain data and cannot hold callbacks, so each
  * write, read and admin command gets a ticket number when it enters the core. Each node has one
- * book.
+ * instance.
  */
 export class TicketBook {
   readonly #callbacks = new InFlightMap<number, (result: never) => void>();
   #last = 0;
 
   /**
-   * @param callback - receives a refusal, or the effect `T` with which the core completes the input
+   * Registers a callback and returns its ticket.
+   * @param callback - receives the core's result for the request (`T`), or a refusal
    */
   issue<T>(callback: (result: T | Refusal) => void): number {
     this.#last += 1;

@@ -2,12 +2,14 @@ import type { LogIndex, Position } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
 import type { ReadLevel } from "../replicator.js";
 
-/** A read barrier request from the client. */
+/** A client's request to wait until this node is recent enough to serve a read (a read barrier). */
 export interface ReadRequest {
   readonly level: ReadLevel;
   /** The log index that must be applied before the read (the client's bookmark); 0 for none. */
   readonly after: number;
-  /** Read level `ONE` only: the read fails if this node lags by more than this many entries. */
+  /**
+   * Consistency level `ONE` only: the read fails if this node lags by more than this many entries.
+   */
   readonly maxLagEntries: number | null;
   /** The caller's timeout in milliseconds. */
   readonly timeoutMs: number;
@@ -48,7 +50,7 @@ export class WaitingReads {
     return undefined;
   }
 
-  /** Removes the reads whose required index is applied, and returns their call numbers. */
+  /** Removes the reads whose required index is applied, and returns their request numbers. */
   reached(applied: LogIndex): readonly number[] {
     if (this.#waiters.length === 0) return [];
     const ready = this.#waiters.filter(({ index }) => index <= applied);
@@ -57,7 +59,7 @@ export class WaitingReads {
     return ready.map(({ call }) => call);
   }
 
-  /** Removes the reads whose deadline has passed, and returns their call numbers. */
+  /** Removes the reads whose deadline has passed, and returns their request numbers. */
   expired(nowMs: number): readonly number[] {
     const late = this.#waiters.filter(({ deadlineMs }) => deadlineMs <= nowMs);
     if (late.length > 0) {

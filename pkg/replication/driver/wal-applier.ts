@@ -38,7 +38,7 @@ export interface WalApplierDeps {
   readonly level?: FormatLevelCache | undefined;
 }
 
-/** The applier's callbacks into the driver. */
+/** The applier's callbacks into the driver, which runs the replication protocol (the core). */
 interface ApplierHost {
   input(input: Input): void;
   hasFailed(): boolean;
@@ -58,11 +58,11 @@ export class WalApplier {
   #applied: Position;
   /** The last index submitted to the state machine; at least `#applied`. */
   #submitted: LogIndex;
-  /** The last index requested by the core. */
+  /** The log index up to which the core has requested entries to be applied. */
   #applyUpTo: LogIndex;
   /** DR-13: set while entries that no request waits for are delayed to form a larger batch. */
   #batchTimer: Cancel | undefined;
-  /** Resolves when the delayed entries, and any requested meanwhile, are applied. */
+  /** Resolves when the entries delayed for batching, and any requested meanwhile, are applied. */
   #catchingUp: Deferred | undefined;
   #applyCalls = 0;
   /**
@@ -95,8 +95,8 @@ export class WalApplier {
   }
 
   /**
-   * Checks the state machine's position. Its last commit may have failed while no apply was in
-   * flight, in which case the log must be replayed.
+   * Detects that the state machine has fallen behind the applied index, and replays the log if so.
+   * That happens when its last storage commit fails while no apply is in flight.
    */
   async detectRollback(): Promise<void> {
     const expected = this.#applied;
@@ -200,7 +200,8 @@ export class WalApplier {
       results = await this.#deps.stateMachine.applyBatch(entries);
       this.#batchSize.record(entries.length, this.#deps.clock.monotonicMs() - startMs);
       if (isBarrier) await this.#handleBarrier(last);
-      // Add an empty result, unless a `level` entry carried a command with a result of its own.
+      // A barrier entry gets an empty result, unless it carried a command that has a result of its
+      // own, as a format level change can.
       if (isBarrier && results.at(-1)?.index !== last.index)
         results = [...results, emptyResult(last)];
     } catch (error) {

@@ -16,7 +16,8 @@ import type { ForwardedWrite } from "./forwarder.js";
 export const FORWARDED_WRITES_MAX = 16_384;
 
 /**
- * Encodes writes for the leader. The wire field `wants` lists `[write index, durability]` pairs.
+ * Encodes writes for the leader. For each write that requests a durability level, the wire field
+ * `wants` holds a pair of its position in the message and that level.
  */
 export function forwardMessage(writes: readonly ForwardedWrite[]): PeerMessage {
   const ends: number[] = [];
@@ -33,7 +34,10 @@ export function forwardMessage(writes: readonly ForwardedWrite[]): PeerMessage {
   return { type: MessageType.forward, payload: body };
 }
 
-/** @throws ReplicationError `INVALID` naming the field */
+/**
+ * Decodes the writes of a forwarded message.
+ * @throws ReplicationError `INVALID` naming the invalid field
+ */
 export function forwardedWrites(payload: PeerPayload): ForwardedWrite[] {
   const fields = new PayloadFields(payload, "forward");
   const bytes = fields.bytes("data");
@@ -77,7 +81,10 @@ export function encodeForwardResponse(results: readonly WriteResult[]): PeerMess
   return { type: MessageType.forwardResponse, payload };
 }
 
-/** @throws ReplicationError `INVALID` naming the field */
+/**
+ * Decodes the leader's results for forwarded writes.
+ * @throws ReplicationError `INVALID` naming the invalid field
+ */
 export function decodeForwardResponse(message: PeerMessage): WriteResult[] {
   if (message.type !== MessageType.forwardResponse) throw badField("type", "forwardResponse");
   const list = new PayloadFields(message.payload, "forwardResponse").list(

@@ -13,7 +13,7 @@ export interface ForwarderDeps {
   readonly self: NodeId;
   /** The leader known to this node. */
   leader(): NodeId | null;
-  /** Proposes writes to the local core. */
+  /** Proposes writes to this node's own replication protocol, without forwarding them. */
   append(writes: readonly Write[]): void;
   /** Sends writes to the leader. Rejects if no response arrives; their outcome is then unknown. */
   forward(leader: NodeId, writes: readonly ForwardedWrite[]): Promise<readonly WriteResult[]>;
@@ -93,8 +93,8 @@ export class Forwarder {
     if (error.details.committed !== undefined) return false;
     const unknown = error.code === "COMMIT_UNKNOWN";
     if (unknown) write.mayBeAppended = true;
-    // The uncommitted write that blocks the key may be this write's own earlier attempt, so retry
-    // until that attempt is committed or truncated.
+    // `KEY_BLOCKED` means that an uncommitted write holds the key. That may be this write's own
+    // earlier attempt, so retry until that attempt is committed or truncated.
     const blockedByItself = write.mayBeAppended && error.code === "KEY_BLOCKED";
     if (!unknown && !blockedByItself && !ROUTING_ERRORS.has(error.code)) return false;
     return !this.#hasTimedOut(write);

@@ -20,12 +20,15 @@ export interface HaAdminCommandsDeps {
   nameOf(id: NodeId): NodeId;
   primary(): NodeId | null;
   term(): Term;
-  /** Submits a request to the protocol state machine, which later calls `owner` with the result. */
+  /**
+   * Submits a request to the protocol state machine, which later passes the result to the callback
+   * `owner`.
+   */
   ask(request: CoreRequest<HaInput>, owner: (response: Done | Refusal) => void): void;
   call(to: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;
   /**
-   * Returns the handler of an admin command that the core does not execute itself, such as a
-   * salvage command; undefined for any other action.
+   * Returns the handler of an admin command that runs outside the protocol state machine, such as
+   * replaying writes lost in a failover; undefined for any other command.
    */
   work(action: string, args: Args): (() => Promise<JsonValue>) | undefined;
 }

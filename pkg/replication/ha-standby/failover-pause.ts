@@ -26,7 +26,7 @@ export interface FailoverPauseDeps {
 }
 
 export interface FailoverPauseHost {
-  /** Pauses or resumes automatic failover in the core. */
+  /** Pauses or resumes automatic failover in this node's protocol state machine. */
   hold(paused: boolean): void;
   /** Sends the admin command to every other node. */
   others(

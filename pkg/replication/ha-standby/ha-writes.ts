@@ -7,8 +7,8 @@ import type { HaView } from "./core/view.js";
 export interface HaWritesDeps extends Omit<WriteRouterDeps, "leader" | "noLeader"> {
   view(): HaView;
   /**
-   * Whether the node speaks this implementation's protocol extensions, not just NornicDB's
-   * messages.
+   * Whether the node supports this project's extensions to the replication protocol of NornicDB, a
+   * separate database that can be one node of a pair.
    */
   isExtended(node: NodeId): boolean;
   isConnected(node: NodeId): boolean;
@@ -26,8 +26,8 @@ export class HaWrites extends WriteRouter {
   }
 
   /**
-   * A NornicDB primary does not support forwarding, so let the core refuse at once with
-   * `NOT_LEADER`.
+   * Routes writes to the primary. A NornicDB primary does not accept forwarded writes, so they are
+   * submitted locally instead, which refuses them at once with `NOT_LEADER`.
    */
   override submit(writes: readonly Write[]): void {
     const { view, isExtended, self, append } = this.#deps;

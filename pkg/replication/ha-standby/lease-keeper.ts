@@ -9,7 +9,7 @@ export interface LeaseKeeperDeps {
   readonly self: NodeId;
   /** The node's name in the lease record; undefined if it is not known yet. */
   nameOf(id: NodeId): NodeId | undefined;
-  /** The core's id of the node with this name. */
+  /** The id under which the failover protocol knows the node with this name. */
   idOf(name: NodeId): NodeId;
   readonly ttlMs: number;
   readonly logger: Logger;
@@ -17,16 +17,19 @@ export interface LeaseKeeperDeps {
 }
 
 /**
- * Executes the core's arbiter requests and feeds back the results, translating between node ids and
- * names.
+ * Sends the failover protocol's lease requests to the arbiter (an external lease service such as
+ * etcd) and returns the results to the protocol, translating between node ids and names.
  */
 export class LeaseKeeper {
   readonly #deps: LeaseKeeperDeps;
   readonly #pending = new Set<Promise<void>>();
-  /** Names seen in the lease record, including those of nodes that this node has not contacted. */
+  /**
+   * Names of the in-sync standbys seen in the lease record, by node id. Includes nodes that this
+   * node has not contacted.
+   */
   readonly #recorded = new Map<NodeId, NodeId>();
   #unwatch: (() => void) | undefined;
-  /** Ensures that each outage is logged once. */
+  /** True while the arbiter is unreachable, so that each outage is logged only once. */
   #unreachable = false;
 
   constructor(deps: LeaseKeeperDeps) {

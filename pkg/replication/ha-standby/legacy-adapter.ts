@@ -11,8 +11,8 @@ import type { EpochTable, HaMessage, WalBatch } from "./messages.js";
 import { HA_WIRE_LIMITS } from "./wire/index.js";
 
 /**
- * Placeholder for the disk id (the id of a node's data directory) of a NornicDB peer, which sends
- * none.
+ * Placeholder for the disk id (the id of a node's data directory) of a peer that runs NornicDB and
+ * so sends none. NornicDB is a separate database whose replication protocol this project extends.
  */
 const NO_DISK = "nornicdb";
 const EMPTY = new Uint8Array(0);
@@ -26,9 +26,9 @@ export interface LegacyAdapterDeps {
 
 /**
  * HB-40: adapter for NornicDB peers, whose messages carry neither an epoch nor the preceding log
- * position. Both are filled in from the local log, so the core sees one kind of peer. Such messages
- * could be stale duplicates, so they can neither make this node step down nor make it eligible for
- * promotion.
+ * position. Both are filled in from the local log, so the protocol state machine sees one kind of
+ * peer. Such messages could be stale duplicates, so they can neither make this node step down nor
+ * make it eligible for promotion.
  */
 export class LegacyAdapter {
   readonly #deps: LegacyAdapterDeps;
@@ -45,8 +45,8 @@ export class LegacyAdapter {
   }
 
   /**
-   * Returns the batch with replication control entries replaced by no-ops, because a NornicDB peer
-   * would apply them as commands.
+   * Returns the batch with every entry that is not a client command replaced by a no-op, because a
+   * NornicDB peer would apply such internal entries as commands.
    */
   plain(batch: WalBatch): WalBatch {
     const entries = batch.entries.map((entry) =>

@@ -20,7 +20,10 @@ export type HaMessage =
   | Promote
   | PromoteResponse;
 
-/** The first index of each epoch in the newest part of a log, after `base`. */
+/**
+ * The first index of each epoch in the newest part of a log. `base` is the position just before
+ * that part.
+ */
 export interface EpochTable {
   readonly base: Position;
   readonly runs: readonly { readonly first: LogIndex; readonly term: Term }[];
@@ -28,10 +31,11 @@ export interface EpochTable {
 }
 
 /**
- * Sent by the primary to each standby at least every `heartbeatTicks`. `at` is the primary's tick.
- * The standby echoes it, and the standby's promise not to seek promotion counts from that tick. On
- * the wire this is NornicDB message type 7: `last.index` is `WALPosition`, and the other fields are
- * in the extension field `x`.
+ * Sent by the primary to each standby at least every `heartbeatTicks`. `at` is the send time in the
+ * primary's timer ticks. The standby echoes it, and its promise not to seek promotion counts from
+ * that time.
+ * The wire format extends that of NornicDB, a separate database. This is its message type 7:
+ * `last.index` is sent as `WALPosition`, and the other fields in the extension field `x`.
  */
 export interface HaHeartbeat {
   readonly kind: "heartbeat";
@@ -45,11 +49,17 @@ export interface HaHeartbeat {
    * seek promotion.
    */
   readonly authority: boolean;
-  /** The receiving standby, with disk id `disk`, is in the recorded in-sync set. */
+  /**
+   * The primary lists the receiving standby as in sync. Valid only if the standby's disk id equals
+   * `disk`.
+   */
   readonly inSync: boolean;
   /** The standby's disk id as last seen by the primary; null before its first response. */
   readonly disk: string | null;
-  /** Sent until the standby reports that its log is a prefix of the primary's. */
+  /**
+   * Lets the standby find where its log diverges. Sent until the standby reports that its log is a
+   * prefix of the primary's.
+   */
   readonly table: EpochTable | null;
 }
 
@@ -70,7 +80,7 @@ export interface HaHeartbeatResponse {
   readonly applied: LogIndex;
   /**
    * The standby promises not to become primary for one lease TTL. Only these promises let a primary
-   * accept writes while its arbiter is unreachable.
+   * accept writes while the external lease service is unreachable.
    */
   readonly leasePromise: boolean;
   /** The standby is out of disk space, so it is a poor switchover target. */
@@ -95,9 +105,9 @@ export function toWalBatch(effect: SendEntries, entries: readonly Entry[]): WalB
 }
 
 /**
- * A standby's acknowledgement of a `WalBatch` (message type 6, with `ReceivedPosition` and
- * `AckedPosition`). Carries the standby's actual positions even if the batch was rejected. `gapAt`
- * is the `prev.index` of a batch that would have left a gap in the log.
+ * A standby's acknowledgement of a `WalBatch` (message type 6). Carries the standby's current
+ * received and durable indexes (`ReceivedPosition` and `AckedPosition` on the wire), even if the
+ * batch was rejected. `gapAt` is the `prev.index` of a batch that would have left a gap in the log.
  */
 export interface WalAck {
   readonly kind: "wal_ack";

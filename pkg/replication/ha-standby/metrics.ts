@@ -68,8 +68,8 @@ export class HaMetrics {
   }
 
   /**
-   * Updates the lag, the failover counter and the send latency tracking. Called after every step of
-   * the core.
+   * Updates the lag, the failover counter and the send latency tracking. Called after every input
+   * to the protocol state machine.
    */
   follow(lead: HaState["lead"], lagEntries: number): void {
     const { last } = this.#deps.log;

@@ -14,8 +14,8 @@ import type { HaSnapshots, HaSnapshotsHost } from "./snapshots.js";
 
 type SharedKind = "persist" | "apply" | "answer" | "hold" | "settle" | "refuse" | "note";
 /**
- * The effects that `HaMode` executes itself. The others are executed by the driver code that all
- * replication modes share.
+ * The actions requested by the protocol state machine that `HaMode` executes itself. The others are
+ * executed by the code that all replication modes share.
  */
 export type HaOwnEffect = Exclude<HaEffect, { readonly kind: SharedKind }>;
 
@@ -30,8 +30,8 @@ export interface HaModeDeps {
    */
   readonly named: boolean;
   /**
-   * Whether peers may be NornicDB nodes. If set, a peer is sent protocol extensions only once it is
-   * known to support them.
+   * Whether peers may run NornicDB, a separate database whose replication protocol this project
+   * extends. If set, a peer is sent the extensions only once it is known to support them.
    */
   readonly open: boolean;
   /** Disk id of the data directory. A wiped directory gets a new one. */
@@ -64,7 +64,7 @@ export interface HaTiming {
   readonly tickMs: number;
   /**
    * After an event loop stall longer than this, a primary acknowledges no writes until it has
-   * reconfirmed its role with the arbiter or its standbys.
+   * reconfirmed its role with the external lease service or its standbys.
    */
   readonly stallMs: number;
   /** Timeout of one call to a peer. */

@@ -46,8 +46,9 @@ const RETAINED_ENTRIES_MAX = 250_000;
 const FRONT_ENDS_CALL_MS = 1_000;
 
 /**
- * Drives the hot standby core: connects it to timers, peers, the arbiter, snapshots, salvage files
- * and admin commands.
+ * Runs the core (the pure state machine of the hot standby protocol). Connects it to timers, peers,
+ * the external lease service, snapshots, admin commands, and the salvage files that keep writes
+ * discarded by a failover.
  */
 export class HaMode
   extends PeerMode<HaState, HaInput>
@@ -138,7 +139,10 @@ export class HaMode
     });
   }
 
-  /** The timeout of an admin command. Verification reads whole replicas, so it gets much longer. */
+  /**
+   * The timeout of an admin command. Comparing the replicas' data reads all of it, so that command
+   * gets a much longer timeout.
+   */
   #commandTimeoutMs(action: string): number {
     const { retryMs, callTimeoutMs } = this.#deps.timing;
     if (action === "verify" || action === "reseed") return 2 * VERIFY_LIMITS.responseMsMax;
@@ -182,7 +186,7 @@ export class HaMode
   async #handleRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
     switch (message.type) {
       case MessageType.installSnapshot:
-        // Undefined during startup.
+        // The snapshot component does not exist yet while the node is starting.
         if (this.#snapshots !== undefined) return this.#snapshots.handle(from, message);
         break;
       case MessageType.fullSync:

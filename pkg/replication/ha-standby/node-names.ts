@@ -17,9 +17,7 @@ type TextEffect = Extract<HaEffect, { kind: "note" | "refuse" }>;
 const hasText = (effect: HaEffect): effect is TextEffect =>
   effect.kind === "note" || effect.kind === "refuse";
 
-/**
- * Translates the core's node ids, which may be addresses, into the node names shown to operators.
- */
+/** Translates internal node ids, which may be addresses, into the node names shown to operators. */
 export class NodeNames {
   readonly #deps: NodeNamesDeps;
   #seen: { readonly view: CoreView; readonly leader: NodeId; readonly named: CoreView } | undefined;
@@ -60,7 +58,7 @@ export class NodeNames {
 
   #replaceIds(text: string): string {
     const { own, peers, of } = this.#deps;
-    // Longest first: one address may be a prefix of another.
+    // Replace the longest ids first: one address may be a prefix of another.
     const ids = [own, ...peers].map(({ id }) => id).sort((a, b) => b.length - a.length);
     return ids.reduce((replaced, id) => replaced.replaceAll(id, of().nameOf(id)), text);
   }

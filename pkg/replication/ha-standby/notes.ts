@@ -62,7 +62,7 @@ const TEXTS: Readonly<Record<HaNote | "node_failed", NoteText>> = {
 };
 
 /**
- * The log level and message of each core event, and whether it is also recorded in the node's list
- * of role changes.
+ * The log level and message of each hot standby protocol event, and whether it is also recorded in
+ * the node's list of role changes.
  */
 export const NOTES: Readonly<Record<string, NoteText>> = TEXTS;

@@ -32,8 +32,8 @@ export interface HaSettings {
   /** False if nodes are configured by address only; `id` is then derived from the address. */
   readonly named: boolean;
   /**
-   * Whether peers may be NornicDB nodes. If set, a peer is sent protocol extensions only once it is
-   * known to support them.
+   * Whether peers may run NornicDB, a separate database whose replication protocol this project
+   * extends. If set, a peer is sent the extensions only once it is known to support them.
    */
   readonly open?: boolean | undefined;
   readonly startsAsPrimary: boolean;
@@ -74,8 +74,9 @@ export interface OpenHaStandbyDeps {
   readonly stateMachine: StateMachine;
   readonly level?: FormatLevelCache | undefined;
   /**
-   * Rewrites the expected record versions of conditional writes when writes lost in a failover are
-   * replayed. If omitted, commands are replayed unchanged.
+   * A conditional write expects a record version, which is a log index. When writes lost in a
+   * failover are replayed at new indexes, this rewrites those versions. If omitted, commands are
+   * replayed unchanged.
    */
   readonly guards?: VersionGuards | undefined;
   readonly transport: Transport;
@@ -90,7 +91,7 @@ export interface OpenHaStandbyDeps {
 
 /**
  * Opens the hot standby mode, first completing a snapshot install that a crash interrupted. The
- * mode takes ownership of the transport and the arbiter.
+ * mode takes ownership of the transport and the arbiter (the lease service's client).
  * @throws ReplicationError `STORAGE_FAILED` if one of the mode's files is corrupt
  */
 export async function openHaStandby(deps: OpenHaStandbyDeps): Promise<HaMode> {

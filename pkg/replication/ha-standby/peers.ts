@@ -35,8 +35,9 @@ export interface HaPeersDeps extends LegacyAdapterDeps {
    */
   readonly named: boolean;
   /**
-   * Whether peers may be NornicDB nodes. If set, a peer is sent protocol extensions only once it is
-   * known to support them; otherwise all peers are assumed to support them.
+   * Whether peers may run NornicDB, a separate database whose replication protocol this project
+   * extends. If set, a peer is sent the extensions only once it is known to support them; otherwise
+   * all peers are assumed to support them.
    */
   readonly open: boolean;
   readonly clock: Clock;
@@ -65,9 +66,9 @@ const RESPONSE_KIND: Readonly<Partial<Record<HaMessage["kind"], HaMessage["kind"
 const RESPONSE_KINDS: ReadonlySet<string> = new Set(Object.values(RESPONSE_KIND));
 
 /**
- * Maps the core's one-way messages onto the transport's request/response calls. A request becomes a
- * call. A response completes the oldest pending call of its kind, or becomes a new call if none is
- * pending.
+ * Maps the one-way messages of the protocol state machine onto the transport's RPC calls. A request
+ * becomes a call. A response completes the peer's oldest pending call of its kind, or becomes a new
+ * call if none is pending.
  */
 export class HaPeers {
   readonly #deps: HaPeersDeps;
@@ -116,7 +117,7 @@ export class HaPeers {
     return named || id === own.id ? this.nameOf(id) : this.#nameOfPeer;
   }
 
-  /** The core's id of the node with this name. */
+  /** The internal id of the node with this name. */
   idOf(name: NodeId): NodeId {
     const { named, own, nodeId, peers } = this.#deps;
     if (named) return name;

@@ -21,7 +21,10 @@ export interface HaReadsDeps {
   nameOf(id: NodeId): NodeId;
   primary(): NodeId | null;
   position(): Position;
-  /** Requests a read index from the local core. */
+  /**
+   * Requests a read index (the log index that a linearizable read must see) from this node's
+   * protocol state machine.
+   */
   ask(owner: (response: { readonly index: LogIndex } | Refusal) => void): void;
   /** Runs an admin command on `node`. */
   runCommand(node: NodeId, command: AdminCommand): Promise<JsonValue | ReplicationError>;
@@ -83,7 +86,10 @@ export class HaReads {
     return { index, term };
   }
 
-  /** Wakes the reads whose index has been applied. Called after every step. */
+  /**
+   * Wakes the reads whose index has been applied. Called after every input to the protocol state
+   * machine.
+   */
   release(): void {
     if (this.#waiting.size === 0) return;
     const { index } = this.#deps.position();

@@ -27,8 +27,8 @@ export interface HaSnapshotsHost extends SnapshotTransfersHost {
   exclusively(body: () => Promise<void>): Promise<void>;
   fail(error: unknown): void;
   /**
-   * Offers an unrequested snapshot to replica verification, which uses snapshots to repair a
-   * corrupt replica.
+   * Passes a snapshot that this standby did not request to replica verification, which compares the
+   * nodes' data and repairs a corrupt replica from such a snapshot.
    * @returns whether replica verification accepted the snapshot
    */
   takeForced(snapshot: IncomingSnapshot): boolean;
@@ -133,8 +133,8 @@ export class HaSnapshots extends SnapshotTransfers {
       await this.#host.exclusively(async () => {
         await log.reset(position, position.index);
         this.#host.restored(position);
-        // Queue this input while the core is still paused. Otherwise the core could persist its old
-        // commit index, which does not match the reset log.
+        // Report the install while the protocol state machine is still paused. Otherwise it could
+        // persist its old commit index, which does not match the reset log.
         this.#host.input({ kind: "installed", position });
       });
       await installing.clear();

@@ -18,8 +18,8 @@ export interface WalStreamerDeps extends EntriesReceiver<WalBatch> {
   readonly batchDelayMs: number;
   state(): HaState;
   /**
-   * Reports the result of a send to the protocol state machine during one of its steps. Outside a
-   * step, use `sentLater`.
+   * Reports the result of a send to the protocol state machine while its output is being executed.
+   * At any other time, use `sentLater`.
    */
   sent(input: HaInput): void;
   sentLater(input: HaInput): void;
@@ -29,10 +29,10 @@ const needsStandbyAck = ({ durability }: Pick<Write, "durability">) =>
   durability !== undefined && durability !== "local";
 
 /**
- * HB-52: streams the WAL to each standby. The core (`core/wal-streamer.ts`) tracks each standby's
- * position and flow-control window, and chooses the entries to send. They are sent at once if a
- * write waits for a standby's acknowledgement; otherwise they are batched for `batchDelayMs`,
- * because the per-message overhead exceeds the cost of the entries.
+ * HB-52: streams the WAL to each standby. The protocol state machine tracks each standby's position
+ * and flow-control window, and chooses the entries to send. They are sent at once if a write waits
+ * for a standby's acknowledgement; otherwise they are batched for `batchDelayMs`, because the
+ * per-message overhead exceeds the cost of the entries.
  */
 export class WalStreamer {
   readonly #deps: WalStreamerDeps;
@@ -75,8 +75,8 @@ export class WalStreamer {
   }
 
   /**
-   * Sends a delayed batch, extended to the current end of the log, unless the stream's position has
-   * changed.
+   * Sends a standby's delayed batch, extended to the current end of the log. The batch is dropped
+   * if it no longer starts at the next index to send to that standby.
    */
   #flushTo(to: NodeId): void {
     const delayed = this.#delayed.get(to);
@@ -90,7 +90,8 @@ export class WalStreamer {
     const next = lead.peers.get(to)?.progress.next;
     if (next === undefined) return;
     if (next !== effect.from) {
-      // The core keeps the stream paused until it gets a result, so report that nothing was sent.
+      // The protocol keeps the stream paused until it gets a result, so report that nothing was
+      // sent.
       const before = (next - 1) as LogIndex;
       sentLater({ kind: "sent", to, term: effect.term, upTo: before, bytes: 0, compacted: false });
       return;

@@ -12,7 +12,9 @@ export interface RegionAdminDeps {
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   facts(): RegionInfo | undefined;
   regions(): readonly RegionHealth[];
-  /** The latest sequence number that another region reported for its own changes. */
+  /**
+   * The latest sequence number that another region reported for the changes made in that region.
+   */
   reportedSeq(region: RegionId): number | undefined;
   /** The error that explains why this region does not accept writes yet, if known. */
   obstacle(): ReplicationError | undefined;
@@ -87,8 +89,9 @@ export class RegionAdminCommands {
   }
 
   /**
-   * Promotes this region. Remote changes not yet received are reported but do not block the
-   * promotion, since they may never arrive.
+   * Records this region as the one that clients should use after a regional failover. Other regions
+   * are not fenced. Remote changes not yet received are reported but do not block the promotion,
+   * since they may never arrive.
    */
   async #promote(args: AdminCommand["args"]): Promise<JsonValue> {
     const { settings, reportedSeq: heard, obstacle } = this.#deps;
@@ -126,9 +129,9 @@ export class RegionAdminCommands {
   }
 
   /**
-   * Resumes replication with a region after it was stopped by `give_up`. Fetches that region's
-   * version vector, from which the state machine decides whether all changes the region lacks are
-   * still retained.
+   * Resumes replication with a region that an operator had declared lost (the `give_up` command).
+   * Fetches that region's version vector, from which the state machine decides whether all changes
+   * the region lacks are still retained.
    */
   async #readmit(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);

@@ -13,7 +13,7 @@ export interface RegionBootstrapDeps {
   append(writes: readonly Write[]): void;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   applied(): LogIndex;
-  /** Requests a fresh poll of the state machine's `RegionInfo`. */
+  /** Requests that the region's stored settings be read again from the state machine. */
   lookAgain(): void;
   note(
     event: "region_settled" | "region_foreign" | "region_unsettled" | "region_waits",
@@ -22,16 +22,20 @@ export interface RegionBootstrapDeps {
 }
 
 /**
- * `following`: this node is not the leader. `looking`: waiting to read the stored region settings.
- * `asking`: checking that all members run `multi_region`. `settling`: the configured settings are
- * being committed. `open`: the stored settings match the configuration. `closed`: writes are
- * refused until an operator corrects the mismatch.
+ * The bootstrap phase of this node:
+ * - `following`: this node is not the leader.
+ * - `looking`: waiting to read the stored region settings.
+ * - `asking`: checking that all members run in `multi_region` mode.
+ * - `settling`: the configured settings are being committed.
+ * - `open`: the stored settings match the configuration.
+ * - `closed`: writes are refused until an operator corrects the mismatch.
  */
 type Phase = "following" | "looking" | "asking" | "settling" | "open" | "closed";
 
 /**
- * MR-43: the leader bootstraps its region, and updates the stored settings when its configuration
- * differs. Client writes wait, because a write from before bootstrap would not be streamed.
+ * MR-43: the leader bootstraps its region by committing the region's settings, and updates the
+ * stored settings when its configuration differs. Client writes wait, because a write from before
+ * bootstrap would not be replicated to other regions.
  */
 export class RegionBootstrap {
   readonly #deps: RegionBootstrapDeps;
@@ -140,7 +144,8 @@ export class RegionBootstrap {
         this.#phase = "looking";
         this.#deps.lookAgain();
       } else if (isFinal(outcome.error)) this.#close(outcome.error);
-      // An immediate retry would be refused again, so wait for the next periodic poll.
+      // The settings were not committed. An immediate retry would fail too, so wait for the next
+      // poll.
       else this.#phase = "looking";
     });
   }

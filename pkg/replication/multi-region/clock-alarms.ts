@@ -9,7 +9,10 @@ export interface ClockAlarmsDeps {
   note(event: "region_clock_ahead" | "region_clock_back", region: RegionId, reason: string): void;
 }
 
-/** MR-46: tracks which regions' clocks exceed the drift bound, judged by their latest changes. */
+/**
+ * MR-46: tracks which regions' clocks are ahead by more than the drift limit, judged by the
+ * timestamps of their latest changes.
+ */
 export class ClockAlarms {
   readonly #deps: ClockAlarmsDeps;
   readonly #ahead = new Map<RegionId, { ms: number; saidAtMs: number }>();

@@ -26,7 +26,10 @@ export async function callAdminCommand(
   }
 }
 
-/** Like `callAdminCommand`, for a leader-only command. An unsent one fails with `NO_LEADER`. */
+/**
+ * Runs an admin command on the leader. Resolves with the result or the error, which is `NO_LEADER`
+ * if the command could not be sent.
+ */
 export async function callLeaderCommand(
   name: string,
   command: AdminCommand,

@@ -11,9 +11,9 @@ export interface FrontEndsDeps {
 }
 
 /**
- * Collects the client-facing addresses of all members, by protocol front end. Each node is given
- * its own addresses by the embedding application, and queries the other members on demand, without
- * caching.
+ * Collects the addresses at which each member serves clients, one per protocol (such as Bolt or
+ * HTTP). Each node is given its own addresses by the embedding application, and queries the other
+ * members on demand, without caching.
  */
 export class FrontEnds {
   readonly #deps: FrontEndsDeps;

@@ -2,8 +2,8 @@ import type { NodeId } from "../../../base/index.js";
 import type { Entry } from "../../ports/index.js";
 
 /**
- * Maximum unacknowledged payload per peer, in bytes. Twice the core's flow control window, to allow
- * for a retransmission while the connection still carries the original.
+ * Maximum unacknowledged payload per peer, in bytes. It is twice the replication protocol's flow
+ * control window, to allow for a retransmission while the connection still carries the original.
  */
 export const IN_FLIGHT_BYTES_MAX = 16_777_216;
 

@@ -14,7 +14,7 @@ import type { CoreRequest, Refusal, Write } from "../tickets.js";
 import type { AdminResult } from "./admin-rpc.js";
 import { TickClock } from "./tick-clock.js";
 
-/** Interval of snapshot, verification and request housekeeping, in milliseconds. */
+/** Interval of periodic housekeeping, such as expiring peer requests, in milliseconds. */
 const SLOW_TICK_MS = 100;
 
 export interface PeerModeDeps {
@@ -37,8 +37,9 @@ type PeerState = LogState & { readonly lead: { readonly readyIndex: LogIndex } |
 type TickInput = { readonly kind: "tick" } | { readonly kind: "stalled" };
 
 /**
- * Base class of the modes with peers. It provides the core's ticks, peer calls, replica
- * verification, format upgrades and diagnostics.
+ * Base class of the replication modes that have peers. It sends timer ticks to the mode's protocol
+ * state machine (the core), and provides peer calls, replica verification (comparing the nodes'
+ * data), data format upgrades and diagnostics.
  */
 export abstract class PeerMode<State extends PeerState, I> {
   readonly #deps: PeerModeDeps;
@@ -121,7 +122,8 @@ export abstract class PeerMode<State extends PeerState, I> {
   }
 
   /**
-   * FC-060: delivers elapsed ticks, or a stall, before any input, so that no expired lease is used.
+   * FC-060: sends the core the elapsed ticks, or reports an event loop stall. Runs before every
+   * other input, so that the core never relies on an expired lease.
    */
   #advanceTime(): void {
     const ticks = this.#ticks.advance();
@@ -201,7 +203,8 @@ export abstract class PeerMode<State extends PeerState, I> {
   }
 
   /**
-   * Starts an admin command that concerns format upgrades, and passes its result to `settle`.
+   * Starts `command` if it is an admin command for upgrading the cluster's data format, and passes
+   * its result to `settle`.
    * @returns false, without starting anything, for any other command
    */
   protected beginUpgrade(command: AdminCommand, settle: SettleAdminCommand): boolean {
@@ -225,8 +228,8 @@ export abstract class PeerMode<State extends PeerState, I> {
   }
 
   /**
-   * Adapts this mode for replica verification.
-   * @param transferAction - the admin action that transfers leadership
+   * Returns the callbacks through which replica verification uses this mode.
+   * @param transferAction - the name of the admin command that transfers leadership
    */
   protected verificationHost(transferAction: string): VerificationHost {
     const self = this.#deps.own.id;
@@ -249,7 +252,7 @@ export abstract class PeerMode<State extends PeerState, I> {
     };
   }
 
-  /** Waits while a successor is expected, up to the transfer timeout. */
+  /** Waits while another node is expected to take over as leader, for at most `handOverMs`. */
   protected async waitForSuccessor(isExpected: () => boolean): Promise<void> {
     const { clock, timers, timing } = this.#deps;
     const untilMs = clock.monotonicMs() + timing.handOverMs;

@@ -15,7 +15,7 @@ interface PendingRequest {
   readonly sinceMs: number;
 }
 
-/** Requests from peers that are waiting for the core's response. */
+/** Requests from peers that are waiting for the replication protocol's response. */
 export class PendingPeerRequests {
   readonly #clock: Clock;
   readonly #timeoutMs: number;

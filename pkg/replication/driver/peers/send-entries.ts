@@ -10,9 +10,9 @@ export interface EntriesReceiver<Message> {
 }
 
 /**
- * Executes a `send_entries` effect: reads the entries from the log and sends them.
- * @param toMessage - builds the mode's message, or returns undefined to send nothing
- * @returns the `sent` input, which must be the core's next input
+ * Reads the requested entries from the log and sends them to the peer.
+ * @param toMessage - builds the message to send, or returns undefined to send nothing
+ * @returns a report of what was sent, which must be the protocol state machine's next input
  */
 export function sendEntries<Message>(
   effect: SendEntries,

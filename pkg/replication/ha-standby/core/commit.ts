@@ -15,8 +15,8 @@ const positionsOf = ({ received, progress }: StandbyProgress) => ({
 });
 
 /**
- * HA-7, HA-8: advances the commit index as far as the sync mode allows. Does nothing unless this
- * primary may currently acknowledge writes.
+ * HA-7, HA-8: advances the commit index as far as the sync mode (`async`, `semi_sync` or `sync`)
+ * allows. Does nothing unless this primary may currently acknowledge writes.
  */
 export function advanceCommit(turn: Turn): void {
   const { s, rules, options } = turn;
@@ -88,9 +88,9 @@ function hasDurability(
 }
 
 /**
- * HA-6: acknowledges applied writes, each exactly once. If this node's right to acknowledge writes
- * has lapsed, or a write lacks its requested durability, the driver keeps the result and the
- * acknowledgement is deferred.
+ * HA-6: acknowledges applied writes, each exactly once. The acknowledgement is deferred, and the
+ * write's result kept, if the primary must first reconfirm its role (for example after its lease
+ * expired) or if the write is not yet as durable as its client requested.
  */
 export function onApplied(turn: Turn, input: Of<"applied">): void {
   const { s, rules } = turn;

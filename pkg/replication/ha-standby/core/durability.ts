@@ -12,7 +12,8 @@ import type { Turn } from "./turn.js";
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 
 /**
- * HA-2, HA-17: loads the recovered state, which is synced again before the node sends any message.
+ * HA-2, HA-17: loads the state recovered from disk at startup. That state is fsynced again before
+ * the node sends any message.
  */
 export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   const { s, options, rules } = turn;
@@ -34,8 +35,8 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
 }
 
 /**
- * HA-2, HA-12: handles a completed fsync of the hard state and entries up to sequence number `seq`,
- * and sends the messages that waited for it.
+ * HA-2, HA-12: handles the completed fsync of all disk writes up to number `seq`, which hold log
+ * entries and the hard state (epoch, vote and commit index). Sends the messages that waited for it.
  */
 export function onPersisted(turn: Turn, input: Of<"persisted">): void {
   const { s } = turn;
@@ -65,7 +66,7 @@ function isAckCoveredByNextSync({ s, options }: Turn): boolean {
 
 /**
  * HA-26: handles an append that the log refused for lack of space. Drops the entries from index
- * `from` on; the hard state of the same step is still persisted.
+ * `from` on; the hard state that was submitted with them is still persisted.
  */
 export function onPersistRefused(turn: Turn, { from }: Of<"persist_refused">): void {
   const { s } = turn;

@@ -9,7 +9,8 @@ type Durability = Extract<Effect, { kind: "answer" }>["durability"];
 type Shared<Kind extends Input["kind"]> = Extract<Input, { kind: Kind }>;
 
 /**
- * The result of arbiter request `id`. `answer` is null if the call failed with an unknown outcome.
+ * The result of request `id` to the arbiter, the external service that grants the primary's lease.
+ * `answer` is null if the call failed with an unknown outcome.
  */
 export interface ArbiterOutcome {
   readonly kind: "arbiter";
@@ -17,7 +18,10 @@ export interface ArbiterOutcome {
   readonly answer: { readonly ok: boolean; readonly record: LeaseRecord } | null;
 }
 
-/** Events that the driver feeds into the hot standby core. */
+/**
+ * Inputs of the core, the pure state machine of the hot standby protocol. The driver supplies them,
+ * and performs the I/O that the core requests as effects.
+ */
 export type HaInput =
   | Shared<
       | "persisted"
@@ -29,7 +33,10 @@ export type HaInput =
       | "stop"
     >
   | { readonly kind: "propose"; readonly proposals: readonly Proposal[] }
-  /** The durable state at startup. `terms` lists the first log index of each term after `base`. */
+  /**
+   * The durable state at startup. `base` is the last compacted log position, and `terms` lists the
+   * first log index of each term after it.
+   */
   | {
       readonly kind: "recovered";
       readonly hard: HardState;
@@ -38,7 +45,10 @@ export type HaInput =
       readonly applied: Position;
       readonly terms: readonly TermRun[];
     }
-  /** One timer tick. Late ticks are dropped, so ticks never arrive in bursts. */
+  /**
+   * One timer tick. Ticks that elapsed while the process was busy arrive together, but those of an
+   * event loop stall are dropped.
+   */
   | { readonly kind: "tick" }
   /**
    * The event loop stalled for longer than the configured threshold. Delivered before any other
@@ -48,8 +58,8 @@ export type HaInput =
   | { readonly kind: "message"; readonly from: NodeId; readonly body: HaMessage }
   | EntriesSent
   /**
-   * Response to the `echo` effect. It is delivered after any `persist_refused` of the same step, so
-   * the core knows by then whether the log accepted that step's entries.
+   * Response to the `echo` effect. If the log refused the entries appended with that effect, the
+   * refusal arrives first, so the core knows by now whether the log accepted them.
    */
   | { readonly kind: "echoed"; readonly seq: number }
   /** A message to the peer could not be sent, or its connection broke. */
@@ -73,7 +83,7 @@ export type HaInput =
     }
   /** The snapshot transfer requested by the `full_sync` effect failed. */
   | { readonly kind: "copy_failed"; readonly from: NodeId; readonly epoch: Term }
-  /** The `install` is complete: the state machine and the new log base are durable. */
+  /** The snapshot install is complete: the restored state machine and the reset log are durable. */
   | { readonly kind: "installed"; readonly position: Position }
   /** The log was compacted up to `base`. */
   | { readonly kind: "compacted"; readonly base: Position }
@@ -200,8 +210,9 @@ export type HaEffect =
   | { readonly kind: "install"; readonly position: Position }
   | { readonly kind: "discard_copy"; readonly position: Position }
   /**
-   * The write is applied but cannot be acknowledged yet: keep its result until `settle` or
-   * `refuse`. The result is only available during the step of its `applied` input.
+   * The write is applied but cannot be acknowledged yet: keep its result until a `settle` or
+   * `refuse` effect. The driver would otherwise drop the result once the core has handled the
+   * `applied` input.
    */
   | {
       readonly kind: "hold";

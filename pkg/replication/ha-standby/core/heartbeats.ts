@@ -31,8 +31,8 @@ export function sendHeartbeat(turn: Turn, to: NodeId): void {
   const { peers, readyIndex } = leadershipOf(turn);
   const peer = peers.get(to);
   if (peer === undefined) return;
-  // Until the first entry of this epoch is committed, the commit index does not cover all writes
-  // that earlier primaries acknowledged.
+  // Report the standby as in sync only once this epoch's first entry is committed. Until then the
+  // commit index may not cover all writes that earlier primaries acknowledged.
   const ready = peer.aligned && s.hard.commit >= readyIndex;
   send(turn, to, {
     kind: "heartbeat",
@@ -75,8 +75,8 @@ export function onWalAck(turn: Turn, from: NodeId, ack: WalAck): void {
 
 /**
  * HA-9, HA-24: returns whether a standby's response is from the current epoch, and if so records
- * the contact. A changed disk id means that the standby's data directory was wiped, so its progress
- * is reset.
+ * the contact. If the id of the standby's data directory has changed, the directory was wiped, so
+ * the standby's replication progress is reset.
  */
 function acceptResponse(
   turn: Turn,

@@ -1,12 +1,15 @@
 import { invariant, type NodeId } from "../../../base/index.js";
 import type { SendingLimits } from "../../core/sending.js";
 
-/** Timeouts and intervals of the core, in ticks of the driver's timer. */
+/** Timeouts and intervals of the hot standby protocol, in timer ticks. */
 export interface HaTicks {
   readonly heartbeatTicks: number;
   /** A peer counts as disconnected after it has been silent for this long. */
   readonly contactTicks: number;
-  /** A standby that is silent for this long is removed from the in-sync set. */
+  /**
+   * A standby that is silent for this long is removed from the in-sync set, the standbys that are
+   * eligible for promotion.
+   */
   readonly lostTicks: number;
   /** Silence of the primary after which a standby seeks promotion. */
   readonly failoverTicks: number;
@@ -20,7 +23,10 @@ export interface HaTicks {
    * again for them to confirm that they reject older epochs.
    */
   readonly fenceTicks: number;
-  /** Timeout of an arbiter request. After it, the outcome is unknown. */
+  /**
+   * Timeout of a request to the arbiter, the external service that grants the primary's lease.
+   * After it, the outcome is unknown.
+   */
   readonly requestTicks: number;
   /** Timeout of a switchover. After it, the primary resumes writes. */
   readonly switchoverTicks: number;
@@ -71,7 +77,10 @@ export interface HaOptions {
    * known.
    */
   readonly startsAsPrimary: boolean;
-  /** `lease`: a witness or etcd. `peer`: no external arbiter. */
+  /**
+   * `lease`: the arbiter is etcd or a witness (a process that stores leases and no data). `peer`:
+   * there is no external arbiter.
+   */
   readonly arbiter: "lease" | "peer";
   /**
    * Whether a network partition blocks writes (`consistency`) or may produce two primaries

@@ -8,7 +8,9 @@ interface StandbyPositions {
 
 /**
  * Inputs of the commit index calculation: the primary's durable index, and the standbys' log
- * positions for each in-sync set that the arbiter may hold.
+ * positions for each in-sync set. An in-sync set lists the standbys eligible for promotion. The
+ * arbiter (the external lease service) stores it, so while an update is unconfirmed, several sets
+ * are possible.
  */
 export interface ReplicationPositions {
   readonly durable: LogIndex;
@@ -16,9 +18,9 @@ export interface ReplicationPositions {
 }
 
 /**
- * The safety-critical decisions, one function each. They can be reviewed in isolation, and
- * simulations replace them with mutants to prove that the checkers detect the bug. Production uses
- * `RULES`.
+ * The safety-critical decisions of the failover protocol, one function each, so that they can be
+ * reviewed in isolation. Simulations replace them with faulty versions to prove that the invariant
+ * checks detect the bug. Production uses `RULES`.
  */
 export interface Rules {
   /** HA-3: messages from an older epoch are rejected. */

@@ -69,8 +69,8 @@ export interface PrimaryState {
   readonly renewAt: number;
   readonly renewal: { readonly id: number; readonly sentAt: number } | null;
   /**
-   * The standbys that are eligible for promotion, as confirmed by the arbiter. Without an arbiter,
-   * the primary decides this set alone.
+   * The in-sync set: the standbys that are eligible for promotion, as confirmed by the arbiter (the
+   * external lease service). Without an arbiter, the primary decides this set alone.
    */
   readonly inSync: readonly NodeId[];
   readonly pending: PendingInSyncUpdate | null;
@@ -81,9 +81,13 @@ export interface PrimaryState {
    */
   readonly unsureSince: number | null;
   readonly switchover: Switchover | null;
-  /** Ticket of the admin command that waits for this promotion. */
+  /** Request number of the admin command that waits for this promotion; null if there is none. */
   readonly ticket: number | null;
-  /** The `reason` label of `nornicdb_failovers_total`. */
+  /**
+   * Why this node became primary: bootstrap (`founding`), resuming its former role (`restart`), a
+   * manual promotion or switchover (`order`), or automatic failover. Used as the `reason` label of
+   * `nornicdb_failovers_total`.
+   */
   readonly cause: "founding" | "restart" | "order" | "automatic";
   /** Tick of the last contact with the previous primary; null if unknown. */
   readonly pausedSince: number | null;
@@ -97,7 +101,10 @@ export interface FollowedPrimary {
   readonly primary: NodeId;
   readonly epoch: Term;
   readonly lastContactAt: number;
-  /** The primary reports this node, with this disk id, as in sync. */
+  /**
+   * The primary reports this node as in sync, and the report refers to the node's current data
+   * directory.
+   */
   readonly reportedInSync: boolean;
   /** The primary's commit index when it first reported this node as in sync. */
   readonly joinedAt: LogIndex;
@@ -157,7 +164,7 @@ export type Rejoin =
   | { readonly kind: "installing"; readonly position: Position; readonly requested: boolean };
 
 /**
- * The state of one node's hot standby core. `aligned` means that its whole log is known to be a
+ * The protocol state of one hot standby node. `aligned` means that its whole log is known to be a
  * prefix of the log of the primary that it follows.
  */
 export interface HaState extends LogState<HaMessage> {
@@ -192,7 +199,8 @@ export interface HaState extends LogState<HaMessage> {
   readonly basis: LeaseRecord | null;
   /**
    * This node has been deposed as primary and has not heard from a primary since. Also set at
-   * startup on the configured primary if its stored epoch is not its own.
+   * startup if the node is configured as primary but its stored vote for the current epoch is not
+   * for itself.
    */
   readonly fenced: boolean;
   /**

@@ -197,8 +197,8 @@ function isDeposed(turn: Turn, from: NodeId, epoch: Term): boolean {
 }
 
 /**
- * A standby's response may advance the commit index, release deferred writes or change the in-sync
- * set.
+ * Runs after a standby's response, which may advance the commit index, allow deferred write
+ * acknowledgements, or change which standbys are in sync.
  */
 function afterStandbyResponse(turn: Turn): void {
   if (turn.s.lead === null) return;
@@ -208,8 +208,8 @@ function afterStandbyResponse(turn: Turn): void {
 }
 
 /**
- * HA-20: if the peer whose process is down is the primary, skips the failover timeout. This node's
- * promise not to seek promotion must still expire first.
+ * HA-20: handles the detection that a peer's process is down. If that peer is the primary, the
+ * failover timeout is skipped, but this node's promise not to seek promotion must still expire.
  */
 function onGone(turn: Turn, peer: NodeId): void {
   const { s } = turn;

@@ -23,7 +23,9 @@ export const TICKS: HaTicks = {
   fallbackTicks: null,
 };
 
-/** The simulated outcome of an arbiter request. */
+/**
+ * The simulated outcome of a request to the arbiter, the service that grants the primary's lease.
+ */
 export type RequestOutcome =
   /** The request takes effect and is answered immediately. */
   | "answered"
@@ -40,7 +42,7 @@ interface ArbiterCall {
   readonly request: ArbiterRequest;
 }
 
-/** An in-memory lease register that stands in for a witness or etcd. */
+/** An in-memory arbiter that stands in for an external lease service such as etcd. */
 export class TestArbiter {
   epoch = 0;
   holder: NodeId | null = null;

@@ -14,7 +14,7 @@ export { at, inEpoch, name, TICKS };
 
 /** A node's initial durable state. */
 export interface Disk {
-  /** The epoch of each entry after `base`. */
+  /** The epoch of each log entry after `base`, the last compacted position. */
   readonly terms?: readonly number[];
   readonly base?: Position;
   readonly epoch?: number;
@@ -33,12 +33,18 @@ export interface TestNode {
   /** The state that survives a power loss. */
   durable: { readonly hard: HardState; readonly entries: readonly Entry[] };
   effects: HaEffect[];
-  /** Sequence numbers of persists that wait for `sync`. Only used when `autoSync` is off. */
+  /**
+   * Sequence numbers of the disk writes that are not durable until the test calls `sync`. Only used
+   * when `autoSync` is off.
+   */
   unsynced: number[];
   autoSync: boolean;
   /** The log refuses appends for lack of space. */
   isFull: boolean;
-  /** When false, apply, salvage and snapshot effects never complete. */
+  /**
+   * When false, the node never finishes applying entries, saving a divergent log tail, or fetching
+   * or installing a snapshot.
+   */
   completesEffects: boolean;
 }
 
@@ -51,8 +57,8 @@ interface Envelope {
 type Change = Partial<Omit<HaOptions, "id" | "peers">>;
 
 /**
- * An in-memory cluster of cores. Disks and the arbiter respond immediately; messages are queued
- * until `deliver`.
+ * An in-memory cluster of hot standby protocol state machines. Disks and the arbiter (the lease
+ * service) respond immediately; messages are queued until `deliver`.
  */
 export class TestCluster {
   readonly nodes = new Map<NodeId, TestNode>();
@@ -252,7 +258,7 @@ export class TestCluster {
     }
   }
 
-  /** Completes all pending persists of the node. */
+  /** Makes all pending disk writes of the node durable. */
   sync(id: string): void {
     const node = this.node(id);
     if (node.unsynced.length > 0) this.input(id, this.#sync(node));
@@ -337,7 +343,10 @@ export class TestCluster {
     return this.node(id).effects.flatMap((one) => (one.kind === "note" ? [one.event] : []));
   }
 
-  /** The node's effects of one kind since the last call of `responses`. */
+  /**
+   * The actions (effects) of one kind that the node has requested since `responses` was last
+   * called.
+   */
   effectsOf<Kind extends HaEffect["kind"]>(id: string, kind: Kind) {
     const isOne = (one: HaEffect): one is Extract<HaEffect, { kind: Kind }> => one.kind === kind;
     return this.node(id).effects.filter(isOne);

@@ -23,7 +23,8 @@ function primaryTick(turn: Turn): void {
   const lead = leadershipOf(turn);
   setLead(turn, { heartbeatElapsed: lead.heartbeatElapsed + 1 });
   const due = lead.heartbeatElapsed + 1 >= options.ticks.heartbeatTicks;
-  // An idle standby would otherwise learn of the last commit one heartbeat late.
+  // Also send a heartbeat when the commit index has advanced. An idle standby would otherwise learn
+  // of the last commit one heartbeat interval late.
   if (due || s.hard.commit > lead.sentCommit) broadcastHeartbeat(turn);
   if (noteAuthority(turn)) {
     advanceCommit(turn);

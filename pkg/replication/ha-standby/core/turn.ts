@@ -7,7 +7,7 @@ import type { HaOptions } from "./options.js";
 import type { Rules } from "./rules.js";
 import type { HaState } from "./state.js";
 
-/** Hot standby's type arguments for the generic core code in `replication/core`. */
+/** The hot standby types that parameterize the protocol code shared between replication modes. */
 export interface HaCoreTypes {
   readonly state: HaState;
   readonly message: HaMessage;

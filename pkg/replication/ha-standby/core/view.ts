@@ -107,7 +107,7 @@ function leaderCommitOf(deps: CoreDeps, s: HaState): LogIndex | null {
 
 /**
  * The primary's last log index, as far as this standby knows. Only heartbeats carry that index, so
- * the commit index from a later WAL batch may be higher.
+ * the commit index from a later WAL batch is used if it is higher.
  */
 function primaryEnd({ follow }: HaState): number {
   return follow === null ? 0 : Math.max(follow.last, follow.commit);

@@ -10,8 +10,8 @@ export function replicateTo(turn: Turn, to: NodeId): void {
   const peer = leadershipOf(turn).peers.get(to);
   if (peer === undefined || !peer.aligned || !maySend(peer.progress, options.limits)) return;
   if (peer.progress.next > s.log.last) return;
-  // The entries are compacted. The next heartbeat shows that to the standby, which then requests a
-  // snapshot.
+  // If the entries that the standby needs are compacted, stop streaming. The standby sees that in
+  // the next heartbeat and requests a snapshot.
   if (!requestEntries(turn, to, peer.progress)) setPeer(turn, to, { aligned: false });
 }
 
@@ -23,7 +23,10 @@ export function onEntriesSent(turn: Turn, input: EntriesSent): void {
   if (markSent(turn, input)) replicateTo(turn, input.to);
 }
 
-/** Batches in flight may be lost. Pause the stream until the next heartbeat response. */
+/**
+ * Pauses the stream to an unreachable standby until its next heartbeat response, because the
+ * batches in flight may be lost.
+ */
 export function onUnreachable(turn: Turn, id: NodeId): void {
   const peer = turn.s.lead?.peers.get(id);
   if (peer === undefined) return;

@@ -6,14 +6,18 @@ export interface Relocation {
   /** The write's original index, in the log tail that was truncated. */
   readonly from: number;
   readonly to: number;
-  /** The versions, by key, of the records that the replayed write did not modify. */
+  /**
+   * The versions, by key, of the records that the replayed write left unchanged. Every record that
+   * it did modify has the write's new log index as its version.
+   */
   readonly unchanged: Readonly<Record<string, number>>;
 }
 
 /**
- * Records the old and new log index of each write replayed from one salvage file, one JSON line
- * each, so that an interrupted replay can resume in the middle of a chain of dependent writes. If a
- * line is lost, the writes that depend on it fail their version checks; none is applied wrongly.
+ * Records the old and new log index of each write replayed from one salvage file (the saved writes
+ * that a failover discarded), one JSON line each. An interrupted replay can then resume in the
+ * middle of a chain of dependent writes. If a line is lost, the writes that depend on it fail their
+ * version checks; none is applied wrongly.
  */
 export class ReplayJournal {
   readonly #file: File;
@@ -32,7 +36,7 @@ export class ReplayJournal {
       const relocation: Relocation = JSON.parse(line);
       this.#relocations.set(relocation.from, relocation);
     } catch {
-      // An empty line, or one that a crash has torn.
+      // Skip a line that is empty or that a crash left incomplete.
     }
   }
 

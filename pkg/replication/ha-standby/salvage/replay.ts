@@ -20,13 +20,12 @@ const BATCH_MAX = 256;
 const REFUSED_MAX = 1_000;
 
 /**
- * HB-32: resubmits the writes that a failover discarded, from their salvage file to the primary, in
- * order and each under its original request id.
- *
- * A conditional write names the record version that it expects, and a version is a log index. If
- * that index belongs to an earlier write of the file, it is replaced by the version that the replay
- * of that write produced. Other expected versions are kept, so a conditional write to a record that
- * has changed since the failover is refused, and so is every write that depends on it.
+ * HB-32: resubmits the writes that a failover discarded, from the file they were saved in to the
+ * primary, in order and each under its original request id. A conditional write names the record
+ * version that it expects, and a version is a log index. If that index belongs to an earlier write
+ * of the file, it is replaced by the version that the replay of that write produced. Other expected
+ * versions are kept, so a conditional write to a record that has changed since the failover is
+ * refused, and so is every write that depends on it.
  */
 export class Replay {
   readonly #deps: ReplayDeps;

@@ -16,7 +16,10 @@ export interface SalvageCommandsDeps {
   offer(writes: readonly ForwardedWrite[]): Promise<readonly WriteResult[]>;
 }
 
-/** Maximum writes per page of `salvage show`. */
+/**
+ * Maximum number of writes per page of `salvage show`, the admin command that lists the writes in a
+ * salvage file. Such a file keeps the writes that a failover discarded.
+ */
 const PAGE_WRITES_MAX = 1_000;
 /** Size limit of a page of `salvage show`. The write that reaches the limit is the page's last. */
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;

@@ -19,14 +19,20 @@ import { ReplayJournal } from "./replay-journal.js";
 
 const SUFFIX = ".salvage";
 const FORMAT = 1;
-/** Payload bytes per read when a log tail is copied to a salvage file. */
+/**
+ * Payload bytes per read when log entries that a failover discarded are copied to a recovery file
+ * (a salvage file).
+ */
 export const SALVAGE_READ_BYTES = 1024 * 1024;
 const COMMAND_KEY = ',"command":';
 const ID = /^[0-9]{1,16}-[0-9]{1,16}-[0-9]{1,16}$/;
 
 /** Describes one salvage file: a divergent log tail that was saved before truncation. */
 export interface SalvageSummary {
-  /** The id used in commands: first index, term and timestamp. */
+  /**
+   * The file's id in admin commands. It consists of the first entry's index and term, and the
+   * creation time.
+   */
   readonly id: string;
   readonly node: NodeId;
   readonly first: LogIndex;
@@ -41,7 +47,8 @@ export interface SalvageSummary {
   /** Null if the file has not been replayed. */
   readonly replayedAt: number | null;
   /**
-   * Path of a snapshot of the node's state, saved if the divergence point was already compacted.
+   * Path of a snapshot of the node's state. One is saved if the log was already compacted past the
+   * point where it diverged, because the file may then lack some of the divergent writes.
    */
   readonly state: string | null;
 }
@@ -215,7 +222,10 @@ export class SalvageFiles {
     return `${this.#directory}/${id}.replayed`;
   }
 
-  /** The id is user input, so reject anything that could traverse directories. */
+  /**
+   * Throws `NOT_FOUND` unless the salvage file exists. The id is user input, so its format is
+   * checked to prevent path traversal.
+   */
   #check(id: string): void {
     if (ID.test(id) && this.#fileSystem.exists(this.#path(id))) return;
     throw new ReplicationError("NOT_FOUND", `there is no salvage file ${JSON.stringify(id)}`, {

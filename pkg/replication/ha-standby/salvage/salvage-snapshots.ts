@@ -22,8 +22,9 @@ export interface SalvageSnapshotsDeps {
 }
 
 /**
- * LW-4: saves a snapshot of this node's state when the start of a divergent tail is already
- * compacted. Each file is named after its position and can be read by `nornicctl snapshot`.
+ * LW-4: preserves a former primary's unreplicated writes by saving a snapshot of its state. This is
+ * needed when some of those writes are already compacted out of the log. Each file is named after
+ * its log position and can be read by `nornicctl snapshot`.
  */
 export class SalvageSnapshots {
   readonly #deps: SalvageSnapshotsDeps;
@@ -34,8 +35,8 @@ export class SalvageSnapshots {
   }
 
   /**
-   * Saves a snapshot. Calls are serialized, because a salvage for the next primary may need the
-   * same one.
+   * Saves a snapshot, unless one of the same position exists. Calls are serialized, because another
+   * failover may request the same snapshot while it is being written.
    * @returns the name of the durable file; null if this node's data is already lost
    * @throws ReplicationError `STORAGE_FAILED` with a hint for the operator
    */

@@ -5,7 +5,10 @@ import type { EpochTable, HaHeartbeat, HaHeartbeatResponse, HaMessage } from "..
 import { isExtendedBatch, pairAt, toWalBatch, toWalEntries } from "./entries.js";
 import { HA_WIRE_LIMITS } from "./limits.js";
 
-/** Sender details that NornicDB's message format requires and the core's messages lack. */
+/**
+ * Sender details that the wire format requires and the internal messages lack. The format is that
+ * of NornicDB, a separate database whose replication protocol this project extends.
+ */
 export interface HaSender {
   readonly id: NodeId;
   /** `primary`, `standby` or `fenced`. */
@@ -22,7 +25,10 @@ const pair = ({ index, term }: { readonly index: number; readonly term: number }
   term,
 ];
 
-/** Encodes a message. Types 5 to 12 keep NornicDB's fields, and the extensions go under `x`. */
+/**
+ * Encodes a message. Message types 5 to 12, which NornicDB defines, keep its fields, and this
+ * project's extensions go into the field `x`.
+ */
 export function toPeerMessage(body: HaMessage, sender: HaSender): PeerMessage {
   const { epoch } = body;
   switch (body.kind) {

@@ -2,12 +2,18 @@ import type { RegionId, RequestId } from "../../../base/index.js";
 import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "./messages.js";
 import type { RegionView } from "./state.js";
 
-/** The outcome of a command that the core proposed. */
+/**
+ * The outcome of a command that the cross-region replication protocol proposed to this region's
+ * Raft log.
+ */
 export type Proposed =
   | {
       readonly ok: true;
       readonly have: Vector;
-      /** Set if a change could not be applied because of a gap or a missing dependency. */
+      /**
+       * Set if a change from another region could not be applied, because an earlier change of that
+       * region, or a change that it depends on, has not arrived.
+       */
       readonly stopped: { readonly outcome: string; readonly missing: Vector } | null;
       /**
        * Milliseconds by which the sender's clock is ahead, if that exceeds the drift limit;
@@ -22,7 +28,7 @@ export type RegionInput =
   /** This node became, or ceased to be, the serving leader of its region. */
   | { readonly kind: "role"; readonly leading: boolean; readonly leader: string | null }
   | { readonly kind: "applied"; readonly view: RegionView }
-  /** The result of a `load` effect. */
+  /** The stored changes that were read for a `load` request. */
   | {
       readonly kind: "loaded";
       readonly region: RegionId;
@@ -31,7 +37,7 @@ export type RegionInput =
     }
   | { readonly kind: "not_kept"; readonly region: RegionId; readonly ticket: number }
   /**
-   * A request from another region. The `answer` effect that responds to it carries the same `call`
+   * A request from another region. The response (an `answer` effect) carries the same `call`
    * number.
    */
   | { readonly kind: "request"; readonly call: number; readonly message: ChangesMessage }
@@ -70,8 +76,8 @@ export type RegionNote =
 
 export type RegionEffect =
   /**
-   * Reads stored changes to send to `region`. The driver reports the result as a `loaded` or
-   * `not_kept` input.
+   * Reads stored changes to send to `region`. The result returns as a `loaded` input, or as
+   * `not_kept` if the changes are no longer retained.
    */
   | {
       readonly kind: "load";
@@ -82,16 +88,17 @@ export type RegionEffect =
       readonly countMax: number;
       readonly charsMax: number;
     }
-  /**
-   * Sends a message to `region`. The driver reports the result as a `reply` or `unreachable` input.
-   */
+  /** Sends a message to `region`. The result returns as a `reply` or `unreachable` input. */
   | {
       readonly kind: "send";
       readonly region: RegionId;
       readonly ticket: number;
       readonly message: ChangesMessage;
     }
-  /** Switches to another node of the region: `leader` if known, otherwise the next one. */
+  /**
+   * Directs further messages for `region` to another of its nodes: `leader` if known, otherwise the
+   * next one.
+   */
   | { readonly kind: "retarget"; readonly region: RegionId; readonly leader: string | null }
   | { readonly kind: "propose"; readonly ticket: number; readonly operation: RegionProposal }
   | { readonly kind: "answer"; readonly call: number; readonly answer: ChangesResponse }

@@ -44,8 +44,9 @@ export function onPromoteCommand(turn: Turn, input: Of<"promote">): void {
 const RETRY_HINT = "run the command again in a moment";
 
 /**
- * HA-33: `promote` on the primary. A no-op, unless `othersStopped` lets it resume writes without
- * its standbys.
+ * HA-33: handles `promote` on a node that is already primary. Nothing changes, unless the operator
+ * asserts that all other nodes are stopped (`othersStopped`), which lets a blocked primary resume
+ * writes without its standbys.
  */
 function promoteWhilePrimary(turn: Turn, ticket: number, othersStopped: boolean): void {
   const { s, options } = turn;
@@ -63,8 +64,8 @@ function promoteWhilePrimary(turn: Turn, ticket: number, othersStopped: boolean)
     const all = `this node is primary already, but writes wait: ${reason}`;
     refuse(turn, [ticket], "NO_LEADER", all, hint);
   } else if (othersStopped) {
-    // This node has all acknowledged writes and no other node is running, so the promotion cannot
-    // fail.
+    // Stepping down to be promoted again is safe: this node has all acknowledged writes and no
+    // other node is running, so the promotion cannot fail.
     stepDown(turn, "an operator confirmed that no other node is running");
     startPromotion(turn, { ticket, force: true, othersStopped });
   } else {
@@ -131,9 +132,9 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
 }
 
 /**
- * Returns the unreachable standbys that would block writes after a switchover. Without an arbiter,
- * the new primary does not learn that they left the in-sync set, so in `sync` mode it would wait
- * for them.
+ * Returns the unreachable standbys that would block writes after a switchover. Without an arbiter
+ * (an external lease service that also stores which standbys are in sync), the new primary does not
+ * learn that they are out of sync, so in `sync` mode it would wait for them.
  */
 function blockingStandbys(turn: Turn): readonly NodeId[] {
   const { s, options } = turn;
@@ -200,8 +201,8 @@ export function advanceSwitchover(turn: Turn): void {
     const reason = ticket === null ? "shutdown" : "switchover";
     send(turn, target, { kind: "promote", epoch, last: lastPosition(s.log), reason });
   } else if (isArbiterUnreachable(turn) && (s.phase !== "stopping" || isCaughtUp)) {
-    // No standby can take over without the arbiter. A stopping primary still waits until the
-    // standby has caught up.
+    // Abort the switchover: no standby can take over while the arbiter is unreachable. A primary
+    // that is shutting down first waits until the standby has caught up.
     setLead(turn, { switchover: null });
     if (ticket !== null) refuse(turn, [ticket], "CONFLICT", NO_SUCCESSOR, ARBITER_UNREACHABLE.hint);
     note(turn, "switchover_failed", NO_SUCCESSOR);
@@ -214,7 +215,10 @@ export function advanceSwitchover(turn: Turn): void {
   }
 }
 
-/** HA-25: the standby's side of a switchover. The primary has stepped down at `last`. */
+/**
+ * HA-25: handles the primary's request that this standby take over in a switchover. The primary has
+ * already stepped down, and its log ends at `last`.
+ */
 export function onPromote(turn: Turn, from: NodeId, message: Promote): void {
   const { s } = turn;
   const { last } = message;
@@ -226,8 +230,8 @@ export function onPromote(turn: Turn, from: NodeId, message: Promote): void {
     own.index === last.index &&
     own.term === last.term &&
     isReady(turn);
-  // A promotion attempt that is still querying log positions has changed nothing yet, so the
-  // switchover's own attempt may replace it.
+  // The switchover may replace a promotion attempt that this node has already started, if that
+  // attempt is still querying log positions and so has changed nothing yet.
   const isFree = s.claim === null || s.claim.stage === "asking";
   const ready = fits && s.phase === "ready" && isFree;
   send(turn, from, {

@@ -7,8 +7,9 @@ const NEVER = Number.NEGATIVE_INFINITY;
 
 /**
  * HA-4, HA-5: whether this primary has write authority, the right to acknowledge writes now. It
- * comes from the arbiter's lease, or from a promise of every promotable standby not to seek
- * promotion.
+ * comes from a lease granted by the arbiter (an external service such as etcd), or from a promise
+ * of every promotable standby not to seek promotion. Without an arbiter, the `availability` policy
+ * needs neither.
  */
 export function hasAuthority(turn: Turn): boolean {
   const { s, options } = turn;
@@ -58,8 +59,9 @@ function hasAllPromises(turn: Turn): boolean {
 }
 
 /**
- * HA-11: returns every in-sync set that the arbiter may hold now or later in this epoch: the
- * confirmed set, and those of updates that are in flight or have an unknown outcome.
+ * HA-11: returns every version of the in-sync set (the standbys eligible for promotion) that the
+ * arbiter may hold now or later in this epoch: the confirmed set, and those of updates that are in
+ * flight or have an unknown outcome.
  */
 export function setsInForce(turn: Turn): readonly (readonly NodeId[])[] {
   const { lead } = turn.s;

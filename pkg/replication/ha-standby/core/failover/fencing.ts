@@ -57,9 +57,9 @@ export function onFence(turn: Turn, from: NodeId, message: Fence): void {
 }
 
 /**
- * HA-39: whether the candidate has already lost the race for the lease. This primary holds the
- * lease and the candidate is not in its in-sync set, so the candidate acted on an outdated lease
- * record.
+ * HA-39: whether the candidate can no longer get the lease. That is so if this primary holds the
+ * lease and does not list the candidate as an in-sync standby: the candidate then acted on an
+ * outdated lease record.
  */
 function hasLostRace(turn: Turn, { candidate, reason }: Fence): boolean {
   if (reason !== "standby_promotion" || !holdsLease(turn)) return false;
@@ -68,9 +68,9 @@ function hasLostRace(turn: Turn, { candidate, reason }: Fence): boolean {
 
 export function onPositionQuery(turn: Turn, from: NodeId, query: PositionQuery): void {
   const { s, options } = turn;
-  // HA-39: a candidate that asked this node to adopt an epoch, and now queries log positions again
-  // in that epoch, has failed to get the lease. The previous lease holder may then reacquire it at
-  // once.
+  // HA-39: if this node accepted a candidate's epoch and that candidate queries log positions again
+  // in the same epoch, its promotion has failed and it is starting over. If this node held the
+  // lease before, it may then reacquire it at once.
   const hasFailed = s.hard.votedFor === from && query.epoch === s.hard.term;
   const mayHoldLease = options.arbiter === "lease" && s.basis?.holder === options.id;
   if (hasFailed && mayHoldLease) promoteWithoutDelay(turn);

@@ -8,13 +8,14 @@ interface OwnEntry {
 }
 
 /**
- * Payload of the log entry that precedes a range of skipped indexes. Entries of kind `marker` are
- * read by replica verification, which ignores this payload, in earlier releases too.
+ * Payload of the log entry that precedes the no-ops with which a new primary skips log indexes. The
+ * entry has the kind `marker`, which normally triggers a comparison of the replicas' data. The
+ * comparison ignores this payload, in earlier releases too.
  */
 const FORK_MARKER = new TextEncoder().encode('{"id":"fork","ask":"skip"}');
 /**
- * A new primary skips `skippedEntries` log indexes plus its known lag behind the old primary, up to
- * this multiple of `skippedEntries`.
+ * Upper limit on the log indexes that a new primary skips, as a multiple of the `skippedEntries`
+ * setting. Below the limit, it skips `skippedEntries` plus its known lag behind the old primary.
  */
 const SKIPPED_FACTOR_MAX = 5;
 

@@ -7,8 +7,9 @@ import { requestArbiter, type Turn } from "../turn.js";
 import { stepDown } from "./roles.js";
 
 /**
- * Limit on in-sync set updates with an unknown outcome. Beyond this limit the primary starts a new
- * epoch, so that the arbiter rejects such updates if they arrive late.
+ * Limit on updates of the in-sync set (the standbys eligible for promotion) with an unknown
+ * outcome. Beyond it the primary starts a new epoch, so that the arbiter, the external lease
+ * service that stores the set, rejects such updates if they arrive late.
  */
 const UNRESOLVED_UPDATES_MAX = 16;
 
@@ -21,8 +22,8 @@ export function updateInSyncSet(turn: Turn): void {
   if (s.lead === null || s.lead.pending !== null) return;
   const { inSync, unsettled, unsureSince } = s.lead;
   const isEpochCommitted = s.hard.commit >= s.lead.readyIndex;
-  // With an arbiter, wait for the epoch's first commit. Without one, do not: that commit may be
-  // waiting for an unreachable standby that only this primary can remove.
+  // With an arbiter, change the set only after the epoch's first commit. Without one, do not wait:
+  // that commit may be blocked by an unreachable standby that only this primary can remove.
   if (!isEpochCommitted && turn.options.arbiter === "lease") return;
   if (
     unsettled.flat().some((id) => mayDrop(turn, id)) ||
@@ -66,8 +67,8 @@ interface Contact {
   readonly peer: StandbyProgress;
   readonly silent: number;
   /**
-   * Ticks since the standby last replicated from this primary. Unlike `silent`, this also counts
-   * time in which the standby responded but its log was not known to match.
+   * Ticks since the standby last replicated from this primary. This includes time in which the
+   * standby responded but its log was not known to match the primary's.
    */
   readonly missing: number;
 }

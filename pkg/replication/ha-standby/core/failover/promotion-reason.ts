@@ -55,9 +55,9 @@ const failPrimaryExists = (id: NodeId) =>
   fail(`${id} is primary`, `run nornicctl switchover on ${id}`);
 
 /**
- * HA-19: decides from the responses of the arbiter and the peers whether a promotion attempt
- * proceeds, waits or fails. A decision to proceed names the rule that makes this node eligible
- * (`PromotionReason`).
+ * HA-19: decides whether a promotion attempt proceeds, waits or fails, from the responses of the
+ * peers and the arbiter (the external service that grants the primary's lease). A decision to
+ * proceed names the rule that makes this node eligible (`PromotionReason`).
  */
 export function decidePromotion(turn: Turn, attempt: PromotionAttempt): Decision {
   const { s, options } = turn;
@@ -78,10 +78,10 @@ export function hasTimedOut(turn: Turn, attempt: PromotionAttempt, ticks: number
 }
 
 /**
- * Returns the lease record that decides whether this node is eligible for promotion. Normally that
- * is `record`, the arbiter's current one. But a failed promotion of this node may have overwritten
- * its holder and in-sync set, so if `record` names this node as holder, the copy saved before that
- * promotion is returned, if there is one.
+ * Returns the lease record (lease holder and in-sync standbys) that decides whether this node is
+ * eligible for promotion. Normally that is `record`, the arbiter's current one. If `record` names
+ * this node as holder, a failed promotion of this node may have overwritten it, so the copy saved
+ * before that promotion is returned, if there is one.
  */
 export function basisOf(turn: Turn, record: LeaseRecord): LeaseRecord {
   const { basis } = turn.s;
@@ -153,7 +153,7 @@ function decideWithoutArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
     if (alone) return proceed("own");
     if (policy === "availability" || attempt.ticket === null) return WAIT;
   } else if (isLastPrimary && isNewest && attempt.ticket === null) {
-    // Compare logs: this node may not know that another node was primary after it.
+    // Require the newest log: another node may have been primary since, without this node knowing.
     return proceedIfNewest(turn, attempt, "own");
   }
   const { follow } = s;
@@ -210,7 +210,8 @@ function decideBootstrap(turn: Turn, attempt: PromotionAttempt): Decision {
   const known = s.hard.votedFor === options.id ? (0 as Term) : s.hard.term;
   const configured = rules.startsAsPrimary(options.startsAsPrimary, known);
   if (!configured && attempt.ticket === null) return fail("there has been no primary yet");
-  // An arbiter knows whether an epoch has ever started; without one, every peer must be asked.
+  // An arbiter knows whether an epoch has ever started, so with one, waiting for peers may time
+  // out. Without one, every peer must respond.
   const enough =
     options.arbiter === "lease" && hasTimedOut(turn, attempt, options.ticks.fenceTicks * 2);
   if (!haveAllResponded(turn, attempt) && !enough) return WAIT;

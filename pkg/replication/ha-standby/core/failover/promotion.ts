@@ -14,14 +14,15 @@ type PromotionOptions = Pick<PromotionAttempt, "ticket" | "force" | "othersStopp
 export const AUTOMATIC: PromotionOptions = { ticket: null, force: false, othersStopped: false };
 
 /**
- * How many times a promotion attempt restarts because the in-sync set changed concurrently. After
- * that, the attempt fails.
+ * How many times a promotion attempt restarts because the in-sync set (the standbys eligible for
+ * promotion) changed concurrently. After that, the attempt fails.
  */
 const ATTEMPT_RESTARTS_MAX = 3;
 
 /**
  * HA-18: starts an attempt to become primary. The node queries its peers' log positions, fences
- * them (makes them reject older epochs), acquires the lease, then serves requests.
+ * them (makes them reject older epochs), acquires the lease from the arbiter (an external service
+ * such as etcd), then serves requests.
  */
 export function startPromotion(turn: Turn, request: PromotionOptions, round = 0): void {
   const { s, options } = turn;
@@ -167,7 +168,8 @@ function backOff(turn: Turn): void {
 
 function fence(turn: Turn, attempt: PromotionAttempt, promotionReason: PromotionReason): void {
   const { s, options } = turn;
-  // A candidate no longer needs to catch up with the old primary: abandon the rejoin.
+  // A candidate stops reconciling its log with the old primary's, unless it is already installing a
+  // snapshot.
   if (s.rejoin !== null && s.rejoin.kind !== "installing") {
     s.rejoin = null;
     s.aligned = false;
@@ -192,8 +194,9 @@ function fence(turn: Turn, attempt: PromotionAttempt, promotionReason: Promotion
 const FORCED_EPOCH_GAP = 1000;
 
 /**
- * HA-1: returns the epoch to propose, above `highest`. Without an arbiter, a node only uses epochs
- * that equal its rank modulo the number of nodes, so two nodes never choose the same one.
+ * HA-1: returns the epoch to propose, above `highest`. Without an arbiter, the epoch modulo the
+ * number of nodes must equal this node's position among the sorted node ids, so two nodes never
+ * choose the same epoch.
  */
 function nextEpoch(turn: Turn, highest: number): Term {
   const { id, peers, arbiter } = turn.options;
@@ -208,8 +211,9 @@ export function sendFences(turn: Turn): void {
   const { s, options } = turn;
   const { claim: attempt } = s;
   if (attempt?.stage !== "fencing" || attempt.promotionReason === "founding") return;
-  // The last lease holder need not fence its peers, because the arbiter grants each epoch once.
-  // Without an arbiter it must: a peer may have become primary since reporting its log position.
+  // A node that takes its own lease back need not fence its peers, because the arbiter grants each
+  // epoch once. Without an arbiter, a former primary must fence them: a peer may have become
+  // primary since reporting its log position.
   if (attempt.promotionReason === "own" && options.arbiter === "lease") return;
   for (const to of options.peers) {
     if (attempt.fenced.has(to)) continue;

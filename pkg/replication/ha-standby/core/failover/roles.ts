@@ -71,7 +71,8 @@ export function becomePrimary(
 
 /**
  * Returns why this node became primary: `cause` is a metric label, and `reason` is the text for the
- * log of role changes. `nornicctl explain` searches that text for "first " and "handed over".
+ * history of role changes. Keep the words "first " and "handed over" in that text: `nornicctl
+ * explain` searches for them.
  */
 function causeOf(
   turn: Turn,
@@ -148,8 +149,8 @@ export function promoteWithoutDelay({ s }: Turn): void {
 
 /**
  * HA-39: steps down and immediately seeks promotion again. Used when a peer has a newer epoch but
- * cannot take over, because this node holds the lease. Unlike other early step-downs, this does not
- * lengthen the node's failover timeout.
+ * cannot take over, because this node holds the lease. A step-down soon after promotion normally
+ * lengthens the node's failover timeout to damp flapping; this one does not.
  */
 export function stepDownToReclaim(turn: Turn, reason: string): void {
   const { backoffCount } = turn.s;

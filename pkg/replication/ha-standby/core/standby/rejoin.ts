@@ -28,7 +28,7 @@ export function onEpochTable(turn: Turn, table: EpochTable): void {
 
 /**
  * HA-15, HA-16: finds where this log diverges from the primary's and saves the divergent tail to a
- * salvage file, then truncates the tail or requests a snapshot.
+ * file for later recovery, then truncates the tail or requests a snapshot.
  */
 function alignWith(turn: Turn, table: EpochTable): void {
   const { s, rules } = turn;
@@ -158,7 +158,9 @@ export function onInstalled(turn: Turn, input: Of<"installed">): void {
 
 const isSamePosition = (a: Position, b: Position) => a.index === b.index && a.term === b.term;
 
-/** The driver compacted the log. Only the position of the last removed entry is kept. */
+/**
+ * Records that the log was compacted. Of the removed entries, only the last one's position is kept.
+ */
 export function onCompacted(turn: Turn, input: Of<"compacted">): void {
   const { s } = turn;
   if (input.base.index > s.applied || termAt(s.log, input.base.index) === undefined) return;

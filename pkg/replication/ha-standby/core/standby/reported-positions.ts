@@ -27,7 +27,10 @@ export function followCommit(turn: Turn): void {
   setCommit(turn, rules.commitBound(s.follow.commit, s.log.last, s.durable) as LogIndex);
 }
 
-/** HA-12: sends the standby's actual positions, whether or not the last batch was accepted. */
+/**
+ * HA-12: acknowledges a WAL batch with the standby's current received and durable indexes, whether
+ * or not the batch was accepted.
+ */
 export function acknowledge(turn: Turn, to: NodeId, gapAt: LogIndex | null): void {
   const { s, options } = turn;
   const { epoch, disk } = { epoch: s.hard.term, disk: options.disk };

@@ -17,8 +17,9 @@ export const STAGES = [
 export type Stage = (typeof STAGES)[number];
 
 /**
+ * Returns the node's stage. The stages whose names do not explain them:
  * - `connecting`: no contact with a primary since startup.
- * - `syncing`: the logs are being compared, or this one is behind.
+ * - `syncing`: this log is being compared with the primary's, or is behind it.
  * - `streaming`: the primary reports this standby as in sync.
  * - `reconnecting`: the primary is silent.
  * - `fenced`: deposed, with no contact with a primary since.

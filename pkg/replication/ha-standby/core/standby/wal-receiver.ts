@@ -22,8 +22,9 @@ function acceptPrimary(turn: Turn, from: NodeId, epoch: HaHeartbeat["epoch"]): b
     const { votedFor } = s.hard;
     if (s.lead !== null || (votedFor !== null && votedFor !== from)) {
       note(turn, "message_refused", `${from} claims epoch ${epoch}, which belongs to ${votedFor}`);
-      // This node voted for another node in this epoch, perhaps itself, but the arbiter granted the
-      // epoch to the sender. Respond with a later epoch, which makes the sender start a new one.
+      // This node voted for another node in this epoch, perhaps itself, but the lease service
+      // granted the epoch to the sender. Respond with a later epoch, which makes the sender start a
+      // new one.
       if (s.lead === null) leaveEpoch(turn);
       return false;
     }
@@ -157,7 +158,10 @@ function isContiguous({ prev, entries, epoch }: WalBatch): boolean {
   return true;
 }
 
-/** The log has accepted all entries up to `upTo`, so they may be reported as received. */
+/**
+ * Handles the confirmation that the log has accepted all entries up to `upTo`. They may now be
+ * reported to the primary as received.
+ */
 export function onEchoed(turn: Turn, upTo: number): void {
   const { s, options } = turn;
   if (s.lead !== null || !s.aligned) return;
