@@ -123,10 +123,12 @@ export { NOTIFICATION_KEYSPACE } from "./tables/row-store.js";
 export { serveSharedWriter } from "./threads/serve-shared-writer.js";
 export {
   connectStateMachine,
+  type LocalAcknowledgement,
   type OptionalMembers,
   optionalMembersOf,
   serveStateMachine,
   type WriterPortSource,
 } from "./threads/state-machine-port.js";
+export type { CallPort } from "./threads/thread-calls.js";
 export { CallClient, serveCalls } from "./threads/thread-calls.js";
 export type { WriterWorkerData } from "./threads/worker-messages.js";

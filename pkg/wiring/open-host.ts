@@ -8,7 +8,7 @@ import {
   StandaloneMode,
   type ToNode,
 } from "../replication/index.js";
-import type { LogStore, StateMachine } from "../replication/ports/index.js";
+import type { Entry, LogStore, StateMachine } from "../replication/ports/index.js";
 import { FormatLevelCache } from "../replication/upgrade/index.js";
 import { ReplaceableState } from "../replication/verification/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
@@ -34,6 +34,8 @@ export interface OpenHostDeps {
 export interface Host {
   start(): Promise<void>;
   onMessage(message: ToNode): void;
+  /** For each entry, the id of the client's call that its apply acknowledges, or 0. */
+  callsAcknowledgedBy(entries: readonly Entry[]): readonly number[] | undefined;
 }
 
 export const loadHaMode = once(() => import("./modes/open-ha-mode.js"));

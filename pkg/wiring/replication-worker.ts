@@ -1,6 +1,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { invariant } from "../base/index.js";
 import { connectStateMachine } from "../storage/index.js";
+import { AcknowledgedCalls, callsOver } from "./application-state-machine.js";
 import { runReplication } from "./run-replication.js";
 import type { ReplicationWorkerData } from "./worker-messages.js";
 
@@ -10,5 +11,7 @@ import type { ReplicationWorkerData } from "./worker-messages.js";
  */
 invariant(parentPort !== null, "this file runs as a worker thread");
 const data = workerData as ReplicationWorkerData;
-const stateMachine = connectStateMachine(data.stateMachine, data.applyAheadMax, data.members);
-await runReplication(data, stateMachine, parentPort);
+const acknowledged = data.stateMachine === undefined ? new AcknowledgedCalls() : undefined;
+const port = data.stateMachine ?? callsOver(parentPort);
+const stateMachine = connectStateMachine(port, data.applyAheadMax, data.members, acknowledged);
+await runReplication(data, stateMachine, parentPort, acknowledged);

@@ -3,6 +3,7 @@ import type { JsonValue } from "../base/index.js";
 import { describeFailure, type ToNode } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import { eventLoopDelay, prometheusMetrics } from "../runtime/node/index.js";
+import { type AcknowledgedCalls, isChannelMessage } from "./application-state-machine.js";
 import { forwardingLogger } from "./forwarding-logger.js";
 import { nodeSystem } from "./node-system.js";
 import { openHost } from "./open-host.js";
@@ -13,11 +14,17 @@ export async function runReplication(
   { setup, limits }: ReplicationSetup,
   stateMachine: StateMachine,
   port: MessagePort,
+  acknowledged?: AcknowledgedCalls,
 ): Promise<void> {
   const send = (message: FromWorker) => port.postMessage(message);
   const logger = forwardingLogger(send, { component: "replication" });
   const metrics = prometheusMetrics();
   const loopDelay = eventLoopDelay();
+  // The port may already be delivering state machine replies, so requests that arrive while the
+  // node is being opened must be queued here.
+  const queued: ToNode[] = [];
+  let onRequest = (message: ToNode): void => void queued.push(message);
+  port.on("message", (message: ToNode) => isChannelMessage(message) && onRequest(message));
   try {
     const host = await openHost({
       setup,
@@ -30,9 +37,14 @@ export async function runReplication(
         registry: (await metrics.json()) as unknown as JsonValue,
         loopDelay: loopDelay.read() as unknown as JsonValue,
       }),
-      deliver: send,
+      deliver: (message) => {
+        const left = acknowledged === undefined ? message : acknowledged.withoutDuplicates(message);
+        if (left !== undefined) send(left);
+      },
     });
-    port.on("message", (message: ToNode) => host.onMessage(message));
+    if (acknowledged !== undefined) acknowledged.host = host;
+    onRequest = (message) => host.onMessage(message);
+    for (const message of queued.splice(0)) host.onMessage(message);
     await host.start();
   } catch (error) {
     send({ kind: "start_failed", error: describeFailure(error) });

@@ -1,4 +1,4 @@
-import { MessageChannel, type MessagePort } from "node:worker_threads";
+import type { MessagePort } from "node:worker_threads";
 import type {
   FromNode,
   NodeChannel,
@@ -13,7 +13,8 @@ import {
   threadProgram,
   WIDE_THREAD_LIMITS,
 } from "../runtime/node/index.js";
-import { optionalMembersOf, serveStateMachine, type WriterPortSource } from "../storage/index.js";
+import { optionalMembersOf, type WriterPortSource } from "../storage/index.js";
+import { isChannelMessage, serveApplicationStateMachine } from "./application-state-machine.js";
 import type { NodeSetup } from "./modes/node-setup.js";
 import type { FromWorker, ReplicationWorkerData } from "./worker-messages.js";
 
@@ -68,7 +69,7 @@ class WorkerChannel implements NodeChannel {
   }
 
   #startThread({ setup, limits, stateMachine }: WorkerChannelDeps): NodeThread {
-    const port = stateMachine.writerPort?.() ?? serveHere(stateMachine);
+    const port = stateMachine.writerPort?.();
     const applyAheadMax = stateMachine.applyAheadMax ?? 1;
     const workerData: ReplicationWorkerData = {
       setup,
@@ -80,11 +81,15 @@ class WorkerChannel implements NodeChannel {
     const program = threadProgram("replication-worker", import.meta.url);
     const worker = startThread(program, {
       workerData,
-      transferList: [port],
+      transferList: port === undefined ? [] : [port],
       name: "replication",
       resourceLimits: stateMachine.writerPort === undefined ? WIDE_THREAD_LIMITS : THREAD_LIMITS,
     });
-    worker.on("message", (message: FromWorker) => this.#onMessage(message));
+    worker.on(
+      "message",
+      (message: FromWorker) => isChannelMessage(message) && this.#onMessage(message),
+    );
+    if (port === undefined) serveApplicationStateMachine(worker, stateMachine, this.#deliver);
     worker.on("error", (error) => this.#onThreadExit(error.message));
     worker.on("exit", (code) => this.#onThreadExit(`it exited with code ${code}`));
     return { port: worker, end: () => worker.terminate() };
@@ -138,10 +143,4 @@ class WorkerChannel implements NodeChannel {
     this.#deliver(this.#hasStarted ? { kind: "failed", error } : { kind: "start_failed", error });
     this.#deliver({ kind: "stopped" });
   }
-}
-
-function serveHere(stateMachine: StateMachine) {
-  const { port1, port2 } = new MessageChannel();
-  serveStateMachine(port1, stateMachine);
-  return port2;
 }

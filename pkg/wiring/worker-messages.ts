@@ -12,8 +12,11 @@ export interface ReplicationSetup {
 
 /** The `workerData` of the replication worker. */
 export interface ReplicationWorkerData extends ReplicationSetup {
-  /** The port to the thread that runs the state machine. */
-  readonly stateMachine: MessagePort;
+  /**
+   * The port to the thread that runs the state machine. Undefined if it runs in the thread that
+   * started this worker.
+   */
+  readonly stateMachine: MessagePort | undefined;
   readonly applyAheadMax: number;
   readonly members: OptionalMembers;
 }

@@ -8,7 +8,7 @@ import {
 import { type ErrorData, ReplicationError, toErrorData } from "../errors.js";
 import { unpackPayloads } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
-import { LogError, StateMachineError } from "../ports/index.js";
+import { type Entry, LogError, StateMachineError } from "../ports/index.js";
 import type { FromNode, ToNode, WriteResultData } from "./channel.js";
 
 type Kind = { readonly kind: string };
@@ -58,6 +58,10 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
       await closeAllInOrder([() => stateMachine.close(), () => log.close()]).catch(() => {});
       deliver({ kind: "stopped" });
     }
+  }
+
+  callsAcknowledgedBy(entries: readonly Entry[]): readonly number[] | undefined {
+    return this.#node?.callsAcknowledgedBy(entries);
   }
 
   onMessage(message: ToNode): void {
@@ -142,7 +146,7 @@ function toAdminReply(call: number, outcome: JsonValue | ReplicationError): From
     : { kind: "ordered", call, result: outcome };
 }
 
-function toWriteResultData({ call, result: outcome }: ClientResult): WriteResultData {
+export function toWriteResultData({ call, result: outcome }: ClientResult): WriteResultData {
   if ("refused" in outcome) return { call, error: toErrorData(outcome.refused) };
   const { result, term, durability } = outcome;
   if (result.ok) {

@@ -1,5 +1,6 @@
 import type { JsonValue, LogIndex, Position } from "../../base/index.js";
 import type { LogLevel } from "../../runtime/index.js";
+import type { PendingBatch } from "../core/state.js";
 import type { ReplicationError } from "../errors.js";
 import type { ContentCheck, Entry } from "../ports/index.js";
 import type { Health, ReadLevel, ReplicatorEvent } from "../replicator.js";
@@ -70,6 +71,11 @@ export interface Mode<State, I, E> {
   carryOut(effect: E): void;
   /** Routes writes from this node's clients to the leader. */
   propose(writes: readonly Write[]): void;
+  /**
+   * The pending writes that are acknowledged, with durability `quorum`, as soon as this node has
+   * applied them. A mode whose writes wait for anything else after the apply omits this method.
+   */
+  acknowledgedOnApply?(): readonly PendingBatch[];
   /** Adds details that only the mode knows to an error from the core. */
   explain?(refusal: ReplicationError): ReplicationError;
   /** @param key - the key that is read, for a single-key read */

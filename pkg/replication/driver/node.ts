@@ -9,7 +9,7 @@ import {
 import type { Cancel, Clock, FileSystem, Logger, Metrics, Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import type { ReplicationLimits } from "../limits.js";
-import { type LogStore, type StateMachine, StateMachineError } from "../ports/index.js";
+import { type Entry, type LogStore, type StateMachine, StateMachineError } from "../ports/index.js";
 import type { Health, Mode as ModeName, ReplicatorEvent } from "../replicator.js";
 import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
 import type { ApplyWatchdog } from "./apply-watchdog.js";
@@ -241,10 +241,20 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         this.#respond(call, result);
         this.#release(bytes, sinceMs);
       };
-      accepted.push({ payload, durability, onResult });
+      accepted.push({ call, payload, durability, onResult });
     }
     this.#flushResults();
     if (accepted.length > 0) this.#deps.mode.propose(accepted);
+  }
+
+  /**
+   * DR-16: returns, for each of these committed entries, the id of the client's call that is
+   * acknowledged as soon as the entry is applied, or 0. Returns undefined if there is no such call.
+   */
+  callsAcknowledgedBy(entries: readonly Entry[]): readonly number[] | undefined {
+    const pending = this.#deps.mode.acknowledgedOnApply?.();
+    if (pending === undefined || this.#pendingCount === 0) return undefined;
+    return this.#tickets.callsWaitingFor(entries, pending);
   }
 
   /**
@@ -328,8 +338,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   /** The single entry point into the core for client, forwarded and internal writes. */
   #append(writes: readonly Write[]): void {
     const proposals = this.#admitByFreeSpace(writes).map(
-      ({ kind, payload, durability, onResult }) => {
-        return { ticket: this.#tickets.issue(onResult), kind, payload, durability };
+      ({ call, kind, payload, durability, onResult }) => {
+        return { ticket: this.#tickets.issue(onResult, call), kind, payload, durability };
       },
     );
     if (proposals.length > 0) this.#driver.input({ kind: "propose", proposals });

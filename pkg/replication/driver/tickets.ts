@@ -1,6 +1,7 @@
 import { InFlightMap } from "../../base/index.js";
+import type { PendingBatch } from "../core/state.js";
 import type { ReplicationError } from "../errors.js";
-import type { ApplyResult } from "../ports/index.js";
+import type { ApplyResult, Entry } from "../ports/index.js";
 import type { Durability } from "../replicator.js";
 import type { Proposal } from "./effects.js";
 
@@ -22,6 +23,8 @@ export type WriteResult = Applied | Refusal;
  * is replaced by a ticket, a number that identifies the callback.
  */
 export interface Write extends Omit<Proposal, "ticket"> {
+  /** The id of the client's call, for a write from this node's own client. */
+  readonly call?: number | undefined;
   /** Called once with the write's result, unless the node stops first. */
   readonly onResult: (result: WriteResult) => void;
 }
@@ -36,20 +39,41 @@ export type CoreRequest<I> = I extends { readonly ticket: number } ? Omit<I, "ti
  */
 export class TicketBook {
   readonly #callbacks = new InFlightMap<number, (result: never) => void>();
+  readonly #calls = new InFlightMap<number, number>();
   #last = 0;
 
   /**
    * Registers a callback and returns its ticket.
    * @param callback - receives the core's result for the request (`T`), or a refusal
+   * @param call - the id of the client's call, for a write from this node's own client
    */
-  issue<T>(callback: (result: T | Refusal) => void): number {
+  issue<T>(callback: (result: T | Refusal) => void, call?: number): number {
     this.#last += 1;
+    if (call !== undefined) this.#calls.set(this.#last, call);
     this.#callbacks.set(this.#last, callback);
     return this.#last;
   }
 
+  /**
+   * Returns, for each entry, the id of the local client's call that waits for it, or 0 if none does.
+   * @param entries - consecutive log entries
+   */
+  callsWaitingFor(entries: readonly Entry[], pending: readonly PendingBatch[]): number[] {
+    const calls = new Array<number>(entries.length).fill(0);
+    const firstIndex = entries[0]?.index ?? 0;
+    for (const { first, term, tickets } of pending) {
+      const end = Math.min(first + tickets.length, firstIndex + entries.length);
+      for (let index = Math.max(first, firstIndex); index < end; index += 1) {
+        if (entries[index - firstIndex]?.term !== term) continue;
+        calls[index - firstIndex] = this.#calls.get(tickets[index - first] as number) ?? 0;
+      }
+    }
+    return calls;
+  }
+
   /** Calls the ticket's callback and releases the ticket. */
   settle(result: { readonly ticket: number }): void {
+    this.#calls.take(result.ticket);
     this.#callbacks.take(result.ticket)?.(result as never);
   }
 }

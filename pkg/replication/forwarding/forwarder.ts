@@ -55,9 +55,10 @@ export class Forwarder {
 
   submit(writes: readonly Write[]): void {
     const sinceMs = this.#deps.clock.monotonicMs();
-    const pending = writes.map(({ payload, durability, onResult: onFinalResult }) => {
+    const pending = writes.map(({ call, payload, durability, onResult: onFinalResult }) => {
       const onResult = (result: WriteResult) => this.#onAttemptResult(write, result);
       const write: PendingWrite = {
+        call,
         payload,
         durability,
         onResult,

@@ -247,6 +247,10 @@ export class RaftMode
     this.#writes.submit(writes);
   }
 
+  acknowledgedOnApply(): RaftState["waiting"] {
+    return this.bound().state().waiting;
+  }
+
   read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
     this.#levels.begin(level, key, settle);
   }

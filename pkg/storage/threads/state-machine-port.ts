@@ -25,7 +25,14 @@ import {
 } from "../../replication/ports/index.js";
 import { systemClock } from "../../runtime/node/index.js";
 import { type PackedEntries, packEntries, unpackEntries } from "./packed-entries.js";
-import { CallClient, sendProgress, serveCalls } from "./thread-calls.js";
+import { packResults, unpackResults } from "./packed-results.js";
+import {
+  CallClient,
+  type CallPort,
+  ReplyWithFollowUp,
+  sendProgress,
+  serveCalls,
+} from "./thread-calls.js";
 
 /**
  * Maximum batches of log entries in flight to the writer thread. With two, the next batch is queued
@@ -70,8 +77,29 @@ export function optionalMembersOf({ content, regions }: StateMachine): OptionalM
   };
 }
 
+/**
+ * Lets the thread that applies a batch acknowledge its own client's writes, without waiting for the
+ * replication thread to do so. `calls` has one element per entry: the id of a client's call, or 0.
+ */
+export interface LocalAcknowledgement {
+  callsAcknowledgedBy(entries: readonly Entry[]): readonly number[] | undefined;
+  /** Called when the other thread has applied the batch and acknowledged these calls. */
+  onAcknowledged(calls: readonly number[]): void;
+}
+
+/** Acknowledges the calls of an applied batch. The results are copies that the callee may keep. */
+export type AcknowledgeCalls = (
+  entries: readonly Entry[],
+  calls: readonly number[],
+  results: readonly ApplyResult[],
+) => void;
+
 /** Serves a state machine of this thread to `connectStateMachine` at the other end of `port`. */
-export function serveStateMachine(port: MessagePort, stateMachine: StateMachine): void {
+export function serveStateMachine(
+  port: CallPort,
+  stateMachine: StateMachine,
+  acknowledge?: AcknowledgeCalls,
+): void {
   const snapshots = new Map<
     number,
     { reader: SnapshotReader; chunks: AsyncIterator<Uint8Array> }
@@ -81,8 +109,14 @@ export function serveStateMachine(port: MessagePort, stateMachine: StateMachine)
   let restoring: Promise<Position> | undefined;
   const reportProgress = throttled(() => sendProgress(port));
   serveCalls(port, {
-    applyBatch: async (packed: PackedEntries) =>
-      JSON.stringify(await stateMachine.applyBatch(unpackEntries(packed), reportProgress)),
+    applyBatch: async (packed: PackedEntries, calls: readonly number[] | undefined) => {
+      const entries = unpackEntries(packed);
+      const results = packResults(await stateMachine.applyBatch(entries, reportProgress));
+      if (calls === undefined) return results;
+      return new ReplyWithFollowUp(results, () =>
+        acknowledge?.(entries, calls, unpackResults(results)),
+      );
+    },
     getWALPosition: () => stateMachine.getWALPosition(),
     format: () => stateMachine.format?.(),
     durablePosition: () => stateMachine.durablePosition(),
@@ -161,11 +195,12 @@ function regionsOf({ regions }: StateMachine): RegionLog {
  * @param members - the optional members that the remote state machine has. Default: all of them.
  */
 export function connectStateMachine(
-  port: MessagePort,
+  port: CallPort,
   applyAheadMax = 1,
   members: OptionalMembers = ALL_MEMBERS,
+  local?: LocalAcknowledgement,
 ): StateMachine {
-  return new RemoteStateMachine(new CallClient(port), applyAheadMax, members);
+  return new RemoteStateMachine(new CallClient(port), applyAheadMax, members, local);
 }
 
 class RemoteStateMachine implements StateMachine {
@@ -173,10 +208,17 @@ class RemoteStateMachine implements StateMachine {
   readonly content: ComparableContent | undefined;
   readonly regions: RegionLog | undefined;
   readonly #client: CallClient;
+  readonly #local: LocalAcknowledgement | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(client: CallClient, applyAheadMax: number, members: OptionalMembers) {
+  constructor(
+    client: CallClient,
+    applyAheadMax: number,
+    members: OptionalMembers,
+    local: LocalAcknowledgement | undefined,
+  ) {
     this.#client = client;
+    this.#local = local;
     this.applyAheadMax = applyAheadMax;
     const content: ComparableContent = {
       fix: () => client.call("contentFix", []),
@@ -201,12 +243,14 @@ class RemoteStateMachine implements StateMachine {
   ): Promise<readonly ApplyResult[]> {
     this.#client.onProgress = reportProgress;
     const packed = packEntries(entries);
+    const calls = this.#local?.callsAcknowledgedBy(entries);
     const response = await this.#client.call<string>(
       "applyBatch",
-      [packed],
+      [packed, calls],
       [packed.bytes.buffer as ArrayBuffer],
     );
-    return JSON.parse(response) as readonly ApplyResult[];
+    if (calls !== undefined) this.#local?.onAcknowledged(calls);
+    return unpackResults(response);
   }
 
   getWALPosition(): Promise<Position> {

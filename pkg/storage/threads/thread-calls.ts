@@ -1,4 +1,4 @@
-import type { MessagePort, Transferable } from "node:worker_threads";
+import type { Transferable } from "node:worker_threads";
 import { type Deferred, deferred } from "../../base/index.js";
 import {
   type ErrorData,
@@ -26,31 +26,53 @@ interface SerializedError {
   readonly data: ErrorData | { readonly code: StateMachineError["code"]; readonly message: string };
 }
 
+/** The part of a `MessagePort` that calls use. */
+export interface CallPort {
+  on<Message>(event: string, listener: (message: Message) => void): unknown;
+  postMessage(message: unknown, transfer?: readonly Transferable[]): void;
+  close(): void;
+}
+
+/** A handler's return value, with an action that runs right after the reply has been sent. */
+export class ReplyWithFollowUp {
+  readonly value: unknown;
+  readonly followUp: () => void;
+
+  constructor(value: unknown, followUp: () => void) {
+    this.value = value;
+    this.followUp = followUp;
+  }
+}
+
 export type Handlers = Readonly<Record<string, (...args: never[]) => unknown>>;
 
 /** Serves RPC calls that arrive on `port`. Synchronous handlers run in order of arrival. */
-export function serveCalls(port: MessagePort, handlers: Handlers): void {
+export function serveCalls(port: CallPort, handlers: Handlers): void {
   port.on("message", (call: Call) => void dispatch(port, handlers, call));
 }
 
-async function dispatch(port: MessagePort, handlers: Handlers, call: Call): Promise<void> {
+async function dispatch(port: CallPort, handlers: Handlers, call: Call): Promise<void> {
+  let outcome: unknown;
   try {
     const handler = handlers[call.method] as (...args: readonly unknown[]) => unknown;
-    const value = await handler(...call.args);
+    outcome = await handler(...call.args);
+    const value = outcome instanceof ReplyWithFollowUp ? outcome.value : outcome;
     if (call.id !== undefined) port.postMessage({ id: call.id, value });
   } catch (error) {
     if (call.id === undefined) throw error;
     port.postMessage({ id: call.id, error: serializeError(error) });
+    return;
   }
+  if (outcome instanceof ReplyWithFollowUp) outcome.followUp();
 }
 
 /** Notifies the `CallClient` at the other end of `port` that a long call is making progress. */
-export function sendProgress(port: MessagePort): void {
+export function sendProgress(port: CallPort): void {
   port.postMessage({ progress: true } satisfies Reply);
 }
 
 /** Proxies every call that arrives on `port` to another thread, and relays the replies. */
-export function relayCalls(port: MessagePort, to: CallClient): void {
+export function relayCalls(port: CallPort, to: CallClient): void {
   port.on("message", (call: Call) => {
     const { method } = call;
     const forward = (...args: readonly unknown[]) => to.call(method, args);
@@ -60,14 +82,14 @@ export function relayCalls(port: MessagePort, to: CallClient): void {
 
 /** RPC client for another thread. Every call settles, at the latest when that thread exits. */
 export class CallClient {
-  readonly #port: MessagePort;
+  readonly #port: CallPort;
   readonly #pending = new Map<number, Deferred<unknown>>();
   #lastId = 0;
   #failure: Error | undefined;
   /** Called for each `sendProgress` of the other thread. */
   onProgress: (() => void) | undefined;
 
-  constructor(port: MessagePort) {
+  constructor(port: CallPort) {
     this.#port = port;
     port.on("message", (reply: Reply) => this.#onReply(reply));
     port.on("close", () =>

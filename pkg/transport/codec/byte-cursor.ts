@@ -6,11 +6,18 @@ export class ByteCursor {
   readonly bytes: Buffer;
   readonly end: number;
   at: number;
+  #view: DataView | undefined;
 
   constructor(bytes: Uint8Array, from: number, end: number) {
     this.bytes = asBuffer(bytes);
     this.at = from;
     this.end = end;
+  }
+
+  /** A view of `bytes`, for reading several bytes at once. */
+  get view(): DataView {
+    this.#view ??= new DataView(this.bytes.buffer, this.bytes.byteOffset, this.bytes.byteLength);
+    return this.#view;
   }
 
   peek(): number {

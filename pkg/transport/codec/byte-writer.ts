@@ -82,9 +82,10 @@ export class ByteWriter {
     for (let bound = 10; bound <= value; bound *= 10) digits += 1;
     this.skip(digits);
     for (let back = 1, rest = value; back <= digits; back += 1) {
-      const digit = rest % 10;
-      this.#buffer[this.#at - back] = 0x30 + digit;
-      rest = (rest - digit) / 10;
+      // The remainder operator is slow for floating-point operands.
+      const quotient = Math.floor(rest / 10);
+      this.#buffer[this.#at - back] = 0x30 + (rest - quotient * 10);
+      rest = quotient;
     }
   }
 

@@ -23,14 +23,15 @@ const NULL = ascii("null");
 const TIMESTAMP = ascii(',"Timestamp":"');
 const REQUEST_ID = ascii(',"RequestID":"');
 const BASE64_TEXT = /^[A-Za-z0-9+/]*={0,2}$/;
+const ALPHABET = ascii("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
 
 /** Maps a byte to its base64 value, or to 64 if it is not in the standard alphabet. */
 const BASE64 = new Uint8Array(256).fill(64);
-for (const [i, byte] of ascii(
-  "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/",
-).entries()) {
-  BASE64[byte] = i;
-}
+for (const [i, byte] of ALPHABET.entries()) BASE64[byte] = i;
+
+/** Maps two bytes, read as one 16-bit integer, to 1 if both are in the base64 alphabet. */
+const BASE64_PAIRS = new Uint8Array(65_536);
+for (const high of ALPHABET) for (const low of ALPHABET) BASE64_PAIRS[(high << 8) | low] = 1;
 
 /** @throws CodecError `UNENCODABLE` */
 export function encodeCommand(command: WireCommand): Uint8Array {
@@ -107,16 +108,12 @@ export function skipCanonicalCommand(cursor: ByteCursor): boolean {
 
 function skipBase64(cursor: ByteCursor): boolean {
   if (cursor.peek() !== 0x22) return false;
-  const { bytes, end } = cursor;
+  const { bytes, end, view } = cursor;
   const start = cursor.at + 1;
   let at = start;
   while (at + 4 <= end) {
-    const digits =
-      (BASE64[bytes[at] as number] as number) |
-      (BASE64[bytes[at + 1] as number] as number) |
-      (BASE64[bytes[at + 2] as number] as number) |
-      (BASE64[bytes[at + 3] as number] as number);
-    if (digits >= 64) break;
+    const word = view.getUint32(at, true);
+    if (BASE64_PAIRS[word & 0xffff] === 0 || BASE64_PAIRS[word >>> 16] === 0) break;
     at += 4;
   }
   while (at < end && BASE64[bytes[at] as number] !== 64) at += 1;

@@ -143,7 +143,9 @@ function scanLogEntry(cursor: ByteCursor): LogEntry | undefined {
   const command = kind === undefined ? scanCommand(cursor) : scanOwnCommand(cursor, OWN_COMMAND);
   if (command === undefined || cursor.peek() !== 0x7d) return undefined;
   cursor.at += 1;
-  return kind === undefined ? { index, term, command } : { index, term, kind, command };
+  // `command` comes first so that V8 does not share this object's hidden class with other objects
+  // that start with `index` and `term`, which made it migrate every decoded entry.
+  return kind === undefined ? { command, index, term } : { index, term, kind, command };
 }
 
 function scanWALEntry(cursor: ByteCursor): WALEntry | undefined {
