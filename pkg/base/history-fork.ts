@@ -53,9 +53,9 @@ export function recordedTermAt(index: number, terms: readonly ForkedTerm[]): num
 }
 
 /**
- * Whether the position names an entry that was lost in a failover. False for a term that this store
- * has not reached yet. An index without a term counts as lost only if it lies in a range that a new
- * primary filled with no-op entries.
+ * Whether a client's log position names an entry that was lost in a failover. False for a term that
+ * this store has not reached yet. If the client gives only an index, it counts as lost only if it
+ * lies in a range that a new primary filled with no-op entries.
  */
 export function isLost(at: Position | number, terms: readonly ForkedTerm[]): boolean {
   if (typeof at === "number") {

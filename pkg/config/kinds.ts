@@ -19,7 +19,7 @@ export interface Kind<T> {
   /** @returns undefined if the string is not a valid value */
   parse(text: string): T | undefined;
   format(value: T): string;
-  /** The empty string is a valid value (an empty list). */
+  /** True if the empty string is a valid value, meaning an empty list. */
   readonly emptyAllowed?: boolean;
 }
 
@@ -27,7 +27,7 @@ export interface Kind<T> {
 const BARE_MS = { ms: 1, s: 1_000 } as const;
 const BARE = /^\d+(?:\.\d+)?$/;
 
-/** Formats milliseconds in the largest unit that divides them. */
+/** Formats milliseconds in the largest suitable unit, such as `2h`, `1.5s` or `250ms`. */
 export function formatDuration(ms: number): string {
   if (ms >= 3_600_000 && ms % 3_600_000 === 0) return `${ms / 3_600_000}h`;
   if (ms >= 60_000 && ms % 60_000 === 0) return `${ms / 60_000}m`;
@@ -118,8 +118,9 @@ export const text: Kind<string> = {
 };
 
 /**
- * Paths that rely on shell expansion. Env files and YAML do not expand them, so the data would land
- * in a directory named `~` or `"`, outside the intended volume.
+ * Matches paths that start with shell syntax: a quote, `~` or a variable. Env files and YAML do not
+ * expand these, so the data would land in a directory literally named `~` or `"`, outside the
+ * intended volume.
  */
 const SHELL_SYNTAX = /^(["'~]|\$[A-Za-z_{(]|%[A-Za-z_]+%)/;
 
@@ -238,7 +239,8 @@ export const auth: Kind<Auth> = {
   schema: { type: "string" },
   parse(given) {
     if (given.toLowerCase() === "none") return { kind: "none" };
-    // Some env file parsers keep quotes, which would become part of the user and password.
+    // Reject a quoted value: some env file parsers keep the quotes, which would become part of the
+    // user name and password.
     if (/^(["']).*\1$/.test(given)) return undefined;
     const colon = given.indexOf(":");
     if (colon < 1 || colon === given.length - 1) return undefined;

@@ -9,7 +9,10 @@ export interface Gauge {
   forget(labels: Labels): void;
 }
 export interface Histogram {
-  /** Records one value in the unit that ends the metric's name (seconds, bytes, entries). */
+  /**
+   * Records one value, in the unit given by the suffix of the metric's name, such as `_seconds` or
+   * `_bytes`.
+   */
   observe(value: number, labels?: Labels): void;
 }
 

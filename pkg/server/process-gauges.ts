@@ -16,8 +16,8 @@ export class ProcessGauges {
   readonly #expires: Gauge;
 
   /**
-   * Reads the certificates now, at the same time as the listeners do, so that the gauge matches
-   * those in use.
+   * Reads the TLS certificates at startup, as the network listeners do, so that the expiry gauge
+   * describes the certificates in use.
    */
   constructor(config: Config, nodeId: string, metrics: Metrics) {
     const { cluster, dataDir, region, mode, witness } = config;
@@ -64,7 +64,8 @@ export class ProcessGauges {
         this.#free.set(freeBytes(path), { folder });
         this.#size.set(volumeBytes(path), { folder });
       } catch {
-        // Drop the samples of a missing volume; the node reports the failure itself.
+        // The volume cannot be measured, so remove its gauges. The node reports the disk failure
+        // separately.
         this.#free.forget({ folder });
         this.#size.forget({ folder });
       }

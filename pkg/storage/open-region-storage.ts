@@ -57,13 +57,14 @@ export interface RegionStorageOptions extends Omit<SqliteStorageOptions, "thread
    * every node of every region. Requires `threads: "single"`: functions cannot cross threads.
    */
   readonly resolver?: Resolver | undefined;
-  /** Replaces the merge rules, for fault injection in tests. Requires `threads: "single"`. */
+  /** Replaces the CRDT merge rules, for fault injection in tests. Requires `threads: "single"`. */
   readonly rules?: RegionRules | undefined;
 }
 
 /**
- * Opens or creates the storage of a node in a region. An existing graph store is converted, and
- * behaves as a plain graph until a command bootstraps the region.
+ * Opens or creates the storage of a node in multi-region mode. An existing graph store is converted
+ * to the multi-region format, but records no cross-region changes until a log command bootstraps
+ * the region.
  * @throws StateMachineError `STORAGE_FAILED` if the file is unusable or another process has it open
  * @throws ReplicationError `INVALID` if a resolver is combined with worker threads
  */

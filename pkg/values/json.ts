@@ -72,8 +72,8 @@ function readable(value: Exclude<Value, null | boolean | string>): JsonValue {
 }
 
 /**
- * Parses a value from client JSON. In `readable` format, strings are never reinterpreted and keys
- * may begin with `$`. In `exact` format, tags denote types.
+ * Parses a value from client JSON. In `readable` format, a string always stays a string, and keys
+ * may begin with `$`. In `exact` format, such keys are type tags.
  * @param before the value being replaced. It is returned if the JSON equals its `readable` form, so
  * that a date that a client reads and writes back does not become a string.
  * @throws ValueError `DATA` for an unknown tag

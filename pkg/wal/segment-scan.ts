@@ -73,8 +73,8 @@ export function scanRecords(
 }
 
 /**
- * Searches every byte offset from `from` for a valid record that was written after at least
- * `durable` bytes of this segment had been synced.
+ * Searches for evidence that the first `durable` bytes of this segment had been fsynced: a valid
+ * record that was written after that fsync. Tries every byte offset, starting at `from`.
  * @returns the record's offset; undefined if there is none
  */
 export function findDurabilityProof(

@@ -38,9 +38,9 @@ interface NodeThread {
 }
 
 /**
- * Opens the channel to a node in a worker thread. The node shares the state machine's thread if
- * that thread can host it. Otherwise a replication worker is started, which reaches the state
- * machine through a message port to the writer thread or to the calling thread.
+ * Opens the channel to a replication node that runs in a worker thread. The node runs in the state
+ * machine's writer thread if that thread can host it. Otherwise it gets its own worker, and calls
+ * the state machine, in the writer thread or the calling thread, through a message port.
  */
 export function openWorkerChannel(deps: WorkerChannelDeps): OpenChannel {
   return (deliver) => new WorkerChannel(deps, deliver);

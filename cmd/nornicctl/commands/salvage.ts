@@ -80,8 +80,8 @@ export async function salvageShow(
 }
 
 /**
- * Returns the line that says how to fetch the next page, or "" on the last page. A node of an
- * earlier release has no paging and sends no `after` cursor.
+ * Returns the line that says how to fetch the next page, or "" on the last page. Nodes of older
+ * releases send no `after` cursor; the line then only says that the list is truncated.
  */
 function moreText(id: string, { more, after }: Json): string {
   if (more !== true) return "";

@@ -204,8 +204,8 @@ async function verified(client: Client, io: Io): Promise<Json> {
 }
 
 /**
- * Formats the result of comparing the replicas, which is repeated after repairs. The per-node rows
- * show the first comparison; the summary line shows the last.
+ * Formats the result of the replica comparison. The comparison runs again after repairs: the
+ * per-node rows show the first run, and the summary line shows the last.
  */
 function replicasText({ equal, result, rounds, reason: cause }: Json): string {
   if (cause !== undefined) return `replicas: not compared: ${show(cause)}\n`;

@@ -17,7 +17,8 @@ export class SimCluster {
     const defaults = { delayMsMin: 0, delayMsMax: random.pick([1, 3, 10]) };
     const network = new SimNetwork({ time, random: random.fork("network"), defaults });
     this.#network = network;
-    // Snapshot thresholds are low, so that 100 commands save, load and transfer snapshots.
+    // Snapshot thresholds are low, so that a run of only 100 commands makes nodes save, load and
+    // transfer snapshots.
     const common = {
       NORNICDB_DATA_DIR: "/data",
       NORNICDB_CLUSTER_THREADS: "single",

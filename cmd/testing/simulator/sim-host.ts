@@ -16,7 +16,8 @@ import type { RunContext } from "./run-context.js";
 import { createSandbox } from "./simulated-globals.js";
 
 /**
- * Log events that indicate a bug under any injected fault, mapped to the kind of failure to report.
+ * Log events that always indicate a bug, whatever faults were injected, each mapped to the kind of
+ * simulation failure to report.
  */
 const FAILURES: Readonly<Record<string, SimulationFailureKind>> = {
   apply_not_deterministic: "nondeterminism",

@@ -56,8 +56,9 @@ export type Effect =
   /** Replaces the set of channels listened on. */
   | { readonly kind: "listen"; readonly channels: ReadonlySet<string> }
   /**
-   * Fetches notifications. `own` waits for this session's own NOTIFY. `any` waits for the next
-   * notification, and returns none as soon as the client sends a message.
+   * Fetches LISTEN/NOTIFY notifications. With `own`, waits for the ones that this session sent.
+   * With `any`, waits for the next notification, but returns none as soon as the client sends a
+   * message.
    */
   | { readonly kind: "notices"; readonly until: "own" | "any" }
   | { readonly kind: "savepoint" }

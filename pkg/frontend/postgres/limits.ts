@@ -12,14 +12,17 @@ export interface PostgresLimits {
    */
   readonly messageBytesMax: number;
   readonly preAuthBytesMax: number;
-  /** Buffered input at which the socket is paused. Also the maximum size of COPY data. */
+  /**
+   * The socket is paused when this many input bytes are buffered. This is also the maximum size of
+   * COPY data.
+   */
   readonly waitingBytesMax: number;
   /**
    * Maximum number of prepared statements per connection. The same limit applies separately to
    * portals and to savepoints.
    */
   readonly statementsMax: number;
-  /** Buffered output that triggers a flush. */
+  /** Output is flushed to the socket when this many bytes are buffered. */
   readonly sendBytes: number;
   /** Grace period at shutdown for running statements and open transactions. */
   readonly drainMs: number;

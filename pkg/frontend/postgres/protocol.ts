@@ -483,8 +483,8 @@ class PostgresProtocol {
   }
 
   /**
-   * Reads the next message. Unless it is Sync, more statements follow, so an implicit transaction
-   * begins.
+   * Reads the next message ahead of time. If it is not Sync, more statements may follow, so an
+   * implicit transaction is started.
    */
   *#lookAhead(): Routine {
     this.#lookahead = yield* this.#read();

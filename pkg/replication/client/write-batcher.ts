@@ -38,8 +38,8 @@ export class WriteBatcher {
 
   /**
    * Adds a write to the current batch.
-   * @param call - the number that matches the write to its response. Numbers must be consecutive,
-   * unless `flush` was called in between.
+   * @param call - the request number, which matches the write to its response. The writes of one
+   * batch must have consecutive numbers.
    */
   add(call: number, { type, data, timestamp, requestId, durability }: Write): void {
     if (this.#packer.count === 0) this.#firstCall = call;
@@ -85,7 +85,7 @@ export class WriteBatcher {
     if (this.#packer.count > 0) this.#scheduleFlush();
   }
 
-  /** Drops the unsent batch and returns its call numbers. */
+  /** Drops the unsent batch and returns the request numbers of its writes. */
   discard(): number[] {
     const { ends } = this.#packer.take();
     this.flush();

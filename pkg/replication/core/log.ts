@@ -93,8 +93,8 @@ export function truncateLog(turn: LogTurn, from: LogIndex): void {
 }
 
 /**
- * Marks the log writes with sequence numbers up to `seq` as durable. Returns false if `seq` was
- * already handled.
+ * Marks pending disk writes of the log as durable. The writes are numbered in order, and `seq` is
+ * the last one that completed. Returns false if `seq` was already handled.
  */
 export function markPersisted({ s }: Pick<LogTurn, "s">, seq: number): boolean {
   if (seq <= s.persistedSeq) return false;

@@ -115,8 +115,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #pendingCount = 0;
   #pendingBytes = 0;
   /**
-   * Number of pending requests from other nodes that wait for entries to be applied. While there is
-   * one, committed entries are applied at once instead of being delayed to form a batch.
+   * Number of pending requests from other nodes that wait for entries to be applied. While it is
+   * above 0, committed entries are applied at once instead of being delayed to form a batch.
    */
   #urgentCount = 0;
   readonly #tickets = new TicketBook();
@@ -137,8 +137,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   /** Payload bytes written since the last free space check. */
   #bytesSinceCheck = 0;
   /**
-   * Space that the largest refused write needed, in bytes above the reserved free space. Disk space
-   * counts as low until that much is available.
+   * Disk space, in bytes, that the largest refused write would have needed in addition to the
+   * configured minimum of free space. The disk counts as nearly full until that much is available.
    */
   #bytesNeeded = 0;
   /** The last reason why the state machine could not serve, as reported to event listeners. */
@@ -226,7 +226,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return node;
   }
 
-  /** Submits writes. Each gets exactly one response through the listener. */
+  /** Submits writes. Each gets exactly one response, delivered to the node's result listener. */
   propose(writes: readonly ClientWrite[]): void {
     const accepted: Write[] = [];
     const sinceMs = this.#deps.clock.monotonicMs();
@@ -325,7 +325,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     if (this.#pendingCount === 0) this.#drained?.resolve();
   }
 
-  /** The single entry point into the core for client, forwarded and internal writes. */
+  /**
+   * Proposes writes to the replication protocol. All writes pass through here: client, forwarded
+   * and internal ones.
+   */
   #append(writes: readonly Write[]): void {
     const proposals = this.#admitByFreeSpace(writes).map(
       ({ kind, payload, durability, onResult }) => {
@@ -346,9 +349,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   /**
-   * Buffers a response for the client. A microtask flushes the buffer, because some responses, such
-   * as the leader's response to a forwarded write, do not come from the core, whose results are
-   * flushed explicitly.
+   * Buffers a response for the client, and schedules a microtask to flush the buffer. Results from
+   * the local replication protocol are flushed explicitly, but others, such as the leader's
+   * response to a forwarded write, rely on that microtask.
    */
   #respond(call: number, result: WriteResult): void {
     if (this.#results.length === 0) void Promise.resolve().then(() => this.#flushResults());
@@ -363,7 +366,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   /**
-   * DR-13: true if entries must be applied without delay: on a leader, or while a request waits.
+   * DR-13: true if committed entries must be applied at once instead of being batched: on a leader,
+   * during startup, or while a request waits for them.
    */
   #isAwaited(): boolean {
     const { state, leaderId, isLeader } = this.#driver.view();
@@ -476,7 +480,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     }
     if (watchdog?.stall === undefined || clock.monotonicMs() < this.#nextAbdicationMs) return;
     const view = this.#driver.view();
-    // Compare ids: `isLeader` stays false on a new leader until it has applied its first entry.
+    // Detect leadership by node id, because `isLeader` stays false on a new leader until it has
+    // applied its first entry.
     if (this.#leaderOf(view) !== identity.nodeId && view.role !== "primary") return;
     this.#nextAbdicationMs = clock.monotonicMs() + ABDICATION_INTERVAL_MS;
     mode.abdicate?.();
@@ -498,13 +503,14 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     try {
       this.#reusableBytes = (await stateMachine.reusableBytes?.()) ?? 0;
     } catch {
-      // Ignore the state machine's error: the driver will hit it too and fail the node.
+      // This error can be ignored: the next apply hits the same state machine failure and stops the
+      // node.
     }
   }
 
   /**
-   * DR-12: refuses writes that would use the disk reserve, which shutdown, startup and deletes
-   * need.
+   * DR-12: refuses writes that would use the disk reserve, the free space that is kept for
+   * shutdown, startup and deletes.
    */
   #admitByFreeSpace(writes: readonly Write[]): readonly Write[] {
     const { limits, onlyDeletes } = this.#deps;

@@ -113,7 +113,7 @@ export class Scrubber {
     if (found === undefined || this.#closed) return;
     let result: (typeof RESULTS)[number] = "sound";
     if (!isValidContent(found)) {
-      // A repair blocks the writer, so do not retry one that already failed on the same corruption.
+      // A repair blocks writes, so do not retry one that already failed on the same corruption.
       const isNew = damageText(found) !== this.#known;
       const repaired = isNew ? ((await content?.mend?.(found)) ?? []) : [];
       if (repaired.length > 0) found = (await content?.check?.()) ?? found;

@@ -46,9 +46,9 @@ export function haHealth(deps: HealthDeps): HaHealth {
 }
 
 /**
- * Returns this node's replication progress. `obstacle` is the reason why a standby should not serve
- * clients: it is installing a snapshot or has not yet compared its log with the primary's, so it
- * may hold writes that a failover discarded.
+ * Returns this node's replication progress. The result's `obstacle` field says why a standby should
+ * not serve clients, if there is a reason: it is installing a snapshot, or it has not yet compared
+ * its log with the primary's and may hold writes that a failover discarded.
  */
 export function replicaPosition(state: HaState, view: HaView): ReplicaPosition {
   return {

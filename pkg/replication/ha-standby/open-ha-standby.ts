@@ -62,7 +62,10 @@ export interface OpenHaStandbyDeps {
   /** The node's name in the cluster. */
   readonly nodeId: NodeId;
   readonly clusterId: string;
-  /** Disk id of the data directory. A wiped directory gets a new one. */
+  /**
+   * Identifies the data directory. Wiping the directory changes the id, so that peers can detect
+   * the data loss.
+   */
   readonly diskId: string;
   readonly settings: HaSettings;
   /**
@@ -74,9 +77,9 @@ export interface OpenHaStandbyDeps {
   readonly stateMachine: StateMachine;
   readonly level?: FormatLevelCache | undefined;
   /**
-   * A conditional write expects a record version, which is a log index. When writes lost in a
-   * failover are replayed at new indexes, this rewrites those versions. If omitted, commands are
-   * replayed unchanged.
+   * Rewrites the expected record versions of conditional writes when writes lost in a failover are
+   * replayed. This is needed because a version is a log index, and replayed writes get new indexes.
+   * If omitted, commands are replayed unchanged.
    */
   readonly guards?: VersionGuards | undefined;
   readonly transport: Transport;
@@ -160,8 +163,8 @@ function newCore({ settings, diskId }: OpenHaStandbyDeps, timing: HaTiming) {
 }
 
 /**
- * HB-11: completes an install that crashed after restoring the state machine but before resetting
- * the log.
+ * HB-11: completes a snapshot install that a crash interrupted after the state machine was restored
+ * but before the log was reset.
  */
 async function finishInstall(
   installing: InstallMarker,

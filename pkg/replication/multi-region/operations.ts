@@ -1,7 +1,10 @@
 import type { RegionId } from "../../base/index.js";
 import type { RegionProposal, Vector } from "./core/index.js";
 
-/** The settings stored in a region's log. All nodes and regions must be configured consistently. */
+/**
+ * The multi-region settings, as stored in a region's Raft log. All nodes and regions must be
+ * configured consistently.
+ */
 export interface RegionSettings {
   readonly self: RegionId;
   /** The names of all other regions, sorted. */
@@ -11,7 +14,10 @@ export interface RegionSettings {
   readonly driftMsMax: number;
 }
 
-/** The commands that a region's leader appends in addition to client writes. */
+/**
+ * Internal commands that a region's leader appends to its Raft log, for example to apply another
+ * region's changes or to garbage-collect tombstones.
+ */
 export type RegionOperation =
   | RegionProposal
   | { readonly op: "settle"; readonly settings: RegionSettings }

@@ -15,7 +15,7 @@ export interface RegionWaitsDeps {
   readonly timeoutMs: number;
   /**
    * Starts waiting for another region to acknowledge the local change with sequence number `seq`.
-   * The outcome is reported through `released`, unless the wait is cancelled first.
+   * Unless the wait is cancelled, its outcome is reported by a call to `RegionWaits.released`.
    */
   wait(request: RequestId, seq: number): void;
   cancel(request: RequestId): void;
@@ -32,8 +32,9 @@ interface Group {
 
 /**
  * MR-47: delays write responses until another region acknowledges the writes. Regions acknowledge
- * changes by sequence number, but a write's result does not include its own. The write therefore
- * waits for this region's latest sequence number, as read by the next poll of the state machine.
+ * changes by sequence number, but the result of a write does not include its sequence number. So
+ * the state machine is polled after the write is applied, and the write waits for the latest local
+ * sequence number that the poll returns.
  */
 export class RegionWaits {
   readonly #deps: RegionWaitsDeps;

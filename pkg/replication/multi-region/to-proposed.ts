@@ -4,8 +4,8 @@ import type { Proposed } from "./core/index.js";
 type Outcome = { readonly ok: true; readonly value: JsonValue } | { readonly ok: false };
 
 /**
- * Converts the result of a Raft proposal, such as a batch of another region's changes, into the
- * input that the cross-region streaming protocol expects.
+ * Converts the result of a Raft proposal into an input event for the cross-region replication
+ * protocol. Such a proposal applies, for example, a batch of another region's changes.
  */
 export function toProposed(outcome: Outcome): Proposed {
   if (!outcome.ok) return { ok: false };

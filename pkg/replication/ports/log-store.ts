@@ -56,9 +56,9 @@ export interface LogStore {
    * Optional optimization: saves the hard state and appends the entries in one disk write if only
    * the commit index changed, and separately otherwise. The commit index in `state` must be below
    * the first new entry.
-   * @throws LogError `LOG_FULL` if the disk is full and no entry was appended. `hardState` then
-   * shows whether `state` was saved, although a restart may recover the new commit index either
-   * way.
+   * @throws LogError `LOG_FULL` if the disk is full and no entry was appended. The caller must then
+   * read `hardState` to learn whether `state` was saved. Even if it was not, a restart may recover
+   * the new commit index.
    */
   extend?(state: HardState, entries: readonly Entry[]): void;
   /**

@@ -21,8 +21,8 @@ export interface EventLoopDelay {
 const RESOLUTION_MS = 100;
 
 /**
- * Samples the calling thread's event loop every `resolutionMs`, and subtracts that interval from
- * the result.
+ * Measures the calling thread's event loop delay with a timer that fires every `resolutionMs`. The
+ * reported delays exclude that interval.
  */
 export function eventLoopDelay({
   resolutionMs = RESOLUTION_MS,

@@ -48,8 +48,8 @@ interface Holder extends Process {
 
 /**
  * The contents of the lock file. Older releases rely on this file alone and look up `pid` in their
- * own process table, where a holder in another container would appear dead. So `pid` is one that
- * always exists, and `holder` identifies the real process.
+ * own process table, where a holder in another container would appear dead. To lock them out, `pid`
+ * is set to a process that always exists, and `holder` identifies the real process.
  */
 interface Owner extends Process {
   readonly token: string;
@@ -70,8 +70,8 @@ export function takeFileLock(path: string): FileLock {
   const full = resolve(path);
   const token = randomBytes(8).toString("hex");
   const owner: Owner = { pid: ALWAYS_LIVE_PID, start: "", boot: "", token, holder: thisProcess() };
-  // Check before taking the kernel lock: if this module is loaded twice in one process, the second
-  // instance would release the first one's POSIX lock.
+  // Check the lock file first. If this module is loaded twice in one process, an attempt by the
+  // second instance to take the kernel lock would release the first instance's lock.
   const before = readOwner(full);
   if (before !== MISSING && before.holder !== undefined && isAlive(before)) {
     throw locked(path, before);

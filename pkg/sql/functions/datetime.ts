@@ -110,7 +110,7 @@ function intervalPart(field: string, packed: string): bigint | number {
   const { months, days, micros } = unpackInterval(packed);
   const unit = unitOf(field);
   if (unit === "epoch") {
-    // For the epoch of an interval, a year has 365.25 days and a month 30.
+    // `EXTRACT(EPOCH FROM interval)` counts a year as 365.25 days and a month as 30 days.
     const years = Math.trunc(months / 12);
     const whole = BigInt(years * 31_557_600 + (months % 12) * 2_592_000 + days * 86_400);
     return fraction(whole * SECOND + micros, SECOND);

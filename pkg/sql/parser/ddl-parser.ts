@@ -296,8 +296,8 @@ export class DdlParser extends DmlParser {
   }
 
   /**
-   * Returns the default's source text without the outer parentheses that some tools add, as the
-   * catalogs show it.
+   * Parses a column's DEFAULT expression and returns its source text, as the system catalogs show
+   * it. Outer parentheses, which some tools add, are removed.
    */
   #default(): string {
     const start = this.token.position;

@@ -54,7 +54,10 @@ export class Node {
     opened.push(this);
   }
 
-  /** @param timers - if omitted, every batch is committed immediately */
+  /**
+   * @param timers - enables group commit; if omitted, each applied batch of log entries is
+   * committed immediately
+   */
   static async open(timers?: Timers): Promise<Node> {
     const folder = mkdtempSync(join(tmpdir(), "region-"));
     return new Node(await openRegionStorage({ path: join(folder, "graph.db"), timers }), folder);

@@ -69,7 +69,10 @@ function resultText({ op, id, outcome, version, value, text }: OperationResult):
   return `{"op":"${op}","id":${quoted(id)},"outcome":"${outcome}","version":${version}${sum}${note}}`;
 }
 
-/** Lower bound of the effects' size, to avoid building strings that would be discarded. */
+/**
+ * Returns a lower bound on the length of the serialized effects, so that an oversized write set is
+ * detected without building the string.
+ */
 function charsAtLeast({ nodes, edges }: WriteSet): number {
   let chars = 0;
   for (const { after } of nodes.values()) chars += after?.properties.length ?? 0;

@@ -14,7 +14,10 @@ export interface ObjectCatalogueOptions {
   readonly path: string;
   /** If set, a file that belongs to another cluster is refused. */
   readonly clusterId?: string | undefined;
-  /** Enables group commit. Without timers each batch is committed immediately. */
+  /**
+   * Enables group commit. Without timers, each applied batch of log entries is committed to SQLite
+   * immediately.
+   */
   readonly timers?: Timers | undefined;
   readonly logger?: Logger | undefined;
   /**
@@ -26,9 +29,15 @@ export interface ObjectCatalogueOptions {
   readonly sizeBytesMax?: number | undefined;
 }
 
-/** A catalogue stored in one SQLite file and run in the calling thread. */
+/**
+ * An object catalogue, the state machine that records the locations of objects. It is stored in one
+ * SQLite file and runs in the calling thread.
+ */
 export interface SqliteObjectCatalogue extends ObjectCatalogue {
-  /** Recomputes the checksum that replicas compare from the stored rows, ignoring stored hashes. */
+  /**
+   * Recomputes the checksum that is used to compare replicas. It hashes the stored rows again
+   * instead of using their stored hashes.
+   */
   recomputeDigest(): Promise<Digest>;
 }
 

@@ -1,8 +1,8 @@
 import { type RegionLog, StateMachineError } from "../../replication/ports/index.js";
 
 /**
- * Returns a `RegionLog` that delegates each call to `latest()`, so that it stays valid when a
- * restore replaces the writer.
+ * Returns a view of the multi-region change log that delegates each call to `latest()`. The view
+ * stays valid when a snapshot restore replaces the underlying database writer.
  */
 export function latestRegionLog(latest: () => RegionLog | undefined): RegionLog {
   const current = () => {

@@ -16,7 +16,10 @@ import {
  * Preconditions are evaluated against the state before the command.
  */
 export type RowStep =
-  /** Writes a row. Null `data` deletes it; without `data` only the precondition is checked. */
+  /**
+   * Writes a row, subject to an optional precondition. Null `data` deletes the row. If `data` is
+   * omitted, only the precondition is checked.
+   */
   | {
       readonly space: string;
       readonly key: string;

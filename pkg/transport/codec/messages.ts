@@ -3,8 +3,8 @@ import type { JsonValue } from "../../base/index.js";
 /** Nanoseconds since 1970 as a decimal string, because they exceed the precision of a double. */
 export type Nanoseconds = string;
 /**
- * The optional field `x`, which carries this implementation's additions to a message. NornicDB,
- * whose wire format these messages follow, ignores it.
+ * The optional field `x`, which carries this project's extensions to a message. The messages follow
+ * the wire format of NornicDB, a separate database, which ignores the field.
  */
 type Extra = { readonly x?: JsonValue };
 
@@ -49,7 +49,7 @@ export type AppendEntriesResponse = Extra & {
 };
 /**
  * A log entry sent to a standby. `Term`, `Kind` and `x` are extensions to NornicDB's format. The
- * `x` of a batch's first entry applies to the whole batch.
+ * extension field `x` of a batch's first entry applies to the whole batch.
  */
 export type WALEntry = Extra & {
   readonly Position: number;

@@ -1,6 +1,6 @@
 /**
- * Test vectors: frames captured from NornicDB, in hexadecimal. They define the wire format and must
- * not change.
+ * Test vectors in hexadecimal: frames captured from NornicDB, the database whose peer protocol this
+ * transport implements. They define the wire format and must not change.
  */
 export const VECTORS: readonly (readonly [name: string, frameHex: string])[] = [
   [

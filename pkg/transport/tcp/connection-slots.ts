@@ -2,7 +2,7 @@ import type { Session } from "./handshake.js";
 
 const DISPLACED_MAX = 16;
 
-/** The part of a connection that `ConnectionSlots` needs. */
+/** The connection methods needed to track a peer's current connection and close a replaced one. */
 export interface SlotLink {
   whenClosed(run: () => void): void;
   close(reason: string): void;
@@ -12,8 +12,8 @@ interface Slot {
   readonly link: SlotLink;
   readonly instance: string;
   /**
-   * Random per-process ids of earlier peer processes with the same node id. Connections from them
-   * may not replace the current connection.
+   * The instance ids (random, one per process start) of earlier peer processes that used the same
+   * node id. A connection from one of those may not replace the current connection.
    */
   readonly displaced: readonly string[];
 }

@@ -21,8 +21,9 @@ const WRITE_NOW_BYTES = 16 * 1024;
 const HANDSHAKE_FRAME_BYTES_MAX = 16 * 1024;
 const HANDSHAKE_FRAMES_MAX = 8;
 /**
- * Maximum frames buffered during the handshake phase. A NornicDB peer sends no handshake, so many
- * of its requests may arrive before the first is handled.
+ * Maximum frames buffered during the handshake phase. A peer that runs NornicDB (the database whose
+ * protocol this one extends) sends no handshake, so many of its requests may arrive before the
+ * first is handled.
  */
 const LEGACY_FRAMES_MAX = 1024;
 const SILENT_INTERVALS_MAX = 3;
@@ -30,9 +31,9 @@ const RECORD_BYTES_MAX = FRAME_HEADER_BYTES + FRAME_BYTES_MAX + TAG_BYTES;
 const NOTHING = Buffer.alloc(0);
 
 /**
- * Encodes a message as a frame for `Link.send`. With a cluster secret, frames are sent in records
- * (a length prefix, one or more frames and a MAC tag), so the frame is padded to become one without
- * a copy.
+ * Encodes a message as a frame for `Link.send`. With a cluster secret, frames are sent inside
+ * records: a length prefix, one or more frames and a MAC tag. The buffer reserves space for the
+ * prefix and the tag, so that a single frame can be sent as a record without copying.
  */
 export function encodeForLink(message: Envelope): Buffer {
   return encodeFrame(message, { before: FRAME_HEADER_BYTES, after: TAG_BYTES });
@@ -188,8 +189,9 @@ export class Link {
   }
 
   /**
-   * The peer is alive if it sent bytes, or if a full socket drained, which means that it is
-   * reading. Writes to a socket that was not full prove nothing.
+   * Closes the link if the peer shows no activity for several ping intervals. Activity means that
+   * the peer sent bytes, or that it read from a full send buffer. A write to a buffer that was not
+   * full succeeds even if the peer is dead, so it does not count.
    */
   #checkAlive(): void {
     const { pendingBytes } = this.#stream;

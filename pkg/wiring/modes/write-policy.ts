@@ -13,7 +13,8 @@ export function toWritePolicy(config: Config): WritePolicy | undefined {
   if (mode === "ha_standby") {
     const standbys = ha.peer === null ? ha.peers.filter(({ id }) => id !== nodeId).length : 1;
     const replicas = level === "ALL" ? standbys : Math.floor((standbys + 1) / 2);
-    // `persisted` already waits for one standby's disk, so set `replicas` only to require more.
+    // The `persisted` durability level already waits for one standby to fsync, so set `replicas`
+    // only if more standbys are required.
     return { level, durability: "persisted", replicas: replicas > 1 ? replicas : undefined };
   }
   if (level !== "ALL") return undefined;

@@ -7,7 +7,10 @@ import type { HaOptions } from "./options.js";
 import type { Rules } from "./rules.js";
 import type { HaState } from "./state.js";
 
-/** The hot standby types that parameterize the protocol code shared between replication modes. */
+/**
+ * The types (state, messages, effects, options) with which hot standby mode instantiates the
+ * generic protocol code that the replication modes share.
+ */
 export interface HaCoreTypes {
   readonly state: HaState;
   readonly message: HaMessage;
@@ -32,8 +35,8 @@ export function requestArbiter(turn: Turn, request: ArbiterRequest): number {
 }
 
 /**
- * HA-1: sets the current epoch and records `to` as this node's vote for its primary. The epoch
- * never decreases, and a node votes at most once per epoch.
+ * HA-1: sets the current epoch (the equivalent of a Raft term) and records this node's vote for
+ * `to` as that epoch's primary. The epoch never decreases, and a node votes at most once per epoch.
  */
 export function setEpoch(turn: Turn, epoch: Term, to: NodeId | null): void {
   const { hard } = turn.s;

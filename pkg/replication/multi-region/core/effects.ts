@@ -16,8 +16,8 @@ export type Proposed =
        */
       readonly stopped: { readonly outcome: string; readonly missing: Vector } | null;
       /**
-       * Milliseconds by which the sender's clock is ahead, if that exceeds the drift limit;
-       * otherwise 0.
+       * Milliseconds by which the sending region's clock is ahead of the local one, if that exceeds
+       * the allowed clock drift; otherwise 0.
        */
       readonly clockAheadMs: number;
     }
@@ -25,10 +25,10 @@ export type Proposed =
 
 export type RegionInput =
   | { readonly kind: "tick" }
-  /** This node became, or ceased to be, the serving leader of its region. */
+  /** This node became, or ceased to be, the active Raft leader of its region. */
   | { readonly kind: "role"; readonly leading: boolean; readonly leader: string | null }
   | { readonly kind: "applied"; readonly view: RegionView }
-  /** The stored changes that were read for a `load` request. */
+  /** Delivers the changes that were read from local storage to be sent to another region. */
   | {
       readonly kind: "loaded";
       readonly region: RegionId;
@@ -37,8 +37,7 @@ export type RegionInput =
     }
   | { readonly kind: "not_kept"; readonly region: RegionId; readonly ticket: number }
   /**
-   * A request from another region. The response (an `answer` effect) carries the same `call`
-   * number.
+   * A request from another region. `call` is the request number, which the response must repeat.
    */
   | { readonly kind: "request"; readonly call: number; readonly message: ChangesMessage }
   | {
@@ -49,9 +48,12 @@ export type RegionInput =
     }
   | { readonly kind: "unreachable"; readonly region: RegionId; readonly ticket: number }
   | { readonly kind: "proposed"; readonly ticket: number; readonly outcome: Proposed }
-  /** Delays a client's response until another region has acknowledged the local change `seq`. */
+  /**
+   * Delays a client's response until another region has acknowledged the local change with sequence
+   * number `seq`.
+   */
   | { readonly kind: "wait"; readonly request: RequestId; readonly seq: number }
-  /** Cancels a `wait`. */
+  /** Cancels the wait for another region's acknowledgement of a write. */
   | { readonly kind: "cancel_wait"; readonly request: RequestId };
 
 export type RegionProposal =
@@ -76,8 +78,8 @@ export type RegionNote =
 
 export type RegionEffect =
   /**
-   * Reads stored changes to send to `region`. The result returns as a `loaded` input, or as
-   * `not_kept` if the changes are no longer retained.
+   * Reads stored changes to send to `region`. The protocol then receives a `loaded` event with the
+   * changes, or a `not_kept` event if they are no longer retained.
    */
   | {
       readonly kind: "load";
@@ -88,7 +90,9 @@ export type RegionEffect =
       readonly countMax: number;
       readonly charsMax: number;
     }
-  /** Sends a message to `region`. The result returns as a `reply` or `unreachable` input. */
+  /**
+   * Sends a message to `region`. The protocol then receives a `reply` or an `unreachable` event.
+   */
   | {
       readonly kind: "send";
       readonly region: RegionId;
@@ -103,8 +107,8 @@ export type RegionEffect =
   | { readonly kind: "propose"; readonly ticket: number; readonly operation: RegionProposal }
   | { readonly kind: "answer"; readonly call: number; readonly answer: ChangesResponse }
   /**
-   * Releases a client response delayed by a `wait` input. If `reached` is false, it is unknown
-   * whether another region has the write.
+   * Releases a client response that was waiting for another region's acknowledgement. If `reached`
+   * is false, it is unknown whether another region has the write.
    */
   | { readonly kind: "release"; readonly request: RequestId; readonly reached: boolean }
   | {

@@ -10,9 +10,9 @@ export interface RegionLag {
   /** Why streaming to the region is refused, such as differing settings; null if it is not. */
   readonly reason: string | null;
   /**
-   * The state of the stream to the region:
-   * - `asking`: its version vector is unknown, or it does not respond.
-   * - `waiting`: it must first receive changes that the next ones causally depend on.
+   * The state of the replication stream to the other region:
+   * - `asking`: that region has not reported its version vector yet, or does not respond.
+   * - `waiting`: that region lacks changes on which the next ones causally depend.
    * - `needs_copy`: the changes that it lacks are no longer retained, so it needs a snapshot.
    * - `given_up`: replication to it has been stopped.
    */
@@ -20,8 +20,8 @@ export interface RegionLag {
 }
 
 /**
- * MR-39: returns the replication lag of each other region. A follower does not stream, so it
- * computes the lag from the version vectors in its applied state.
+ * MR-39: returns the replication lag of each other region. Only the local Raft leader streams
+ * changes, so a follower computes the lag from the version vectors in its applied state.
  */
 export function lagOf(state: RegionState, self: RegionId): ReadonlyMap<RegionId, RegionLag> {
   const { view, senders, marks, now } = state;

@@ -26,11 +26,14 @@ export interface SnapshotLimits {
   readonly stallTicksMax: number;
   /** The receiver discards a partial snapshot after this many ticks without a message. */
   readonly idleTicksMax: number;
-  /** Maximum number of responses that the receiver may defer until the next fsync. */
+  /**
+   * Maximum number of responses that the receiver may hold back while it waits for the received
+   * chunks to be fsynced.
+   */
   readonly waitingMax: number;
   /**
-   * Free disk space required, in multiples of the snapshot size: the staged file and the restored
-   * state.
+   * Free disk space required, in multiples of the snapshot size. The disk must hold both the
+   * received snapshot file and the state restored from it.
    */
   readonly copiesMin: number;
   /** Timeout of one request. */

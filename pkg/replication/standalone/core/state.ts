@@ -2,7 +2,8 @@ import { invariant, type LogIndex, type Term } from "../../../base/index.js";
 import { DISK_OK, type DiskConditions } from "../../driver/disk-conditions.js";
 
 /**
- * A batch of pending writes. `tickets[i]` identifies the request that waits for entry `first + i`.
+ * A batch of pending writes. `tickets[i]` is the id of the request that waits for the entry at log
+ * index `first + i`.
  */
 export interface PendingBatch {
   readonly first: LogIndex;
@@ -32,8 +33,8 @@ export interface StandaloneState {
   readonly waiting: readonly PendingBatch[];
   readonly obstacles: DiskConditions;
   /**
-   * The format level (the version of the rules by which entries are applied) at which a new log
-   * starts; undefined if the state machine has no levels.
+   * The format level that a newly created log starts with. A format level is the version of the
+   * rules for applying entries. Undefined if the state machine does not version those rules.
    */
   readonly newest?: number | undefined;
 }

@@ -8,15 +8,15 @@ import type { ContentQuery, ContentResults } from "../../ports/index.js";
  */
 export type Marker = { readonly id: string } & (
   | { readonly action: "compare" }
-  /** `node` fetches these records from its peers, as of this marker. */
+  /** Repair: replica `node` fetches the records in `keys` from its peers, as of this marker. */
   | { readonly action: "repair"; readonly node: NodeId; readonly keys: readonly string[] }
-  /** `node` installs a snapshot that `source` takes at this marker. */
+  /** Full resync: replica `node` installs a snapshot that replica `source` takes at this marker. */
   | { readonly action: "sync"; readonly node: NodeId; readonly source: NodeId }
 );
 
 /**
- * Requests the per-partition checksums that a replica maintains as it applies entries and, if the
- * state machine supports it, a sample of its records.
+ * Requests a replica's checksums, one per partition of its data, which it updates as it applies
+ * entries. Also requests a sample of its records, if the state machine supports that.
  */
 export interface DigestQuery {
   readonly kind: "digest";

@@ -18,7 +18,10 @@ export interface Session {
 }
 
 interface MaterializeOptions {
-  /** The graph write set, if the command came from a local client. */
+  /**
+   * The graph records that the command wrote, if it came from a client of this region; otherwise
+   * undefined.
+   */
   readonly own: WriteSet | undefined;
   /** The record version (log index) given to the graph records that change. */
   readonly version: number;

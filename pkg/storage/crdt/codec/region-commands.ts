@@ -11,22 +11,30 @@ import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
 import { parseChange, toVector } from "./change-codec.js";
 import { type RegionSettings, toRegion, toRegionSettings } from "./region-settings.js";
 
-/** Command type, from the range reserved for state machines other than the graph. */
+/**
+ * The type code of multi-region commands in the log. It lies outside the range of graph commands.
+ */
 export const REGION_COMMAND = 140;
 
-/** The commands that a region's leader appends in addition to client writes. */
+/**
+ * Internal commands that a region's leader appends to its Raft log, as opposed to client writes.
+ */
 export type RegionOperation =
   /** Bootstraps the region or updates its settings. It cannot rename the region. */
   | { readonly op: "settle"; readonly settings: RegionSettings }
   /** Gives a store that was restored from another region's snapshot its own region identity. */
   | { readonly op: "adopt"; readonly settings: RegionSettings }
-  /** Applies changes sent by another region, its own or relayed, in causal order. */
+  /**
+   * Applies changes received from another region, in causal order. They may originate in that
+   * region or be relayed by it.
+   */
   | {
       readonly op: "receive";
       readonly from: RegionId;
       /**
-       * The sequence number of the sender's latest own change. The sender's version vector
-       * (`contains`) is recorded only once its changes up to this number are applied here.
+       * The sequence number of the latest change that originated in the sending region. The
+       * sender's version vector (`contains`) is recorded only once its changes up to this number
+       * are applied here.
        */
       readonly upTo: number;
       /** The sender's version vector when it sent the changes. */

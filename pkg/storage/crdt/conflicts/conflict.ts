@@ -57,13 +57,15 @@ export interface Conflict {
     | "unique_violation"
     | "not_null_violation";
   readonly winner: ConflictVersion;
-  /** The versions that lost, in the order of the conflict strategy. */
+  /**
+   * The versions that lost, ranked by the conflict resolution strategy, such as last write wins.
+   */
   readonly losers: readonly ConflictVersion[];
 }
 
 /** A resolved conflict: a later write observed all the conflicting versions and replaced them. */
 export interface ClosedConflict extends Conflict {
-  /** `overwritten`: by an ordinary write. `resolved`: by an explicit resolution. */
+  /** How the conflict ended: `overwritten` by an ordinary write, or `resolved` explicitly. */
   readonly how: "overwritten" | "resolved";
 }
 

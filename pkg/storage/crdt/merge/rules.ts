@@ -3,8 +3,9 @@ import { type ClockReading, compareHlc, type HlcTimestamp, tick } from "./hlc.js
 import { covers, type Dot, type VersionVector } from "./version-vector.js";
 
 /**
- * The decisions that convergence depends on, one function each, so that tests can inject a wrong
- * one and verify that the checkers detect it. Production uses `REGION_RULES`.
+ * The CRDT merge rules that make regions converge. Each rule is a separate function, so that tests
+ * can inject a faulty one and verify that the consistency checks detect it. Production uses
+ * `REGION_RULES`.
  */
 export interface RegionRules {
   /** Returns the hybrid logical clock (HLC) reading for the next write (rule MR-1). */

@@ -45,7 +45,10 @@ export class WriterRegionLog implements RegionLog {
     return { firstSeq: after + 1, texts: page.texts };
   }
 
-  /** Yields the stored changes, then the buffered ones. */
+  /**
+   * Yields batches of one region's changes: first those stored in SQLite, then those still buffered
+   * in memory.
+   */
   *#runs(origin: RegionId, after: number): Iterable<Omit<ChangeRun, "origin">> {
     const pending = this.#rules.pendingChanges(origin);
     if (pending === undefined || after + 1 < pending.firstSeq) {

@@ -78,7 +78,7 @@ export class SqliteReader {
 
   findEdges(query: EdgeQuery): Page<GraphEdge> {
     checkLimit(query.limit);
-    // Sort only the ids, because the edges may be large.
+    // The query sorts edge ids rather than whole edge rows, which may be large.
     const side = (column: string) =>
       `SELECT id FROM edges WHERE ${column} = @node AND id > @after
        AND (@type IS NULL OR type = @type)`;
@@ -136,7 +136,8 @@ export class SqliteReader {
   }
 
   /**
-   * Recomputes the checksums that replicas compare from the stored rows, ignoring stored hashes.
+   * Recomputes the checksums that are used to compare replicas. It hashes the stored rows again
+   * instead of using their stored hashes.
    * @param read - progress counter: element 0 is incremented for each row
    */
   recomputeShards(read?: Int32Array): readonly number[] {

@@ -35,7 +35,10 @@ export interface UncommittedSteps {
 const overlayTable = (space: string) => `own_${space}`;
 
 interface RowBefore extends Pick<UncommittedRow, "space" | "key"> {
-  /** The previous uncommitted row; undefined if the transaction had not written it. */
+  /**
+   * The transaction's earlier uncommitted version of the row; undefined if it had not written the
+   * row before.
+   */
   readonly own: VisibleRow | undefined;
 }
 
@@ -64,7 +67,10 @@ export class RowOverlay {
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
   #state: ReadonlySet<string> | undefined;
-  /** Cache of keyspace fingerprints (see `stampOf`) for the current snapshot. */
+  /**
+   * Cached fingerprint (row count and highest row version) of each keyspace in the current
+   * snapshot.
+   */
   readonly #fingerprints = new Map<string, string>();
   readonly #written = new Set<string>();
   /** Keyspaces that have a temporary table, possibly empty. */
@@ -264,7 +270,7 @@ export class RowOverlay {
   /** Permits writes to temporary tables. The database file itself stays read-only. */
   #write(run: () => void): void {
     const connection = this.#connection;
-    // Unsafe mode permits writes while the transaction has open cursors.
+    // The SQLite driver's unsafe mode permits writes while the transaction has open cursors.
     connection.unsafeMode(true);
     connection.pragma("query_only = 0");
     try {
@@ -297,8 +303,8 @@ export class RowOverlay {
   }
 
   /**
-   * Creates the temporary table for a keyspace that this transaction declares, so that the keyspace
-   * can be queried before it has rows.
+   * Handles an uncommitted index definition. If the keyspace that it names does not exist yet,
+   * creates a temporary table for it, so that the keyspace can be queried before it has rows.
    */
   #createDeclared({ data }: UncommittedRow): void {
     const space = data === null ? undefined : parseIndexDeclaration(data)?.space;
@@ -312,8 +318,8 @@ export class RowOverlay {
       if (indexFingerprint !== this.#indexFingerprint) this.#dropTables();
       this.#indexFingerprint = indexFingerprint;
     }
-    // Generated SQL also reads the keyspace's committed table, so create an empty one if it is
-    // missing.
+    // Queries read both the temporary table and the keyspace's table of committed rows. If the
+    // latter does not exist yet, create an empty substitute.
     if (!this.#exists(space) && !this.#missing.has(space)) {
       this.#connection.exec(`CREATE TEMP TABLE ${keyspaceTable(space)} (key, data, version, hash)`);
       this.#missing.add(space);

@@ -34,9 +34,9 @@ export function holdsLease(turn: Turn): boolean {
 }
 
 /**
- * Whether this primary has failed to renew its lease and so considers the arbiter unreachable. An
- * event loop stall also invalidates the lease, so the result is false for one request timeout after
- * a stall.
+ * Whether this primary has no valid lease and so considers the arbiter unreachable. An event loop
+ * stall also invalidates the lease, so after a stall the result stays false for one request
+ * timeout, which gives the primary time to renew.
  */
 export function isArbiterUnreachable(turn: Turn): boolean {
   const { s, options } = turn;
