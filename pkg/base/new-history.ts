@@ -43,8 +43,8 @@ export function beginsHistory({ term }: Pick<Position, "term">, before: Position
 }
 
 /**
- * Whether a position lies on this log's timeline (see `NewHistory`). An index given without a term
- * has term 0, and so belongs to the original timeline.
+ * Whether a log position (index and term) lies on this log's timeline. A position given as a bare
+ * index has term 0, and so belongs to the timeline that preceded any switch.
  * @param histories - the timeline switches in this log, oldest first
  */
 export function belongsToHistory(

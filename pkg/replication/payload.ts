@@ -3,8 +3,8 @@ import type { CommandTypeCode } from "./command.js";
 import type { Durability } from "./replicator.js";
 
 /**
- * Matches what must be escaped in a request id: quotes and backslashes, as JSON requires, and the
- * HTML characters that NornicDB, whose wire format this follows, also escapes.
+ * Matches the characters to escape in a request id: quotes and backslashes, as JSON requires, and
+ * the HTML characters that NornicDB (the database whose wire format this project uses) escapes.
  */
 const NEEDS_ESCAPE = /["\\<>&]/;
 const ESCAPES: Readonly<Record<string, string>> = {
@@ -17,8 +17,8 @@ const ESCAPES: Readonly<Record<string, string>> = {
 
 /**
  * Formats a time as RFC 3339 with milliseconds and no trailing zeros, as the wire protocol does.
- * Any other format would be normalized in transit, and a follower's entry would differ from the
- * leader's.
+ * The transport would rewrite any other format into this one, so a follower's log entry would
+ * differ from the leader's.
  */
 export function toTimestamp(wallMs: number): string {
   return new Date(wallMs).toISOString().replace(/\.?0+Z$/, "Z");

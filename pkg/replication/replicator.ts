@@ -103,7 +103,8 @@ export interface RegionHealth {
   /** Age of the oldest unacknowledged change. */
   readonly lagMs: number;
   /**
-   * Milliseconds by which the remote region's clock exceeded the allowed skew at the last contact.
+   * How far the remote region's clock was ahead of the local one in the changes last received, in
+   * milliseconds; 0 if it was within the allowed skew.
    */
   readonly clockAheadMs: number;
 }

@@ -9,7 +9,7 @@ export interface Network {
    * @throws Error with a system `code` (`ECONNREFUSED`, …) or a TLS reason
    */
   connect(address: Address, options: ConnectOptions): Promise<Stream>;
-  /** Port 0 picks a free one; see `Listener.address`. */
+  /** Listens on an address. Port 0 selects a free port, which `Listener.address` reports. */
   listen(
     address: Address,
     options: ListenOptions,

@@ -6,9 +6,9 @@ import { decodeEntry } from "./decode-entry.js";
 import { findNonJson } from "./json-check.js";
 
 /**
- * Returns one valid result for each command of the batch. A missing or unusable result fails only
- * the call that waits for that result: the entry is committed and applied, so stopping the node
- * would repair nothing.
+ * Validates the results that the state machine returned for a batch, and returns one per command. A
+ * missing or invalid result becomes an error for that command's caller only. The node keeps
+ * running: the entry is already committed and applied, so stopping would repair nothing.
  */
 export function checkResults(entries: readonly Entry[], returned: unknown): ApplyResult[] {
   const given: readonly (ApplyResult | undefined)[] = Array.isArray(returned) ? returned : [];
@@ -49,7 +49,7 @@ function missingResult(entry: Entry): ApplyResult {
   return resultUnavailable(entry.index, "applyBatch() returned none for this entry");
 }
 
-/** The result of a command for which `decodeEntry` returns undefined. */
+/** Builds the error result for a log entry that cannot be decoded as a command. */
 export function malformedCommand({ index, payload }: Entry): ApplyResult {
   const { refusal = { code: "INVALID", message: "the command type must be a number" } } =
     decodeEnvelope(payload);
@@ -58,9 +58,8 @@ export function malformedCommand({ index, payload }: Entry): ApplyResult {
 
 /**
  * Builds the `COMMIT_UNKNOWN` result of a write that was applied but whose result cannot be
- * returned. Its `replayed` flag (served from the idempotency cache) is always false. Otherwise the
- * client would take the error for a cached rejection of an earlier attempt, and send the write
- * again.
+ * returned. The result is never marked `replayed` (served from the idempotency cache), because the
+ * client would then assume that an earlier attempt was rejected and send the write again.
  */
 export function resultUnavailable(index: LogIndex, reason: string): ApplyResult {
   const message = `the write was applied at entry ${index}, but its result cannot be returned: ${reason}`;

@@ -147,7 +147,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       try {
         this.#checkRoundTrip(() => ({ stateBytes: state.application.serialize().length }));
       } catch {
-        // Ignore the failed snapshot check: `#checkRoundTrip` has logged it, and the state's hash
+        // Ignore a failed snapshot round trip: the failure is already logged, and the state's hash
         // can still be compared between replicas.
       }
     }

@@ -19,8 +19,8 @@ export interface ReplicationWorkerData extends ReplicationSetup {
 }
 
 /**
- * Messages from the replication worker: those of its node, and log lines for the thread that owns
- * the logger to write.
+ * Messages from the replication worker thread: messages from the node that runs in it, and log
+ * lines, which the receiving thread writes to its logger.
  */
 export type FromWorker =
   | FromNode

@@ -50,8 +50,9 @@ export async function regionStatus(client: Client): Promise<CommandResult> {
 }
 
 /**
- * Records the contacted node's region as the one that clients should use after the loss of a
- * region. The record is advisory: the other regions are not fenced and still accept writes.
+ * Designates the contacted node's region as the one that clients should use, typically after
+ * another region is lost. This is only advisory: the other regions are not fenced and still accept
+ * writes.
  */
 export async function regionPromote(client: Client): Promise<CommandResult> {
   const result = await post(client, "promote", {});

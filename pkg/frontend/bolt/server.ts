@@ -13,7 +13,7 @@ import { MAGIC } from "./versions.js";
 export interface BoltServerDeps extends OriginPolicy {
   readonly runner: QueryRunner;
   readonly authenticator: Authenticator;
-  /** Port 0 picks a free one. */
+  /** The listen address. Port 0 selects a free port. */
   readonly address: Address;
   readonly clock: Clock;
   readonly timers: Timers;

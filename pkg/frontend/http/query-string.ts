@@ -38,7 +38,8 @@ export function checkEncoding(query: string): void {
 }
 
 /**
- * @param known - the route's parameters; a name that ends in a dot is a prefix
+ * Rejects query parameters that the route does not accept.
+ * @param known - the route's parameters; a name that ends in a dot, such as `where.`, is a prefix
  * @throws ReplicationError `INVALID`, naming the unknown parameter and the closest known one
  */
 export function checkQuery(query: Query, known: readonly string[]): void {

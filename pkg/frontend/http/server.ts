@@ -34,7 +34,7 @@ export interface HttpServerDeps extends OriginPolicy {
   readonly service: Service;
   /** Enables the Cypher routes, such as `/query`. */
   readonly queries?: Queries | undefined;
-  /** Port 0 picks a free one. */
+  /** The listen address. Port 0 selects a free port. */
   readonly address: Address;
   readonly timers: Timers;
   readonly random: Random;

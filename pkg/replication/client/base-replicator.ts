@@ -30,7 +30,9 @@ export interface CompactionResult extends Position {
 }
 
 export interface UpgradeStatus {
-  /** The format level (the version of the state machine's apply behavior) that is in effect. */
+  /**
+   * The cluster's current format level: the version of the rules by which log entries are applied.
+   */
   readonly level: number;
   /** The newest format level that this node supports. */
   readonly newest: number;

@@ -92,7 +92,8 @@ export class ApplyWatchdog extends ForwardingStateMachine {
   }
 
   readonly #onProgress = (): void => {
-    // A call that ends after the close must not start a timer that keeps the process alive.
+    // A state machine call may finish after the watchdog is closed. It must not start a timer then,
+    // which would keep the process alive.
     if (this.#closed) return;
     const { clock, timers, logger, timeoutMs } = this.#deps;
     this.#progressMs = clock.monotonicMs();

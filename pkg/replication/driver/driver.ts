@@ -68,8 +68,8 @@ export class Driver<
   #persistSeq = 0;
   #syncWanted = false;
   /**
-   * Results of applied writes whose acknowledgement is deferred, keyed by the write's request
-   * number.
+   * Results of applied writes that are not acknowledged to the client yet, keyed by the internal
+   * number that identifies each write request.
    */
   readonly #held = new Map<number, { readonly result: ApplyResult; readonly term: number }>();
   #results: TicketResult[] = [];
@@ -150,7 +150,7 @@ export class Driver<
     this.#core.assertInvariants(step.state);
     this.#state = step.state;
     for (const effect of step.effects) this.#execute(effect);
-    // The core has now passed the state machine's results to the waiting writes, so drop them.
+    // The results of the applied batch have now been passed to the waiting writes, so free them.
     if (input.kind === "applied") this.applier.clearResults();
   }
 

@@ -7,9 +7,12 @@ import type { ArbiterRequest, HaInput } from "./core/effects.js";
 export interface LeaseKeeperDeps {
   readonly arbiter: Arbiter;
   readonly self: NodeId;
-  /** The node's name in the lease record; undefined if it is not known yet. */
+  /**
+   * Maps an internal node id, which may be an address, to the node name stored in the lease record;
+   * undefined if the name is not known yet.
+   */
   nameOf(id: NodeId): NodeId | undefined;
-  /** The id under which the failover protocol knows the node with this name. */
+  /** Maps a node name from the lease record to the failover protocol's internal node id. */
   idOf(name: NodeId): NodeId;
   readonly ttlMs: number;
   readonly logger: Logger;

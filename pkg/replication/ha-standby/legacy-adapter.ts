@@ -56,7 +56,8 @@ export class LegacyAdapter {
   }
 
   /**
-   * Converts a NornicDB peer's heartbeat response into the response to the log position query `id`.
+   * Converts a NornicDB peer's heartbeat response into a report of its last log position, which
+   * answers the protocol state machine's position query with this `id`.
    */
   positionOf(from: NodeId, id: number, response: PeerMessage): HaMessage {
     const fields = new PayloadFields(response.payload ?? {}, "answer");
@@ -132,7 +133,7 @@ export class LegacyAdapter {
     const fields = new PayloadFields(message.payload ?? {}, "heartbeat");
     const index = fields.index("WALPosition");
     const { log, disk } = this.#deps;
-    // Do not follow the peer if its log is shorter, or if this node is primary.
+    // Do not accept the peer as primary if its log is shorter, or if this node is primary.
     if (this.#deps.isPrimary() || index < log.last.index) return this.heartbeatResponse(index);
     this.#round += 1;
     const last = index === log.last.index ? log.last : { index, term: epoch };
@@ -163,8 +164,8 @@ export class LegacyAdapter {
   }
 
   /**
-   * Returns the first index of each epoch in the peer's log. NornicDB sends no epochs, so its log
-   * is assumed to equal the local one, with any further entries in `epoch`.
+   * Returns the first index of each epoch (a primary's term) in the peer's log. NornicDB sends no
+   * epochs, so its log is assumed to equal the local one, and any further entries to be of `epoch`.
    */
   #table(index: LogIndex, epoch: Term): EpochTable {
     const { log } = this.#deps;

@@ -116,8 +116,8 @@ export async function openMultiRegion(deps: OpenMultiRegionDeps): Promise<MultiR
 }
 
 /**
- * The fraction of a write's timeout allowed for the remote acknowledgement. The rest is for the
- * local commit.
+ * The fraction of the commit timeout that a write may spend waiting for a remote region's
+ * acknowledgement. The rest is for the commit in the local region.
  */
 const WAIT_SHARE = 0.75;
 

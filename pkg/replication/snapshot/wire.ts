@@ -15,7 +15,10 @@ const SHA256 = /^[0-9a-f]{64}$/;
 const REQUEST_KINDS = ["offer", "chunk", "finish", "abort"] as const;
 const REPLY_KINDS = ["ack", "resend", "installing", "installed", "refuse"] as const;
 
-/** Encodes a request as an `installSnapshot` message. A chunk's bytes are not copied. */
+/**
+ * Encodes a snapshot transfer request as an `installSnapshot` message, without copying the snapshot
+ * bytes that it carries.
+ */
 export function requestToPeer(request: SnapshotRequest): PeerMessage {
   const { kind } = request;
   const type = MessageType.installSnapshot;

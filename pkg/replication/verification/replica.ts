@@ -71,10 +71,11 @@ interface Waiting {
 }
 
 /**
- * The replica's side of verification. At each marker (a log entry that the leader appends to
- * compare or repair replicas), it pins a read snapshot and answers queries about that snapshot. If
- * the marker assigns it a repair, it pauses apply there, so the fetched data has exactly that
- * position and later entries apply on top of it.
+ * The replica's side of replica verification, which compares the data of all replicas. At each
+ * marker (a log entry that the leader appends to compare or repair replicas), the replica pins a
+ * read snapshot and answers queries about it. If the marker orders this replica to repair itself,
+ * apply pauses there while correct data is fetched from peers as of that log position. Later
+ * entries then apply on top of the repaired data.
  */
 export class Replica {
   readonly #deps: ReplicaDeps;
@@ -104,25 +105,31 @@ export class Replica {
     this.#divergence = new DivergenceDiagnosis(deps.logger);
   }
 
-  /** The defect of the application's state machine that repairs cannot fix, if one was found. */
+  /**
+   * Describes a bug found in the application's state machine, such as a nondeterministic `apply`,
+   * that repairing data cannot fix. Undefined if none was found.
+   */
   get defect(): string | undefined {
     return this.#divergence.defect;
   }
 
-  /** Enables marker handling, once peers are reachable. */
+  /** Enables the handling of marker entries. Call once peers are reachable. */
   start(): void {
     this.#started = true;
   }
 
   /**
-   * True if this replica's data is known to be wrong. It then refuses linearizable reads and must
-   * not lead (FC-130).
+   * True if this replica is quarantined because its data is known to be wrong. It then refuses
+   * linearizable reads and must not be leader (FC-130).
    */
   get quarantined(): boolean {
     return this.#quarantined || this.#deps.stateMachine.lost !== undefined;
   }
 
-  /** True if the replica must not be leader and needs a full verification. */
+  /**
+   * True if the replica is quarantined or has corrupt records. It then must not be leader, and
+   * needs a full verification.
+   */
   get isUnfit(): boolean {
     return this.quarantined || this.#corruption !== undefined;
   }
@@ -138,7 +145,10 @@ export class Replica {
     if (shards.length + lookUps + other.length > 0) this.#quarantined = true;
   }
 
-  /** The content is unusable and must be replaced by a snapshot. */
+  /**
+   * True if this replica's data cannot be repaired record by record and must be replaced by a
+   * snapshot.
+   */
   get #needsSnapshot(): boolean {
     const { lookUps = 0, other = [] } = this.#corruption ?? {};
     return this.#deps.stateMachine.lost !== undefined || lookUps > 0 || other.length > 0;
@@ -158,9 +168,9 @@ export class Replica {
 
   /**
    * VF-17: handles a marker that was committed before this replica made contact with the leader.
-   * Any repair that it assigns is obsolete, because the leader repairs only replicas that it is in
-   * contact with. The leader may still be comparing replicas at a recent marker, so a read snapshot
-   * is pinned for it.
+   * Any repair that the marker orders is obsolete and is skipped, because the leader repairs only
+   * connected replicas. A recent marker still gets a read snapshot, because the leader may still be
+   * comparing replicas at it.
    */
   async #replay(index: LogIndex, replayedUpTo: number): Promise<void> {
     const isQueried = this.#waiting.some((one) => one.index <= index);
@@ -221,7 +231,10 @@ export class Replica {
     }
   }
 
-  /** Answers a query. Never rejects: a failure is returned as `unknown`. */
+  /**
+   * Responds to a verification query about this replica's data at the marker `index`. Never
+   * rejects: a failure is returned as the status `unknown`.
+   */
   async answer<Kind extends keyof VerifyAnswers>(
     index: LogIndex,
     query: VerifyQuery & { readonly kind: Kind },
@@ -335,8 +348,9 @@ export class Replica {
   }
 
   /**
-   * VF-7: fetches the records as of this marker from any peer. A peer's records are accepted only
-   * if the result matches the incremental checksums of a majority of voters (FC-125).
+   * VF-7: repairs the given keys with records fetched from any peer as of this marker. A peer's
+   * records are accepted only if this replica's checksums then match those that a majority of
+   * voters maintain during apply (FC-125).
    * @returns null on success, otherwise why the repair failed
    */
   async #repair(keys: readonly string[], index: LogIndex): Promise<string | null> {
@@ -407,7 +421,10 @@ export class Replica {
     }
   }
 
-  /** @returns true if the snapshot is kept for the current marker or a later one */
+  /**
+   * Keeps a snapshot received from a peer until apply reaches the marker that installs it.
+   * @returns false if the snapshot is not ahead of the applied index, or this node is closed
+   */
   acceptSnapshot(snapshot: IncomingSnapshot): boolean {
     if (snapshot.index <= this.#deps.host.applied() || this.#closed) return false;
     void this.#discardIncoming();
@@ -432,8 +449,8 @@ export class Replica {
         await snapshot.done(false);
         return error.message;
       }
-      // The store now holds either the old or the new state. Fail the node; recovery determines
-      // which.
+      // The restore failed midway, so the store holds either the old or the new state. Fail the
+      // node; crash recovery determines which.
       this.#deps.host.fail(error);
     }
     return usable

@@ -52,9 +52,9 @@ type Findings = Omit<NodeReport, "id" | "status" | "reason">;
 const NO_FINDINGS: Findings = { shards: [], action: "none", mismatches: [], more: false };
 
 /**
- * The leader's side of verification: appends a marker (the log entry at which all replicas are
- * compared), collects and compares their checksums, and narrows differences down to keys. `finish`
- * then repairs at most one replica.
+ * The leader's side of replica verification. In each round, it appends a marker (the log entry at
+ * which all replicas are compared), collects and compares their checksums, and narrows differences
+ * down to keys. `finish` then repairs at most one replica.
  */
 export class Rounds {
   readonly #host: RoundsHost;
@@ -261,8 +261,9 @@ export class Rounds {
   }
 
   /**
-   * Waits for a repair to end. No other marker may be appended meanwhile: replicas would then
-   * replace the read snapshot from which the repair fetches records.
+   * Waits for a repair to end. The repair fetches records from the read snapshots that replicas
+   * hold for the current marker. No other marker may be appended meanwhile, because it would
+   * replace those snapshots.
    * @returns whether the replica reported success
    */
   async #awaitRepair(node: NodeId, index: LogIndex): Promise<boolean> {
@@ -279,8 +280,9 @@ export class Rounds {
   }
 
   /**
-   * Finds the differing keys: compares the buckets (hash partitions) of each differing shard, then
-   * the keys in the differing buckets. At most `narrowMax` shards and buckets are searched.
+   * Finds the differing keys. Each shard is subdivided by hash into buckets: this compares the
+   * buckets of each differing shard, then the keys in the differing buckets. At most `narrowMax`
+   * shards and buckets are searched.
    */
   async #narrow(node: NodeId, source: NodeId, shards: readonly number[], index: LogIndex) {
     const unknown = { mismatches: [] as readonly NamedMismatch[], more: true };
@@ -335,7 +337,8 @@ export class Rounds {
   }
 
   /**
-   * Collects the incremental checksums. Only replicas that respond get the more expensive queries.
+   * Collects the incremental checksums from all replicas. A replica that does not respond is left
+   * out of the round's later, more expensive queries.
    */
   #queryDigests(
     { voters, learners }: Members,

@@ -96,7 +96,10 @@ function relationOf(
   };
 }
 
-/** Appended to a row that ON CONFLICT updated, so that RETURNING shows a nonzero `xmax` for it. */
+/**
+ * An extra value appended to a row that ON CONFLICT DO UPDATE updated. RETURNING exposes it as a
+ * nonzero `xmax`, which PostgreSQL clients use to distinguish an update from an insert.
+ */
 export const UPDATED_MARKER = "1";
 
 /** A relation over a parameter that holds a JSON array of the table's encoded rows. */

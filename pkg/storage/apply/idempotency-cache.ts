@@ -5,8 +5,8 @@ import { STORAGE_LIMITS } from "../limits.js";
 import type { Envelope, Refusal } from "./envelope.js";
 
 /**
- * Suffix that marks a command whose data may differ between retries of the same request. Such a
- * command is exempt from the check for reused request ids.
+ * Suffix that marks a command whose data may differ between retries, such as a query's write set.
+ * Such a command is exempt from the check that rejects a request id reused with different data.
  */
 export const NON_REPEATABLE_SUFFIX = ',"anew":true}';
 const NON_REPEATABLE_BYTES = [...Buffer.from(NON_REPEATABLE_SUFFIX)];
@@ -60,7 +60,10 @@ export class IdempotencyCache {
   readonly #hashes: Uint32Array;
   /** Distance to the previous entry in the same bucket, or 0, at `index % window`. */
   readonly #back: Uint32Array;
-  /** Leader timestamp of each entry in the window, at `index % window`. */
+  /**
+   * Ring buffer of the time at which the leader stamped each entry, in milliseconds, indexed by
+   * `index % window`.
+   */
   readonly #times: Float64Array;
   /** The latest leader timestamp among the entries that have left the window. */
   #horizonMs = 0;
@@ -100,9 +103,10 @@ export class IdempotencyCache {
   }
 
   /**
-   * Whether the request id is a UUIDv7 created before an entry that has left the window. Such a
-   * request may have been applied and evicted from the cache. An id created within `expiryGraceMs`
-   * before the leader's `timestampMs` never counts as expired, however fast the window moves.
+   * Whether the request id is too old to deduplicate: it is a UUIDv7 whose creation time precedes
+   * an entry that has left the window, so it may have been applied and evicted from the cache. An
+   * id that is at most `expiryGraceMs` older than the leader's `timestampMs` never counts as
+   * expired.
    */
   isExpired(requestId: string, timestampMs: number): boolean {
     if (this.#horizonMs === 0 || !UUID_V7.test(requestId)) return false;

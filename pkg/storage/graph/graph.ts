@@ -11,7 +11,7 @@ import type { SchemaDefinition } from "../index/schema-definition.js";
 
 /**
  * The value of a node or edge property: a scalar, list or map. Map keys that begin with `$` require
- * format level (the version of the rules for applying log entries) 2 or later.
+ * the cluster's data format version to be 2 or later.
  */
 export type PropertyValue = JsonValue;
 export type Properties = JsonObject;
@@ -141,8 +141,8 @@ export interface CheckEdges extends Check {
 }
 
 /**
- * An operation that changes no data. Its text is stored in the command's result, so a retried
- * request receives the same text.
+ * An operation that changes no data and only stores a caller-supplied string in the command's
+ * result. A retry of the request gets that string back from the idempotency cache.
  */
 interface Note {
   readonly op: "note";
@@ -187,8 +187,8 @@ export interface NotificationEffect {
 export interface Change<E = Effect> {
   readonly index: LogIndex;
   /**
-   * Identifies the history (like a PostgreSQL timeline) that `index` belongs to; 0 unless the store
-   * was restored or a failover may have lost entries.
+   * Identifies the log timeline (as in PostgreSQL) that `index` belongs to. It is 0 unless the
+   * store was restored or a failover may have lost entries.
    */
   readonly term: Term;
   readonly requestId: string;
@@ -286,13 +286,13 @@ export interface GraphReader {
    */
   changes(after: LogIndex | Position, limit: number): Promise<readonly Change[]>;
   /**
-   * Returns the log position at which each history of this store begins. A history is like a
-   * PostgreSQL timeline: a restore, for example, begins a new one. Optional.
+   * Returns the log position at which each timeline of this store begins. As in PostgreSQL, a
+   * restore, for example, begins a new timeline. Optional.
    */
   histories?(atLeast: Position): Promise<readonly NewHistory[]>;
   /**
-   * Returns the start of every term since the first failover that may have lost entries. Used to
-   * detect client positions that refer to lost entries.
+   * Returns the first log index of every leader term since the first failover that may have lost
+   * entries. Used to detect that a log position sent by a client refers to a lost entry.
    */
   forks?(atLeast: Position): Promise<readonly ForkedTerm[]>;
 }

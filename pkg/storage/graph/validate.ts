@@ -29,7 +29,10 @@ interface Budget {
   needs: number;
 }
 
-/** The feature that each newer operation requires. Older format levels reject these operations. */
+/**
+ * Maps each operation that was added in a later format level to the feature flag that enables it.
+ * Older format levels reject these operations.
+ */
 const OPERATION_FEATURES: Readonly<Partial<Record<Operation["op"], LevelFeature>>> = {
   touch_node: "touch",
   touch_edge: "touch",

@@ -43,7 +43,7 @@ export function isConstraint(index: IndexRecord): boolean {
   return isDefinition(index) && definitionOf(index).type !== "index";
 }
 
-/** How a constraint applies to one node with its label. */
+/** The result of evaluating a constraint on one graph node that has the constraint's label. */
 export interface Membership {
   /** Required properties that the node lacks. */
   readonly missing: readonly string[];
@@ -111,10 +111,9 @@ function hasValue(properties: { readonly [name: string]: JsonValue }, name: stri
 }
 
 /**
- * Checks the write set against all constraints, including those that the command creates. From
- * format level (the version of the rules for applying log entries) 3, a write to a node that
- * already violates a constraint may leave that violation in place. Only a merge between regions can
- * cause such a violation.
+ * Checks the write set against all constraints, including those that the command creates. From data
+ * format version 3 on, a write to a node that already violates a constraint may leave that
+ * violation in place. Only a merge between regions can cause such a violation.
  * @returns a refusal for the first violation, or undefined
  */
 export function* findConstraintViolation(

@@ -41,7 +41,10 @@ export const SEGMENT_COLUMNS = "segment, address, bytes, used, mount, version, h
 const SLICE_ROWS_MAX = 256;
 const SLICE_KEYS_MAX = 1_024;
 
-/** The catalogue's SQLite schema and rules. */
+/**
+ * The SQLite schema and command logic of the object catalogue, the state machine that records where
+ * stored objects are located.
+ */
 export const catalogueModel: SqliteModel<CatalogueRules> = {
   name: "objects",
   tables: TABLES,
@@ -97,7 +100,8 @@ class SqliteCatalogueStore implements CatalogueStore {
       this.#dropObject.run(before?.key);
       return;
     }
-    // Reinsert a key that is put again, which moves it to the end of the eviction order.
+    // When an object is uploaded again, reinsert its row to move it to the end of the eviction
+    // order.
     if (before !== undefined && before.put !== after.put) this.#dropObject.run(before.key);
     this.#putObject.run(after);
   }
@@ -149,7 +153,10 @@ function repair(
   return { content: totals.result(), counts };
 }
 
-/** Scans the records visible to a connection. No statement stays open between batches. */
+/**
+ * Scans the catalogue's records through one SQLite connection. No statement stays open between
+ * batches.
+ */
 export class CatalogueContent implements ContentSource<CatalogueRecord> {
   readonly shape: ContentShape<CatalogueRecord> = catalogueShape;
   readonly #connection: Connection;

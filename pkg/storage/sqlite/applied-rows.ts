@@ -11,8 +11,9 @@ const COLUMNS =
   'first_index AS "firstIndex", last_index AS "lastIndex", requests, results, effects';
 
 /**
- * The `applied` table: the request ids, results and change stream events (effects) of applied
- * commands. Every kind of state machine has one.
+ * The `applied` table, which stores the request ids, results and change stream events (effects) of
+ * applied commands. Each row covers a range of log indexes. Every kind of state machine has this
+ * table.
  */
 export class SqliteRows implements AppliedRows {
   readonly #connection: Connection;
@@ -137,9 +138,9 @@ export function readChanges<E = Effect>(
 
 /**
  * Matches the trailer of a row: two checksums and the last log index of the previous row. The
- * trailer is an extra item of the `requests` array, whose readers consume only complete (index,
- * timestamp, request id) triples. It therefore needs no extra column, and releases without
- * checksums ignore it.
+ * trailer is appended to the JSON array in the `requests` column, so it needs no column of its own.
+ * Older releases ignore it, because they read that array only in complete (index, timestamp,
+ * request id) triples.
  */
 const SEAL = /,"=([0-9a-f]{8}):([0-9a-f]{8}):(\d+)"\]$/;
 

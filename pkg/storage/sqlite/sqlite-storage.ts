@@ -29,8 +29,8 @@ export interface SqliteStorageOptions {
   /** `worker` runs writes and long reads in worker threads; `single` uses the calling thread. */
   readonly threads: "worker" | "single";
   /**
-   * With `threads: "worker"`: a custom script for the writer thread, to run other work there too;
-   * see `serveSharedWriter`.
+   * With `threads: "worker"`: a custom entry script for the writer thread, so that the thread can
+   * also run other work. The script serves the storage by calling `serveSharedWriter`.
    */
   readonly writerProgram?: URL | undefined;
   /** If set, a file that belongs to another cluster is refused. */

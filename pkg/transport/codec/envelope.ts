@@ -52,9 +52,9 @@ interface Head {
 }
 
 /**
- * Decodes one frame body. NornicDB's message types (codes 1-18) are parsed as leniently as NornicDB
- * parses them, and validated field by field. Other types are plain JSON, with integers limited to
- * 2^53 - 1.
+ * Decodes one frame body. The message types inherited from NornicDB, the database whose wire format
+ * this transport implements, have codes 1-18. They are parsed as leniently as NornicDB parses them,
+ * and validated field by field. Other types are plain JSON, with integers limited to 2^53 - 1.
  * @throws CodecError; no part of the message may be used then
  */
 export function decodeEnvelope(body: Uint8Array, integers: Integers = "safe"): Envelope {

@@ -12,8 +12,8 @@ import type { LogView } from "../../wal/index.js";
 import { databaseFile } from "../data-layout.js";
 
 /**
- * Whether a store in multi-region format already belongs to a region: it has been bootstrapped as
- * one, or its log has a multi-region command that is not yet applied.
+ * Whether a store in multi-region format already belongs to a region: either the region has been
+ * bootstrapped in it, or its log has a multi-region command that is not yet applied.
  */
 export function hasRegionHistory(store: StoreInfo, log: LogView): boolean {
   return (
@@ -38,7 +38,7 @@ export function checkStoreMode(config: Config, log: LogView): void {
   if (problem !== undefined) throw new StateMachineError("STORAGE_FAILED", problem);
   if (store.model === model) return;
   // Converting a store to multi-region format fails if it has SQL tables, but that check misses SQL
-  // writes that are only in the log. They would be lost.
+  // writes that are logged and not yet applied. Refuse those here, or they would be lost.
   if (!containsCommand(log.batchesAfter(store.position.index), CommandType.rows)) return;
   throw new ReplicationError(
     "INVALID",

@@ -30,7 +30,7 @@ export interface HaSetup {
 export interface RaftSetup {
   readonly settings: RaftSettings;
   readonly port: ClusterPort;
-  /** Set in mode `multi_region`. */
+  /** The cross-region replication settings. Set only in mode `multi_region`. */
   readonly region?: MultiRegionSettings | undefined;
 }
 
@@ -44,9 +44,9 @@ export interface NodeSetup {
   readonly logDirectory: string;
   /** Directory of the state machine's files. */
   readonly dataDirectory: string;
-  /** Set for a Raft member. A standalone node has neither `raft` nor `ha`. */
+  /** The Raft setup. Set only for a Raft member; a standalone node has neither `raft` nor `ha`. */
   readonly raft?: RaftSetup | undefined;
-  /** Set in mode `ha_standby`. */
+  /** The primary/standby setup. Set only in mode `ha_standby`. */
   readonly ha?: HaSetup | undefined;
 }
 

@@ -19,8 +19,8 @@ export interface HaTicks {
   /** Safety margin for clock drift between two nodes within one lease TTL. */
   readonly driftTicks: number;
   /**
-   * How long a candidate for primary waits for its peers to report their log positions, and then
-   * again for them to confirm that they reject older epochs.
+   * Timeout of each of the two phases of a promotion: collecting the peers' log positions, and
+   * fencing, in which the peers confirm that they reject older epochs (earlier primaries' terms).
    */
   readonly fenceTicks: number;
   /**

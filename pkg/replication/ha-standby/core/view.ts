@@ -11,7 +11,10 @@ import { type Refusal, refusalOf } from "./writes.js";
 /** One standby as the primary sees it. */
 export interface StandbyView {
   readonly id: NodeId;
-  /** The standby has responded in this epoch. Until then its positions are unknown. */
+  /**
+   * True if the standby has responded in this primary's epoch (its term). Until then the standby's
+   * log positions are unknown.
+   */
   readonly hasResponded: boolean;
   readonly inContact: boolean;
   readonly silentTicks: number;
@@ -21,7 +24,10 @@ export interface StandbyView {
   readonly durable: LogIndex;
   readonly applied: LogIndex;
   readonly lagEntries: number;
-  /** Ticks since the standby last had the primary's whole log; 0 while it does. */
+  /**
+   * Replication lag in timer ticks: the time since the standby last had the primary's whole log. 0
+   * while it is caught up.
+   */
   readonly lagTicks: number;
 }
 
@@ -40,7 +46,8 @@ export interface HaView extends CoreView {
   /** Log compaction should keep the entries after this index. */
   readonly retainFrom: LogIndex;
   /**
-   * Ticks since the last message from the primary. Null on a primary, and before the first contact.
+   * Timer ticks since the last message from the primary. Null on a primary, and before the first
+   * contact.
    */
   readonly silentTicks: number | null;
   readonly lagEntries: number;

@@ -7,8 +7,8 @@ import { NEW_RECEIVER, NEW_SENDER, type Receiver, type RegionState, type Sender 
 type MutableState = { -readonly [Key in keyof RegionState]: RegionState[Key] };
 
 /**
- * One step of the streaming state machine in progress: a private copy of the state, and the effects
- * emitted so far.
+ * The working context while the cross-region streaming state machine handles one input: a private
+ * copy of its state, and the effects (I/O actions for the caller to run) emitted so far.
  */
 export interface Turn {
   readonly options: RegionCoreOptions;

@@ -43,12 +43,12 @@ export interface RaftView extends CoreView {
    */
   readonly committedVoters: readonly NodeId[];
   /**
-   * True while the leader lease is valid, so that the leader can serve reads at consistency level
-   * `LEADER` without confirming its leadership by a heartbeat round.
+   * True while the leader lease is valid. The leader can then serve reads at consistency level
+   * `LEADER` without a heartbeat round to confirm its leadership.
    */
   readonly hasLease: boolean;
   readonly hearsQuorum: boolean;
-  /** Ticks since the last quorum contact; 0 on a node that is not the leader. */
+  /** Timer ticks since the leader last heard from a quorum; 0 on a node that is not the leader. */
   readonly silentTicks: number;
   readonly transferTo: NodeId | null;
   readonly lost: boolean;
@@ -63,8 +63,8 @@ export function viewOf(deps: CoreDeps, s: RaftState): RaftView {
 }
 
 /**
- * A read-only view of the Raft state. One is created after every step, so rarely used properties
- * are computed lazily in getters.
+ * A read-only view of the Raft state. A view is created after every input to the Raft logic, so
+ * rarely used properties are computed lazily in getters.
  */
 class StateView implements RaftView {
   readonly role: string;

@@ -60,7 +60,7 @@ export class LeaderWrites {
 
   /**
    * Submits the queued writes once the leader's first entry is committed or its leadership has
-   * ended. Called after every step of the core.
+   * ended. Called after the Raft logic has handled each input.
    */
   release(): void {
     if (this.#queued.length > 0 && !awaitsFirstCommit(this.#deps.state()))

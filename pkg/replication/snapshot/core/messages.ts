@@ -15,7 +15,10 @@ export interface SnapshotOffer {
   readonly chunkBytes: number;
   /** Overwrite the receiver's state even if it has already applied `position`. */
   readonly force: boolean;
-  /** The membership committed at `position`, opaque to this package; null if the mode has none. */
+  /**
+   * The cluster membership committed at `position`, opaque to this package; null if the replication
+   * mode has none.
+   */
   readonly config: JsonValue;
 }
 

@@ -22,12 +22,15 @@ export interface EncodedChange {
  */
 export interface CommandResult extends Session {
   readonly changes: readonly EncodedChange[];
-  /** The changes that replicate indexes and constraints created before schema replication began. */
+  /**
+   * Extra changes that send other regions the indexes and constraints that were never replicated,
+   * because they predate this region's bootstrap or the upgrade that added schema replication.
+   */
   readonly published?: readonly EncodedChange[] | undefined;
   readonly value: JsonValue;
   /**
-   * The region's new metadata. Set if the command changed the region's settings, or the choice of
-   * the region that clients should use.
+   * The region's new metadata. Set if the command changed the region's settings, or changed which
+   * region is designated to serve clients.
    */
   readonly region?: Region | undefined;
   /**

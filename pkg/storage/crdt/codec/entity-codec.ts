@@ -11,9 +11,10 @@ import type { CounterRun, Register, Version } from "../merge/register.js";
 type WriteData = readonly [origin: RegionId, seq: number, ms: number, counter: number];
 type RunData = readonly [write: number, since: number, total: number];
 /**
- * The stored form of one version of a field (a multi-value register). A tombstone normally omits
- * the value. A tombstone that cancels counter increments must list them after the value, so it
- * stores null as the value and is identified by a trailing 0.
+ * The stored form of one version of a field. A field is a multi-value register, which keeps all
+ * concurrent versions. The tuple holds the write that created the version, the value, and any
+ * counter increments that the value already includes. A tombstone omits the value; if it must list
+ * the increments that it cancels, it stores null as the value and is marked by a trailing 0.
  */
 type VersionData =
   | readonly [write: number]

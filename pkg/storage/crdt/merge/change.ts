@@ -4,9 +4,11 @@ import type { ClockReading } from "./hlc.js";
 import type { CounterRun } from "./register.js";
 import type { Dot, VersionVector } from "./version-vector.js";
 
-/** The replicated effect of one command, as its origin region sends it to the others. */
+/**
+ * The replicated effect of one command. The region that accepted the write sends it to the others.
+ */
 export interface Change extends Dot, ClockReading {
-  /** Causal context: the origin's version vector at the time of the write. */
+  /** Causal context: the writing region's version vector at the time of the write. */
   readonly seen: VersionVector;
   readonly entities: readonly EntityChange[];
   /**

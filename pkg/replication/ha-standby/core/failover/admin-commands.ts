@@ -64,8 +64,8 @@ function promoteWhilePrimary(turn: Turn, ticket: number, othersStopped: boolean)
     const all = `this node is primary already, but writes wait: ${reason}`;
     refuse(turn, [ticket], "NO_LEADER", all, hint);
   } else if (othersStopped) {
-    // Stepping down to be promoted again is safe: this node has all acknowledged writes and no
-    // other node is running, so the promotion cannot fail.
+    // The blocked primary steps down and is promoted again at once. That cannot fail, because it
+    // has all acknowledged writes and no other node is running.
     stepDown(turn, "an operator confirmed that no other node is running");
     startPromotion(turn, { ticket, force: true, othersStopped });
   } else {
@@ -230,8 +230,8 @@ export function onPromote(turn: Turn, from: NodeId, message: Promote): void {
     own.index === last.index &&
     own.term === last.term &&
     isReady(turn);
-  // The switchover may replace a promotion attempt that this node has already started, if that
-  // attempt is still querying log positions and so has changed nothing yet.
+  // This standby may already be attempting its own promotion. The switchover may replace that
+  // attempt only while it is still querying peers' log positions and has changed nothing.
   const isFree = s.claim === null || s.claim.stage === "asking";
   const ready = fits && s.phase === "ready" && isFree;
   send(turn, from, {

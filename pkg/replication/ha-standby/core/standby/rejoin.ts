@@ -12,8 +12,8 @@ import { acknowledge, followCommit } from "./reported-positions.js";
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 
 /**
- * Handles the primary's epoch table (the first log index of each epoch). The primary sends it while
- * it cannot stream from the end of this standby's log.
+ * Handles the primary's epoch table: the first log index of each epoch (a primary's term). The
+ * primary sends the table as long as it cannot stream from the end of this standby's log.
  */
 export function onEpochTable(turn: Turn, table: EpochTable): void {
   const { s } = turn;
@@ -35,8 +35,8 @@ function alignWith(turn: Turn, table: EpochTable): void {
   if (s.rejoin !== null || s.follow === null) return;
   const primaryLog: LogTerms = { base: table.base, runs: table.runs, last: table.last };
   const shared = s.lost ? null : commonIndex(s.log, primaryLog);
-  // The primary's epoch table may be stale: local entries that follow its end and have the
-  // primary's epoch came from that primary, so they do not diverge.
+  // The epoch table may predate entries that the primary has since sent. Local entries past the
+  // table's end that have the primary's epoch are such entries, so they do not diverge.
   const isTableStale =
     shared === primaryLog.last && termAt(s.log, (shared + 1) as LogIndex) === s.follow.epoch;
   const common = isTableStale ? s.log.last : shared;
@@ -56,7 +56,10 @@ function alignWith(turn: Turn, table: EpochTable): void {
   truncateOrFetchSnapshot(turn, from, cutFrom);
 }
 
-/** Whether the logs have certainly diverged, as opposed to having no overlap after compaction. */
+/**
+ * Given two logs with no known common entry, returns true if they have certainly diverged, and
+ * false if compaction may merely have removed their overlap.
+ */
 function hasDiverged(own: LogTerms, primaryLog: LogTerms): boolean {
   if (own.last === 0) return false;
   if (primaryLog.last < own.base.index || own.last >= primaryLog.base.index) return true;
