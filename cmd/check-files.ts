@@ -89,8 +89,9 @@ function checkCertificates(tls: LoadedConfig["config"]["tls"], report: Report): 
 
 /**
  * Validates this node's certificate and private key.
- * @param waived - report an expired or not yet valid certificate as a warning instead of an error,
- * because the connecting side decides whether to check the dates
+ * @param waived - makes an expired or not yet valid certificate a warning instead of an error. Set
+ * when the certificate may still be accepted: by clients, which decide for themselves, or by peers
+ * when certificate verification is turned off.
  */
 function checkOwn(
   section: "cluster.tls" | "tls",

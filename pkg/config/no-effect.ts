@@ -1,8 +1,9 @@
 import { type SettingName, settingOf, type Values } from "./settings.js";
 
 /**
- * Explains why a setting has no effect; undefined if it has one (rule CF-26).
- * @param v - all settings; a value equal to its default is never reported
+ * Returns a warning if the setting is set but has no effect, for example in the configured mode
+ * (rule CF-26); otherwise undefined. A setting at its default value never gets a warning.
+ * @param v - the values of all settings
  */
 export function whyNoEffect(name: SettingName, v: Values): string | undefined {
   const { kind, default: preset, modes } = settingOf(name);

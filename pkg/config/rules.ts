@@ -186,8 +186,8 @@ function checkPeerList(
 ): void {
   const own = v["cluster.node_id"];
   const ownAddress = ownAddressOf(v);
-  // Raft reads its peer list only at bootstrap. Later, a stale entry that lists this node's address
-  // under its former id is harmless, so it is not reported.
+  // Raft reads its peer list only at bootstrap. After that, a stale entry that gives this node's
+  // address to another id is harmless, so it is not reported as an error.
   const isRead = setting === "cluster.ha.peers" || v["cluster.raft.bootstrap"];
   const ids = new Set<string>();
   const addresses = new Set<string>();

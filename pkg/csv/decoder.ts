@@ -198,7 +198,8 @@ class Scanner {
     }
     this.#end = endOfPlainText(text, start, delimiter, delimiter);
     const field = text.slice(start, this.#end);
-    // A quote after a field that ended in `\"` shows that `\"` was meant as an escape: reject it.
+    // Backslash escapes are not supported. A stray quote after a quoted field that ended in `\"`
+    // shows that the file uses them, so reject the record instead of misreading it.
     if (this.#quotedEndsInBackslash && field.includes('"')) throw this.#strayQuote(this.#end);
     const isOnlyField = start === this.#start && text[this.#end] !== delimiter;
     return (isOnlyField ? field.trim() && field : field) || null;

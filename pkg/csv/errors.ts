@@ -23,7 +23,10 @@ export class CsvError extends Error {
 
 /** Thrown by a source of text chunks, which does not know the line number; the decoder adds it. */
 export class EncodingError extends Error {
-  /** @param lineOffset - line endings between the last returned chunk and the invalid bytes */
+  /**
+   * @param lineOffset - the number of line endings between the end of the last chunk that was
+   * decoded and the invalid bytes
+   */
   constructor(
     readonly lineOffset: number,
     reason: string,

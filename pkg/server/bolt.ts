@@ -13,7 +13,7 @@ export interface BoltOptions {
    */
   readonly isEmbedded?: boolean | undefined;
   /**
-   * If false, client drivers get no routing table and stay on this node, which forwards their
+   * If false, the routing table sent to client drivers lists only this node, which forwards their
    * writes to the leader.
    */
   readonly routesDrivers?: boolean | undefined;

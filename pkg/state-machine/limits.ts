@@ -14,9 +14,9 @@ export const MACHINE_LIMITS = {
   /** How often the node checks whether a snapshot is due, in milliseconds. */
   snapshotCheckMs: 1_000,
   /**
-   * A state of at most this many bytes is saved in a snapshot whenever the configured number of log
-   * entries has accumulated. Its round trip through `snapshot` and `restore` is also checked
-   * whenever replicas are compared.
+   * Size threshold for a small state. A small state is snapshotted each time the configured number
+   * of log entries has accumulated. When replicas are compared, the node also checks that a small
+   * state is unchanged by serializing and restoring it.
    */
   smallStateBytes: 1024 * 1024,
   /** A larger state is saved once the log has grown by this multiple of the state's size. */

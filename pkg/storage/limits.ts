@@ -15,15 +15,24 @@ export const STORAGE_LIMITS = {
   commandBytesMax: 16 * 1024 * 1024,
   /** Edges that one `delete_node` with `detach` may delete. */
   detachEdgesMax: 100_000,
-  /** Size of one command's write set in characters, counting before and after images. */
+  /**
+   * Size of one command's write set in characters, counting both the old and the new value of each
+   * changed record.
+   */
   changedCharsMax: 128 * 1024 * 1024,
-  /** Characters in the text of a `note` operation. */
+  /**
+   * Characters in the text of a `note` operation, which changes no data and only stores its text in
+   * the command's result, so that a retried request receives the same text.
+   */
   noteCharsMax: 65_536,
   /** UTF-8 bytes of a row key: the primary key, or the values of a unique constraint. */
   rowKeyBytesMax: 2_048,
   /** Row changes and preconditions in one command that writes SQL tables. */
   rowStepsMax: 200_000,
-  /** Nodes or edges that one `check` (read validation) operation may examine. */
+  /**
+   * Nodes or edges that one `check` operation may examine. That operation repeats a transaction's
+   * read at commit, to detect a concurrent change.
+   */
   checkedMax: 10_000,
   /**
    * The idempotency window: the number of most recent log entries whose request ids, results and
@@ -36,9 +45,9 @@ export const STORAGE_LIMITS = {
   /** Characters of properties in one page of results or changes. A page has at least one item. */
   pageCharsMax: 8 * 1024 * 1024,
   /**
-   * Grace period for request ids, in milliseconds. A UUIDv7 id older than the idempotency window is
-   * refused as expired, unless it was created within this period before the leader accepted the
-   * command.
+   * Grace period for request ids, in milliseconds. A request whose id (a UUIDv7, which contains its
+   * creation time) predates the idempotency window may be an undetectable duplicate, so it is
+   * refused. Ids created within this period before the leader received the command are exempt.
    */
   expiryGraceMs: 2_000,
 } as const;

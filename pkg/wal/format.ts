@@ -60,7 +60,7 @@ export interface SegmentHeader {
   /** Exact size of the previous segment; 0 if there is none. */
   readonly previousBytes: number;
   /**
-   * If true, the log was reset when this segment was created, and all earlier segments are
+   * If true, the whole log was discarded when this segment was created, so all earlier segments are
    * obsolete.
    */
   readonly reset: boolean;

@@ -3,9 +3,9 @@ import { serveSharedWriter, type WriterWorkerData } from "../storage/index.js";
 import type { ReplicationSetup } from "./worker-messages.js";
 
 /**
- * Entry point of the worker thread that runs the state machine and, once the node starts,
- * replication and its log. An entry is thus committed and applied without a thread switch. Entries
- * that take long to apply are applied in another thread.
+ * Entry point of the worker thread that runs the state machine and, once the node starts, the
+ * replication protocol and the WAL. Sharing one thread lets a log entry be committed and applied
+ * without a thread switch. Entries that take long to apply are applied in another thread.
  */
 serveSharedWriter<ReplicationSetup>(
   workerData as WriterWorkerData,

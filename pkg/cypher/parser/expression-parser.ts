@@ -193,7 +193,8 @@ export abstract class ExpressionParser extends PatternParser {
       signs.push({ operator: text as "-" | "+", at: start });
     }
     const negative = signs.at(-1)?.operator === "-" && this.token.kind === "integer";
-    // Parse the sign with the literal, because -9223372036854775808 overflows without it.
+    // Parse a minus sign as part of an integer literal: -9223372036854775808 fits in 64 bits, but
+    // its absolute value does not.
     let operand = negative ? this.postfix(this.integerLiteral(true)) : this.postfix(this.atom());
     if (negative) signs.pop();
     for (const { operator, at } of signs.reverse()) {

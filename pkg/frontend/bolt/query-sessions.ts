@@ -101,9 +101,9 @@ class Session implements QuerySession {
   }
 
   /**
-   * Awaits `work`, and turns a write conflict on a follower into `NotALeader`, so that a routing
-   * driver retries on the leader. Contended writes would keep failing validation on a follower,
-   * whose reads lag.
+   * Awaits `work`. On a follower, turns a write conflict into Neo4j's `NotALeader` error, so that a
+   * routing driver retries on the leader. A follower reads stale data, so a contended write would
+   * keep failing its optimistic concurrency check there.
    */
   async #redirectOnConflict<T>(work: Promise<T>): Promise<T> {
     try {

@@ -22,7 +22,8 @@ export interface SessionClient {
   /** True for a routing driver (a `neo4j:` URI), which can follow a redirect to the leader. */
   readonly isRouted: boolean;
   /**
-   * The PackStream format, so that the runner can encode rows on the thread that runs the query.
+   * The variant of PackStream (Bolt's value encoding) that the client uses, so that rows can be
+   * encoded on the thread that runs the query.
    */
   readonly format: PackStreamFormat;
 }
@@ -31,7 +32,7 @@ export interface SessionClient {
 export interface RoutingTable {
   /** The leader's Bolt address; null while there is no leader. */
   readonly writer: string | null;
-  /** False if the writer is another node. */
+  /** False if the leader, which takes the writes, is another node. */
   readonly writesHere?: boolean | undefined;
   /**
    * The Bolt addresses that serve reads. Empty on a standalone node, whose routing table then lists

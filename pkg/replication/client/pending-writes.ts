@@ -10,7 +10,8 @@ interface Waiter {
   readonly deadlineMs: number;
   readonly timeoutMs: number;
   /**
-   * The call numbers of all pending writes that share this write's abort signal, including its own.
+   * The ids of all pending writes that share this write's abort signal, including its own id.
+   * Undefined if the write has no abort signal.
    */
   readonly watched: Set<number> | undefined;
 }

@@ -34,9 +34,9 @@ export type Input =
    */
   | { readonly kind: "persisted"; readonly seq: number; readonly upTo: LogIndex }
   /**
-   * The log had no space for the entries of the `persist` effect numbered `seq`, which start at
-   * index `from`. The effect's truncation and hard state were accepted, so a `persisted` input
-   * still follows.
+   * The disk had no space for the entries of log write number `seq`, which start at index `from`.
+   * The same write's log truncation and hard state (term and vote) were accepted, so a `persisted`
+   * input for it still follows.
    */
   | { readonly kind: "persist_refused"; readonly seq: number; readonly from: LogIndex }
   | { readonly kind: "applied"; readonly upTo: Position }

@@ -42,7 +42,7 @@ import { WalStreamer } from "./wal-streamer.js";
  * Entries retained for a disconnected standby. A standby further behind needs a snapshot (FC-048).
  */
 const RETAINED_ENTRIES_MAX = 250_000;
-/** Timeout for asking a node for its client addresses. */
+/** Timeout of the request that fetches the addresses on which another node serves clients. */
 const FRONT_ENDS_CALL_MS = 1_000;
 
 /**
@@ -186,7 +186,7 @@ export class HaMode
   async #handleRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
     switch (message.type) {
       case MessageType.installSnapshot:
-        // The snapshot component does not exist yet while the node is starting.
+        // While the node is starting, snapshot transfer is not set up yet and the request fails.
         if (this.#snapshots !== undefined) return this.#snapshots.handle(from, message);
         break;
       case MessageType.fullSync:
@@ -229,8 +229,8 @@ export class HaMode
   }
 
   /**
-   * HB-2: returns the core's startup input, built from the stored log. If the log was written in
-   * standalone mode, this node counts as the primary of its last epoch.
+   * HB-2: returns the event that initializes the protocol state machine from the stored log. If the
+   * log was written in standalone mode, this node is treated as the most recent primary.
    */
   recovered(applied: Position): HaInput {
     const { log, own } = this.#deps;

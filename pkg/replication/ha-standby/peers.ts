@@ -30,8 +30,9 @@ export interface HaPeersDeps extends LegacyAdapterDeps {
   readonly nodeId: NodeId;
   readonly peers: readonly PeerAddress[];
   /**
-   * False if the single peer is configured by address only. Node ids in messages are then addresses
-   * too, and any node that authenticates for this cluster is taken to be that peer.
+   * False if the only peer is configured by its address, without a node name. Messages then use
+   * addresses as node ids, and any node that authenticates for this cluster is taken to be that
+   * peer.
    */
   readonly named: boolean;
   /**
@@ -41,7 +42,7 @@ export interface HaPeersDeps extends LegacyAdapterDeps {
    */
   readonly open: boolean;
   readonly clock: Clock;
-  /** Timeout of one call. */
+  /** Timeout of one RPC call to a peer, in milliseconds. */
   readonly callTimeoutMs: number;
   role(): string;
   term(): Term;
@@ -173,7 +174,8 @@ export class HaPeers {
 
   /**
    * Probes whether the peer supports the protocol extensions or speaks only NornicDB's protocol.
-   * @param query - a log position query to complete once the protocol is known
+   * @param query - a pending request for the peer's log position, which is completed once the
+   * peer's protocol is known
    */
   async #hello(to: NodeId, connection: PeerConnection, query?: PositionQuery): Promise<void> {
     const { log, callTimeoutMs } = this.#deps;
@@ -324,7 +326,10 @@ export class HaPeers {
   }
 }
 
-/** The last index that a batch carries or that an acknowledgement covers; 0 for other messages. */
+/**
+ * The last log index in a batch of WAL entries, or the last that an acknowledgement covers; 0 for
+ * other messages.
+ */
 function lastEntry(body: HaMessage): number {
   if (body.kind === "wal_batch") return body.prev.index + body.entries.length;
   return body.kind === "wal_ack" ? body.received : 0;

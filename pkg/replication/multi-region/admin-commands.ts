@@ -13,7 +13,8 @@ export interface RegionAdminDeps {
   facts(): RegionInfo | undefined;
   regions(): readonly RegionHealth[];
   /**
-   * The latest sequence number that another region reported for the changes made in that region.
+   * The sequence number of the latest change made in another region, as last reported by that
+   * region.
    */
   reportedSeq(region: RegionId): number | undefined;
   /** The error that explains why this region does not accept writes yet, if known. */
@@ -130,8 +131,8 @@ export class RegionAdminCommands {
 
   /**
    * Resumes replication with a region that an operator had declared lost (the `give_up` command).
-   * Fetches that region's version vector, from which the state machine decides whether all changes
-   * the region lacks are still retained.
+   * Fetches that region's version vector, so that the state machine can check that every change the
+   * region lacks is still retained here.
    */
   async #readmit(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);

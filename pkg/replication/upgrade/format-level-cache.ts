@@ -27,8 +27,8 @@ export class FormatLevelCache {
   }
 
   /**
-   * Re-reads the format level from the state machine. Call after a `level` entry is applied or a
-   * snapshot is installed.
+   * Re-reads the format level from the state machine. Call after applying a log entry that raises
+   * the level, and after installing a snapshot.
    */
   async refresh(): Promise<void> {
     this.#format = await this.#machine.format?.();

@@ -175,10 +175,10 @@ export class Verification {
   }
 
   /**
-   * Handles an applied marker, the log entry at which replicas are compared or repaired. No later
-   * entry may be applied until the promise resolves.
-   * @param replayedUpTo - the leader's commit index when this node first made contact with the
-   * leader
+   * Handles a verification marker: a log entry that fixes the position at which all replicas are
+   * compared or repaired. No later entry may be applied until the promise resolves.
+   * @param replayedUpTo - the leader's commit index when this node first contacted it; markers up
+   * to that index are old ones that this node replays while catching up
    */
   atMarker(entry: Entry, replayedUpTo = 0): Promise<void> {
     return this.#replica.atMarker(entry, replayedUpTo);
@@ -230,7 +230,7 @@ export class Verification {
     this.#nextMs ??= nowMs + this.#deps.intervalMs;
     if (this.#running !== undefined) return;
     if (this.#replica.isUnfit) {
-      // This node was elected although its content is known to be wrong.
+      // This node became leader although its data is corrupt or divergent, so it steps down.
       void this.#exclusively(() => this.#stepDown());
       return;
     }
@@ -283,8 +283,8 @@ export class Verification {
   }
 
   /**
-   * VF-14: a replica that has lost its state requests a verification instead of waiting for the
-   * next round.
+   * VF-14: if this replica has lost its data, requests a verification from the leader at once, so
+   * that the repair by snapshot need not wait for the next periodic round.
    */
   #requestSnapshot(nowMs: number): void {
     const { stateMachine, clock, intervalMs } = this.#deps;

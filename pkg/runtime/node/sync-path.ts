@@ -1,7 +1,10 @@
 import { closeSync, fsync, fsyncSync, openSync } from "node:fs";
 import { codeOf, systemError } from "./system-error.js";
 
-/** Node cannot sync a directory on Windows. NTFS journals names itself; SQLite and PostgreSQL rely on that too. */
+/**
+ * Node.js cannot fsync a directory on Windows. That is safe, because NTFS journals changes to
+ * directory entries; SQLite and PostgreSQL rely on that too.
+ */
 const SYNCS_DIRECTORIES = process.platform !== "win32";
 
 /** Makes the creations, renames and removals in a directory durable. */

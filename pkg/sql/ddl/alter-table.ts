@@ -203,8 +203,8 @@ function withMissingValue(
 }
 
 /**
- * ALTER COLUMN TYPE. The rewrite stores a value in every row, so the column's fallback for older
- * rows (`missingValue`) is dropped.
+ * ALTER COLUMN TYPE. The table rewrite stores a value in every row, so the default kept for rows
+ * that predate the column (`missingValue`) is dropped.
  */
 function withColumnType(
   table: TableDefinition,

@@ -34,8 +34,9 @@ export interface PreparedConflict {
   /** The arbiter indexes; null means every unique index. */
   readonly on: readonly TableIndex[] | null;
   /**
-   * Query over the existing row (`@old`) and the proposed row (`@rows`) that returns the assigned
-   * columns, or no row if its WHERE fails. Null for `DO NOTHING`.
+   * The query for `DO UPDATE`. It reads the existing row (parameter `@old`) and the proposed row
+   * (`@rows`), and returns the new values of the assigned columns, or no row if the WHERE condition
+   * is not met. Null for `DO NOTHING`.
    */
   readonly update: string | null;
   readonly assignedColumns: readonly number[];

@@ -59,17 +59,20 @@ export interface EngineState {
    */
   readonly level?: number | undefined;
   /**
-   * The log position at which each history began, oldest first. A history is like a PostgreSQL
-   * timeline: a restore, for example, starts a new one. Omitted if empty.
+   * The log position at which each timeline began, oldest first. As in PostgreSQL, restoring a
+   * snapshot starts a new timeline, which reuses log indexes. Omitted if empty.
    */
   readonly histories?: readonly NewHistory[] | undefined;
   /**
-   * The start of each leader term, oldest first, recorded from the first failover that may have
-   * lost entries. Used to detect that a log position sent by a client refers to a lost entry.
-   * Omitted if empty.
+   * The first log index of each leader term, oldest first. Recording starts at the first failover
+   * that may have lost entries. The list is used to detect that a log position sent by a client
+   * refers to a lost entry. Omitted if empty.
    */
   readonly forks?: readonly ForkedTerm[] | undefined;
-  /** Last log index in the `applied` table, to detect lost rows. Older releases omit it. */
+  /**
+   * The last log index stored in the `applied` table, used to detect that rows of that table were
+   * lost. Older releases omit it.
+   */
   readonly lastRow?: number | undefined;
 }
 
@@ -89,7 +92,7 @@ export interface Prepared {
   readonly outcome: Outcome;
   /** JSON array of the changed records, for the change stream; `[]` if the command was rejected. */
   readonly effects: string;
-  /** The outcome's value as JSON, if already serialized. */
+  /** The result of a successful command as JSON, if it has already been serialized. */
   readonly valueText?: string;
   /**
    * Writes the changes to the store, and updates the record counts and the digest (the checksum of
@@ -102,7 +105,10 @@ export interface PreparedSlices extends Omit<Prepared, "commit"> {
   commit(digest: DigestSums): Slices;
 }
 
-/** A command that can yield while it is prepared and committed. */
+/**
+ * A long-running command that is evaluated and written in short steps, between which the thread can
+ * do other work.
+ */
 interface SlicedCommand {
   readonly cost: number;
   prepare(index: number): Slices<PreparedSlices>;
@@ -133,7 +139,10 @@ export interface ParsedCommand {
  */
 export interface StateRules {
   counts: Counts;
-  /** The current format level, set by the engine. Omitted by rules without format levels. */
+  /**
+   * The current format level (version of the command semantics), set by the engine. Omitted if the
+   * state machine's semantics are not versioned.
+   */
   level?: number;
   /**
    * Decodes and evaluates a command without modifying the store.
@@ -141,11 +150,11 @@ export interface StateRules {
    */
   prepare(envelope: Envelope, index: number): Prepared;
   /**
-   * Decodes a command so that its cost can be estimated. If this method is omitted, `applyIfShort`
-   * declines every batch that contains a command.
+   * Decodes a command so that its cost can be estimated. Without this method the cost is unknown,
+   * so `applyIfShort` never applies a batch that contains a command.
    */
   read?(envelope: Envelope): ParsedCommand;
-  /** Applies deferred digest updates. Called before the digest is read. */
+  /** Adds any deferred updates to the digest (the checksum of all data) before it is read. */
   settle?(digest: DigestSums): void;
 }
 
@@ -167,8 +176,8 @@ export function refusedCommand(refusal: Refusal): Prepared {
 }
 
 /**
- * Maximum number of histories (like PostgreSQL timelines) that a store records. A client's log
- * position from an older history is accepted unchecked.
+ * Maximum number of timelines that a store records. A log position that a client sends from an
+ * older, evicted timeline is accepted without validation.
  */
 const HISTORIES_MAX = 16;
 /**
@@ -298,8 +307,8 @@ export class StateEngine<Rules extends StateRules = StateRules> {
       const { envelope, command } = sliced.shift() as ParsedEntry<SlicedCommand>;
       const prepared = yield* command.prepare(entry.index);
       yield;
-      // `apply` does not call `commit` for a rejected or duplicate request, which thus writes
-      // nothing.
+      // Capture the write so that it can run in steps below. A rejected or duplicate request never
+      // reaches the commit callback, so it writes nothing.
       let changes: Iterable<void> = [];
       const commit = (digest: DigestSums) => {
         changes = prepared.commit(digest);
@@ -405,7 +414,8 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     const { refusal } = envelope;
     const prepared = refusal === undefined ? command.prepare(index) : refusedCommand(refusal);
     const { outcome, effects } = prepared;
-    // Flush first if needed: one command's effects can reach JavaScript's maximum string length.
+    // Flush the buffer first if it would grow too large: one command's JSON alone can approach
+    // JavaScript's maximum string length.
     if (this.#pending.chars + effects.length > ROW_CHARS_MAX) this.flushRow();
     const { level = 0 } = this.#rules;
     const hasChecksum = outcome.ok && requestId !== "" && isFeatureEnabled("requestSums", level);

@@ -1,6 +1,6 @@
 /**
- * Limits of the CRDT state. Those that affect the result of applying a log entry must be identical
- * on every replica.
+ * Limits of the CRDT state that merges the writes of several regions. A limit that affects the
+ * result of applying a log entry must be identical on every replica.
  */
 export const REGION_LIMITS = {
   othersMax: 15,
@@ -10,7 +10,10 @@ export const REGION_LIMITS = {
   forgetMax: 500,
   /** Maximum number of changes from other regions that one log entry may carry. */
   receiveMax: 1_000,
-  /** Characters of encoded changes buffered in memory before they are written. */
+  /**
+   * Maximum size, in characters, of the encoded changes that are buffered in memory before they are
+   * stored for sending to other regions.
+   */
   pendingCharsMax: 4 * 1024 * 1024,
   /** Maximum number of conflict notifications buffered for listeners. */
   noticesMax: 256,

@@ -4,7 +4,10 @@ import { definitionOf, isDefinition } from "./definitions.js";
 
 type Index = { readonly label: string; readonly property: string };
 
-/** The properties that make up an index's sort key; empty for an existence constraint. */
+/**
+ * The properties that make up an index's sort key. Empty if the index only enforces a property
+ * existence (NOT NULL) constraint.
+ */
 export function orderedBy(index: Index): readonly string[] {
   if (!isDefinition(index)) return [index.property];
   const { type, properties } = definitionOf(index);

@@ -9,7 +9,10 @@ import type { SqliteReader } from "./graph/sqlite-reader.js";
 import { type MachineOptions, SqliteMachine } from "./sqlite-machine.js";
 import type { SqliteStorage } from "./sqlite-storage.js";
 
-/** Rules that accept graph commands: those of a plain graph or of a region. */
+/**
+ * The deterministic logic that evaluates graph commands. The plain graph store and the multi-region
+ * store each implement it.
+ */
 export interface GraphCommandRules extends StateRules {
   readonly counts: Counts & GraphCounts;
   prepareCommand(command: DecodedCommand, version: number): Prepared;
@@ -144,7 +147,9 @@ export class SingleThreadStorage<
     return this.#machine.rules;
   }
 
-  /** Commits, and returns a reader that sees all applied entries. */
+  /**
+   * Commits the open SQLite transaction, and returns a reader that sees all applied log entries.
+   */
   protected latest(): Reader {
     return this.#machine.latest().reader;
   }

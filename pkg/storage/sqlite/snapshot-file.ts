@@ -106,8 +106,8 @@ export async function receiveSnapshot(
 }
 
 /**
- * Verifies a received snapshot. A snapshot of another kind of state machine is accepted if opening
- * the file converts it (`growsFrom`), as from a plain graph to a region.
+ * Verifies a received snapshot. It must come from the same kind of store, or from a kind that is
+ * converted on opening, as a plain graph store is converted to a multi-region store.
  * @throws StateMachineError `SNAPSHOT_INVALID` describing the defect
  */
 export async function checkSnapshot(

@@ -97,9 +97,9 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
   }
 
   /**
-   * Yields to the event loop, through a file system call, while a snapshot is verified. Does not
-   * yield if no timers are configured, as in simulations, whose clock must not advance during real
-   * disk I/O.
+   * Lets other work run during a long snapshot verification, by awaiting a file system call. Does
+   * nothing if no timers are configured, as in simulations, whose virtual clock must not advance
+   * during real disk I/O.
    */
   readonly #pause = async (): Promise<void> => {
     if (this.#options.timers !== undefined) await stat(this.path);
@@ -110,7 +110,9 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return this.#writer.applyBatch(entries);
   }
 
-  /** The command semantics used by the current writer. A restore replaces this object. */
+  /**
+   * The object that evaluates commands for the current writer. Restoring a snapshot replaces it.
+   */
   get rules(): Rules {
     this.#assertOpen();
     return this.#writer.rules;
@@ -202,7 +204,10 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     return this.#closing;
   }
 
-  /** Commits, and returns a reader that sees all applied entries, with its position. */
+  /**
+   * Commits the open SQLite transaction, and returns a reader that sees all applied log entries,
+   * with its log position.
+   */
   latest(): { readonly reader: Reader; readonly position: Position } {
     this.#assertOpen();
     const position = this.#writer.commit();
@@ -225,8 +230,9 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
   }
 
   /**
-   * Commits if other connections cannot see `atLeast` yet, and returns the committed position.
-   * Writes that bypass the log have no position, so they always force a commit.
+   * Makes the entries up to log position `atLeast` visible to other connections, committing the
+   * SQLite transaction if necessary, and returns the committed position. Writes that bypassed the
+   * log have no position, so they always force a commit.
    */
   committed(atLeast: Position): Position {
     this.#assertOpen();

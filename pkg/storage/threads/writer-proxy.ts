@@ -10,9 +10,9 @@ import { CallClient, relayCalls } from "./thread-calls.js";
 import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
 
 /**
- * Proxy for a store writer that runs in a child worker thread. This thread relays the worker's
- * calls to the thread that opened the storage and to the maintenance (snapshot and checkpoint)
- * thread.
+ * Proxy for the storage writer when it runs in a child worker thread. The current thread relays the
+ * worker's calls to two other threads: the one that opened the storage, and the one that takes
+ * snapshots and checkpoints.
  */
 export class WorkerWriter implements StorageWriter {
   readonly machine: StateMachine;

@@ -62,8 +62,8 @@ export function checkModeChange(
       },
     );
   }
-  // A joining member may already have data in two cases: a restored snapshot with no later log
-  // entries, or a standby's log, which is a prefix of its primary's.
+  // A node that joins a cluster may already have data in two cases: a restored snapshot with no
+  // later log entries, or a former standby's log, which is a prefix of its primary's log.
   if (bootstrap || last.index === base.index || role === "standby") return;
   throw new ReplicationError("INVALID", `${what}; joining a cluster would delete it`, {
     field: "NORNICDB_CLUSTER_RAFT_BOOTSTRAP",
@@ -109,6 +109,7 @@ function pairRole(
 ): "none" | "primary" | "standby" | "unclear" {
   if (epoch === 0 || (votedFor === null && last.term === term)) return "none";
   if (votedFor === null || last.term !== term) return "unclear";
-  // With the `peer_addr` setting, the primary's recorded id is derived from its address.
+  // A primary that was configured by address (`peer_addr`) is recorded under an id derived from
+  // that address, so compare with both ids.
   return votedFor === nodeId || votedFor === addressAsName(address) ? "primary" : "standby";
 }

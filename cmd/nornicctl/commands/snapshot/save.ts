@@ -79,8 +79,8 @@ export async function saveStorage(
 }
 
 /**
- * Opens a store in the format it already has, because opening a graph store as a multi-region store
- * would convert it.
+ * Opens a store as what it already is: a plain graph store or a multi-region store. Opening a plain
+ * graph store as a multi-region store would convert it.
  */
 export async function openStored(path: string, clusterId: string): Promise<SqliteStorage> {
   const options = { path, threads: "single", clusterId } as const;

@@ -44,9 +44,9 @@ export class PendingPeerRequests {
   }
 
   /**
-   * Responds with `message` to the peer's oldest pending request of this kind. Later requests whose
-   * entries end at or before index `upTo` get an empty acknowledgement, since one log sync may
-   * cover many appends.
+   * Responds with `message` to the peer's oldest pending request of this kind. One log fsync may
+   * cover several append requests, so later requests whose entries end at or before index `upTo`
+   * are completed too, with an empty acknowledgement.
    * @returns false if no request was pending
    */
   respond(to: NodeId, kind: string, message: PeerMessage, upTo: number): boolean {

@@ -12,7 +12,10 @@ export interface SalvageCommandsDeps {
   readonly guards?: VersionGuards | undefined;
   /** The current primary; null if none is known. */
   primary(): NodeId | null;
-  /** Submits the writes to the primary. Rejects if there is no response. */
+  /**
+   * Submits to the primary the writes that a failover discarded, so that they are applied again.
+   * Rejects if there is no response.
+   */
   offer(writes: readonly ForwardedWrite[]): Promise<readonly WriteResult[]>;
 }
 
@@ -26,7 +29,10 @@ const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 type Args = AdminCommand["args"];
 
-/** The `salvage` admin commands: list, show, replay and discard divergent log tails. */
+/**
+ * The `salvage` admin commands: list, show, replay and discard the saved writes that a failover
+ * removed from this node's log.
+ */
 export class SalvageCommands {
   readonly #deps: SalvageCommandsDeps;
   readonly #replaying = new Set<string>();

@@ -11,10 +11,13 @@ import { HA_WIRE_LIMITS } from "./limits.js";
  */
 export interface HaSender {
   readonly id: NodeId;
-  /** `primary`, `standby` or `fenced`. */
+  /** The sender's role: `primary`, `standby` or `fenced`. */
   readonly role: string;
   readonly wallMs: number;
-  /** The last index in the receiver's latest heartbeat; the `Lag` field is computed from it. */
+  /**
+   * The primary's last log index, from the latest heartbeat that it sent to this node. A heartbeat
+   * response reports the replication lag relative to this index.
+   */
   readonly primaryLastIndex: number;
 }
 
@@ -95,8 +98,8 @@ function tableToWire({ base, runs, last }: EpochTable): PeerPayload {
 }
 
 /**
- * Returns the newest epoch that was omitted when the epoch list `runs` was shortened to its suffix
- * `kept`; 0 if none was omitted.
+ * A heartbeat carries only the newest part (`kept`) of the log's list of epochs (`runs`). Returns
+ * the epoch just before that part; 0 if the part is the whole list.
  */
 function before(runs: EpochTable["runs"], kept: EpochTable["runs"]): number {
   return runs[runs.length - kept.length - 1]?.term ?? 0;

@@ -5,7 +5,10 @@ import { WIRE_LIMITS } from "./limits.js";
 
 const FIELD = "append.entries";
 
-/** Encodes entries in NornicDB's log entry format. Payload bytes are passed through unchanged. */
+/**
+ * Encodes log entries in the wire format of NornicDB, a separate database whose replication
+ * protocol this project extends. Payload bytes are passed through unchanged.
+ */
 export function toWireEntries(entries: readonly Entry[]): PeerPayload {
   return entries.map(({ index, term, kind, payload }) => {
     const command = payload.length === 0 ? null : payload;

@@ -95,9 +95,9 @@ export class EntityWriteSet implements EntityStore {
   }
 
   /**
-   * Sets the entity's status flags (`Mark`). The flags are stored in its CRDT metadata row. If it
-   * has none, a row is created only to flag a constraint violation, or an edge that is hidden
-   * because an endpoint is deleted.
+   * Sets the entity's status flags, which are stored in its CRDT metadata row. If the entity has no
+   * such row yet, one is created only for two flags: a constraint violation, and an edge that is
+   * hidden because an endpoint is deleted.
    */
   mark(key: string, marks: number): void {
     const staged = this.#load(key);

@@ -12,8 +12,8 @@ export interface Region {
   readonly base: BaseWrite | undefined;
   readonly meta: RegionMeta;
   /**
-   * Changes up to this version vector are no longer retained for sending, because every region has
-   * them.
+   * The version vector of the changes that every region has received. These changes are no longer
+   * retained for sending.
    */
   readonly floor: VersionVector;
   readonly promotion?: Promotion | undefined;

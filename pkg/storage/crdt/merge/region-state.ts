@@ -184,10 +184,10 @@ export class RegionState {
   }
 
   /**
-   * Records `contains` as the version vector of region `origin`, provided that its changes up to
-   * `upTo` are applied here. This guarantees that no change still to arrive from `origin` is
-   * concurrent with the changes that the vector covers.
-   * @param upTo - the latest sequence number of `origin` when it reported the vector
+   * Records the version vector `contains` that region `origin` reported, but only once all changes
+   * that the region had made by then are applied here. That condition guarantees that no change
+   * still to arrive from the region is concurrent with the changes that the vector covers.
+   * @param upTo - the sequence number of the region's latest change when it reported the vector
    * @returns false, recording nothing, if some of those changes are missing
    */
   learn(origin: RegionId, upTo: number, contains: VersionVector): boolean {
@@ -198,9 +198,9 @@ export class RegionState {
   }
 
   /**
-   * Stops retaining changes for `region` and refuses its messages until `readmit`. Changes of that
-   * region are still accepted when a third region relays them. Tombstone GC keeps waiting for that
-   * region until it is removed from the settings.
+   * Declares `region` lost: stops retaining changes for it, and refuses its messages until it is
+   * readmitted. Its changes are still accepted when a third region relays them. Tombstone GC keeps
+   * waiting for the region until it is removed from the settings.
    */
   giveUp(region: RegionId): void {
     if (this.#known.has(region)) this.#lost = new Set([...this.#lost, region]);

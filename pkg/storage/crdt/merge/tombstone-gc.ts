@@ -5,17 +5,20 @@ import { meet, type VersionVector } from "./version-vector.js";
 
 /** The criteria for tombstone GC. */
 export interface GcCriteria {
-  /** The causally stable changes: no concurrent write can still arrive. */
+  /**
+   * The version vector of the causally stable changes: every region has applied them, so no write
+   * concurrent with them can still arrive.
+   */
   readonly stable: VersionVector;
-  /** Only tombstones with an HLC timestamp before this time are collected. */
+  /** Only tombstones whose hybrid logical clock timestamp is before this time are collected. */
   readonly beforeMs: number;
   readonly rules: RegionRules;
 }
 
 /**
- * Returns the pointwise minimum of the version vectors that all regions last reported. An
- * unreachable region keeps the minimum from advancing, unless replication to it was stopped
- * (`lost`).
+ * Returns the pointwise minimum of this region's version vector and those that the other regions
+ * last reported. An unreachable region keeps the minimum from advancing, unless the caller excludes
+ * it by listing it in `lost`.
  */
 export function stableVector(
   own: VersionVector,
@@ -55,8 +58,9 @@ function retain(
 }
 
 /**
- * Whether all versions are tombstones that are causally stable and old enough.
- * @param tombstone - the value that denotes a tombstone in this register
+ * Whether every concurrent version of a field (a multi-value register) is a tombstone that is
+ * causally stable and old enough to collect.
+ * @param tombstone - the value that denotes a deletion in this field
  */
 function isCollectable(
   { versions, runs }: Register,

@@ -8,7 +8,10 @@ import { type Connection, limitedBy, type Statement } from "../connection.js";
 import type { BackgroundWork } from "../model.js";
 
 export interface BackfillSizes {
-  /** Nodes or entries processed per backfill step. A write waits for at most one step. */
+  /**
+   * Maximum number of nodes or index entries that one step of an index backfill processes. Steps
+   * run between writes, so a write waits for at most one step.
+   */
   readonly step: number;
   /**
    * Number of index entries that are collected and sorted by key before insertion. If they were
@@ -17,7 +20,7 @@ export interface BackfillSizes {
   readonly batch: number;
 }
 
-/** Maximum characters of properties that one step reads. */
+/** Maximum total size, in characters, of the node properties that one backfill step reads. */
 const STEP_CHARS = 1024 * 1024;
 
 const SIZES: BackfillSizes = { step: 500, batch: 50_000 };
@@ -35,8 +38,9 @@ interface EntrySet extends Pick<IndexRecord, "label" | "property"> {
 }
 
 /**
- * Backfill progress by `EntrySet` id: the last indexed node id, or null when complete. If an id is
- * absent, entries for equality lookups count as complete, and entries for range scans as not built.
+ * The backfill progress of each entry set, by its id: the id of the last node indexed, or null when
+ * the backfill is complete. An equality lookup set that is not listed is complete; a range scan set
+ * that is not listed has not been built.
  */
 type BackfillCursors = ReadonlyMap<number, string | null>;
 
@@ -160,7 +164,8 @@ export class IndexEntries implements BackgroundWork {
     this.#sets = [...this.#sets, index];
     this.#setCursor(index.id, "");
     if (!isGradual || this.#isSmall(index)) this.complete(index);
-    // Register the entries for range scans now, or the index would be reported ready without them.
+    // Register the index's range scan entries for backfill now. Otherwise the index would be
+    // reported as ready before they exist.
     if (isGradual) this.addOrderedSets();
   }
 
@@ -341,9 +346,9 @@ export class IndexEntries implements BackgroundWork {
 }
 
 /**
- * Returns the background work that backfills new indexes and deletes dropped ones. From format
- * level (the version of the rules for applying log entries) 2, it also builds range scan entries
- * for indexes that lack them.
+ * Returns the background work that backfills new indexes and deletes dropped ones. Once the
+ * cluster's data format is at version 2 or later, the work also builds range scan entries for
+ * indexes that lack them.
  */
 export function indexMaintenance(
   entries: IndexEntries,
@@ -404,7 +409,10 @@ export interface ReadableEntries extends EntrySet {
   readonly filledTo?: string;
 }
 
-/** The key under which a node must be indexed, given the backfill progress; undefined if none. */
+/**
+ * Returns the key that the index must currently hold for the node; undefined if the index does not
+ * cover the node or the backfill has not reached it.
+ */
 export function expectedKey(
   entries: ReadableEntries,
   node: {

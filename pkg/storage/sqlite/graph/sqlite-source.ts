@@ -31,7 +31,10 @@ const FIRST: EdgePageRequest = { limit: 1 };
 /** Size limit of the cache of parsed label lists. A graph has few distinct ones. */
 const LABEL_CACHE_MAX = 1_000;
 
-/** Maximum number of node pairs with equal indexed values that an index's statistics list. */
+/**
+ * Maximum number of duplicates that an index's statistics list as examples. Each is a pair of nodes
+ * with the same indexed value.
+ */
 const DUPLICATES_MAX = 3;
 
 /**
@@ -185,7 +188,7 @@ export class SqliteSource implements GraphSource {
   }
 
   usesProperty(key: string): boolean {
-    // A substring search in the stored JSON, so a key of a nested map matches too.
+    // This is a substring search in the stored JSON, so it also matches a key of a nested map.
     const text = `${JSON.stringify(storedName(key))}:`;
     const has = (table: string) => `EXISTS (SELECT 1 FROM ${table} WHERE instr(properties, @text))`;
     const sql = `SELECT ${has("nodes")} OR ${has("edges")}`;
@@ -276,8 +279,8 @@ export class SqliteSource implements GraphSource {
   }
 
   /**
-   * Returns each index with its backfill progress for equality lookups. Its separate entries for
-   * range scans are not listed.
+   * Returns the indexes, each with the backfill progress of its equality lookup entries. An index
+   * also keeps a separate set of entries for range scans; those sets are left out.
    */
   #declared(): readonly ReadableEntries[] {
     return this.#entries().filter(({ id }) => id > 0);
@@ -365,8 +368,8 @@ interface Side {
   readonly isTyped: boolean;
   readonly hasOther: boolean;
   /**
-   * An additional SQL condition, or empty. All callers pass the same condition, so the statement
-   * cache key records only whether one is present.
+   * An additional SQL condition, or empty. Only one such condition is ever used (it excludes
+   * self-loops), so the statement cache key records only whether it is present.
    */
   readonly extraCondition: string;
 }

@@ -68,7 +68,9 @@ export class SqlReader {
   readonly #begin: Statement;
   readonly #commit: Statement;
   readonly #source: SqliteSource;
-  /** Table rows, with the uncommitted changes of this reader's transaction. */
+  /**
+   * The rows of the SQL tables, overlaid with the uncommitted changes of this reader's transaction.
+   */
   readonly rows: RowOverlay;
 
   constructor(path: string, extensions: SqlExtensions) {
@@ -101,7 +103,10 @@ export class SqlReader {
     return this.#open.size > 0;
   }
 
-  /** Closes all cursors and the snapshot. Uncommitted rows are kept for the next snapshot. */
+  /**
+   * Closes all cursors and the read snapshot. The transaction's uncommitted row changes are kept,
+   * and stay visible under its next snapshot.
+   */
   rest(): void {
     for (const rows of [...this.#open]) rows.close();
     if (this.#connection.inTransaction) this.#commit.run();

@@ -12,8 +12,8 @@ import { openingEntries } from "./fork.js";
 const DAMPING_STEPS_MAX = 4;
 
 /**
- * HA-18: persists the new epoch and its first entries. The node serves nothing until both are
- * durable.
+ * HA-18: makes this node primary, and persists the new epoch (the primary's term) and its first log
+ * entries. The node serves no requests until both are durable.
  */
 export function becomePrimary(
   turn: Turn,
@@ -139,8 +139,8 @@ export function stepDown(turn: Turn, reason: string): void {
 }
 
 /**
- * HA-39: skips the failover timeout, so that the next tick starts a promotion attempt. Used when no
- * other node is about to be promoted.
+ * HA-39: skips the failover timeout, so that this node starts a promotion attempt at the next timer
+ * tick. Used when no other node is about to be promoted.
  */
 export function promoteWithoutDelay({ s }: Turn): void {
   s.quietSince = Number.NEGATIVE_INFINITY;
@@ -166,7 +166,8 @@ export function abortPromotion(turn: Turn, reason: string, hint?: string): void 
   const { ticket, stage } = s.claim;
   if (ticket !== null) refuse(turn, [ticket], "CONFLICT", reason, hint);
   s.claim = null;
-  // HA-33: a manual promotion that failed before fencing does not delay automatic failover.
+  // HA-33: an operator's promotion that failed before it fenced other nodes needs no backoff, which
+  // would delay automatic failover.
   if (ticket !== null && stage === "asking") {
     note(turn, "claim_failed", reason);
     return;
