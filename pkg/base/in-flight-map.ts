@@ -1,6 +1,6 @@
 /**
- * The map is recreated once the number of deletions exceeds its size by about this much, which
- * amortizes the cost of copying it.
+ * The map is copied into a new `Map` once its deletions since the last copy exceed its size by
+ * about this number. The margin amortizes the cost of copying.
  */
 const RENEWAL_DELETIONS = 256;
 

@@ -1,8 +1,8 @@
 /**
- * Integer literals above 2^53 in JSON. They are stored as doubles, and a double can have two
- * literals: its exact digits (9223372036854775808) and the shortest digits padded with zeros, which
- * JavaScript writes (9223372036854776000). The stored form does not record which literal the client
- * sent, so output always uses one canonical literal per double.
+ * Canonical JSON formatting of integers above 2^53. Such integers are stored as doubles, and one
+ * double can be written in two ways: with its exact digits (9223372036854775808), or with the
+ * shortest digits padded with zeros, as JavaScript does (9223372036854776000). Storage does not
+ * record which form the client sent, so output always uses one canonical form per double.
  */
 
 const POWERS_OF_TWO_MAX = 4;

@@ -4,9 +4,9 @@ import { SETTING_NAMES, type SettingName, settingOf } from "./settings.js";
 
 /** The settings that a configuration reload changes, in the order of `SETTINGS`. */
 export interface ChangedSettings {
-  /** Applied to the running node. */
+  /** The changed settings that are applied to the running node. */
   readonly live: readonly SettingName[];
-  /** Take effect only after a restart. */
+  /** The changed settings that take effect only after a restart. */
   readonly needsRestart: readonly SettingName[];
 }
 

@@ -6,8 +6,8 @@ import { fromStored, type Plain, toPlain } from "../values/index.js";
 export type PlainRecord = { readonly [column: string]: Plain };
 
 /**
- * @param batch - rows encoded as JSON in which a key such as `$node` (a type tag) names a value's
- * type
+ * Decodes a batch of result rows into records.
+ * @param batch - the rows as JSON, in which a key such as `$node` (a type tag) names a value's type
  */
 export function toRecords(columns: readonly string[], batch: Batch): PlainRecord[] {
   const text = batch.rows as string;

@@ -27,7 +27,8 @@ interface ThreadMetrics {
 export class MetricsText {
   readonly #deps: MetricsTextDeps;
   /**
-   * The last metrics received, served while the thread is unresponsive, for example on a hung disk.
+   * The last metrics received from the replication thread. They are served while that thread is
+   * unresponsive, for example on a hung disk.
    */
   #known: MetricsJson | undefined;
 

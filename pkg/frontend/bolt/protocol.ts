@@ -286,8 +286,8 @@ export class BoltProtocol {
       ["ttl", ttlSeconds],
       ["servers", servers.map((server) => new Map<string, Value>(Object.entries(server)))],
     ]);
-    // Return a database name only if the driver sent one. An unrequested name stops it caching the
-    // table: it then queries its initial address for every session, and fails if that is down.
+    // Return a database name only if the driver sent one. Otherwise the driver does not cache the
+    // routing table, asks its seed address for every session, and fails if that server is down.
     if (target.get("db")) table.set("db", "neo4j");
     this.success(new Map([["rt", table]]));
   }

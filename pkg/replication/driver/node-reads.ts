@@ -91,8 +91,8 @@ export class NodeReads {
   }
 
   /**
-   * Completes the reads whose required index is now applied. Called after each input that the
-   * replication protocol handles.
+   * Completes the reads whose read index has been applied. Called after each event (such as a
+   * message or timer tick) that the replication protocol handles.
    */
   release(): void {
     const applied = this.#deps.applied();

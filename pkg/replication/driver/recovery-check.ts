@@ -3,8 +3,8 @@ import { ReplicationError } from "../errors.js";
 import type { LogStore } from "../ports/index.js";
 
 /**
- * FC-017, FC-042: checks that the state machine's position lies within the log and has the same
- * term.
+ * FC-017, FC-042: checks that the state machine's last applied entry lies within the log, and that
+ * the log has the same term at that index.
  * @throws ReplicationError `STORAGE_FAILED`
  */
 export function checkLogMatchesState(log: LogStore, applied: Position): void {

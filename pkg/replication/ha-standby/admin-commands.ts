@@ -21,8 +21,8 @@ export interface HaAdminCommandsDeps {
   primary(): NodeId | null;
   term(): Term;
   /**
-   * Submits a request to the protocol state machine, which later passes the result to the callback
-   * `owner`.
+   * Submits a request to the hot standby protocol's state machine.
+   * @param owner - the callback that later receives the result
    */
   ask(request: CoreRequest<HaInput>, owner: (response: Done | Refusal) => void): void;
   call(to: NodeId, message: PeerMessage, action: string): Promise<PeerMessage>;

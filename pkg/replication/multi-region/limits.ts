@@ -3,7 +3,10 @@ export const REGION_STREAM_LIMITS = {
   /** Maximum changes per message, unless the configured batch size is larger. */
   messageChanges: 256,
   messageCharsMax: 1_048_576,
-  /** Maximum messages in flight to a region, and proposals in flight from a region. */
+  /**
+   * Maximum number of unacknowledged messages to one region, and of uncommitted Raft proposals that
+   * carry changes received from one region.
+   */
   window: 8,
   /**
    * Timeout of a request to another region. Covers a round trip on the slowest supported link (2.5
@@ -13,8 +16,8 @@ export const REGION_STREAM_LIMITS = {
   backoffMs: 100,
   backoffMsMax: 500,
   /**
-   * How long to wait for a receiver to get a missing causal dependency from the region that wrote
-   * it, before this region relays it.
+   * If a receiver lacks a change from a third region that later changes depend on, this region
+   * waits this long for it to arrive directly, then relays it.
    */
   relayMs: 5_000,
   /** Minimum interval between messages that carry a version vector but no changes. */

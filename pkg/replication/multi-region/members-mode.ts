@@ -2,7 +2,8 @@ import { ReplicationError } from "../errors.js";
 import type { RaftMode } from "../raft/index.js";
 
 /**
- * Checks that all other members respond and run `multi_region`, as bootstrap requires.
+ * Checks that all other members of this region's Raft cluster respond and run in `multi_region`
+ * mode, which is required to bootstrap the region.
  * @returns a message naming the members that do not; undefined if all do
  */
 export async function checkMemberModes(

@@ -24,8 +24,8 @@ export interface VersionGuards {
    */
   rewrite(payload: Uint8Array, versionOf: (guard: VersionGuard) => number): Uint8Array;
   /**
-   * @returns the versions, by key, of the records that a command's result reports as left
-   * unmodified
+   * @param result - the result of a replayed command
+   * @returns the versions, by key, of the records that the command targeted but did not modify
    */
   unchanged(result: JsonValue): Readonly<Record<string, number>>;
 }

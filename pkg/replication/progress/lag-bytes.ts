@@ -1,7 +1,10 @@
 import type { LogIndex } from "../../base/index.js";
 import type { LogStore } from "../ports/index.js";
 
-/** Bytes of the log after `match`, estimated from the mean size of the entries that the log holds. */
+/**
+ * Estimates a replica's lag in bytes from the mean entry size of the log.
+ * @param match - the last log index that the replica has stored
+ */
 export function lagBytes(log: LogStore, match: LogIndex): number {
   const entries = log.last.index - log.firstIndex + 1;
   const behind = Math.max(0, log.last.index - match);

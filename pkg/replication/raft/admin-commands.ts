@@ -16,7 +16,7 @@ import type { RaftEffect, RaftInput } from "./core/effects.js";
 export interface RaftAdminCommandsDeps {
   readonly self: NodeId;
   leader(): NodeId | null;
-  /** Submits a request, such as a membership change, to the Raft state machine. */
+  /** Submits a request, such as a membership change, to the Raft core (the consensus algorithm). */
   submit(request: CoreRequest<RaftInput>, callback: (response: Done | Refusal) => void): void;
   /** True while a membership change is in progress. */
   isChanging(): boolean;

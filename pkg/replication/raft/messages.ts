@@ -31,7 +31,7 @@ export interface VoteRequest {
   readonly transfer: boolean;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
-  /** Index of the candidate's newest configuration. */
+  /** Log index of the candidate's newest membership configuration. */
   readonly configIndex: LogIndex;
 }
 
@@ -105,10 +105,11 @@ export type AppendResponse =
     };
 
 /**
- * Wire type 3 without entries; `disk`, `round` and `at` are sent in the extension field `x`.
- * `prevIndex` is the index that the follower acknowledged as durable, and `disk` is the disk id it
- * had then (0 and null if it has acknowledged nothing). The follower uses the two to detect that it
- * lost entries. `at` is the leader's tick, echoed back for the lease.
+ * A leader's heartbeat, sent as wire type 3 without entries. `prevIndex` is the index that the
+ * follower acknowledged as durable, and `disk` is the disk id it had then (0 and null if it has
+ * acknowledged nothing). The follower uses the two to detect that it lost entries. `round` is the
+ * heartbeat's sequence number. `at` is the send time in the leader's timer ticks, echoed back to
+ * renew the leader's read lease. `disk`, `round` and `at` are nested under the wire key `x`.
  */
 export interface Heartbeat {
   readonly kind: "heartbeat";
@@ -122,9 +123,10 @@ export interface Heartbeat {
 }
 
 /**
- * Wire type 4; `round`, `at`, `verified` and `disk` are sent in the extension field `x`.
- * `matchIndex` repeats the last acknowledgement in case it was lost. `verified` is the last index
- * known to match the leader's log, durable or not; the leader uses it to detect dropped appends.
+ * The response to a heartbeat, sent as wire type 4. `matchIndex` repeats the last acknowledgement
+ * in case it was lost. `verified` is the last index known to match the leader's log, durable or
+ * not; the leader uses it to detect dropped appends. `round`, `at`, `verified` and `disk` are
+ * nested under the wire key `x`.
  */
 export interface HeartbeatResponse {
   readonly kind: "heartbeat_response";

@@ -34,8 +34,8 @@ export interface RaftModeDeps {
    */
   readonly keysOf?: KeysOf | undefined;
   /**
-   * Adds admin commands that run on the leader. Returns the function that executes `command`, or
-   * undefined for an unknown action.
+   * Extension point for additional admin commands that run on the leader. Returns the function that
+   * executes `command`, or undefined if the command is unknown.
    */
   readonly work?: ((command: AdminCommand) => (() => Promise<JsonValue>) | undefined) | undefined;
   /**

@@ -107,7 +107,8 @@ export class RaftPeers {
   }
 
   /**
-   * Reuses the connection of a re-added member, since the transport keeps one per id and address.
+   * Reclaims the connection of a member that is re-added during the grace period. The transport has
+   * only one connection per id and address, so that connection must not be closed.
    */
   #reuseConnection(id: NodeId, address: string): PeerConnection | undefined {
     const isBack = (draining: DrainingConnection) =>

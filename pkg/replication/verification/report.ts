@@ -42,7 +42,7 @@ export interface RoundReport {
   readonly result: "equal" | "different" | "unknown";
   readonly depth: "sample" | "full";
   readonly index: LogIndex;
-  /** Shards in which replicas differ and no content has a majority. */
+  /** The shards whose content differs between replicas, with no majority for any one version. */
   readonly undecided: readonly number[];
   readonly nodes: readonly NodeReport[];
   /** Path of the report file; null if none was written. */

@@ -27,7 +27,7 @@ const TABLES = new Map<string, CatalogTable>(
 export const catalogTable = (schema: string, name: string): CatalogTable | undefined =>
   TABLES.get(`${schema}.${name}`);
 
-/** The column count of the widest catalog. */
+/** The largest number of columns in any system catalog table. */
 export const COLUMNS_MAX = Math.max(...[...TABLES.values()].map(({ columns }) => columns.length));
 
 export type Row = Readonly<Record<string, Cell | number | boolean>>;

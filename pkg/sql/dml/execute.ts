@@ -37,7 +37,7 @@ interface KeyedRow {
   readonly row: Row;
 }
 
-/** Rows per execution of the CHECK query. */
+/** Maximum number of rows passed to one run of the query that evaluates CHECK constraints. */
 const ROWS_PER_CHECK = 5_000;
 
 /** Executes an INSERT, UPDATE or DELETE by adding its row changes to the context's write set. */

@@ -128,8 +128,8 @@ export interface TableDefinition extends RelationName {
 }
 
 /**
- * A table definition with the version of the row that stores it. A write fails at commit if that
- * version has changed.
+ * A table definition with the version of the catalog row that stores it. A write to the table fails
+ * at commit if the definition has changed since it was read.
  */
 export interface VersionedTable extends TableDefinition {
   readonly version: number;

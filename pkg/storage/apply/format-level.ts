@@ -29,7 +29,10 @@ export const FEATURE_LEVELS = {
   changesBound: 2,
   /** `create_schema` and `drop_schema`: named indexes and constraints. */
   schema: 2,
-  /** New indexes are backfilled in the background. Older versions would treat them as complete. */
+  /**
+   * New indexes are backfilled in the background. Older releases would mistake a partly built index
+   * for a complete one.
+   */
   gradualIndexes: 2,
   /** Commands that change rows of SQL tables. */
   tables: 2,
@@ -38,8 +41,8 @@ export const FEATURE_LEVELS = {
   /** A constraint rejects only violations that the command introduces, not existing ones. */
   existingViolations: 3,
   /**
-   * Constraints compare labels exactly. At lower levels, a substring match also applies a
-   * constraint on the label `P` to the label `a"P`.
+   * Constraints compare labels exactly. Lower levels use a substring match, so a constraint on the
+   * label `P` wrongly also applies to a label such as `a"P`.
    */
   wholeLabels: 3,
 } as const;

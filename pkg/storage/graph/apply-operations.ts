@@ -19,7 +19,10 @@ import type { WriteSet } from "./write-set.js";
 type Step<Op extends Operation["op"]> = Extract<Operation, { readonly op: Op }>;
 type Outcome = OperationResult["outcome"];
 
-/** Aborts a command with a refusal. Caught by `applyOperations`. */
+/**
+ * Thrown to reject the command being applied. `applyOperations` catches it and returns the
+ * rejection as its result.
+ */
 class Refused extends Error {
   constructor(readonly refusal: Refusal) {
     super(refusal.message);
@@ -27,9 +30,9 @@ class Refused extends Error {
 }
 
 /**
- * Write set limit for older format levels (versions of the rules for applying log entries), which
- * had no limit. The V8 heap is limited to 4 GiB, so no release can have applied a larger write set,
- * and replaying an old log gives the same results.
+ * The write set size limit, in characters, at older format levels (versions of the rules for
+ * applying log entries). Those levels had no explicit limit, but no write set could exceed the 4
+ * GiB V8 heap, so this limit rejects nothing when an old log is replayed.
  */
 const HEAP_CHARS_MAX = 4 * 1024 ** 3;
 

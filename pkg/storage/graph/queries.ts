@@ -37,8 +37,9 @@ export function checkApplied(applied: Position, atLeast: Position): void {
 }
 
 /**
- * Converts a disk-full error, raised by a commit that a read forced, to a retryable `LAGGING`
- * error: the entry is safe in the log, but not readable yet. Returns any other error unchanged.
+ * Converts a disk-full error to a retryable `LAGGING` error. A read must first commit the applied
+ * entries, which fails on a full disk: they are safe in the log, but not readable yet. Returns any
+ * other error unchanged.
  */
 export function toLaggingError(error: unknown, atLeast: Position): unknown {
   if (!(error instanceof StateMachineError && error.code === "STORAGE_FULL")) return error;
@@ -153,7 +154,7 @@ export async function checkBookmark(
   after: Position | undefined,
   at: Position,
 ): Promise<void> {
-  // Equal terms imply the same history, because no term spans a restore.
+  // A restore always starts a new term, so a bookmark from the current term is in this history.
   if (after === undefined || after.index === 0 || after.term === at.term) return;
   await checkNotLost(storage, after, at);
   if (belongsToHistory(after, (await storage.histories?.(at)) ?? [])) return;

@@ -2,7 +2,7 @@ import { edgeKey, nodeKey } from "./command-keys.js";
 import type { CheckEdges, CheckNodes } from "./graph.js";
 import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "./records.js";
 
-/** The reads that applying a command needs. */
+/** The read access to the graph that is needed to apply a command. */
 export interface GraphView {
   node(id: string): NodeRecord | undefined;
   edge(id: string): EdgeRecord | undefined;
@@ -46,8 +46,8 @@ const NONE: ReadonlyMap<string, never> = new Map<string, never>();
  */
 export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "index"> {
   /**
-   * The underlying store, in its state before the command. Unlike the `before` view, it does not
-   * use the write set's cached before images.
+   * The underlying store, in its state before the command. Reads through it bypass the before
+   * images cached in the write set.
    */
   readonly base: GraphView;
   readonly nodes = new Map<string, Change<NodeRecord>>();
@@ -72,7 +72,10 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
     return this.#indexes ?? NONE;
   }
 
-  /** The sum of the command's increments, by entity key and property. */
+  /**
+   * The total amount by which the command incremented each numeric property, by node or edge and
+   * then by property name.
+   */
   get increments(): ReadonlyMap<string, Map<string, number>> {
     return this.#increments ?? NONE;
   }
@@ -176,8 +179,8 @@ function set<R>(
 }
 
 /**
- * Upper bound of the characters that a record's change stream JSON needs beyond the record's
- * content.
+ * Characters added to the write set's size for each changed record: an upper bound on the JSON
+ * overhead of the record's change stream event.
  */
 const RECORD_OVERHEAD_CHARS = 150;
 

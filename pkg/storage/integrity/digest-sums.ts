@@ -57,8 +57,8 @@ export class DigestSums {
   }
 
   /**
-   * Replaces a record's hash in its shard. A hash of 0 means that the record does not exist.
-   * @param key - the id prefixed with its kind
+   * Replaces a record's hash in its shard's sum. A hash of 0 means that the record does not exist.
+   * @param key - the record's id with a prefix for its type, such as `t:` for a table row
    */
   change(key: string, before: number, after: number): void {
     const shard = shardOf(key);

@@ -101,7 +101,8 @@ export class CatalogueReader {
   }
 
   /**
-   * Recomputes the checksums that replicas compare from the stored rows, ignoring stored hashes.
+   * Recomputes the per-partition checksums that replicas compare. Hashes the content of each row
+   * instead of trusting its stored hash.
    */
   recomputeShards(): readonly number[] {
     return this.#connection.transaction(() => {

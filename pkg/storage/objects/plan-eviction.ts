@@ -3,7 +3,7 @@ import type { Evictable, ObjectCatalogue, ObjectOperation } from "./catalogue.js
 import { OBJECT_LIMITS } from "./limits.js";
 import type { ObjectLeases } from "./object-leases.js";
 
-/** Maximum number of objects that one plan scans. */
+/** Maximum number of objects scanned to plan one eviction pass. */
 const SCANNED_MAX = 100_000;
 const PAGE = 1_000;
 
@@ -13,7 +13,10 @@ export interface EvictionRequest {
    * evicted.
    */
   readonly bytes: number;
-  /** The minimum log position at which the catalogue is read; obtain it from `Replicator.read`. */
+  /**
+   * The log position that must be applied before the object metadata is read; obtain it from
+   * `Replicator.read`.
+   */
   readonly atLeast: Position;
 }
 
@@ -24,9 +27,10 @@ export interface EvictionPlan {
 }
 
 /**
- * Plans one eviction pass: first objects with no copy on a mounted segment, then the oldest
- * objects, then pinned ones. Objects with a read lease are never chosen. The plan depends on this
- * node's leases and clock, so the command lists its victims and every node evicts the same ones.
+ * Selects the objects to evict: first those with no copy on a mounted segment, then the oldest, and
+ * last those that a client has pinned. Objects that a reader has leased are never selected. Leases
+ * and their clock are local to this node, so the resulting command lists the objects explicitly and
+ * every node evicts the same ones.
  * @returns undefined if there is nothing to evict
  */
 export async function planEviction(

@@ -2,16 +2,16 @@ import { canonicalText, contentHash } from "../canonical.js";
 import type { Replica } from "./catalogue.js";
 
 /**
- * One stored copy of an object on a segment (a mounted storage area). The copy becomes invalid when
- * its segment is unmounted, even if the segment is mounted again.
+ * One stored copy of an object. It resides on a segment, a storage area that is registered by
+ * mounting it. Unmounting the segment invalidates the copy, even if the segment is mounted again.
  */
 export interface MountedReplica extends Replica {
   readonly mount: number;
 }
 
 /**
- * A stored object. `replicas` is canonical JSON. `hash` is the record's checksum, which is also
- * summed into the state digest.
+ * An object's metadata record. `replicas` lists its copies as canonical JSON. `hash` is the
+ * record's checksum, which is also summed into the digest that nodes compare to detect divergence.
  */
 export interface ObjectRecord {
   readonly key: string;
@@ -67,7 +67,10 @@ export function replicasText(replicas: readonly MountedReplica[]): string {
 /** Returns the log index at which a segment was mounted; undefined if it is not mounted. */
 export type MountOf = (segment: string) => number | undefined;
 
-/** The replicas on currently mounted segments. An object without any is invisible. */
+/**
+ * Returns the object's copies on currently mounted segments. An object with no such copy is hidden
+ * from reads.
+ */
 export function liveReplicas(object: ObjectRecord, mountOf: MountOf): readonly Replica[] {
   return (JSON.parse(object.replicas) as MountedReplica[])
     .filter(({ segment, mount }) => mountOf(segment) === mount)

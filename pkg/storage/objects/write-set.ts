@@ -1,7 +1,7 @@
 import type { Change } from "../graph/write-set.js";
 import type { ObjectRecord, SegmentRecord } from "./records.js";
 
-/** The reads that applying a command needs. */
+/** The read access to object and storage segment metadata that is needed to apply a command. */
 export interface CatalogueView {
   object(key: string): ObjectRecord | undefined;
   segment(name: string): SegmentRecord | undefined;
@@ -28,7 +28,10 @@ class Changes<R> {
   }
 }
 
-/** The uncommitted changes of one command. Discarding it needs no rollback. */
+/**
+ * One command's uncommitted changes to the object metadata. A failed command discards them and
+ * needs no rollback.
+ */
 export class CatalogueWriteSet {
   readonly objects: Changes<ObjectRecord>;
   readonly segments: Changes<SegmentRecord>;

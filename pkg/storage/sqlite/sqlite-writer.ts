@@ -43,7 +43,10 @@ export interface WriterOptions<Rules extends StateRules> {
   readonly model: SqliteModel<Rules>;
   readonly path: string;
   readonly identity: StoreIdentity;
-  /** Without timers every batch is committed immediately, and only `flush` makes it durable. */
+  /**
+   * The timers for group commit and background sync. If undefined, every batch is committed
+   * immediately, and only `flush` makes it durable.
+   */
   readonly timers: Timers | undefined;
   readonly logger: Logger;
   /** Maximum size of the database file; undefined for no limit. */
@@ -63,8 +66,8 @@ const COMMIT_INTERVAL_MS = 100;
  */
 const BACKLOG_COMMIT_INTERVAL_MS = 500;
 /**
- * In a state machine with large commands (multi-region mode), an entry of at least this size
- * indicates a backlog and selects the longer commit interval.
+ * In multi-region mode, where one log entry may carry hundreds of changes, an entry of at least
+ * this size indicates a backlog and selects the longer commit interval.
  */
 const BACKLOG_ENTRY_BYTES = 32 * 1024;
 /** Maximum number of entries in one transaction. */
@@ -84,7 +87,8 @@ const WAL_PAGES_SMALL = 2_048;
 const WAL_PAGES_MAX = 262_144;
 /**
  * Free disk space below which every batch is committed immediately and checkpoints are frequent.
- * This keeps the unwritten data far smaller than the disk space that the node reserves.
+ * The space needed by pending commits and checkpoints then stays well below the node's disk
+ * reserve.
  */
 const LOW_SPACE_BYTES = 256 * 1024 * 1024;
 /** How long `close` waits for other processes that are reading the file. */
@@ -92,8 +96,8 @@ const CLOSE_BUSY_TIMEOUT_MS = 1_000;
 /** Free space that a checkpoint must leave, so that the node can still start. */
 const CHECKPOINT_RESERVE_BYTES = 1024 * 1024;
 /**
- * Expired rows of the `applied` table (the results of applied commands) are pruned once they exceed
- * this fraction of the idempotency window.
+ * The `applied` table keeps the results of recent commands for a fixed number of log entries, to
+ * deduplicate retries. Older rows are pruned once the excess is above this fraction of that number.
  */
 const PRUNE_FRACTION = 0.05;
 
@@ -213,8 +217,8 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   /**
-   * Whether any write that bypassed the log is uncommitted. Such writes do not advance the
-   * position.
+   * Whether any write that bypassed the replication log is uncommitted. Such writes do not advance
+   * the applied log position.
    */
   get hasOfflineWrites(): boolean {
     return !this.#isDrivenByLog && this.#uncommitted > 0;
@@ -244,7 +248,7 @@ export class SqliteWriter<Rules extends StateRules> {
    */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     this.#begin(entries);
-    // Decline the batch: a command might block the thread to finish a pending index backfill.
+    // Decline while an index backfill is pending: a command might block the thread to finish it.
     if (this.#store.work?.isPending) return undefined;
     const results = this.#applyWithRepair(entries, () => this.#engine.applyIfShort(entries));
     if (Array.isArray(results)) return this.#end(entries, results);
@@ -393,8 +397,8 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   /**
-   * Empties the `applied` table if any of its rows is corrupt. Retries and change stream reads from
-   * before this point are then refused.
+   * Empties the `applied` table (the results of recent commands) if any of its rows is corrupt.
+   * Retries of earlier requests, and change stream reads from earlier positions, are then refused.
    */
   #discardCorruptRows(): void {
     const { changesFrom, position } = this.#engine.state();
@@ -505,7 +509,10 @@ export class SqliteWriter<Rules extends StateRules> {
     }
   }
 
-  /** Schedules one step of background work between batches. Backs off while disk space is low. */
+  /**
+   * Schedules one step of background work, such as an index backfill, between batches. Backs off
+   * while disk space is low.
+   */
   #scheduleWork(): void {
     const { timers } = this.#options;
     if (timers === undefined || this.#closed || !this.#store.work?.isPending) return;
@@ -564,9 +571,9 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   /**
-   * Throws if a batch starts beyond the next index, which means that earlier entries were rolled
-   * back after the batch was sent, by a failed batch or commit. The code `STORAGE_FULL` makes the
-   * replicator resend from the applied position.
+   * Throws if there is a gap between the applied index and the batch's first entry. A gap means
+   * that a failed batch or commit rolled back earlier entries after this batch was sent. The error
+   * code `STORAGE_FULL` makes the replicator resend from the applied position.
    */
   #throwIfRolledBack(first: Entry | undefined): void {
     if (first === undefined || first.index <= this.applied.index + 1) return;

@@ -66,8 +66,8 @@ export function checkStorageThreads(): void {
 export interface WorkerStorageOptions {
   readonly settings: StoreSettings;
   /**
-   * A custom entry script for the writer thread, which calls `serveSharedWriter` to run other work
-   * in that thread too. By default the writer has a dedicated thread.
+   * A custom entry script for the writer thread, so that other work can share that thread. The
+   * script must call `serveSharedWriter`. By default the writer has a dedicated thread.
    */
   readonly writerProgram?: URL | undefined;
   /**
@@ -100,8 +100,9 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   #committed: Position = NO_POSITION;
   readonly #releaseCallbacks = new Set<() => Awaitable<void>>();
   /**
-   * Set by writes that bypass the log. They do not advance the applied log index, from which reads
-   * normally detect uncommitted writes, so this flag makes the next read commit first.
+   * True after a write that bypassed the replication log; forces a commit before the next read.
+   * Reads normally detect uncommitted writes by the applied log index, which such writes do not
+   * advance.
    */
   #dirty = false;
   /** A requested commit that has not started yet. Concurrent reads share it. */

@@ -83,7 +83,7 @@ export function leaderOf({ members }: ClusterDiagnostics): MemberDiagnostics | u
   return newest ?? named;
 }
 
-/** Formats a command line that targets this member. */
+/** Formats a `nornicctl` command line that is directed at the member's HTTP endpoint, if known. */
 export function commandAt({ http }: MemberDiagnostics, command: string): string {
   return http === undefined ? `nornicctl ${command}` : `nornicctl --endpoint ${http} ${command}`;
 }

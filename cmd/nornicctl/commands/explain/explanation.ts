@@ -1,7 +1,10 @@
 export const TOPICS = ["leader", "failover", "lag", "writes"] as const;
 export type Topic = (typeof TOPICS)[number];
 
-/** The explanation of one topic, and the next command if action is needed. */
+/**
+ * The output of `nornicctl explain` for one topic, such as failover or lag, and the command that
+ * the operator should run next, if any.
+ */
 export interface Explanation {
   readonly topic: Topic;
   readonly question: string;

@@ -7,8 +7,8 @@ export interface Relocation {
   readonly from: number;
   readonly to: number;
   /**
-   * The versions, by key, of the records that the replayed write left unchanged. Every record that
-   * it did modify has the write's new log index as its version.
+   * The versions, by key, of the records that the replayed write targeted but did not modify. Every
+   * record that it did modify has the write's new log index as its version.
    */
   readonly unchanged: Readonly<Record<string, number>>;
 }

@@ -24,7 +24,7 @@ export function toWalEntries(batch: WalBatch, timestamp: string): PeerPayload {
   }));
 }
 
-/** Whether the batch has the extension field `x`, which carries the epoch. */
+/** Whether the batch has the extension field `x`, which carries the primary's epoch (its term). */
 export function isExtendedBatch(payload: PeerPayload): boolean {
   const first = Array.isArray(payload) ? (payload[0] as PeerPayload | undefined) : undefined;
   return first !== null && first !== undefined && toRecord(first, WHERE).x !== undefined;
@@ -79,7 +79,10 @@ function toEntry(item: PeerPayload, where: string): Entry {
   };
 }
 
-/** Decodes a position from `[index, term]`. Either both are 0 or neither is. */
+/**
+ * Decodes a log position from the pair `[index, term]`. The index and the term must be both zero or
+ * both nonzero.
+ */
 export function pairAt(fields: PayloadFields, name: string): Position {
   const [index, term, ...more] = fields.list(name, 2);
   const isPair = isSafeCount(index) && isSafeCount(term) && more.length === 0;

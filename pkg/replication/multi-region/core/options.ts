@@ -19,8 +19,8 @@ export interface RegionCoreOptions {
   readonly backoffTicks: number;
   readonly backoffTicksMax: number;
   /**
-   * How long to wait for a receiver to get a missing causal dependency from the region that wrote
-   * it, before this region relays it.
+   * If a receiver lacks a change from a third region that later changes depend on, this region
+   * waits this long for it to arrive directly, then relays it.
    */
   readonly relayTicks: number;
   /**

@@ -2,9 +2,9 @@ import type { Vector } from "./messages.js";
 import { includes } from "./vectors.js";
 
 /**
- * The protocol decisions that prevent lost changes, premature acknowledgements and endless message
- * exchange. Each is a function so that tests can inject a faulty one. Production uses
- * `STREAM_RULES`.
+ * The decisions of the cross-region replication protocol that prevent lost changes, premature
+ * acknowledgements and endless message exchange. Each is a function so that tests can inject a
+ * faulty one. Production uses `STREAM_RULES`.
  */
 export interface StreamRules {
   /**

@@ -209,7 +209,10 @@ export class TestCluster {
     }
   }
 
-  /** Makes `id` campaign, after clearing the recent leader contact that would block votes. */
+  /**
+   * Makes node `id` start an election. First expires every node's last leader contact, because a
+   * node that recently heard from a leader refuses to vote.
+   */
   elect(id: string): void {
     for (const node of this.nodes.values()) {
       node.state = { ...node.state, sinceLeader: ELECTION, electionTimeout: 1_000 };

@@ -71,8 +71,8 @@ function followerTick(turn: Turn): void {
 }
 
 /**
- * RA-15: handles an event loop stall. The core cannot tell how much time has passed, so a leader
- * drops its lease and a follower restarts its election timer.
+ * RA-15: handles an event loop stall. Raft measures time in timer ticks, which are missed during a
+ * stall, so a leader gives up its read lease and a follower restarts its election timer.
  */
 export function onStalled(turn: Turn): void {
   const { s, rules } = turn;

@@ -23,8 +23,8 @@ export class BlockedWrites {
   readonly #deps: BlockedWritesDeps;
   readonly #keys: BlockedKeys;
   /**
-   * Whether the leader was in a write outage at the last tick. Cached because the check is too
-   * expensive to run per batch.
+   * Whether the leader was in a write outage at the last timer tick. Cached because the check is
+   * too expensive to run per batch.
    */
   #isOutage = false;
 

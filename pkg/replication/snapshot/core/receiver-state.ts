@@ -7,8 +7,8 @@ export type Ticket = number;
 
 export type ReceiverInput =
   /**
-   * The staging file (a snapshot received so far) found at startup: its valid chunks, and whether
-   * it is complete and verified.
+   * Input at startup: a staging file (the partly or fully received snapshot) was found on disk.
+   * Carries its number of valid chunks, and whether it is complete and verified.
    */
   | {
       readonly kind: "recovered";
@@ -16,7 +16,10 @@ export type ReceiverInput =
       readonly chunks: number;
       readonly isComplete: boolean;
     }
-  /** The node has learned of a term, so transfers from senders with an older term are refused. */
+  /**
+   * The node has seen the leader term `term`. Transfers from senders with an older term are
+   * refused.
+   */
   | { readonly kind: "term"; readonly term: Term }
   | {
       readonly kind: "offer";
@@ -27,9 +30,9 @@ export type ReceiverInput =
       readonly hasFreeSpace: boolean;
     }
   /**
-   * A chunk arrived. `check` is the result of its checksum test, which is only run for the next
-   * expected chunk. `foreign` means that the chunk is intact but does not match the running
-   * checksum of this snapshot.
+   * A chunk arrived. `check` is the result of verifying its checksums, which is done only for the
+   * next expected chunk. `foreign` means that the chunk is intact, but the sender's cumulative
+   * checksum does not match the chunks received so far.
    */
   | {
       readonly kind: "chunk";
@@ -51,12 +54,18 @@ export type ReceiverInput =
   | { readonly kind: "tick" };
 
 export type ReceiverEffect =
-  /** Create an empty staging file for the offered snapshot, replacing any previous one. */
+  /**
+   * Create an empty staging file for the snapshot that the sender announced, replacing any previous
+   * file.
+   */
   | { readonly kind: "begin"; readonly offer: SnapshotOffer }
-  /** Write the chunk of the current request. */
+  /** Write the chunk that has just arrived to the staging file. */
   | { readonly kind: "write"; readonly index: number }
   | { readonly kind: "sync"; readonly id: string; readonly chunks: number }
-  /** Check the snapshot against the SHA-256 of the current request, and make it durable. */
+  /**
+   * Verify the staging file against the SHA-256 in the sender's end-of-transfer request, and make
+   * the file durable.
+   */
   | { readonly kind: "verify"; readonly id: string }
   /**
    * The snapshot is ready to install. The caller reports the outcome with an `installed` or

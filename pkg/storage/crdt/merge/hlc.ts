@@ -71,8 +71,8 @@ export interface Observed {
 /**
  * Returns the clock advanced to a remote timestamp, so that the next local write is later. A
  * timestamp more than `driftMsMax` ahead is ignored, so that one wrong clock does not spread to all
- * regions. Later writes still replace a value with such a timestamp, because version vectors decide
- * causality.
+ * regions. A value with such a future timestamp can still be overwritten, because version vectors,
+ * not timestamps, order causally related writes.
  */
 export function observe(
   clock: ClockReading,

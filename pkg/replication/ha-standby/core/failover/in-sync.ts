@@ -7,9 +7,10 @@ import { requestArbiter, type Turn } from "../turn.js";
 import { stepDown } from "./roles.js";
 
 /**
- * Limit on updates of the in-sync set (the standbys eligible for promotion) with an unknown
- * outcome. Beyond it the primary starts a new epoch, so that the arbiter, the external lease
- * service that stores the set, rejects such updates if they arrive late.
+ * Maximum number of updates to the in-sync set (the standbys eligible for promotion) whose outcome
+ * is unknown. The set is stored by the arbiter, an external lease service. Beyond this limit the
+ * primary starts a new epoch (leadership term), so that the arbiter rejects those updates if they
+ * arrive late.
  */
 const UNRESOLVED_UPDATES_MAX = 16;
 
@@ -67,8 +68,8 @@ interface Contact {
   readonly peer: StandbyProgress;
   readonly silent: number;
   /**
-   * Ticks since the standby last replicated from this primary. This includes time in which the
-   * standby responded but its log was not known to match the primary's.
+   * Timer ticks since the standby last replicated from this primary. This includes time in which
+   * the standby responded but its log was not known to match the primary's.
    */
   readonly missing: number;
 }

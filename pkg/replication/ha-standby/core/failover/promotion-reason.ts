@@ -137,7 +137,7 @@ function decideWithoutArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
   }
   const lastTerm = lastPosition(s.log).term;
   const unbroken = s.basis !== null;
-  // A node that was only a candidate in the current epoch does not count as that epoch's primary.
+  // A node that was only a candidate in the current epoch (leadership term) was not its primary.
   const led = unbroken || lastTerm === s.hard.term;
   const isLastPrimary = rules.isLastPrimary({
     id: options.id,
@@ -153,14 +153,16 @@ function decideWithoutArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
     if (alone) return proceed("own");
     if (policy === "availability" || attempt.ticket === null) return WAIT;
   } else if (isLastPrimary && isNewest && attempt.ticket === null) {
-    // Require the newest log: another node may have been primary since, without this node knowing.
+    // This node was the last primary it knows of, but another may have been promoted since, so it
+    // must also have the newest log.
     return proceedIfNewest(turn, attempt, "own");
   }
   const { follow } = s;
   const automatic = policy === "availability" && isAutomatic(turn);
   const may = automatic || attempt.ticket !== null || follow?.yielded === true;
   if (may && follow !== null && isReady(turn, attempt)) {
-    // HA-33: a manual promotion skips the failover timeout, so give the primary time to respond.
+    // HA-33: a manual promotion has not waited for the failover timeout, so first give the old
+    // primary time to respond in case it is still alive.
     const hasQueried = attempt.ticket === null || isForcedAlone || haveAllResponded(turn, attempt);
     return hasQueried || hasTimedOut(turn, attempt, ticks.fenceTicks) ? proceed("follow") : WAIT;
   }
@@ -201,8 +203,8 @@ function isAllowed(turn: Turn, attempt: PromotionAttempt): boolean {
 }
 
 /**
- * HA-17: bootstrap. The configured primary takes the first epoch, unless another node has a newer
- * log.
+ * HA-17: decides the promotion of a new cluster's first primary. The node configured as primary is
+ * promoted, unless another node has a newer log.
  */
 function decideBootstrap(turn: Turn, attempt: PromotionAttempt): Decision {
   const { s, options, rules } = turn;
@@ -210,8 +212,8 @@ function decideBootstrap(turn: Turn, attempt: PromotionAttempt): Decision {
   const known = s.hard.votedFor === options.id ? (0 as Term) : s.hard.term;
   const configured = rules.startsAsPrimary(options.startsAsPrimary, known);
   if (!configured && attempt.ticket === null) return fail("there has been no primary yet");
-  // An arbiter knows whether an epoch has ever started, so with one, waiting for peers may time
-  // out. Without one, every peer must respond.
+  // An arbiter's record proves that there has never been a primary, so bootstrap may proceed after
+  // a timeout. Without an arbiter, every peer must respond.
   const enough =
     options.arbiter === "lease" && hasTimedOut(turn, attempt, options.ticks.fenceTicks * 2);
   if (!haveAllResponded(turn, attempt) && !enough) return WAIT;
