@@ -8,7 +8,8 @@ import { configFromCommand } from "./read-config.js";
 import { serve } from "./serve.js";
 
 /**
- * Only these settings have flags; the others come from the environment and the configuration file.
+ * Defines the command line. Only a few settings have flags; the others come from the environment
+ * and the configuration file.
  */
 function buildProgram(): Command {
   const program = new Command("nornicd")

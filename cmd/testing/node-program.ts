@@ -2,7 +2,10 @@ import { fileURLToPath } from "node:url";
 import { type ProcessOptions, type Server, StartError } from "./launcher/index.js";
 import type { NodeCommand, NodeRequest } from "./node-process.js";
 
-/** Launcher options that run `node-process.ts`. The caller's `NORNICDB_*` variables do not reach it. */
+/**
+ * Returns the launcher options that run one test node (`node-process.ts`) as a child process. The
+ * child does not inherit the caller's `NORNICDB_*` environment variables.
+ */
 export function nodeProgram(request: NodeRequest): ProcessOptions {
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("NORNICDB_"));
   return {

@@ -117,7 +117,8 @@ const TRANSACTION_ATTEMPTS_MAX = 10;
 
 /**
  * A graph embedded in this process, standalone or as a member of a cluster. When a write resolves,
- * it is durable as the mode requires. Methods throw `ReplicationError`, and queries `QueryError`.
+ * it is as durable as the replication mode requires. Methods throw `ReplicationError`; queries
+ * throw `QueryError`.
  */
 export class Graph implements AsyncDisposable {
   /**
@@ -246,8 +247,9 @@ export class Graph implements AsyncDisposable {
   /**
    * Streams committed changes in order, each once. Without `follow` it stops at the current end of
    * the log.
-   * @param options.after - the last change received, or the bookmark of a read; a plain index is
-   * enough unless the graph has since been restored from a snapshot
+   * @param options.after - where to resume: the last change received, or the bookmark (position
+   * token) that a read returned. A plain log index is enough unless the graph has since been
+   * restored from a snapshot.
    */
   async *changes(
     options: {

@@ -6,8 +6,8 @@ import type { Change, GraphReader } from "../storage/index.js";
 type Batch = readonly Change[];
 
 /**
- * A batch of changes, and the applied position before the read. An empty batch means that there are
- * no changes up to that position.
+ * A batch of changes, and the log position that had been applied before the batch was read. An
+ * empty batch means that there are no further changes up to that position.
  */
 interface ChangeRead {
   readonly batch: Batch;
@@ -149,8 +149,8 @@ export class ChangeFeed {
   async #read(after: LogIndex | Position): Promise<ChangeRead> {
     const known = this.#appliedIndex;
     const applied = await this.#source.getWALPosition();
-    // Reset the cached applied index to storage's value, even if that is lower: a write that the
-    // leader acknowledged may have raised it before being applied here.
+    // Reset the cached applied index to storage's value, even if that is lower. The cache may hold
+    // the index of a write that the leader has acknowledged but this node has not yet applied.
     if (this.#appliedIndex === known) this.#appliedIndex = applied.index;
     return { applied, batch: await this.#source.changes(after, this.#limits.changesPerRead) };
   }

@@ -85,8 +85,8 @@ export class FormatLevels {
   }
 
   /**
-   * Returns the cluster's format level. Local storage may lag or still be empty, so a local level
-   * below `required` is checked against the `upgrade status` admin command.
+   * Returns the cluster's format level. Local storage may lag or still be empty, so if its level is
+   * below `required`, the level is fetched with the `upgrade status` admin command.
    */
   async #currentLevel(required: number): Promise<number> {
     const local = await this.#deps.storage.format?.();

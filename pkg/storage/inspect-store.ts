@@ -8,14 +8,17 @@ import { readStore } from "./sqlite/connection.js";
 import { openProblem, readState, storedClusterId, storedModel } from "./sqlite/schema.js";
 
 export interface StoreInfo {
-  /** The kind of state machine in the file: `graph` or `region` for a database node's store. */
+  /**
+   * The kind of state machine in the file. A database node's store is `graph`, or `region` in
+   * multi-region mode.
+   */
   readonly model: string;
   readonly clusterId: string | undefined;
   /** Position of the last applied entry. */
   readonly position: Position;
   /**
-   * Whether the command that initializes multi-region replication has been applied. Until then a
-   * region's store holds a plain graph.
+   * Whether the command that initializes multi-region replication has been applied. Until then, a
+   * `region` store holds only graph data, without replication metadata.
    */
   readonly isBootstrapped: boolean;
 }
@@ -40,7 +43,10 @@ export function inspectStore(path: string): StoreInfo | undefined {
   });
 }
 
-/** Returns the reason why the existing store cannot be opened as `model`, if any. Read-only. */
+/**
+ * Returns the reason why the existing store cannot be opened as the given kind of state machine, if
+ * any. Does not modify the store.
+ */
 export function storeProblem(
   path: string,
   model: "graph" | "region",
@@ -55,7 +61,7 @@ export function storeProblem(
   return readStore(path, (connection) => openProblem(connection, identity, growsFrom));
 }
 
-/** Whether any of the entries is a command of that type. */
+/** Whether any of the log entries holds a command of the given type. */
 export function containsCommand(batches: Iterable<readonly Entry[]>, type: number): boolean {
   const matches = ({ kind, payload }: Entry) => {
     // An entry that upgrades the log's format version may also carry a command.

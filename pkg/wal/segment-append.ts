@@ -32,8 +32,8 @@ export class SegmentAppend {
   }
 
   /**
-   * Adds a record at the start of the append, outside its all-or-nothing guarantee: the record may
-   * survive even if the rest is refused.
+   * Adds a record at the start of the append, exempt from the append's atomicity: this record may
+   * survive even if the other records are refused for lack of space.
    */
   carry(type: number, index: number, term: number, payload: Uint8Array): void {
     this.#batch.add(type, index, term, this.#segment.durableBytes, payload);

@@ -35,7 +35,7 @@ import { addEntries, addHardState, carryCommit, SegmentAppend } from "./segment-
 import { SyncQueue } from "./sync-queue.js";
 
 export interface SegmentedLogOptions {
-  /** Created if missing. */
+  /** The directory of the segment files; created if missing. */
   readonly directory: string;
   readonly fileSystem: FileSystem;
   readonly clock: Clock;

@@ -8,7 +8,10 @@ const FORMAT = 1;
 export interface StoredIdentity {
   readonly nodeId: NodeId;
   readonly clusterId: string;
-  /** Generated with the directory, so that peers can detect a node that has lost its disk. */
+  /**
+   * A random id generated when the data directory is created, so that peers can detect a node that
+   * has lost its disk.
+   */
   readonly diskId: string;
 }
 

@@ -5,8 +5,8 @@ import { list, show } from "../response-fields.js";
 import { leaderOf } from "./member.js";
 
 /**
- * Request timeout for standby commands. It exceeds the node's own wait for lease expiry and
- * in-flight writes.
+ * Request timeout for promotion, switchover and the other standby commands. It is longer than the
+ * time that the node itself may wait for the primary's lease to expire and for in-flight writes.
  */
 const PAIR_TIMEOUT_MS = 15_000;
 

@@ -23,8 +23,9 @@ export interface ConnectionDeps extends Omit<BoltProtocolDeps, "flush" | "onRevo
 type QueuedMessage = Buffer | typeof TOO_LARGE;
 
 /**
- * Extra slots in the message queue beyond the limit at which the socket is paused. A read that has
- * already arrived must still be queued, and one 64 KiB read holds fewer messages than this.
+ * Extra slots in the message queue beyond the limit at which the socket is paused. Messages that
+ * were already read from the socket must still be queued, and one 64 KiB socket read holds fewer
+ * messages than this.
  */
 const MESSAGES_PER_READ = 16_384;
 

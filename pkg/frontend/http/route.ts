@@ -31,7 +31,10 @@ export interface Route {
   readonly responseTypes?: readonly string[];
   /** Error statuses in addition to those common to all routes. */
   readonly problems?: readonly number[];
-  /** Thrown errors and rejections are sent as problem documents. */
+  /**
+   * Handles the request. Thrown errors and rejections are sent as `application/problem+json`
+   * responses.
+   */
   readonly handle: (call: RouteCall) => void | Promise<void>;
 }
 

@@ -6,8 +6,9 @@ import { peerArbiter } from "./peer-arbiter.js";
 import { WitnessArbiter } from "./witness/witness-arbiter.js";
 
 /**
- * Settings for connecting to the arbiter: the witness process or etcd cluster that grants the
- * primary's lease. They are plain data, so that they can be passed to a worker thread.
+ * Settings for connecting to the arbiter, the service that grants the primary's lease. The arbiter
+ * is an etcd cluster or a witness (a process that stores only leases). The settings are plain data,
+ * so that they can be passed to a worker thread.
  */
 export interface ArbiterSettings {
   readonly kind: "peer" | "witness" | "etcd";
@@ -31,8 +32,8 @@ export interface ArbiterDeps {
 }
 
 /**
- * The timeout of an arbiter operation is the lease TTL divided by this number. A later result would
- * be useless.
+ * The timeout of an arbiter operation is the lease TTL divided by this number. A slower response
+ * would arrive too late to be useful.
  */
 const OPERATIONS_PER_TTL = 3;
 

@@ -102,7 +102,7 @@ interface ReplayResponse extends Pick<SalvageReplayResult, "applied" | "refused"
 /**
  * Mode `ha_standby`: a primary streams its WAL to standbys, and acknowledges a write as its sync
  * mode requires. Promotion and the operations on salvage files (unreplicated writes of a former
- * primary) act on this node; the other operations act on the whole pair.
+ * primary) act on this node; the other operations act on the primary and all its standbys.
  */
 export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
   /** Do not call directly; `createReplicator` creates the instance. */

@@ -90,7 +90,8 @@ export function markSent(turn: SendingTurn, input: EntriesSent): boolean {
   const progress = s.lead?.peers.get(input.to)?.progress;
   if (progress === undefined || input.term !== s.hard.term) return false;
   if (input.compacted) {
-    // The entries were just compacted. Pause sending until the driver reports the compaction.
+    // The requested entries were just compacted out of the log. Pause sending to this follower
+    // until the driver reports the new start of the log.
     setPeer(turn, input.to, { progress: { ...toProbe(progress), paused: true } });
     return false;
   }

@@ -38,7 +38,9 @@ export interface FailoverPauseHost {
 export class FailoverPause {
   readonly #deps: FailoverPauseDeps;
   readonly #gauge: Gauge;
-  /** Wall-clock deadline; 0 if not paused. */
+  /**
+   * The wall-clock time at which the pause ends, in Unix milliseconds; 0 if failover is not paused.
+   */
   #untilMs: number;
   #host: FailoverPauseHost | undefined;
 

@@ -31,9 +31,9 @@ export interface EpochTable {
 }
 
 /**
- * Sent by the primary to each standby at least every `heartbeatTicks`. `at` is the send time in the
- * primary's timer ticks. The standby echoes it, and its promise not to seek promotion counts from
- * that time.
+ * The heartbeat that the primary sends to each standby at least every `heartbeatTicks`. `at` is the
+ * send time in the primary's timer ticks. The standby echoes `at` and thereby promises not to seek
+ * promotion for a limited period, counted from that time.
  * The wire format extends that of NornicDB, a separate database. This is its message type 7:
  * `last.index` is sent as `WALPosition`, and the other fields in the extension field `x`.
  */
@@ -45,8 +45,8 @@ export interface HaHeartbeat {
   readonly last: Position;
   readonly commit: LogIndex;
   /**
-   * The primary may acknowledge writes: it holds the lease, or its standbys have promised not to
-   * seek promotion.
+   * True if the primary may acknowledge writes: it holds the lease, or its standbys have promised
+   * not to seek promotion.
    */
   readonly authority: boolean;
   /**
@@ -73,7 +73,7 @@ export interface HaHeartbeatResponse {
   readonly at: number;
   readonly round: number;
   readonly disk: string;
-  /** The log up to `received` is known to be a prefix of the primary's. */
+  /** True if the standby's log up to index `received` is known to be a prefix of the primary's. */
   readonly aligned: boolean;
   readonly received: LogIndex;
   readonly durable: LogIndex;
@@ -138,8 +138,8 @@ export interface PositionAnswer {
   /** The last durable entry. */
   readonly last: Position;
   /**
-   * The sender itself if it is primary, or the primary it has heard from within one failover
-   * timeout.
+   * The current primary as the responder knows it: the responder itself, or a primary that it has
+   * heard from within one failover timeout.
    */
   readonly primary: NodeId | null;
 }
@@ -169,8 +169,8 @@ export interface FenceResponse {
 }
 
 /**
- * Message type 11. In a switchover, the primary has stepped down at `last` and asks this standby to
- * take over.
+ * Message type 11. In a switchover, the primary has stepped down with its log ending at `last`, and
+ * requests that this standby take over.
  */
 export interface Promote {
   readonly kind: "promote";

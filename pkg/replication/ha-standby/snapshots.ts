@@ -19,7 +19,10 @@ export interface HaSnapshotsDeps extends SnapshotTransfersDeps {
   readonly installing: InstallMarker;
 }
 
-/** Callbacks from snapshot transfers into `HaMode`. The inherited `term()` returns the epoch. */
+/**
+ * Callbacks from snapshot transfers into `HaMode`, which runs primary/standby replication. The
+ * inherited `term()` returns the current epoch, the equivalent of a Raft term.
+ */
 export interface HaSnapshotsHost extends SnapshotTransfersHost {
   input(input: HaInput): void;
   isPrimary(): boolean;
@@ -133,8 +136,8 @@ export class HaSnapshots extends SnapshotTransfers {
       await this.#host.exclusively(async () => {
         await log.reset(position, position.index);
         this.#host.restored(position);
-        // Report the install while the protocol state machine is still paused. Otherwise it could
-        // persist its old commit index, which does not match the reset log.
+        // Report the install while the replication protocol is still paused. Otherwise the protocol
+        // could persist its old commit index, which does not match the reset log.
         this.#host.input({ kind: "installed", position });
       });
       await installing.clear();

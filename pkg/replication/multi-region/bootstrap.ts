@@ -7,7 +7,10 @@ import type { OperationOutcome } from "./region-proposals.js";
 
 export interface RegionBootstrapDeps {
   readonly settings: RegionSettings;
-  /** The reason why the region cannot be bootstrapped yet, if any. */
+  /**
+   * Returns the reason why the region cannot be bootstrapped yet, if any. A region is one Raft
+   * cluster of a multi-region deployment.
+   */
   objection(): Promise<string | undefined>;
   /** Passes writes to the Raft core. */
   append(writes: readonly Write[]): void;
@@ -33,9 +36,10 @@ export interface RegionBootstrapDeps {
 type Phase = "following" | "looking" | "asking" | "settling" | "open" | "closed";
 
 /**
- * MR-43: the leader bootstraps its region by committing the region's settings, and updates the
- * stored settings when its configuration differs. Client writes wait, because a write from before
- * bootstrap would not be replicated to other regions.
+ * MR-43: the leader bootstraps its region by committing the region's settings (its name, the other
+ * regions and the conflict strategy), and updates the stored settings when its configuration
+ * differs. Client writes wait, because a write from before bootstrap would not be replicated to
+ * other regions.
  */
 export class RegionBootstrap {
   readonly #deps: RegionBootstrapDeps;

@@ -19,7 +19,7 @@ export interface RecoveryInfo {
    * acknowledged to clients.
    */
   readonly commit: LogIndex;
-  /** Null if the log has no configuration, as in mode `standalone`. */
+  /** The latest membership configuration; null if the log has none, as in mode `standalone`. */
   readonly members: ConfigEntry | null;
 }
 

@@ -115,7 +115,7 @@ export class SnapshotSender {
     return this.#logged(logger, { kind: "failed", reason: "restarted_too_often" });
   }
 
-  /** One attempt: takes a snapshot, sends it and closes it. */
+  /** Runs one transfer attempt: takes a snapshot, sends it and closes it. */
   async #try(logger: Logger): Promise<Ended> {
     let reader: SnapshotReader;
     try {

@@ -65,7 +65,10 @@ export class PayloadFields {
     return value;
   }
 
-  /** Reads an absent field as 0, because NornicDB omits some zero values. */
+  /**
+   * Reads a non-negative integer. An absent field counts as 0, because peers that run the original
+   * NornicDB implementation omit some zero values.
+   */
   countOr0(name: string): number {
     return this.value(name) === undefined ? 0 : this.count(name);
   }

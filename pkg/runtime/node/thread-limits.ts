@@ -13,8 +13,8 @@ export const THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeM
 export const NODE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeMb: 12 };
 
 /**
- * Heap limits of workers whose batches combine hundreds of commands. A smaller young generation
- * cost 7 % more CPU time.
+ * Heap limits of workers that process hundreds of commands per batch. With a smaller young
+ * generation, they used 7 % more CPU time.
  */
 export const WIDE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeMb: 24 };
 

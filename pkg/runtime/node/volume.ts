@@ -2,7 +2,8 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, realpathSync, type StatsFs, statfsSync } from "node:fs";
 
 /**
- * File systems that count blocks in units of `bsize`: ext2 to ext4, xfs, btrfs, tmpfs and overlay.
+ * File systems whose `statfs` block counts are in units of the `bsize` field: ext2 to ext4, xfs,
+ * btrfs, tmpfs and overlay.
  */
 const COUNT_IN_BSIZE: ReadonlySet<number> = new Set([
   0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630,

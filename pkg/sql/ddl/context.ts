@@ -63,7 +63,8 @@ export function resolveName(
 }
 
 /**
- * Returns the stored name of a table, matching case-insensitively if there is no exact match.
+ * Returns a table's name in its stored form (`schema.name`, or `name` in `public`), matching
+ * case-insensitively if there is no exact match.
  * @throws SqlError if the relation is unknown or not writable
  */
 const resolveOrThrow = (path: readonly Name[], { relations }: DdlContext): string =>

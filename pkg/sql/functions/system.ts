@@ -176,8 +176,8 @@ export function systemFunctions(context: FunctionContext): Readonly<Record<strin
     current_database: () => context.database,
     current_user: () => context.user,
     current_setting: setting,
-    // `set_config` accepts a NULL value, but NULL arguments never reach these strict functions, so
-    // the value arrives wrapped in a JSON array.
+    // `set_config` accepts a NULL value, but the functions here are strict: they are not called
+    // with NULL arguments. The value is therefore passed wrapped in a JSON array.
     set_config: (name: string, boxed: string, isLocal: bigint) => {
       const [value] = JSON.parse(boxed) as [string | null];
       context.setConfig(name, value, isLocal === 1n);

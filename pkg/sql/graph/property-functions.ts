@@ -32,8 +32,8 @@ export function propertyFunctions(): Readonly<Record<string, SqlFunction>> {
       const cell = cellOfStored(stored, type as SqlType);
       if (cell !== undefined) return cell;
       const own = typeOfStored(stored);
-      // A value that is out of range for its own type, such as a distant date, fits only a `text`
-      // column.
+      // If the column's type should already fit this value, the value is outside the range of its
+      // SQL type, as with a date in a distant year. Only a `text` column can then hold it.
       const isWider = own !== undefined && widerType(type as SqlType, own) !== type;
       throw new ColumnTooNarrow(label, name, isWider ? own : "text");
     },

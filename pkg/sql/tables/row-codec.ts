@@ -11,7 +11,10 @@ export const ENCODED_NULL: EncodedValue = "null";
 
 export const encodeRow = (row: readonly EncodedValue[]): string => `[${row.join(",")}]`;
 
-/** Splits an encoded row into its values. `JSON.parse` would round large integers. */
+/**
+ * Splits an encoded row into its encoded values. It avoids `JSON.parse`, which would round large
+ * integers.
+ */
 export function splitRow(data: string): EncodedValue[] {
   return data.match(/"(?:[^"\\]|\\.)*"|[^,[\]]+/g) ?? [];
 }

@@ -58,7 +58,8 @@ function parse(data: Buffer): { readonly ops?: unknown; readonly rows?: unknown 
 }
 
 /**
- * Replaces the version in the step's precondition with the result of `versionOf`.
+ * Replaces the version in the precondition of one graph operation or row write with the result of
+ * `versionOf`.
  * @returns whether the version changed
  */
 function rewriteStep(step: GuardedStep, versionOf: (guard: VersionGuard) => number): boolean {

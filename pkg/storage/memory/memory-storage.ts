@@ -102,8 +102,8 @@ export class MemoryStorage extends OfflineWrites implements Storage {
   }
 
   /**
-   * Always the start of the log: in-memory state does not survive a restart, so no entry may be
-   * truncated.
+   * Returns the start of the log as the durable position. In-memory state does not survive a
+   * restart, so the whole log must be retained to rebuild it.
    */
   durablePosition(): Position {
     return NO_POSITION;
@@ -122,7 +122,10 @@ export class MemoryStorage extends OfflineWrites implements Storage {
     return { position: this.#engine.position, shards: this.#engine.shards() };
   }
 
-  /** Recomputes the checksum that replicas compare from the records, ignoring stored hashes. */
+  /**
+   * Recomputes the data checksum from the records themselves, ignoring their stored hashes.
+   * Replicas compare this checksum to detect divergence.
+   */
   recomputeDigest(): Digest {
     const { nodes, edges, indexes, tableRows } = this.#store;
     const content = {

@@ -5,7 +5,8 @@ import type { ObjectOperation } from "./catalogue.js";
 import { OBJECT_LIMITS } from "./limits.js";
 
 /**
- * The catalogue's command types, from the range reserved for state machines other than the graph.
+ * The command types of the object catalogue, a state machine that records where stored objects are
+ * located. The codes come from the range reserved for state machines other than the graph.
  */
 export const ObjectCommandType = {
   putStart: 128,

@@ -10,7 +10,10 @@ import type { Findings } from "../integrity/check-records.js";
 import type { Pause } from "../integrity/inspect-content.js";
 import type { Connection } from "./connection.js";
 
-/** A kind of state machine that a SQLite file can hold: its schema, rules and integrity checks. */
+/**
+ * A model is a kind of state machine that a SQLite file can hold, such as the graph. It defines the
+ * schema, the rules for applying commands, and the integrity checks.
+ */
 export interface SqliteModel<Rules extends StateRules> {
   /**
    * The name of this kind of state machine. It is stored in the file, and a file of another kind is
@@ -52,11 +55,12 @@ export interface SqliteModel<Rules extends StateRules> {
   check(connection: Connection, found: Findings, pause: Pause): Promise<readonly number[]>;
 }
 
-/** The write side of a model. The owner of the connection manages transactions. */
+/** The write side of a model. Its caller, which holds the connection, manages the transactions. */
 export interface ModelStore<Rules extends StateRules> {
   readonly rules: Rules;
   /**
-   * Access to the writes that this region exchanges with other regions; see `StateMachine.regions`.
+   * In multi-region mode, gives access to the writes that this region exchanges with other regions;
+   * see `StateMachine.regions`.
    */
   readonly regions?: RegionLog | undefined;
   /** Reloads cached state from the database after a rollback. */

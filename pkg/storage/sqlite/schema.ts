@@ -92,7 +92,10 @@ export function openProblem(
   );
 }
 
-/** @returns the reason why a graph store cannot be converted to another model, if any */
+/**
+ * Checks whether a graph store can be converted for multi-region mode.
+ * @returns the reason why it cannot, if any
+ */
 function conversionProblem(connection: Connection): string | undefined {
   const hasRows = (space: string) =>
     connection.prepare(`SELECT 1 FROM ${keyspaceTable(space)} LIMIT 1`).get() !== undefined;
@@ -138,8 +141,8 @@ function identityProblem(connection: Connection, identity: StoreIdentity): strin
 const otherModel = (stored: string, wanted: string) => `the file holds ${stored}, not ${wanted}`;
 
 /**
- * Whether a file or snapshot was refused as a plain graph only because it was written in
- * multi-region mode.
+ * Whether the error means that a file or snapshot was written in multi-region mode, and was refused
+ * because it was opened as a plain graph store.
  */
 export function isRegionFileError(error: unknown): boolean {
   return error instanceof StateMachineError && error.message === otherModel("region", "graph");

@@ -129,7 +129,8 @@ export class LocalWriter implements StorageWriter {
       digest: (): Digest => opened().digest(),
       snapshot: () => reader.snapshot(),
       restore: (chunks) => this.#restore(chunks),
-      // Only the code that opened the storage may close it, so a close by replication only flushes.
+      // The replication layer calls this `close`, which only flushes. Only the code that opened the
+      // storage may close the database.
       close: async () => {
         await this.#writer?.flush();
       },

@@ -27,8 +27,9 @@ export interface Session {
   readonly cluster: string;
   readonly lane: LaneName;
   /**
-   * An id chosen by the dialling side. It differs between processes with the same node id, and
-   * between independent sets of connections that one process opens to the same node.
+   * Identifies the dialling side's set of connections to this peer. It differs between processes
+   * with the same node id, and between independent sets of connections that one process opens to
+   * the same node.
    */
   readonly instance: string;
   readonly macs: RecordMacs | undefined;
@@ -309,7 +310,8 @@ export function dialHandshake(
  * Runs the accepting side of the handshake.
  * @param claim - called after the peer is authenticated and before the reply; returning false
  * rejects the peer
- * @returns the session, or the first frame of a NornicDB peer, which has no handshake
+ * @returns the session, or the first frame if the peer runs the original NornicDB implementation,
+ * whose protocol has no handshake
  * @throws TransportError `REFUSED` with a `RejectReason`, or `DISCONNECTED`
  */
 export function acceptHandshake(

@@ -14,7 +14,7 @@ export interface SqlAddress {
 }
 
 export interface SqlConnectionOptions {
-  /** Tried in this order. */
+  /** The server addresses, in the order in which they are tried. */
   readonly addresses: readonly SqlAddress[];
   /** The credentials, as `user:password`. */
   readonly token: string | undefined;

@@ -80,7 +80,9 @@ export function createHaCore(options: HaOptions, rules: Rules = RULES): HaCore {
   };
 }
 
-/** Follow-up work that any input may have unblocked. */
+/**
+ * Runs after every input. Starts any work that the input has unblocked, such as a snapshot install.
+ */
 function afterInput(turn: Turn, before: HaState): void {
   const { s } = turn;
   if (s.rejoin !== null) startInstall(turn);
@@ -208,8 +210,9 @@ function afterStandbyResponse(turn: Turn): void {
 }
 
 /**
- * HA-20: handles the detection that a peer's process is down. If that peer is the primary, the
- * failover timeout is skipped, but this node's promise not to seek promotion must still expire.
+ * HA-20: handles the detection that a peer's process is down. If that peer is the primary, this
+ * standby skips the failover timeout. It still waits out the period in which it promised the
+ * primary not to seek promotion.
  */
 function onGone(turn: Turn, peer: NodeId): void {
   const { s } = turn;
@@ -222,7 +225,10 @@ function onArbiter(turn: Turn, outcome: ArbiterOutcome): void {
   if (!onLeaseResponse(turn, outcome)) onPromotionArbiterResponse(turn, outcome);
 }
 
-/** Skips the rest of the failover timeout when the silent primary's lease has expired. */
+/**
+ * Handles a lease record read from the external lease service. If the primary has stopped sending
+ * and its lease has expired, this standby skips the rest of the failover timeout.
+ */
 function onLeaseSeen(turn: Turn, { record }: Extract<HaInput, { kind: "lease_seen" }>): void {
   const { s, options } = turn;
   s.seen = Math.max(s.seen, record.epoch) as Term;

@@ -2,8 +2,9 @@ import type { RegionId, RequestId } from "../../../base/index.js";
 import type { Refusal, Vector } from "./messages.js";
 
 /**
- * The part of the region's applied state that the streaming protocol reads. Immutable: each update
- * replaces the whole object.
+ * The part of the region's applied state that the cross-region streaming protocol reads. Each
+ * region numbers its own changes in sequence; a version vector holds the highest applied number per
+ * region. This object is immutable: each update replaces it.
  */
 export interface RegionView {
   readonly have: Vector;
@@ -28,7 +29,7 @@ export interface SentMessage {
 export interface Sender {
   /** The version vector that the receiver last reported; null if it must be requested first. */
   readonly position: Vector | null;
-  /** The highest local sequence number sent. */
+  /** The sequence number of the last change of this region that was sent to the receiver. */
   readonly next: number;
   readonly inFlight: readonly SentMessage[];
   /** The storage read in progress that fetches the next changes to send; null if there is none. */
@@ -41,8 +42,8 @@ export interface Sender {
    */
   readonly waitingSince: number | null;
   /**
-   * The causal dependencies that the receiver lacks, and the tick since which they have blocked the
-   * stream; null if it is not blocked.
+   * Set while the stream is blocked because the next changes depend on changes that the receiver
+   * lacks. Holds those missing dependencies and the tick at which the stream became blocked.
    */
   readonly held: { readonly missing: Vector; readonly since: number } | null;
   /** This region's version vector as the receiver last recorded it. */
@@ -58,7 +59,10 @@ export interface Sender {
 
 export interface Proposal {
   readonly ticket: number;
-  /** Identifies the remote request to respond to once this proposal completes. */
+  /**
+   * The id of the other region's request whose changes this Raft proposal commits. The request is
+   * answered once the proposal completes.
+   */
   readonly call: number;
   /**
    * The sending region's latest sequence number when it sent the request. Its version vector is
@@ -69,7 +73,9 @@ export interface Proposal {
 
 /** The state of the incoming stream from one region. */
 export interface Receiver {
-  /** The version vector after all proposals in flight are applied. */
+  /**
+   * The version vector that this region will have once all Raft proposals in flight are applied.
+   */
   readonly planned: Vector;
   readonly proposals: readonly Proposal[];
   readonly learnedAt: number;
@@ -87,11 +93,15 @@ export interface RegionState {
   readonly waits: readonly { readonly request: RequestId; readonly seq: number }[];
   /** Samples of when local changes were applied, oldest first, for measuring lag. */
   readonly marks: readonly { readonly seq: number; readonly at: number }[];
-  /** The id of the pending Raft proposal to stop replicating to a region; null if there is none. */
+  /**
+   * The id of the pending Raft proposal to stop retaining changes for a region that lags too far
+   * behind; null if there is none.
+   */
   readonly givingUp: number | null;
   /**
-   * The earliest tick for the next proposal to stop replicating to a region. This state reflects an
-   * applied proposal only after a delay, during which it must not be proposed again.
+   * The earliest tick for the next proposal to stop retaining changes for a lagging region. The
+   * delay prevents a duplicate proposal while the result of the previous one is not yet visible
+   * here.
    */
   readonly giveUpAt: number;
 }

@@ -26,13 +26,16 @@ export interface MessageMetadata {
   readonly promotion?: Promotion | undefined;
   readonly format?: FormatInfo | undefined;
   /**
-   * Requests the format level (the version of the rules for applying changes) that the whole region
-   * supports, not only the responding node.
+   * If true, the response must report the format level (the version of the rules for applying
+   * changes) that the responder's whole region supports, not only that of the responding node.
    */
   readonly survey?: boolean | undefined;
 }
 
-/** Encodes a request. Changes are sent verbatim, as their origin encoded them. */
+/**
+ * Encodes a request that carries replicated changes to another region. Each change is sent
+ * verbatim, as encoded by the region that wrote it.
+ */
 export function toChangesFrame(
   { from, contains, runs }: ChangesMessage,
   { agreement, promotion, format, survey }: MessageMetadata = {},
@@ -196,8 +199,8 @@ function readRun(fields: PayloadFields, run: PeerPayload): ChangesRun {
 }
 
 /**
- * Whether the value is a single-line string. A newline would split the change in two in the
- * receiver's log entry.
+ * Whether the value can be an encoded change: a non-empty, single-line string. A newline would
+ * split the change in two in the receiver's log entry.
  */
 function isChange(text: unknown): boolean {
   return typeof text === "string" && text !== "" && !text.includes("\n");

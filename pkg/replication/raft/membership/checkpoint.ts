@@ -5,8 +5,8 @@ import type { RaftState } from "../core/state.js";
 import { type MembersFile, neededFrom } from "./members-file.js";
 
 /**
- * Copies configuration entries to a separate file (the members file) before log compaction removes
- * them.
+ * Copies Raft membership configurations to a separate file (the members file) before log compaction
+ * removes their entries.
  */
 export class MembershipCheckpoint {
   readonly #file: MembersFile;
@@ -20,9 +20,9 @@ export class MembershipCheckpoint {
   }
 
   /**
-   * Saves the configurations before the log is compacted.
-   * @returns the index up to which the log may be compacted: `upTo`, or the current log base while
-   * a snapshot is being installed
+   * Saves the membership configurations before the log is compacted.
+   * @returns the index up to which the log may be compacted: `upTo`, or, while a snapshot is being
+   * installed, the index up to which it is already compacted
    */
   async beforeCompaction(upTo: LogIndex, state: () => RaftState): Promise<LogIndex> {
     const { base } = this.#log;

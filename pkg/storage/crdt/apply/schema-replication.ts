@@ -56,10 +56,10 @@ export function schemaWrites(writeSet: WriteSet): readonly EntityWrite[] {
 }
 
 /**
- * Returns a CRDT write that creates each index and constraint that is not replicated yet. Such a
- * definition predates the region's bootstrap, or the cluster's upgrade to the format version that
- * replicates schema (level 3). The writes are sorted by key, so that all nodes of the region assign
- * them the same sequence numbers.
+ * Returns a CRDT write that creates each index and constraint that is not replicated to other
+ * regions yet. Such a definition was created before multi-region replication was initialized, or
+ * before the cluster was upgraded to format version 3, which added schema replication. The writes
+ * are sorted by key, so that all nodes of the region assign them the same sequence numbers.
  */
 export function unpublishedSchema(store: RegionStore): readonly EntityWrite[] {
   return [...store.allIndexes()]

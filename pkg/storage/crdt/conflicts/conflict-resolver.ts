@@ -51,7 +51,8 @@ export class ConflictResolver {
   }
 
   /**
-   * Returns the register's concurrent versions as ranked by the conflict strategy, winner first.
+   * Returns the concurrent versions of one field (a multi-value register), ranked by the conflict
+   * strategy with the winner first.
    */
   ranked(register: Register): readonly Version[] {
     const sign = this.strategy === "first_write_wins" ? 1 : -1;

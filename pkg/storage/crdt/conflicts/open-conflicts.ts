@@ -4,11 +4,15 @@ import { Mark } from "../store/region-store.js";
 import type { Conflict } from "./conflict.js";
 import { violationsOf } from "./constraint-violations.js";
 
-/** Every entity with an open conflict has at least one of these flags. */
+/**
+ * The flags that indicate an unresolved conflict. Every entity (such as a node or edge) with such a
+ * conflict has at least one of them.
+ */
 export const CONFLICT_MARKS = Mark.conflicted | Mark.hidden | Mark.violating;
 
 /**
- * Returns the entity's open conflicts: those between concurrent writes, then constraint violations.
+ * Returns the entity's unresolved conflicts: first those between concurrent writes, then constraint
+ * violations.
  */
 export function openConflictsOf(key: string, session: Session): readonly Conflict[] {
   const entity = session.entities.get(key);
@@ -18,8 +22,8 @@ export function openConflictsOf(key: string, session: Session): readonly Conflic
 }
 
 /**
- * Finds an open conflict by id. An id is an entity key, a slash and a suffix. Keys may contain
- * slashes too, so every slash is tried as the separator.
+ * Finds an unresolved conflict by id. An id is an entity key, a slash and a suffix. Keys may
+ * contain slashes too, so every slash is tried as the separator.
  */
 export function findConflict(id: string, session: Session): Conflict | undefined {
   for (let at = id.indexOf("/", 3); at > 0; at = id.indexOf("/", at + 1)) {

@@ -10,15 +10,19 @@ const PAGE = 1_000;
 
 export interface ViolationMarksDeps {
   readonly store: RegionStore;
-  /** Runs `body` on the committed state, then stores the conflict flags that it set on entities. */
+  /**
+   * Runs `body` on the committed state, then stores the conflict flags that `body` set on graph
+   * nodes and edges.
+   */
   withSession(body: (session: Session) => void): void;
-  /** Reports a violation that did not exist before the command. */
+  /** Reports a constraint violation that the applied command introduced. */
   report(notice: ConflictNotice): void;
 }
 
 /**
- * Maintains the `Mark.violating` flag on nodes that violate a constraint, so that listing conflicts
- * needs no label scan. Runs after a command is committed, when the indexes include its changes.
+ * Maintains the `Mark.violating` flag on graph nodes that violate a constraint, as can happen when
+ * writes from several regions are merged. With the flag, listing conflicts needs no label scan.
+ * Runs after a command is committed, when the indexes include its changes.
  */
 export class ViolationMarks {
   readonly #deps: ViolationMarksDeps;
@@ -97,8 +101,8 @@ export class ViolationMarks {
   }
 
   /**
-   * Flags the previous holder of a unique value as a duplicate, after a node with a lower id took
-   * the same value.
+   * Among nodes that share a unique value, all but the one with the lowest id count as violations.
+   * This flags the node that had the lowest id until a node with a lower id took the same value.
    */
   #markFormerFirst(constraint: IndexRecord, key: string): void {
     const { nodes } = this.#writeSet;

@@ -2,7 +2,10 @@ import type { RegionId } from "../../../base/index.js";
 import type { Change } from "../merge/change.js";
 import type { ChangeRun } from "./region-store.js";
 
-/** Buffers applied changes, so that many are written with one insert. */
+/**
+ * Buffers applied changes (the writes that regions replicate to each other), so that many can be
+ * stored with one SQLite insert.
+ */
 export class PendingChanges {
   readonly #runs = new Map<RegionId, { readonly firstSeq: number; readonly texts: string[] }>();
   #chars = 0;
@@ -11,7 +14,10 @@ export class PendingChanges {
     return this.#chars;
   }
 
-  /** The buffered changes of one region, or undefined. */
+  /**
+   * Returns the buffered changes that were written in the given region; undefined if there are
+   * none.
+   */
   of(origin: RegionId): Omit<ChangeRun, "origin"> | undefined {
     return this.#runs.get(origin);
   }
@@ -51,5 +57,5 @@ export class PendingChanges {
   }
 }
 
-/** A row ends once its changes reach this many characters. */
+/** Changes are added to one table row until their total length reaches this many characters. */
 const ROW_CHARS = 32 * 1024;

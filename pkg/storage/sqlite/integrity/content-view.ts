@@ -27,8 +27,8 @@ export class ContentView {
   #connection: Connection | undefined;
 
   /**
-   * @param soon - schedules the next step of a scan, so that other work can run in between. Without
-   * it a query runs to completion.
+   * @param soon - schedules the next step of a scan, so that other work can run in between. If
+   * omitted, a scan runs to completion without yielding.
    */
   constructor(model: SqliteModel<StateRules>, path: string, soon?: (run: () => void) => void) {
     this.#model = model;
@@ -72,7 +72,7 @@ export class ContentView {
     }
   }
 
-  /** Idempotent. */
+  /** Closes the connection, which releases the read snapshot. Idempotent. */
   close(): void {
     const connection = this.#connection;
     this.#connection = undefined;
