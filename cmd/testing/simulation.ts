@@ -5,7 +5,7 @@ export interface SimulationRandom {
   /** An integer from `low` to `high`, both included. */
   between(low: number, high: number): number;
   pick<T>(choices: readonly T[]): T;
-  /** True in `numerator` of `denominator` calls. */
+  /** Returns true with probability `numerator / denominator`. */
   chance(numerator: number, denominator: number): boolean;
 }
 
@@ -17,7 +17,7 @@ export interface SimulationOptions<State extends object, Command, Result, Snapsh
   invariant?(state: Readonly<NoInfer<State>>): unknown;
   /** Number of runs. Default: 100, or 1 if `seed` is given. */
   readonly seeds?: number | undefined;
-  /** Seed of the first run; the others follow it. Default: 1. */
+  /** Seed of the first run; later runs use consecutive seeds. Default: 1. */
   readonly seed?: number | undefined;
   /**
    * The simulated topology: three Raft nodes (`raft`, the default); a primary, a synchronous

@@ -7,8 +7,8 @@ export interface ReplicationLimits {
   /** Maximum total payload of pending writes, in bytes. */
   readonly pendingBytesMax: number;
   /**
-   * Once this many write messages are in flight from the client to the node's thread, further
-   * writes are batched.
+   * Once this many messages with writes are in flight from the application's thread to the
+   * replication thread, further writes are batched.
    */
   readonly messagesUnderWayMax: number;
   /** Maximum time that a write waits in a batch, in milliseconds. */

@@ -29,7 +29,8 @@ export interface PreflightOptions {
 }
 
 /**
- * Call before the data directory is created.
+ * Checks that the script for the worker thread is installed. Call before the data directory is
+ * created.
  * @throws Error if the package's worker scripts are missing
  */
 export function checkThreadPrograms({ cluster }: Config): void {
@@ -67,7 +68,10 @@ export async function preflight(config: Config, options: PreflightOptions): Prom
   return identity.nodeId;
 }
 
-/** Holds all ports at once, so that two listeners on one address are detected too. */
+/**
+ * Checks that every configured port can be bound. All are bound at the same time, which also
+ * detects two listeners configured with the same address.
+ */
 async function checkPorts(
   config: Config,
   setup: NodeSetup,

@@ -95,8 +95,8 @@ interface Conversion {
 
 /**
  * Converts a copy of the region's store to the single-region format and saves it as a snapshot.
- * Fails if other regions or members exist. `--force` cannot override that, so the missing flag is
- * reported only after those checks have passed.
+ * Fails if other regions or members exist, even with `--force`. Those checks run first, so that the
+ * operator is asked for `--force` only when it would help.
  */
 async function saveAsGraph(
   { loaded, target, store, log, force }: Conversion,

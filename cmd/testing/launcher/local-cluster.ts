@@ -24,7 +24,7 @@ export interface ClusterOptions {
 }
 
 export interface LaunchOptions extends Partial<ProcessOptions> {
-  /** Replaces the cluster's topology for this start. */
+  /** Overrides the cluster's topology for this launch of the node only. */
   readonly topology?: Topology;
 }
 

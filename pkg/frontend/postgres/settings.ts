@@ -284,7 +284,8 @@ export class Settings {
       );
     }
     const isCharacteristic = key === ISOLATION || key === READ_ONLY;
-    // No transaction exists during startup, so set the session default for this characteristic.
+    // No transaction exists during startup, so an isolation level or read-only mode given then sets
+    // the session default instead.
     if (isCharacteristic && this.#startup === undefined) {
       this.set(`default_${key}`, value);
       return;

@@ -113,8 +113,8 @@ function* completeStartup(
   const wanted = [...options].filter(
     ([name]) => !CONNECTION_PARAMETERS.has(name) && !name.startsWith("_pq_."),
   );
-  // Drivers send defaults such as their local time zone. Ignore unsupported values: ParameterStatus
-  // reports the actual ones.
+  // Drivers send their own defaults as startup parameters, such as the local time zone. Ignore
+  // unsupported values: the ParameterStatus messages report the values in effect.
   for (const [name, value] of wanted) setIfPossible(settings, name, value);
   for (const [name, value] of commandLine(options.get("options") ?? "")) settings.set(name, value);
   const response = settings.reported.map(([name, value]) => parameterStatus(name, value));

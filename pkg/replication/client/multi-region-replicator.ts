@@ -63,7 +63,7 @@ export interface ResolveConflictOptions extends WriteOptions {
 export interface RegionPromotionResult {
   readonly promoted: string;
   readonly epoch: number;
-  /** The region that clients were previously directed to by a promotion; null if there was none. */
+  /** The previously promoted region (the one that clients were to use); null if there was none. */
   readonly was: string | null;
   /** For each region, how many of its changes are known to exist and have not arrived here. */
   readonly missing: readonly { readonly region: string; readonly missing: number }[];

@@ -345,7 +345,10 @@ export class ReplicatorClient implements Replicator {
     return this.#health;
   }
 
-  /** The node's own metrics as plain data, to be merged with those of this thread. */
+  /**
+   * Returns the replication node's metrics as plain data. The node may run in another thread, so
+   * the caller merges them with the metrics of its own thread.
+   */
   async metrics(options: Pick<ApplyOptions, "timeoutMs"> = {}): Promise<object | undefined> {
     if (this.#phase !== "open" || this.#failure !== undefined) return undefined;
     return (await this.#request((call) => ({ kind: "metrics", call }), options)) as object;

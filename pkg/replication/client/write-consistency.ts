@@ -42,21 +42,23 @@ interface Waiter {
   readonly call: number;
   readonly receipt: Receipt;
   /**
-   * True if the write was acknowledged with durability `region` (stored in a second region). Only
-   * then is it certain that the leader's count of this region's changes includes the write.
+   * Multi-region only: true if the write was acknowledged as stored in a second region. Only then
+   * is the write certain to be included in the sequence number that the leader reports for this
+   * region's outgoing changes.
    */
   readonly isCounted: boolean;
   /**
-   * How many of this region's changes every other region must have applied to confirm the write. It
-   * is this region's change count in the first status fetched from the leader after the commit.
+   * Multi-region only: the sequence number in this region's change stream that every other region
+   * must have applied to confirm the write. Taken from the first status fetched from the leader
+   * after the commit.
    */
   regionSeq?: number;
   missing: readonly string[];
 }
 
 /**
- * After a replica status has shown enough reachable replicas, writes are admitted without another
- * check for this long.
+ * How long the leader's report that enough replicas are reachable is trusted. During this time,
+ * writes are admitted without another check.
  */
 const STATUS_VALID_MS = 250;
 const ADMISSION_TIMEOUT_MS = 250;
@@ -223,8 +225,9 @@ export class WriteConsistency {
   /**
    * Returns an error if a leader change makes the write impossible to confirm. Confirmation
    * compares each replica's progress with the write's position. In Raft, a committed entry keeps
-   * its index under every later leader. After a hot standby failover the index may hold another
-   * write, and a new region leader's change count may not include this write.
+   * its index under every later leader. After a hot standby failover, however, the index may hold
+   * another write. In multi-region mode, the sequence number that a new leader reports may not
+   * include this write.
    */
   #unprovable(waiter: Waiter, status: ReplicaStatus): ReplicationError | undefined {
     const isLater = status.term > waiter.receipt.term;

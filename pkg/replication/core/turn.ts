@@ -148,8 +148,8 @@ export function inSeconds({ options }: { readonly options: CoreOptions }, ticks:
 }
 
 /**
- * The working state of a step. `s.lead` holds the leader state, and is null on a node that is not
- * the leader.
+ * The part of a `Turn` that holds the leader-only state, `s.lead`. That field is null on a node
+ * that is not the leader.
  */
 interface Leading<Leadership> {
   readonly s: { lead: Leadership | null };

@@ -19,8 +19,9 @@ export interface ModeHost<State, I> {
   readonly tickets: TicketBook;
   input(input: Input | I): void;
   /**
-   * Proposes writes to this node's core (the mode's protocol logic, without I/O), subject to the
-   * check for free disk space.
+   * Proposes writes to this node's core, subject to the check for free disk space. The core is the
+   * mode's protocol logic: it performs no I/O and handles one input (a message, timer tick or
+   * request) at a time.
    */
   append(writes: readonly Write[]): void;
   state(): State;
@@ -36,7 +37,7 @@ export interface ModeHost<State, I> {
    * normally delays them to form larger batches (DR-13).
    */
   withImmediateApply<T>(work: () => Promise<T>): Promise<T>;
-  /** Runs `body` while the core is paused between two inputs. */
+  /** Runs `body` with the core paused: the core handles no input until `body` has finished. */
   exclusively(body: () => Promise<void>): Promise<void>;
   /** Emits an event to this node's listeners. */
   emit(event: ReplicatorEvent): void;
@@ -63,7 +64,7 @@ export interface AdminCommand {
 export interface Mode<State, I, E> {
   readonly core: Core<State, I, E>;
   bind(host: ModeHost<State, I>): void;
-  /** Builds the core's first input from the state on disk. */
+  /** Builds the core's first input, which carries the state recovered from disk at startup. */
   recovered(applied: Position): I;
   /** Starts communicating with peers. Rejects if the mode cannot serve. */
   started(): Promise<void>;
@@ -72,9 +73,15 @@ export interface Mode<State, I, E> {
   propose(writes: readonly Write[]): void;
   /** Adds details that only the mode knows to an error from the core. */
   explain?(refusal: ReplicationError): ReplicationError;
-  /** @param key - the key that is read, for a single-key read */
+  /**
+   * Determines the log position that must be applied before a read at this consistency level may
+   * run, and passes it to `settle`.
+   * @param key - the key that is read, for a single-key read
+   */
   read(level: ReadLevel, key: string | undefined, settle: SettleRead): void;
-  /** Called after the core has handled inputs, when more entries may have been applied. */
+  /**
+   * Called after the core has handled one or more inputs. The applied log index may have advanced.
+   */
   stepped?(): void;
   /**
    * Called when a verification marker (a log entry at which replicas are compared) was applied.

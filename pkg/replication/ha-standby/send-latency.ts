@@ -1,7 +1,10 @@
 import type { LogIndex } from "../../base/index.js";
 import type { Clock, Histogram, Metrics } from "../../runtime/index.js";
 
-/** Limit on tracked appends. Further appends share the timestamp of the last tracked one. */
+/**
+ * Maximum number of unsent log appends whose time is recorded. Further appends share the timestamp
+ * of the last recorded one.
+ */
 const MARKS_MAX = 1_024;
 const SECONDS = [0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5];
 

@@ -18,8 +18,8 @@ export interface WalStreamerDeps extends EntriesReceiver<WalBatch> {
   readonly batchDelayMs: number;
   state(): HaState;
   /**
-   * Reports the result of a send to the protocol state machine while its output is being executed.
-   * At any other time, use `sentLater`.
+   * Reports the result of a send to the replication protocol's state machine. Call it only while
+   * executing a send that the state machine has just requested; otherwise use `sentLater`.
    */
   sent(input: HaInput): void;
   sentLater(input: HaInput): void;
@@ -90,8 +90,8 @@ export class WalStreamer {
     const next = lead.peers.get(to)?.progress.next;
     if (next === undefined) return;
     if (next !== effect.from) {
-      // The protocol keeps the stream paused until it gets a result, so report that nothing was
-      // sent.
+      // Streaming to this standby is paused until the result of the send is reported, so report
+      // that nothing was sent.
       const before = (next - 1) as LogIndex;
       sentLater({ kind: "sent", to, term: effect.term, upTo: before, bytes: 0, compacted: false });
       return;

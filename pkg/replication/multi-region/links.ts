@@ -28,7 +28,10 @@ const PROBE_MS_MAX = 3_000;
 const PROBE_RETRY_MS = 100;
 
 interface Link {
-  /** Index of the configured address to use when there is no redirect. */
+  /**
+   * Index into the remote region's list of configured addresses. That address is used unless a
+   * redirect names another one.
+   */
   at: number;
   address: string;
   /**
@@ -64,8 +67,8 @@ export class RegionLinks {
     if (link === undefined) throw new Error(`no address of region ${region} is known`);
     const { transport, callTimeoutMs, metadata, formats } = this.#deps;
     const objection = message.runs.length === 0 ? undefined : formats.objection(region);
-    // The region's format level (its version of the rules for applying changes) is below the local
-    // one. Withhold the changes and report a failure, so that the sender retries later.
+    // The remote region uses an older format level (version of the rules for applying changes) than
+    // this one. Withhold the changes and report a failure, so that the sender retries later.
     if (objection !== undefined) return { kind: "failed" };
     link.isTried = true;
     link.connection ??= transport.connect({ address: link.address });

@@ -327,8 +327,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   }
 
   /**
-   * Updates bootstrap, streaming and polling after the Raft state changed. A reentrant call
-   * schedules another iteration instead of recursing.
+   * Advances the region's bootstrap, cross-region streaming and metadata reads after the Raft state
+   * has changed. A reentrant call schedules another iteration instead of recursing.
    */
   #follow(): void {
     this.#wanted = true;

@@ -104,7 +104,8 @@ export interface ContentResults {
   readonly keys: readonly ContentKey[] | null;
   readonly records: readonly ContentRecord[];
   /**
-   * The operations of the command at each index, such as `node_put,edge_put`; null if not retained.
+   * For each requested log index, the kinds of changes that its command made, such as
+   * `node_put,edge_put`; null if that information is no longer retained.
    */
   readonly commands: readonly (string | null)[];
 }

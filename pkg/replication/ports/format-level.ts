@@ -1,7 +1,7 @@
 /**
- * A state machine's format level, which versions how it applies commands. A change in apply
- * behavior is gated on a higher level. An entry of kind `level` raises it at the same log index on
- * every node.
+ * A state machine's format level: the version number of its rules for applying commands, like
+ * etcd's cluster version. New apply behavior takes effect only at a higher level. A log entry of
+ * kind `level` raises the level at the same log index on every node.
  */
 export interface FormatInfo {
   /** The level in effect at the applied position. */
@@ -21,7 +21,7 @@ export function toFormat(reported: unknown): FormatInfo {
 }
 
 /**
- * Encodes the payload of a `level` entry.
+ * Encodes the payload of a log entry that raises the format level.
  * @param command - the payload of the first command to apply at that level
  */
 export function encodeLevel(level: number, command?: Uint8Array): Uint8Array {

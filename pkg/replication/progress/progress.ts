@@ -32,9 +32,9 @@ export interface Progress {
   /** The tick at which sending entries to this receiver was last requested. */
   readonly requestedAt: number;
   /**
-   * `verified` is the highest index that the receiver has reported as matching, durable or not.
-   * `at` is the send tick of the heartbeat that prompted that report. Used to distinguish a slow
-   * receiver from lost appends.
+   * The receiver's last observed progress, used to distinguish a slow receiver from lost appends.
+   * `verified` is the highest index that it has reported as matching, durable or not. `at` is the
+   * tick at which the heartbeat that it answered with that index was sent.
    */
   readonly lastAdvance: { readonly verified: LogIndex; readonly at: number };
   /** The receiver rejected a pipelined append, so an earlier one was lost or reordered. */
@@ -151,11 +151,11 @@ export function onRejected(
 }
 
 /**
- * Detects lost appends from the response to the heartbeat sent at tick `at`. An append sent before
- * that heartbeat and not covered by `verified` is lost if the receiver has rejected a later one.
- * Otherwise it counts as lost only after `lossTicks` without progress: heartbeats overtake entries,
- * and resending the window to a slow receiver would overload it. An unanswered probe is also
- * retried after `lossTicks`.
+ * Detects lost appends from a heartbeat response. An append is suspect if it was sent before that
+ * heartbeat and the response does not report its entries as received. It counts as lost at once if
+ * the receiver has rejected a later append, and otherwise only after `lossTicks` without progress:
+ * heartbeats can overtake entries, and resending the window would overload a slow receiver. An
+ * unanswered probe is also retried after `lossTicks`.
  */
 export function onHeartbeatAcknowledged(
   progress: Progress,

@@ -24,7 +24,8 @@ import type { EdgeRecord, IndexRecord, NodeRecord } from "./records.js";
 import { type Change, type GraphView, WriteSet } from "./write-set.js";
 
 /**
- * Storage of the graph. A `change…` method is called once for each record that a command changed.
+ * Storage of the graph. For each node, edge or index that a command changed, `changeNode`,
+ * `changeEdge` or `changeIndex` is called once.
  */
 export interface GraphStore extends GraphView {
   changeNode(id: string, before: NodeRecord | undefined, after: NodeRecord | undefined): void;
@@ -89,7 +90,10 @@ export class GraphRules implements StateRules {
     };
   }
 
-  /** @param version - the version of the records that the command writes */
+  /**
+   * Evaluates a command into a write set, without committing it.
+   * @param version - the version number given to the records that the command writes
+   */
   prepareCommand(command: DecodedCommand, version: number): Prepared {
     if (command.refusal !== undefined) return refusedCommand(command.refusal);
     const writeSet = new WriteSet(this.#store);

@@ -17,7 +17,7 @@ import { bucketOfSlot, shardOfSlot, slotOf } from "./digest-slot.js";
  * catalogue.
  */
 export interface ContentShape<R> {
-  /** The record key: kind, colon, id. */
+  /** Returns the record's key in the form `kind:id`, such as `n:42` for a node. */
   keyOf(record: R): string;
   /** Recomputes the hash from the record's fields, ignoring the stored hash. */
   hashOf(record: R): number;

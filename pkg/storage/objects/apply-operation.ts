@@ -25,8 +25,10 @@ export interface AppliedOperation {
 }
 
 /**
- * Applies one object catalogue operation to `writeSet`, which must be discarded if the operation is
- * refused. Read leases and eviction pins are checked before the operation is proposed, not here.
+ * Applies one operation to the object catalogue, which records where the copies of each object are
+ * stored. The changes go to `writeSet`, which must be discarded if the operation is refused. Leases
+ * and pins that protect an object from removal are checked before the operation is proposed, not
+ * here.
  * @throws ReplicationError if the operation is refused
  */
 export function applyObjectOperation(
@@ -187,7 +189,10 @@ function evict(writeSet: CatalogueWriteSet, op: Step<"evict">, entry: EntryInfo)
   };
 }
 
-/** Reserves space for one copy of an object on its segment (a mounted storage area). */
+/**
+ * Reserves space for one copy of an object in a segment, a storage area that was registered
+ * (mounted) in the catalogue.
+ */
 function allocate(
   writeSet: CatalogueWriteSet,
   key: string,
@@ -211,7 +216,10 @@ function allocate(
   return { segment, offset, bytes, mount: before.mount };
 }
 
-/** Deletes an object and frees its space on segments that have not been remounted since. */
+/**
+ * Deletes an object and frees the space of its copies. Copies in a segment that has since been
+ * unmounted are skipped, because unmounting already discarded them.
+ */
 function drop(writeSet: CatalogueWriteSet, object: ObjectRecord, index: number): void {
   for (const { segment, bytes } of liveReplicas(
     object,

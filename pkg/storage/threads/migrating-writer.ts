@@ -148,8 +148,8 @@ export class MigratingWriter implements StorageWriter {
    */
   async #applySoon(entries: readonly Entry[]): Promise<Results> {
     if (this.#isShared) await new Promise<void>((resolve) => this.#factory.later(resolve));
-    // Await inline: a helper would delay some calls by an extra microtask and could reorder
-    // batches.
+    // Wait for the migration or batch in progress here, not in an async helper function: its extra
+    // microtask would delay some calls and could reorder batches.
     while (this.#busy !== undefined) await this.#busy;
     const call: WriterCall<Results> = ({ machine }) => machine.applyBatch(entries);
     if (!this.#isShared || this.#local === undefined) return this.#invoke(call);

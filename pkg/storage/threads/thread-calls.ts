@@ -9,7 +9,10 @@ import {
 import { StateMachineError } from "../../replication/ports/index.js";
 
 interface Call {
-  /** Matches the reply to its call; undefined for a one-way call, which gets no reply. */
+  /**
+   * Correlation id that matches the reply to this call; undefined for a one-way call, which gets no
+   * reply.
+   */
   readonly id: number | undefined;
   readonly method: string;
   readonly args: readonly unknown[];

@@ -12,7 +12,7 @@ import { canonicalTime, isCanonicalTime, ZERO_TIME } from "./timestamp.js";
 export interface WireCommand {
   readonly type: number;
   readonly data: Uint8Array | null;
-  /** RFC 3339. */
+  /** The command's timestamp, in RFC 3339 format. */
   readonly timestamp: string;
   readonly requestId: string;
 }

@@ -123,8 +123,9 @@ function scanCommand(cursor: ByteCursor): Uint8Array | null | undefined {
 }
 
 /**
- * Scans the command of an entry that has a `kind` field. That field extends NornicDB's format to
- * entry types such as membership changes, whose command is null or any JSON object.
+ * Scans the command of a log entry that has a `kind` field. That field extends the wire format of
+ * NornicDB, the original implementation, with entry types such as membership changes. Their command
+ * is null or any JSON object.
  * @returns the command's bytes or null; undefined if the input is neither
  */
 function scanOwnCommand(cursor: ByteCursor, where: string): Uint8Array | null | undefined {

@@ -34,7 +34,10 @@ export interface LaneTarget {
   readonly appliesNothing?: true | undefined;
 }
 
-/** The first message code that NornicDB does not define. */
+/**
+ * Message type codes from this value up are extensions of this project. NornicDB, the original
+ * implementation whose wire protocol is used here, does not define them.
+ */
 const NORNICDB_CODES_END = MessageType.hello;
 
 type State = "idle" | "dialing" | "ready" | "waiting" | "closed";

@@ -12,8 +12,8 @@ interface WriteBack {
 interface StoredOperations {
   readonly operations: unknown;
   /**
-   * True if the conversion read the entity's current properties from storage. A retry of the same
-   * request may then produce different operations.
+   * True if converting the request's operations to their stored form read an entity's current
+   * properties. A retry of the same request may then produce different operations.
    */
   readonly depends: boolean;
 }

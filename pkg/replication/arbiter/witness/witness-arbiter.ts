@@ -18,7 +18,7 @@ import { checkRequest, type LeaseRequest } from "../lease.js";
 import { RecordWatch } from "../watch-record.js";
 import { requestMessage, toResponse, type WitnessRequest } from "./messages.js";
 
-/** Duration of a watch's long poll. */
+/** How long one long-poll request waits for the lease record to change. */
 const WAIT_MS = 10_000;
 
 export interface WitnessArbiterDeps {

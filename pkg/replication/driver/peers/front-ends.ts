@@ -5,7 +5,7 @@ import type { AdminCommand } from "../mode.js";
 
 export interface FrontEndsDeps {
   readonly self: NodeId;
-  /** The other members. */
+  /** Returns the ids of the other cluster members. */
   peers(): readonly NodeId[];
   call(to: NodeId, message: PeerMessage): Promise<PeerMessage>;
 }

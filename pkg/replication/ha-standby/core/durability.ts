@@ -57,8 +57,9 @@ export function onPersisted(turn: Turn, input: Of<"persisted">): void {
 }
 
 /**
- * Whether a standby may omit the acknowledgement of this fsync. In `semi_sync` mode commits do not
- * wait for the standby's fsync, so if another fsync is pending, its acknowledgement covers both.
+ * Whether a standby may skip acknowledging this fsync to the primary. In `semi_sync` mode commits
+ * do not wait for the standby's fsync, so if another fsync is pending, one acknowledgement after
+ * that fsync is enough.
  */
 function isAckCoveredByNextSync({ s, options }: Turn): boolean {
   return options.syncMode === "semi_sync" && s.durable < s.log.last;

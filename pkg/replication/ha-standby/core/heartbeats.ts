@@ -31,8 +31,9 @@ export function sendHeartbeat(turn: Turn, to: NodeId): void {
   const { peers, readyIndex } = leadershipOf(turn);
   const peer = peers.get(to);
   if (peer === undefined) return;
-  // Report the standby as in sync only once this epoch's first entry is committed. Until then the
-  // commit index may not cover all writes that earlier primaries acknowledged.
+  // Report the standby as in sync only once the entries that this primary appended on promotion are
+  // committed. Until then the commit index may not cover all writes that earlier primaries
+  // acknowledged.
   const ready = peer.aligned && s.hard.commit >= readyIndex;
   send(turn, to, {
     kind: "heartbeat",
@@ -48,7 +49,10 @@ export function sendHeartbeat(turn: Turn, to: NodeId): void {
   });
 }
 
-/** HA-9, HA-12: records a standby's log positions and its promise not to seek promotion. */
+/**
+ * HA-9, HA-12: handles a standby's heartbeat response on the primary. Records the standby's log
+ * positions and its time-limited promise not to seek promotion, which acts as a lease.
+ */
 export function onHeartbeatResponse(turn: Turn, from: NodeId, response: HaHeartbeatResponse): void {
   const { s } = turn;
   if (!acceptResponse(turn, from, response) || response.at > s.now) return;

@@ -5,8 +5,8 @@ import type { Progress } from "../../progress/index.js";
 import type { HaMessage, PositionAnswer, WalBatch } from "../messages.js";
 
 /**
- * An applied write that is not acknowledged yet, because the primary must first reconfirm its role
- * or the write lacks its requested durability.
+ * An applied write whose acknowledgement is delayed, either until the primary has confirmed that it
+ * is still primary, or until the write has reached the durability that the client requested.
  */
 export interface DeferredAck {
   readonly ticket: number;
@@ -18,11 +18,14 @@ export interface DeferredAck {
 export interface StandbyProgress {
   readonly progress: Progress;
   readonly disk: string | null;
-  /** Tick of the standby's last response; initially the tick of the promotion. */
+  /**
+   * Time of the standby's last response; initially the time of the promotion. All times in this
+   * file are in ticks of the node's logical clock.
+   */
   readonly lastContactAt: number;
   /**
-   * Send tick of the newest heartbeat that the standby answered with a promise not to seek
-   * promotion.
+   * The tick at which the primary sent the newest heartbeat that this standby answered with a
+   * time-limited promise not to seek promotion. That promise acts as a lease for the primary.
    */
   readonly promisedAt: number;
   readonly aligned: boolean;
@@ -42,8 +45,8 @@ export interface PendingInSyncUpdate {
 
 export interface Switchover {
   /**
-   * Set if this primary cannot apply entries. The switchover then does not wait for it to apply its
-   * whole log.
+   * Set if this primary's state machine cannot apply entries. The switchover then proceeds without
+   * waiting for the primary to apply its whole log.
    */
   readonly isApplyStalled?: true;
   readonly target: NodeId;
@@ -56,14 +59,14 @@ export interface PrimaryState {
   readonly peers: ReadonlyMap<NodeId, StandbyProgress>;
   readonly since: number;
   /**
-   * Index of the last entry that this node appended on promotion. No request is served until that
-   * entry is committed.
+   * Index of the last of the entries that a new primary appends on promotion, like Raft's no-op
+   * entry. No request is served until that entry is committed.
    */
   readonly readyIndex: LogIndex;
   readonly heartbeatElapsed: number;
   readonly sentCommit: LogIndex;
   readonly round: number;
-  /** Send tick of the newest successful lease request. */
+  /** The tick at which the newest successful request to acquire or renew the lease was sent. */
   readonly leaseAt: number;
   /** Tick of the next lease renewal, unless one is in flight. Postponed after a failure. */
   readonly renewAt: number;
@@ -74,7 +77,10 @@ export interface PrimaryState {
    */
   readonly inSync: readonly NodeId[];
   readonly pending: PendingInSyncUpdate | null;
-  /** In-sync set updates of this epoch with an unknown outcome. Each may still take effect. */
+  /**
+   * The in-sync sets that this primary sent to the arbiter in this epoch without learning the
+   * outcome. Each of those updates may still take effect.
+   */
   readonly unsettled: readonly (readonly NodeId[])[];
   /**
    * Tick at which the newest in-sync set update failed or timed out. Null if its outcome is known.
@@ -191,10 +197,10 @@ export interface HaState extends LogState<HaMessage> {
    */
   readonly backoffCount: number;
   /**
-   * A copy of the arbiter's lease record, which decides whether this node may be promoted. It is
-   * saved before the node acquires the lease, because that overwrites the arbiter's record even if
-   * the promotion then fails. Replaced on becoming primary; null once the node follows another
-   * primary.
+   * A copy of the arbiter's lease record (epoch, holder and in-sync set), used to decide whether
+   * this node may be promoted. The copy is taken before the node acquires the lease, because
+   * acquiring overwrites the arbiter's record even if the promotion then fails. Replaced on
+   * becoming primary; null once the node follows another primary.
    */
   readonly basis: LeaseRecord | null;
   /**
@@ -204,8 +210,9 @@ export interface HaState extends LogState<HaMessage> {
    */
   readonly fenced: boolean;
   /**
-   * Tick of the last event loop stall. A lease, or a standby's promise not to seek promotion, is
-   * invalid if it was requested before this tick.
+   * Tick of the last event loop stall. Ticks are missed during a stall, so a lease or a standby's
+   * promise not to seek promotion may have expired unnoticed. Any that was requested before this
+   * tick is invalid.
    */
   readonly floor: number;
   readonly seen: Term;

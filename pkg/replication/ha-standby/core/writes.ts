@@ -112,8 +112,8 @@ function noStandbyRefusal(turn: Turn): Refusal | undefined {
 }
 
 /**
- * Serves a linearizable read. Only a primary that may currently acknowledge writes is sure to have
- * every acknowledged write.
+ * Serves a linearizable read. It is refused unless this node can confirm that it is still the
+ * primary, because a newer primary may have acknowledged writes that this node lacks.
  */
 export function onRead(turn: Turn, input: Of<"read">): void {
   const { s, options } = turn;

@@ -92,8 +92,9 @@ export class Replay {
       const answer = answers[at] as WriteResult;
       if ("refused" in answer) this.#refuse(index, answer.refused);
       else if (!answer.result.ok) this.#refuse(index, answer.result);
-      // The request id was already applied: either by an earlier replay, whose journal has the
-      // write's new index, or by a client's retry, which may have had a different result.
+      // The write was already applied under its request id, so no new log index is recorded for it.
+      // Either an earlier replay applied it and recorded the index, or a client's retry did,
+      // possibly with a different result.
       else if (answer.result.replayed) this.#report.known += 1;
       else {
         const unchanged = guards?.unchanged(answer.result.value) ?? {};

@@ -67,7 +67,10 @@ export interface Leadership {
   readonly heartbeatElapsed: number;
   /** The commit index sent in the last heartbeat round. */
   readonly sentCommit: LogIndex;
-  /** Responses to heartbeats sent before this tick do not grant a lease. */
+  /**
+   * The tick of this leader's election or of its last event loop stall. Responses to heartbeats
+   * sent before this tick do not count towards the read lease.
+   */
   readonly leaseFloor: number;
   /**
    * True once this leader has sent TimeoutNow to transfer leadership. The target may then be
@@ -95,8 +98,8 @@ export interface Installing {
   readonly config: ConfigEntry;
   readonly keepTail: boolean;
   /**
-   * True once the driver has been told to install the snapshot. That is deferred while the state
-   * machine is applying entries.
+   * True once the snapshot's installation has been requested from the I/O layer. The request is
+   * deferred while the state machine is applying entries.
    */
   readonly requested: boolean;
 }
@@ -130,7 +133,10 @@ export interface RaftState extends LogState<RaftMessage> {
   readonly votes: ReadonlyMap<NodeId, Vote>;
   /** True if the current campaign was started by a leadership transfer. */
   readonly handedOver: boolean;
-  /** Number of bootstrap campaigns so far. The first one waits for all initial voters. */
+  /**
+   * Number of campaigns that this node has started to elect the first leader of a new cluster. The
+   * first campaign waits for a response from every initial voter; later ones need only a quorum.
+   */
   readonly bootstrapAttempts: number;
   /**
    * True if this node was told that it is no longer a member. It then does not campaign until a

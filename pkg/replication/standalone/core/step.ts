@@ -74,9 +74,9 @@ function refusalOf(
 }
 
 /**
- * SA-11: converts proposals to log entries. The first command of a new log is wrapped in a `level`
- * entry, which first selects the newest format level (the version of the rules by which entries are
- * applied).
+ * SA-11: converts proposals to log entries. The rules for applying entries are versioned, so the
+ * first command of a new log is wrapped in an entry of kind `level` that selects the newest
+ * version.
  */
 function toEntries(state: StandaloneState, proposals: readonly Proposal[]): Entry[] {
   const { newest, last, term } = state;
@@ -90,8 +90,7 @@ function toEntries(state: StandaloneState, proposals: readonly Proposal[]): Entr
 }
 
 /**
- * SA-5: commits and applies, in order, the entries that an fsync has made durable. The log index
- * `upTo` identifies them, so the input's sequence number is not needed.
+ * SA-5: handles a completed fsync. Commits and applies, in order, the entries that it made durable.
  */
 function onPersisted(state: StandaloneState, input: Of<"persisted">): StandaloneStep {
   // A sync may cover entries that were rolled back because the disk was full.

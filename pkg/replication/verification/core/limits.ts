@@ -22,8 +22,8 @@ export const VERIFY_LIMITS = {
    */
   gapEntriesMax: 1_000,
   /**
-   * Maximum number of differing shards, and then of buckets (hash partitions of a shard), that are
-   * searched for the differing keys.
+   * Limit on the search for differing keys: at most this many differing shards are examined, and
+   * within them at most this many differing buckets (hash partitions of a shard).
    */
   narrowMax: 10,
   /** Maximum number of keys that one replica may list for the differing buckets. */

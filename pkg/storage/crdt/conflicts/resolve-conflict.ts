@@ -2,7 +2,7 @@ import type { JsonValue } from "../../../base/index.js";
 import type { EntityWrite } from "../merge/write-change.js";
 import type { Conflict } from "./conflict.js";
 
-/** An operator's resolution of a conflict. */
+/** An operator's resolution of a conflict between concurrent writes in different regions. */
 export type Choice =
   | { readonly keep: "winner" }
   /** Keeps a losing version, identified by the region and sequence number of its write. */
@@ -11,8 +11,8 @@ export type Choice =
   | { readonly value: JsonValue };
 
 /**
- * Builds the resolving write. It causally follows all versions, so it replaces them in every
- * region.
+ * Builds the write that resolves a conflict. It causally follows all conflicting versions, so it
+ * replaces them in every region.
  * @returns undefined if the choice is not valid for this conflict
  */
 export function resolveConflict(conflict: Conflict, choice: Choice): EntityWrite | undefined {

@@ -9,7 +9,10 @@ export interface Entity {
   readonly key: string;
   /** Whether the entity exists: a create or update assigns true, and a delete assigns false. */
   readonly existence: Register;
-  /** For an edge, `{from, to, type}`. For an index or constraint, its definition. */
+  /**
+   * The fields other than labels and properties: an edge's endpoints and type (`{from, to, type}`),
+   * or the definition of an index or constraint.
+   */
   readonly shape: Register;
   readonly labels: ReadonlyMap<string, Register>;
   readonly properties: ReadonlyMap<string, Register>;

@@ -4,10 +4,16 @@ import type { ClockReading } from "./hlc.js";
 import type { RegionRules } from "./rules.js";
 import type { Dot, VersionVector } from "./version-vector.js";
 
-/** The value that one write assigned to a register. An undefined `value` is a tombstone. */
+/**
+ * The value that one write assigned to a register (a CRDT that holds one field of a node or edge).
+ * An undefined `value` is a tombstone.
+ */
 export interface Version extends Dot, ClockReading {
   readonly value: JsonValue | undefined;
-  /** The per-region increment totals (`CounterRun`) that `value` already includes, if any. */
+  /**
+   * For a field that is incremented as a counter: each region's sum of increments that `value`
+   * already includes, so that it is not added again.
+   */
   readonly contains?: readonly CounterRun[] | undefined;
 }
 
@@ -48,8 +54,8 @@ export function addVersion(
 
 /**
  * Returns a copy of the version, marked as already including `runs`: the per-region increment
- * totals that its writer had observed. The received version may not list all of them, because the
- * writer's region may have garbage-collected a total that still exists here.
+ * totals that its writer had observed. A version received from another region may omit some of
+ * them, because that region may have garbage-collected a total that still exists here.
  */
 function containing(version: Version, runs: readonly CounterRun[]): Version {
   if (runs.length === 0) return version;

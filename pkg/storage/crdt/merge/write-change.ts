@@ -11,13 +11,13 @@ import type { Dot, VersionVector } from "./version-vector.js";
 /** A local command's write to one entity. It lists only the fields that change. */
 export interface EntityWrite {
   readonly key: string;
-  /** false deletes the entity. */
+  /** Whether the entity exists after the write; false deletes it. */
   readonly existence: boolean;
   /** Restores a deleted entity with its previous fields, instead of recreating it empty. */
   readonly revive?: boolean | undefined;
   readonly shape?: JsonValue | undefined;
   readonly labels?: ReadonlyMap<string, boolean> | undefined;
-  /** undefined removes the property. */
+  /** The new property values by name. A value of undefined removes the property. */
   readonly properties?: ReadonlyMap<string, JsonValue | undefined> | undefined;
   /** The integer to add to each named property. */
   readonly increments?: ReadonlyMap<string, number> | undefined;
@@ -64,7 +64,9 @@ export interface WriteContext {
   getEntity(key: string): Entity | undefined;
 }
 
-/** Builds the change for one command's writes, without storing anything. */
+/**
+ * Builds the change record that replicates one command's writes to other regions. Stores nothing.
+ */
 export function makeChange(writes: readonly EntityWrite[], context: WriteContext): Change {
   const closed: ClosedConflict[] = [];
   const entities = writes.map((write) => {
@@ -124,9 +126,10 @@ function cancelEarlierRuns(entity: Entity, write: EntityWrite): PropertyWrite[] 
 }
 
 /**
- * Returns this region's running total of increments for the property, after adding `by`. If every
- * concurrent value of the property already includes the current total, a new total starts from
- * zero: a region that has garbage-collected the old total would otherwise count it twice.
+ * Adds `by` to this region's running total of increments for a counter property, and returns the
+ * new total. If every concurrently assigned value of the property already includes the old total,
+ * the total restarts from zero. Otherwise a region that has garbage-collected the old total would
+ * count those increments twice.
  */
 function advanceRun(register: Register, by: number, { dot, reading }: WriteContext): CounterRun {
   invariant(Number.isSafeInteger(by), "an increment is a safe integer");

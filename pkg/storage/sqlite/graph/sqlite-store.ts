@@ -36,9 +36,9 @@ interface StoredNode extends NodeRecord {
 }
 
 /**
- * The write side of the graph in SQLite. The owner of the connection manages transactions. Records
- * are verified before a command uses them, because updating a corrupt row would give it a valid
- * hash.
+ * The write side of the graph in SQLite. The caller manages transactions. Each record is verified
+ * against its stored hash before a command uses it, because an update would compute a new, valid
+ * hash over corrupt data and hide the corruption.
  */
 export class SqliteStore implements GraphStore {
   /** Whether a corrupt record is repaired when read. Set only for the writer's store. */
@@ -113,8 +113,8 @@ export class SqliteStore implements GraphStore {
   }
 
   /**
-   * Reads and verifies a record. A corrupt one is repaired in place if its hash confirms the
-   * repair.
+   * Reads a record and verifies it against its stored hash. With `selfRepairs`, a corrupt record is
+   * repaired in place if the hash proves the repaired value correct.
    */
   #readVerified<R extends { readonly id: string }>(
     key: string,
@@ -224,7 +224,10 @@ export class SqliteStore implements GraphStore {
     this.#addNode.batch(body);
   }
 
-  /** @param before - the object returned by `node`, which carries the rowid */
+  /**
+   * Inserts, updates or deletes a node.
+   * @param before - the old record as this store returned it, because an update needs its rowid
+   */
   changeNode(id: string, before: NodeRecord | undefined, after: NodeRecord | undefined): void {
     if (before?.labels !== after?.labels) this.#changeLabels(id, before?.labels, after?.labels);
     this.entries.change(id, before, after);
@@ -295,7 +298,10 @@ export class SqliteStore implements GraphStore {
     this.#listDefinitions();
   }
 
-  /** Replaces an index while keeping its entries, as when a prebuilt index becomes a constraint. */
+  /**
+   * Changes an index's definition without rebuilding its entries, for example when an existing
+   * index becomes the index of a constraint.
+   */
   #renameIndex(known: StoredIndex, after: IndexRecord): void {
     const { property, version, hash } = after;
     const index = { ...after, id: known.id };

@@ -11,7 +11,7 @@ import { selfRepairRecord } from "./self-repair-record.js";
 
 /**
  * Repairs the corruption that an integrity check found, using only local data. A record is repaired
- * only if its hash confirms the result. Must be called outside a transaction.
+ * only if its stored hash proves the repaired value correct. Must be called outside a transaction.
  * @returns descriptions of the repaired items
  */
 export function selfRepairStore(connection: Connection, found: ContentCheck): readonly string[] {

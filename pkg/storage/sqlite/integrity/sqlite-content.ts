@@ -22,7 +22,10 @@ const COLUMNS = {
 } as const;
 const TABLE = { n: "nodes", e: "edges" } as const;
 
-/** Limits of one batch of a scan: rows, keys, and characters of properties. */
+/**
+ * Maximum rows in one batch of a scan. The next two constants limit a batch's keys and the total
+ * length of its properties, in characters.
+ */
 const SLICE_ROWS_MAX = 256;
 const SLICE_KEYS_MAX = 1_024;
 const SLICE_CHARS_MAX = 256 * 1024;

@@ -41,8 +41,8 @@ export function onFence(turn: Turn, from: NodeId, message: Fence): void {
     stepDown(turn, `${message.candidate} fenced this node: ${message.reason}`);
     abortPromotion(turn, `${message.candidate} seeks epoch ${message.epoch}`);
     setEpoch(turn, message.epoch, message.candidate);
-    // Delay this node's own candidacy by one failover timeout only: a candidate with a shorter log
-    // may send fence requests repeatedly, and must not block this node forever.
+    // Delay this node's own attempt to become primary by only one failover timeout. A candidate
+    // with a shorter log may send fence requests repeatedly, and must not block this node forever.
     s.claimAfter = Math.max(s.claimAfter, s.now + options.ticks.failoverTicks);
     note(turn, "fenced", `${message.candidate} takes over in epoch ${message.epoch}`);
   }
@@ -57,9 +57,9 @@ export function onFence(turn: Turn, from: NodeId, message: Fence): void {
 }
 
 /**
- * HA-39: whether the candidate can no longer get the lease. That is so if this primary holds the
- * lease and does not list the candidate as an in-sync standby: the candidate then acted on an
- * outdated lease record.
+ * HA-39: whether the candidate can no longer acquire the primary's lease. That is so if this node
+ * holds the lease and does not count the candidate as in sync (eligible for promotion). The
+ * candidate's information that it was in sync is then outdated.
  */
 function hasLostRace(turn: Turn, { candidate, reason }: Fence): boolean {
   if (reason !== "standby_promotion" || !holdsLease(turn)) return false;
@@ -68,9 +68,9 @@ function hasLostRace(turn: Turn, { candidate, reason }: Fence): boolean {
 
 export function onPositionQuery(turn: Turn, from: NodeId, query: PositionQuery): void {
   const { s, options } = turn;
-  // HA-39: if this node accepted a candidate's epoch and that candidate queries log positions again
-  // in the same epoch, its promotion has failed and it is starting over. If this node held the
-  // lease before, it may then reacquire it at once.
+  // HA-39: a candidate begins each promotion attempt by querying its peers' log positions. A new
+  // query in the epoch that this node already granted to that candidate means that its attempt
+  // failed. If this node held the lease before, it may then reacquire the lease at once.
   const hasFailed = s.hard.votedFor === from && query.epoch === s.hard.term;
   const mayHoldLease = options.arbiter === "lease" && s.basis?.holder === options.id;
   if (hasFailed && mayHoldLease) promoteWithoutDelay(turn);
@@ -121,8 +121,8 @@ export function decideAfterFencing(
   if (unanswered.length > 0) return failUnreachable(turn, unanswered);
   if (!hasStopped(turn, attempt, old)) return WAIT;
   if (options.syncMode !== "sync") return proceedIfNewestFenced(turn, attempt, promotionReason);
-  // An in-sync standby has every write acknowledged in the old primary's epoch, so only a log with
-  // a later epoch, not a longer one, can prevent its promotion.
+  // In `sync` mode this candidate has every write that the old primary acknowledged. A peer's log
+  // therefore blocks the promotion only if it has a later epoch, not if it is merely longer.
   const epoch = s.follow?.epoch ?? 0;
   const later = [...attempt.fenced].find(([, { last }]) => last.term > epoch)?.[0];
   return later === undefined ? proceed(promotionReason) : failBehind(turn, later, true);
@@ -164,8 +164,8 @@ function missingFenceResponses(
 }
 
 /**
- * HA-20: whether the old primary can no longer acknowledge writes: it has confirmed that it stepped
- * down, or this node's promise not to seek promotion has expired.
+ * HA-20: whether the old primary can no longer acknowledge writes. Either it has confirmed that it
+ * stepped down, or the time for which this node promised it not to seek promotion has passed.
  */
 function hasStopped(turn: Turn, attempt: PromotionAttempt, old: NodeId | null): boolean {
   const { s, rules, options } = turn;

@@ -156,9 +156,9 @@ export function advancePromotion(turn: Turn): void {
 }
 
 /**
- * HA-21: delays this node's next promotion attempt after it has found a node with a newer log. Each
- * attempt postpones that node's own candidacy, so retrying early could keep it from ever being
- * promoted.
+ * HA-21: delays this node's next promotion attempt after it has found a peer with a newer log.
+ * Every attempt by this node makes the peer postpone its own attempt, so early retries could
+ * prevent that peer from ever being promoted.
  */
 function backOff(turn: Turn): void {
   const { s, options } = turn;
@@ -211,8 +211,8 @@ export function sendFences(turn: Turn): void {
   const { s, options } = turn;
   const { claim: attempt } = s;
   if (attempt?.stage !== "fencing" || attempt.promotionReason === "founding") return;
-  // A node that takes its own lease back need not fence its peers, because the arbiter grants each
-  // epoch once. Without an arbiter, a former primary must fence them: a peer may have become
+  // A former primary that reacquires the lease need not fence its peers, because the arbiter grants
+  // each epoch to only one node. Without an arbiter it must fence them: a peer may have become
   // primary since reporting its log position.
   if (attempt.promotionReason === "own" && options.arbiter === "lease") return;
   for (const to of options.peers) {
