@@ -175,7 +175,8 @@ class Cluster implements TestCluster {
     await this.heal();
     const leader = await this.leader();
     const followers = this.#launcher.ids().filter((id) => id !== leader);
-    // The seed picks a role (leader or follower), not a node, as elections are not deterministic.
+    // The random seed chooses whether the leader or a follower fails. It cannot choose a fixed
+    // node, because elections are not deterministic.
     const wasLeader = this.#random(2) === 0;
     const follower = followers[this.#random(followers.length)] as string;
     const kind = this.#random(2) === 0 ? "killed" : "cut off";

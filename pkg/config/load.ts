@@ -251,7 +251,10 @@ interface Parsed {
   readonly invalid: ReadonlySet<SettingName>;
 }
 
-/** An invalid value is replaced by its default, so that the constraints can still be checked. */
+/**
+ * Parses every setting. An invalid value is reported and replaced by its default, so that the
+ * constraints between settings can still be checked.
+ */
 function parseAll({ given, problems }: Sources): Parsed {
   const texts: Record<string, string> = {};
   for (const [setting, { text }] of given) texts[setting] = text;

@@ -133,7 +133,8 @@ export class PreparedQuery {
     const warnings: Notice[] = [];
     this.#notices = this.#notices.filter((notice) => {
       const has = names.has(notice);
-      // Warn about unknown names only if the transaction has no writes that could create them.
+      // Report an unknown label, type or property only if the transaction has no uncommitted
+      // writes, because those could have introduced the name.
       if (has === false && (isClean || notice.kind === "CartesianProduct"))
         warnings.push({ ...notice, nearest: names.nearest(notice) });
       return has !== true;

@@ -13,7 +13,7 @@ const ENTITIES_MIN = Math.floor(
 );
 /**
  * V8's maximum string length. It is the only bound on the size of a write set until the cluster is
- * upgraded to a format version that enforces `changedCharsMax`.
+ * upgraded to a version that enforces the write set size limit (`changedCharsMax`).
  */
 const STRING_LENGTH_MAX = 536_870_888;
 /** Entities looked up before yielding to the event loop. */
@@ -49,8 +49,8 @@ export async function checkChangeSize(
 }
 
 /**
- * Returns the key of the entity that the operation modifies in place, if any. Other operations
- * already contain all the data they write.
+ * Returns the key of the node or edge that the operation partially updates, if any. Only such an
+ * operation can rewrite more data than it contains, so only these keys need a size lookup.
  */
 function changedKey(operation: Operation): string[] {
   switch (operation.op) {

@@ -51,7 +51,7 @@ export interface WriteResult {
 }
 
 export interface ReadOptions {
-  /** Defaults to the service's read level. */
+  /** The read consistency level, such as `ONE` or `QUORUM`. Defaults to the configured level. */
   readonly level?: ReadLevel | undefined;
   /**
    * A bookmark: an opaque token for a log position, returned by an earlier read or write. The read
@@ -71,8 +71,8 @@ export interface ReadResult<T> {
 
 export interface ChangesRequest {
   /**
-   * The log position after which the change stream resumes. An index without a term is accepted
-   * only if the store was never restored from a backup.
+   * The log position after which the change stream resumes. A log index without a term is accepted
+   * only if the store was never restored from a backup, because indexes can repeat after a restore.
    */
   readonly after: LogIndex | Position;
   readonly follow: boolean;
@@ -135,8 +135,8 @@ export type VerificationState =
       readonly running: true;
       readonly startedAt: number;
       /**
-       * Number of graph nodes and edges read so far; the field `of` is the total. 0 while the
-       * replicas are being compared.
+       * Number of graph nodes and edges checked so far, out of the total in the field `of`. It is 0
+       * during the phase that compares replicas.
        */
       readonly read: number;
       readonly of: number;

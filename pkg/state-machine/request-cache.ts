@@ -58,7 +58,10 @@ export class RequestCache {
   readonly #timestamps = new Float64Array(WINDOW);
   readonly #lookup = new IdempotencyCache({ window: WINDOW, idAt: (at) => this.#ids[at % WINDOW] });
   #resultChars = 0;
-  /** The log index at which eviction resumes. No cached result is left before this index. */
+  /**
+   * The log index from which the oldest cached results are evicted next. All results before it have
+   * already been evicted.
+   */
   #evictFrom = 0;
 
   /**

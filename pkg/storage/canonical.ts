@@ -83,8 +83,8 @@ export function valueKeyOfText(stored: string): string {
 }
 
 /**
- * A 48-bit hash of a record's canonical content. These hashes are summed into the digest that
- * replicas compare.
+ * A 48-bit hash of a record's canonical content. The hashes of all records are summed into a
+ * digest, a checksum of the whole store that replicas compare to detect divergence.
  */
 export function contentHash(content: string): number {
   const bytes = hash("sha1", content, "binary");
@@ -94,8 +94,8 @@ export function contentHash(content: string): number {
 }
 
 /**
- * Returns the digest shard that covers a record. The digest is split into shards, each the sum of
- * the hashes of its records.
+ * Returns the shard (hash partition of the keys) that a record belongs to. The digest keeps one sum
+ * of record hashes per shard.
  * @param key - record key: the id prefixed with `n:` for a node, `e:` for an edge or `i:` for an
  * index
  */

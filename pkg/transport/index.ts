@@ -3,13 +3,13 @@
  * length-prefixed JSON frames.
  *
  * Each peer has one connection per priority (urgent, normal, bulk), so order holds within a
- * priority and a large frame delays only its own lane. A handshake checks version, cluster and
- * identity. With a cluster secret, both sides prove it by HMAC and every later record carries an
- * AES-GMAC tag; only TLS encrypts.
+ * priority and a large frame delays only its own connection. A handshake checks version, cluster
+ * and identity. With a cluster secret, both sides prove by HMAC that they know it, and all later
+ * traffic is authenticated with AES-GMAC tags; only TLS encrypts.
  *
- * A call is encoded, queued on its lane, passed to the peer's handler and matched to its response
- * by correlation id. No request is handled before authentication, every call ends by a response or
- * an error, and all queues are bounded.
+ * A request is encoded, queued on the connection for its priority, passed to the peer's handler and
+ * matched to its response by correlation id. No request is handled before authentication, every
+ * request ends with a response or an error, and all queues are bounded.
  */
 
 export { CodecError, type CodecErrorCode } from "./codec/codec-error.js";

@@ -39,7 +39,7 @@ export interface LogScan {
   readonly map: LogMap;
   hardState: HardState;
   readonly segments: Segment[];
-  /** Segments that are obsolete because the log was reset after they were written. */
+  /** Obsolete segment files, written before the log was last reset to a new starting position. */
   readonly superseded: Segment[];
   /** Whether the log ends with a clean-shutdown record. */
   sealed: boolean;

@@ -8,7 +8,10 @@ import { nodeSystem } from "./node-system.js";
 import { openHost } from "./open-host.js";
 import type { FromWorker, ReplicationSetup } from "./worker-messages.js";
 
-/** Runs a node in this thread and serves the replicator at the other end of `port`. */
+/**
+ * Runs a node's replication in this worker thread, and serves the requests that the replicator
+ * client in another thread sends over the message port.
+ */
 export async function runReplication(
   { setup, limits }: ReplicationSetup,
   stateMachine: StateMachine,

@@ -80,8 +80,8 @@ export class WriteSet {
   #batchMark = 0;
   /**
    * Cache of entities refetched in the current `IN TRANSACTIONS` batch; null for a deleted one.
-   * Each batch uses a newer snapshot, so entities that query rows carry over from an earlier batch
-   * may be stale and must be refetched. Undefined until the first batch ends.
+   * Each batch reads a newer snapshot, so a node or relationship that the query read in an earlier
+   * batch may be stale and must be refetched. Undefined until the first batch ends.
    */
   #reread: Map<string, NodeValue | EdgeValue | null> | undefined;
 
@@ -159,8 +159,9 @@ export class WriteSet {
   }
 
   /**
-   * Undoes the batch and its reads, and moves to a newer snapshot. Uncommitted writes of earlier
-   * clauses stay, with their read set entries.
+   * Rolls back the current `IN TRANSACTIONS` batch, removes its reads from the read set and moves
+   * to a newer snapshot. Uncommitted writes made before the batch stay, with their read set
+   * entries.
    */
   abandonBatch(source: GraphSource): void {
     this.undoTo(this.#batchMark);

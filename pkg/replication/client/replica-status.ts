@@ -18,9 +18,11 @@ export interface ReplicaStatus {
   readonly durableIndex: number;
   /** The progress of the other voters, or of the standbys. */
   readonly nodes: readonly ReplicaProgress[];
-  /** The progress of the remote regions, except those that were declared lost. */
+  /**
+   * The progress of the remote regions, except those that an operator declared permanently lost.
+   */
   readonly regions: readonly ReplicaProgress[];
-  /** The number of changes that this region has made. */
+  /** The sequence number of the latest change made in this region, which is also their count. */
   readonly regionSeq: number;
 }
 
@@ -41,8 +43,9 @@ export async function fetchReplicaStatus(
   let ofRegions: RegionStatusResponse | undefined;
   let leader: Health;
   try {
-    // Request the region status first and the leader's term second. If the term is still the one in
-    // which the write committed, the leader did not change, so the same leader sent both responses.
+    // Request the region status before the leader's term. If the caller then finds the term in
+    // which its write committed, the leader has not changed, so that leader also sent the region
+    // status.
     if (mode === "multi_region") ofRegions = (await request("region status")) as never;
     leader = (await request("describe")) as never;
   } catch {

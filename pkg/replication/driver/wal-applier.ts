@@ -32,13 +32,16 @@ export interface WalApplierDeps {
    */
   readonly atMarker?: ((marker: Entry) => Promise<void>) | undefined;
   /**
-   * Caches the state machine's format level (the version of its apply behavior). Undefined if the
-   * state machine has no format levels.
+   * Caches the state machine's format level (the version of the rules by which log entries are
+   * applied). Undefined if the state machine has no format levels.
    */
   readonly level?: FormatLevelCache | undefined;
 }
 
-/** The applier's callbacks into the driver, which runs the replication protocol (the core). */
+/**
+ * The applier's callbacks into the driver, the component that runs the replication protocol and
+ * performs its I/O.
+ */
 interface ApplierHost {
   input(input: Input): void;
   hasFailed(): boolean;
@@ -58,7 +61,7 @@ export class WalApplier {
   #applied: Position;
   /** The last index submitted to the state machine; at least `#applied`. */
   #submitted: LogIndex;
-  /** The log index up to which the core has requested entries to be applied. */
+  /** The log index up to which the replication protocol has requested entries to be applied. */
   #applyUpTo: LogIndex;
   /** DR-13: set while entries that no request waits for are delayed to form a larger batch. */
   #batchTimer: Cancel | undefined;
@@ -141,8 +144,8 @@ export class WalApplier {
   }
 
   /**
-   * Cancels the delayed batch and releases its waiters. The entries stay unapplied until the core
-   * requests them again.
+   * Cancels the delayed batch and releases its waiters. The entries stay unapplied until the
+   * replication protocol requests them again.
    */
   cancelDelayedBatch(): void {
     this.#batchTimer?.();
@@ -200,8 +203,8 @@ export class WalApplier {
       results = await this.#deps.stateMachine.applyBatch(entries);
       this.#batchSize.record(entries.length, this.#deps.clock.monotonicMs() - startMs);
       if (isBarrier) await this.#handleBarrier(last);
-      // A barrier entry gets an empty result, unless it carried a command that has a result of its
-      // own, as a format level change can.
+      // Give the barrier entry an empty result if the state machine returned none for it. It has a
+      // result of its own only if it carried a command, as a format level change can.
       if (isBarrier && results.at(-1)?.index !== last.index)
         results = [...results, emptyResult(last)];
     } catch (error) {

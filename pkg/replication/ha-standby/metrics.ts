@@ -83,7 +83,7 @@ export class HaMetrics {
     this.#wasPrimary = lead !== null;
   }
 
-  /** Sends a batch and records its append-to-send latency. */
+  /** Sends a batch of WAL entries to a standby, and records the time from append to send. */
   sending({ prev, entries }: WalBatch, send: () => void): void {
     this.#sendLatency.sending(prev.index + entries.length, send);
   }

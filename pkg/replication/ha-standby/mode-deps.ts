@@ -14,15 +14,19 @@ import type { HaSnapshots, HaSnapshotsHost } from "./snapshots.js";
 
 type SharedKind = "persist" | "apply" | "answer" | "hold" | "settle" | "refuse" | "note";
 /**
- * The actions requested by the protocol state machine that `HaMode` executes itself. The others are
- * executed by the code that all replication modes share.
+ * The I/O actions (effects) that the protocol state machine requests and that are specific to hot
+ * standby mode. Other effects, such as persisting and applying entries, are executed by code that
+ * all replication modes share.
  */
 export type HaOwnEffect = Exclude<HaEffect, { readonly kind: SharedKind }>;
 
 export interface HaModeDeps {
   readonly core: HaCore;
   readonly own: PeerAddress;
-  /** This node's authenticated name. Equal to `own.id` if peers are configured by name. */
+  /**
+   * The name under which this node authenticates to its peers. If peers are configured by name, it
+   * is also the node's id in the replication protocol (`own.id`).
+   */
   readonly nodeId: NodeId;
   readonly peers: readonly PeerAddress[];
   /**
@@ -34,12 +38,15 @@ export interface HaModeDeps {
    * extends. If set, a peer is sent the extensions only once it is known to support them.
    */
   readonly open: boolean;
-  /** Disk id of the data directory. A wiped directory gets a new one. */
+  /**
+   * Identifies this node's data directory, so that peers can detect a wipe: a wiped directory gets
+   * a new id.
+   */
   readonly disk: string;
   readonly log: LogStore;
   /**
-   * Caches the state machine's format level, which determines how log entries are applied.
-   * Undefined if the state machine has no format levels.
+   * Caches the state machine's format level, the version of the rules by which log entries are
+   * applied. Undefined if the state machine has no format levels.
    */
   readonly level?: FormatLevelCache | undefined;
   readonly transport: Transport;
@@ -81,6 +88,6 @@ export interface HaTiming {
   readonly leaderWaitMs: number;
   /** Timeout of a write or read that is forwarded to another node. */
   readonly retryMs: number;
-  /** Timeout of the switchover at shutdown. */
+  /** How long a primary that is shutting down waits for a standby to take over. */
   readonly handOverMs: number;
 }

@@ -5,9 +5,9 @@
  * Invariants: a sender resumes from the receiver's version vector and keeps no durable state; a
  * receiver acknowledges only applied changes; client writes wait for the region's bootstrap.
  *
- * A write commits through Raft, is read back by `RegionStreamer` and is sent over `RegionLinks`.
- * The remote `RequestHandler` passes it to its own streamer, which proposes it as a `receive`
- * command.
+ * A write commits through Raft. `RegionStreamer` then reads it from storage and sends it over the
+ * cross-region connections (`RegionLinks`). The receiving region's `RequestHandler` passes it to
+ * that region's streamer, which appends it to the local Raft log as a `receive` command.
  */
 
 export type { MultiRegionMode } from "./mode.js";

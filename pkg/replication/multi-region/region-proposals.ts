@@ -8,7 +8,7 @@ import type { EncodeRegionOperation, RegionOperation } from "./operations.js";
 export interface RegionProposalsDeps {
   readonly clock: Clock;
   readonly encode: EncodeRegionOperation;
-  /** Passes the write to the Raft core. */
+  /** Proposes the write to the local Raft log. */
   append(write: Write): void;
 }
 

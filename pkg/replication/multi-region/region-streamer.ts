@@ -30,9 +30,10 @@ export interface RegionStreamerDeps {
 type EffectOf<Kind extends RegionEffect["kind"]> = Extract<RegionEffect, { readonly kind: Kind }>;
 
 /**
- * Streams this region's changes to every other region and appends theirs to the local log. The
- * protocol (position, batching, window, relaying) is the pure state machine in `core/`; this class
- * feeds it inputs and performs its reads, requests and proposals.
+ * Streams this region's changes to every other region and appends theirs to the local log. A pure
+ * state machine in `core/` decides stream positions, batching, flow control and the relaying of
+ * other regions' changes. This class feeds it inputs and performs the I/O that it requests: storage
+ * reads, network requests and Raft proposals.
  */
 export class RegionStreamer {
   readonly #deps: RegionStreamerDeps;
@@ -126,8 +127,8 @@ export class RegionStreamer {
 
   async #load(effect: EffectOf<"load">): Promise<void> {
     const { region, ticket, origin, after, charsMax } = effect;
-    // Storage may hold newer changes than the version vector that is sent with them covers. Limit
-    // the read so that those are not sent.
+    // The changes are sent with this node's version vector, and storage may be ahead of that
+    // vector. Limit the read so that no change beyond the vector is sent.
     const known = (this.#state.view.have.get(origin) ?? 0) - after;
     const countMax = Math.max(1, Math.min(effect.countMax, known));
     try {

@@ -293,7 +293,10 @@ export class RaftMode
     return this.upgrade.survey();
   }
 
-  /** Adopts a format level that a linked cluster, such as another region, has already raised. */
+  /**
+   * Raises this cluster's format level to one that another cluster it replicates with, such as
+   * another region, already uses.
+   */
   followFormat(level: number): void {
     this.upgrade.follow(level);
   }

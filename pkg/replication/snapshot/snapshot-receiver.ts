@@ -54,7 +54,10 @@ export interface SnapshotReceiverDeps {
   readonly limits: SnapshotLimits;
   /** The node's term or epoch at startup. Snapshots from senders with an older term are refused. */
   readonly term: Term;
-  /** The node's applied index. Snapshots that are not newer are refused unless forced. */
+  /**
+   * Returns the node's applied index. A snapshot at or below it is refused, unless the sender has
+   * set the `force` flag.
+   */
   applied(): LogIndex;
   /**
    * Called with a complete snapshot. The callee installs or rejects it, then calls `installed` or
@@ -95,7 +98,8 @@ export class SnapshotReceiver {
   readonly #responses = new Map<number, Deferred<SnapshotReply>>();
   #lastTicket = 0;
   /**
-   * The request being handled. Writing a chunk and verifying the SHA-256 take their data from it.
+   * The request being handled. It is kept here because the steps that follow need its payload: the
+   * chunk to write, or the SHA-256 to verify.
    */
   #message: { readonly from: NodeId; readonly request: SnapshotRequest } | undefined;
   #discarded: Promise<void> = Promise.resolve();

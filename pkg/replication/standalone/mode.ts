@@ -81,7 +81,7 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
     this.#host?.append(writes);
   }
 
-  /** With one node, the applied state satisfies every read level. */
+  /** Serves a read at once. With one node, the applied state satisfies every consistency level. */
   read(_level: ReadLevel, _key: string | undefined, settle: SettleRead): void {
     if (this.#host !== undefined) settle(this.#host.applied());
   }

@@ -78,15 +78,18 @@ export class Upgrade {
     this.#deps = deps;
   }
 
-  /** Answers a peer's format query. Returns undefined for other actions. */
+  /**
+   * Returns this node's current and highest supported format level to a peer that queries them.
+   * Returns undefined for any other admin action.
+   */
   queryLocal(action: string): JsonValue | undefined {
     const format = this.#deps.level?.current;
     return action === FORMAT && format !== undefined ? { ...format } : undefined;
   }
 
   /**
-   * Returns the function that executes an upgrade command on the leader; undefined for any other
-   * action.
+   * Returns the function that executes an upgrade command on the leader; undefined if `action` is
+   * not an upgrade command.
    */
   work(action: string, args?: AdminCommand["args"]): (() => Promise<JsonValue>) | undefined {
     return this.begin(action, undefined, args);

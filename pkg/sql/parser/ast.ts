@@ -128,7 +128,10 @@ export type Source = Located &
         readonly alias: Alias | null;
         readonly hasOrdinality: boolean;
       }
-    /** Set-returning functions that were moved from the select list to FROM. */
+    /**
+     * Several set-returning functions evaluated side by side, as in `ROWS FROM`. The compiler
+     * generates it for such calls in a select list, and for `unnest` of several arrays.
+     */
     | {
         readonly kind: "beside";
         readonly calls: readonly FunctionCall[];
@@ -283,7 +286,7 @@ export interface CreateView extends Located {
   readonly columns: readonly string[];
   readonly isReplacing: boolean;
   readonly select: Select;
-  /** The source text of the query. */
+  /** The source text of the view's defining query. */
   readonly text: string;
 }
 
@@ -431,7 +434,7 @@ export type TransactionModes = readonly (readonly [
 
 export type Command =
   | CopyIn
-  /** A SELECT that calls a function with side effects or locks rows. */
+  /** A SELECT that has side effects: it locks rows, or calls a function that changes state. */
   | { readonly kind: "call"; readonly select: Select; readonly needsWriteAccess: boolean }
   | { readonly kind: "notify"; readonly channel: string; readonly payload: string }
   | WriteCommand

@@ -1,6 +1,7 @@
 /**
- * Limits of the object catalogue. They are enforced when an entry is applied, so they must be
- * identical on every replica.
+ * Limits of the object catalogue, the replicated metadata that records where the copies of each
+ * object (a blob) are stored. They are enforced when a log entry is applied, so they must be
+ * identical on every node.
  */
 export const OBJECT_LIMITS = {
   /** Maximum UTF-8 bytes of an object key, and of the name of a segment (a storage area). */
@@ -8,6 +9,6 @@ export const OBJECT_LIMITS = {
   addressBytesMax: 1_024,
   /** Maximum number of copies of one object, each on a different segment. */
   replicasMax: 16,
-  /** Objects in one `evict` command. */
+  /** Maximum number of objects that one `evict` command may remove from the catalogue. */
   evictedMax: 10_000,
 } as const;

@@ -14,13 +14,17 @@ import { readOperation } from "./commands.js";
 import type { ObjectRecord, SegmentRecord } from "./records.js";
 import { type CatalogueView, CatalogueWriteSet } from "./write-set.js";
 
-/** Storage of the catalogue. A `change…` method is called once for each record that was changed. */
+/**
+ * Storage of the object catalogue, the metadata that records on which storage areas (segments) the
+ * copies of each object are kept. `changeObject` or `changeSegment` is called once for each changed
+ * record.
+ */
 export interface CatalogueStore extends CatalogueView {
   changeObject(before: ObjectRecord | undefined, after: ObjectRecord | undefined): void;
   changeSegment(before: SegmentRecord | undefined, after: SegmentRecord | undefined): void;
 }
 
-/** The command semantics of the catalogue. */
+/** Validates and applies the commands that change the object catalogue. */
 export class CatalogueRules implements StateRules {
   readonly #store: CatalogueStore;
   #objects = 0;

@@ -16,8 +16,8 @@ import { isOpenElsewhere } from "./connection.js";
 import { removeLeftovers } from "./snapshot-file.js";
 
 /**
- * How long to wait, after finding an older release's lock file, for that process to open the
- * database.
+ * A process of an older release may have created its lock file but not yet opened the database.
+ * This is how long to wait for it to do so, in milliseconds.
  */
 const OLDER_VERSION_OPENS_MS = 2_000;
 
@@ -73,13 +73,13 @@ function makePrivate(path: string): void {
   try {
     closeSync(openSync(path, "wx", 0o600));
   } catch {
-    // The file exists already, or SQLite will report the problem more precisely.
+    // Ignore the error: either the file already exists, or SQLite will report the cause on open.
   }
   for (const file of [path, `${path}-wal`, `${path}-shm`]) {
     try {
       chmodSync(file, 0o600);
     } catch {
-      // The file is missing, or another user owns it and controls its mode.
+      // Ignore the error: either the file does not exist, or another user owns it.
     }
   }
 }

@@ -25,8 +25,8 @@ export function readRows(store: RowStore, data: Buffer): ParsedCommand {
 }
 
 /**
- * Checks the preconditions of a command that changes table rows, without modifying the store. The
- * result can then commit the changes.
+ * Checks the preconditions of a command that changes table rows, without modifying the store.
+ * Returns a refusal, or an object whose `commit` function writes the changes.
  * @param version - the log index of the command
  */
 function prepare(store: RowStore, command: RowCommand, version: number): Prepared {

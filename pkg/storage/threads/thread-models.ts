@@ -10,8 +10,9 @@ import type { GraphCommandRules } from "../sqlite/single-storage.js";
 import type { StoreSettings } from "./worker-messages.js";
 
 /**
- * Resolves the store's data model (plain graph or multi-region graph) by name in a worker, because
- * functions cannot be passed between threads.
+ * Returns the storage implementation for the store's data model: plain graph or multi-region graph.
+ * A worker thread receives only the model's name, because functions cannot be passed between
+ * threads.
  */
 export function threadModel({ identity }: StoreSettings): SqliteModel<GraphCommandRules> {
   if (identity.model === graphModel.name) return graphModel;

@@ -74,9 +74,9 @@ function truncateParts(kind: Instant["kind"], unit: string, days: number, nanos:
 }
 
 /**
- * Adds the value's millisecond or microsecond to the fields that will be set after truncation, so
- * that setting a finer field does not reset it. For example, truncating to milliseconds with
- * `nanosecond: 2` keeps the milliseconds.
+ * Copies the value's millisecond or microsecond component into the fields that are set after
+ * truncation. Setting a finer field would otherwise reset that component to 0. For example,
+ * truncating to milliseconds with `nanosecond: 2` must keep the milliseconds.
  */
 function withCoarser(fields: ValueMap, unit: string, nanos: number): ValueMap {
   if (unit === "millisecond" && (fields.has("microsecond") || fields.has("nanosecond")))

@@ -52,8 +52,8 @@ const SERVER_SENT_EVENTS: Framing = {
   type: "text/event-stream; charset=utf-8",
   change: (change, jsonFormat) =>
     `id: ${toEventId(change)}\nevent: change\ndata: ${serializeChange(change, jsonFormat)}\n\n`,
-  // `EventSource` also fires `error` for a lost connection, so send a distinct `problem` event
-  // first.
+  // Send the error as a `problem` event before the `error` event. `EventSource` also fires `error`
+  // for a lost connection, so a client could not tell the two apart by that event.
   error: (problem) => `event: problem\ndata: ${problem}\n\nevent: error\ndata: ${problem}\n\n`,
   heartbeat: ": still here\n\n",
 };

@@ -12,7 +12,8 @@ export interface EntriesReceiver<Message> {
 /**
  * Reads the requested entries from the log and sends them to the peer.
  * @param toMessage - builds the message to send, or returns undefined to send nothing
- * @returns a report of what was sent, which must be the protocol state machine's next input
+ * @returns the last index and the number of bytes sent. The caller must pass this to the
+ * replication protocol's state machine before any other input.
  */
 export function sendEntries<Message>(
   effect: SendEntries,

@@ -27,7 +27,10 @@ export interface Rules {
   acceptsEpoch(messageEpoch: Term, epoch: Term): boolean;
   /** HA-2: outgoing messages wait until a pending change of the epoch is durable. */
   mustHold(isEpochSyncPending: boolean): boolean;
-  /** HA-4: whether a lease or promise requested at tick `requestedAt` is still valid at tick `now`. */
+  /**
+   * HA-4: whether the primary's lease, or a standby's time-limited promise not to seek promotion,
+   * is still valid at timer tick `now`. Validity counts from `requestedAt`, when it was requested.
+   */
   isUnexpired(request: {
     readonly now: number;
     readonly requestedAt: number;
@@ -45,9 +48,15 @@ export interface Rules {
    * to seek promotion, must still be valid after the fsync.
    */
   mayAcknowledge(authority: boolean): boolean;
-  /** HA-7: the highest index that may be committed in `semi_sync` mode. */
+  /**
+   * HA-7: the highest index that may be committed in `semi_sync` mode: it is durable on the
+   * primary, and at least one standby of each non-empty in-sync set has received it.
+   */
   semiSyncCommitIndex(reach: ReplicationPositions): number;
-  /** HA-8: the highest index that may be committed in `sync` mode. */
+  /**
+   * HA-8: the highest index that may be committed in `sync` mode: it is durable on the primary and
+   * on every in-sync standby.
+   */
   syncCommitIndex(reach: ReplicationPositions): number;
   /** HA-9: only a standby's responses from the current epoch count. */
   isCurrentEpoch(answerEpoch: Term, epoch: Term): boolean;
@@ -62,7 +71,9 @@ export interface Rules {
     known: readonly NodeId[],
     unresolved: readonly (readonly NodeId[])[],
   ): readonly (readonly NodeId[])[];
-  /** HA-12: the index that a standby reports as durable. */
+  /**
+   * HA-12: the index that a standby reports as durable: the last one fsynced, not merely received.
+   */
   reportedDurable(received: LogIndex, durable: LogIndex): LogIndex;
   /** HA-13: log matching: the entry before a batch must have the epoch that the batch names. */
   logMatches(ownTerm: Term | undefined, prevTerm: Term): boolean;
@@ -71,7 +82,10 @@ export interface Rules {
    * truncated.
    */
   mustSalvage(entries: number): boolean;
-  /** HA-16: committed entries are never truncated; the node installs a snapshot instead. */
+  /**
+   * HA-16: whether a standby must install a snapshot, because its log diverges from the primary's
+   * below its commit index or at an unknown point. Committed entries are never truncated.
+   */
   needsSnapshot(common: LogIndex | null, commit: LogIndex): boolean;
   /**
    * HA-19: whether a standby is eligible for promotion: the primary has reported it as in sync
@@ -86,16 +100,19 @@ export interface Rules {
   isInSyncSet(inSync: readonly NodeId[], id: NodeId): boolean;
   /** HA-20: whether this node's promise to the old primary not to seek promotion has expired. */
   hasPromiseExpired(now: number, promiseUntil: number): boolean;
-  /** HA-21: no responding node has a newer log. */
+  /**
+   * HA-21: whether the candidate's log is at least as up to date as that of every node that
+   * responded.
+   */
   hasNewestLog(own: Position, others: readonly Position[]): boolean;
   /**
-   * HA-21: whether all of `others` have responded to the candidate's request to reject older
-   * epochs. In `semi_sync` mode this is required of all other in-sync standbys.
+   * HA-21: whether all of `others` have responded to the candidate's fencing request, which makes
+   * them reject older epochs. In `semi_sync` mode all other in-sync standbys must respond.
    */
   haveAllResponded(others: readonly NodeId[], hasResponded: (id: NodeId) => boolean): boolean;
   /**
-   * HA-32: the in-sync set that the arbiter must still hold for a lease acquisition to succeed.
-   * Undefined skips this check.
+   * HA-32: the expected in-sync set for the compare-and-swap that acquires the lease: acquisition
+   * fails if the arbiter stores a different set. Undefined skips this check.
    */
   expectedInSyncSet(inSync: readonly NodeId[]): readonly NodeId[] | undefined;
   /** HA-22: whether this node was the primary of the arbiter's current epoch. */
@@ -107,7 +124,10 @@ export interface Rules {
     readonly lastTerm: Term;
     readonly unbroken: boolean;
   }): boolean;
-  /** HA-17: the configured role applies only before any epoch is known. */
+  /**
+   * HA-17: whether the node starts as primary. The configured role counts only on a new node, which
+   * has not seen any epoch yet.
+   */
   startsAsPrimary(configured: boolean, epoch: Term): boolean;
   /** HA-23: a primary steps down when a lease renewal is refused. */
   mustStepDown(granted: boolean): boolean;
@@ -117,8 +137,8 @@ export interface Rules {
    */
   commitBound(reported: LogIndex, verified: LogIndex, durable: LogIndex): number;
   /**
-   * HA-24: whether a standby still has the same data directory. With another disk id it counts as a
-   * new standby.
+   * HA-24: whether a standby still has the same data directory, judged by the directory's id. A
+   * standby whose directory was wiped or replaced counts as a new standby.
    */
   isSameDisk(known: string | null, disk: string): boolean;
 }

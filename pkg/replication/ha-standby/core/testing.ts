@@ -321,8 +321,9 @@ export class TestCluster {
   }
 
   /**
-   * The node's responses to callers since the last call, such as `answer 1` or `refuse 2
-   * NO_LEADER`.
+   * Returns the node's responses to client requests since the last call, as strings. For example,
+   * `answer 1` means that request 1 got its result, and `refuse 2 NO_LEADER` that request 2 was
+   * refused.
    */
   responses(id: string): string[] {
     const { effects } = this.node(id);

@@ -75,8 +75,8 @@ function standbyTick(turn: Turn): void {
 }
 
 /**
- * Returns the extra ticks that this node adds to its failover timeout. They differ by node, so that
- * standbys do not become candidates in the same tick.
+ * Returns the extra timer ticks that this node adds to its failover timeout. They differ by node,
+ * so that standbys do not seek promotion at the same time.
  */
 function staggerTicks(turn: Turn): number {
   const { id, peers } = turn.options;
@@ -84,9 +84,9 @@ function staggerTicks(turn: Turn): number {
 }
 
 /**
- * HA-4: an event loop stall has an unknown length, so it invalidates the lease and the standbys'
- * promises not to seek promotion. A primary renews both immediately, so that writes pause for one
- * round trip only.
+ * HA-4: handles an event loop stall. A primary may acknowledge writes only while it holds a lease,
+ * or its standbys' time-limited promises not to seek promotion. The stall's length is unknown, so
+ * both count as expired. The primary renews them at once, so writes pause for one round trip only.
  */
 export function onStalled(turn: Turn): void {
   const { s, options } = turn;

@@ -15,7 +15,7 @@ import { endWaits, onCancelWait, onWait } from "./waits.js";
 export interface RegionCore {
   readonly initial: RegionState;
   step(state: RegionState, input: RegionInput): RegionStep<RegionState>;
-  /** The lag of each other region, as known to this node. */
+  /** Returns the replication lag of each other region, as known to this node. */
   lag(state: RegionState): ReadonlyMap<RegionId, RegionLag>;
   /** @throws InvariantViolation when the state breaks a rule */
   assertInvariants(state: RegionState): void;
@@ -83,7 +83,10 @@ function handle(turn: Turn, input: RegionInput): void {
   }
 }
 
-/** A role change resets all streams, so a new leader probes every region. */
+/**
+ * Handles a leadership change. If this node gains or loses leadership, all streams to other regions
+ * are reset, so a new leader first queries each region's position.
+ */
 function onRole(turn: Turn, leading: boolean, leader: string | null): void {
   const { s } = turn;
   s.leader = leader;

@@ -3,9 +3,9 @@ import { type SnapshotLimits, windowChunks } from "./limits.js";
 import type { Refusal, SnapshotReply } from "./messages.js";
 
 /**
- * Identifies the request that a response belongs to. `round` increases each time the sender goes
- * back to resend chunks; a response from an earlier round can only advance the count of
- * acknowledged chunks.
+ * Identifies the request that a response belongs to. `round` increases each time the sender rewinds
+ * to resend snapshot chunks. A response from an earlier round is stale, and is used only to advance
+ * the count of acknowledged chunks.
  */
 export interface SentMessage {
   readonly round: number;
@@ -71,13 +71,13 @@ export interface SenderState {
    */
   readonly inFlight: number;
   /**
-   * Ticks until the request that starts the transfer (the offer) or ends it (finish) is repeated; 0
-   * if no retry is scheduled.
+   * Timer ticks (about 100 ms each) until the request that starts the transfer (the offer) or ends
+   * it (finish) is retried; 0 if no retry is scheduled.
    */
   readonly waitTicks: number;
   /** Ticks since the last progress. */
   readonly stalledTicks: number;
-  /** Corrupt-chunk reports since `acked` last advanced. */
+  /** How many times the receiver has reported a corrupt chunk since it last acknowledged one. */
   readonly attempts: number;
 }
 

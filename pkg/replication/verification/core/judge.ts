@@ -5,8 +5,9 @@ import { VERIFY_LIMITS } from "./limits.js";
 const MILLION = 1_000_000;
 
 /**
- * Returns the shards (hash partitions of the keys) that a verification round samples: a window of
- * `ratio` of all shards, which advances with each round.
+ * Returns the shards (hash partitions of the keys) whose records are sampled in one round of
+ * comparing replicas. Each round takes the next consecutive range, a fraction `ratio` of all
+ * shards.
  */
 export function sampleShards(
   round: number,
@@ -23,7 +24,7 @@ export function sampleShards(
   );
 }
 
-/** The shards in which two samples differ. */
+/** Compares two replicas' samples of records, and returns the shards in which they differ. */
 export function samplesDiffer(
   one: readonly ShardSample[],
   other: readonly ShardSample[],
@@ -96,11 +97,12 @@ export function judge(votersCount: number, nodes: readonly ReplicaChecksums[]): 
 }
 
 /**
- * Returns the correct checksum of a shard, or undefined if there is no majority.
- * Stored data can be corrupt, and a snapshot copies that corruption to other replicas. So the
- * majority of the incremental checksums takes precedence, provided that some replica's stored data
- * matches it. Otherwise the majority of the recomputed checksums decides, provided that some voter
- * has that value as both its incremental and its recomputed checksum.
+ * Returns the correct checksum of a shard, or undefined if there is no majority. The rules are:
+ * - The incremental checksum of a majority of voters wins, if at least one replica's stored data
+ *   matches it. It takes precedence because a snapshot can copy corrupt stored data to other
+ *   replicas, and so give the corruption a majority.
+ * - Otherwise the recomputed checksum of a majority wins, if at least one voter has that value as
+ *   both its incremental and its recomputed checksum.
  */
 function correctChecksum(
   shard: number,
@@ -198,8 +200,8 @@ export function diffKeys(local: readonly ContentKey[], correct: readonly Content
 }
 
 /**
- * VF-6: chooses between record-level repair and a snapshot. `count` is null if there are too many
- * differences to list.
+ * VF-6: chooses whether a divergent replica is repaired record by record or replaced from a
+ * snapshot. `count` is the number of differing records; null if there are too many to list.
  */
 export function chooseRepair(differs: {
   readonly count: number | null;

@@ -22,7 +22,7 @@ type Step<Op extends RegionOperation["op"]> = Extract<RegionOperation, { readonl
 
 export interface OperationContext {
   readonly region: Region | undefined;
-  /** The leader's wall clock, from the log entry. */
+  /** The leader's wall clock time in milliseconds, as recorded in the log entry. */
   readonly wallMs: number;
   readonly counts: Counts;
   readonly rules: RegionRules;
@@ -246,8 +246,9 @@ function giveUp(region: RegionId, context: BootstrappedContext): CommandResult {
 }
 
 /**
- * Records the operator's choice of the region that clients should use. The choice with the highest
- * epoch wins and the greater region name breaks ties, so all regions converge.
+ * Records the region that the operator has promoted, which clients should use. Each promotion
+ * carries an epoch number. The highest epoch wins and the greater region name breaks ties, so all
+ * regions converge.
  */
 function promote({ region, epoch }: Step<"promote">, context: BootstrappedContext): CommandResult {
   const { settings, promotion: before, meta } = context.region;

@@ -13,10 +13,10 @@ import type { Version } from "../merge/register.js";
 import { type Conflict, type ConflictVersion, toConflictVersion } from "./conflict.js";
 
 /**
- * Returns one conflict for each constraint that a node violates, sorted by constraint name. They
- * are derived from the merged data and schema alone, so regions with the same changes list the same
- * ones. Among nodes that share a unique value, the node with the lowest id wins and every other
- * node is in conflict with it.
+ * Returns one conflict for each constraint that a graph node violates after the writes of several
+ * regions were merged, sorted by constraint name. The conflicts are derived from the merged data
+ * and schema alone, so regions with the same changes list the same ones. Among nodes that share a
+ * unique value, the node with the lowest id wins and every other node is in conflict with it.
  */
 export function violationsOf(nodeId: string, session: Session): readonly Conflict[] {
   const constraints = session.view.definitions().filter(isConstraint);
@@ -32,8 +32,8 @@ export function isViolation({ kind }: Conflict): boolean {
 }
 
 /**
- * Returns the id, key and field of a violation. The id does not depend on any write, so it stays
- * the same when the node is updated.
+ * Returns the identifiers under which a violation is reported: the node's key, a field that names
+ * the constraint, and a conflict id made of both. Updating the node does not change them.
  */
 export function violationName(nodeId: string, constraint: IndexRecord) {
   const key = `n:${nodeId}`;
@@ -58,9 +58,9 @@ function violationOf(
 }
 
 /**
- * Returns the winning side of a violation: the constraint's definition if a required property is
- * missing, otherwise the lowest-id node with the same unique value. Undefined if there is no
- * violation.
+ * A violation is reported as a conflict between two versions: the violating node and a winner.
+ * Returns the winner: the constraint's definition if a required property is missing, otherwise the
+ * lowest-id node with the same unique value. Undefined if there is no violation.
  */
 function opponentOf(
   nodeId: string,
@@ -81,8 +81,8 @@ function opponentOf(
 }
 
 /**
- * Returns a node's side of a violation: its constrained properties, attributed to the latest write
- * of those properties or of the label.
+ * Returns the version that represents a node in a conflict: the values of its constrained
+ * properties, attributed to the latest write of those properties or of the constraint's label.
  */
 function nodeSide(
   node: NodeRecord,

@@ -38,7 +38,8 @@ export function* countOrphanedEntries(
   declared: readonly ReadableEntries[],
 ): Iterable<number> {
   const byId = new Map(declared.map((entries) => [entries.id, entries]));
-  // Dropped indexes and backfills in progress may legitimately have extra entries.
+  // Do not count entries of dropped indexes, or entries that a backfill in progress has not reached
+  // yet: these may legitimately be extra.
   const isCounted = ([id, , node]: Entry) => {
     const entries = byId.get(id as number);
     return entries !== undefined && isBackfilled(entries, node as string);

@@ -9,9 +9,9 @@ import type { Connection } from "../connection.js";
 import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
 
 /**
- * Where one kind of record is stored, and how its hash input is built: the prefix `head`, then the
- * columns and the version, separated by NUL. The input must match the one used when graph and
- * region records are written.
+ * Describes the SQLite table that stores one kind of record, and how to recompute a record's hash.
+ * The hash covers the prefix `head`, then the columns and the version, separated by NUL. This must
+ * match how the hash is computed when the record is written.
  */
 interface RecordLayout {
   readonly table: string;
@@ -19,9 +19,9 @@ interface RecordLayout {
   /** SQL expression for the id part of the record key. */
   readonly id: string;
   readonly columns: readonly string[];
-  /** Number of leading columns that are covered by an index of the table. */
+  /** The number of `columns`, counted from the first, that are also stored in an index. */
   readonly indexed: number;
-  /** Offset of the id in the record key. Default: after the kind prefix. */
+  /** Offset at which the id starts in the record key. Default: 2, after a prefix such as `n:`. */
   readonly named?: number;
 }
 
@@ -70,7 +70,9 @@ interface RawRow {
 }
 
 /**
- * Repairs one record from local data. A repair is written only if the record's hash confirms it.
+ * Repairs one corrupt record without contacting other nodes, by correcting a flipped bit or by
+ * recovering the record from the change stream. A repair is written only if the record's hash
+ * confirms it.
  * @returns false if the record is left unchanged
  */
 export function selfRepairRecord(connection: Connection, key: string): boolean {
@@ -91,7 +93,8 @@ export function selfRepairRecord(connection: Connection, key: string): boolean {
     const corrected = correctedRow(connection, layout, { rowid, version, hash: storedHash, parts });
     if (corrected === undefined) return false;
     const isKeyChanged = before.some((part, at) => part !== corrected.parts[at]?.toString("hex"));
-    // The index still holds the uncorrupted key, so the update would add a duplicate entry.
+    // The index still holds the key from before the corruption, so restoring that key in the row
+    // would add a duplicate entry. Rebuild the index first.
     if (isKeyChanged) connection.exec(`REINDEX ${table}`);
     const set = columns.map((column) => `${column} = ?`).join(", ");
     const texts = corrected.parts.map((part) => part.toString("utf8"));
