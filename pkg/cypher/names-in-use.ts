@@ -4,8 +4,8 @@ import { nearest } from "./nearest.js";
 import type { Notice } from "./notices.js";
 
 /**
- * Checks whether the names in a query exist in the graph, and suggests corrections for those that
- * do not.
+ * Checks whether the labels, relationship types and property keys in a query exist in the graph,
+ * and suggests corrections for those that do not.
  */
 export class NamesInUse {
   readonly #source: GraphSource;

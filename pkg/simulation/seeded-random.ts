@@ -16,7 +16,10 @@ export interface SeededRandom extends Random {
   pick<T>(choices: readonly T[]): T;
   /** A new array in random order. */
   shuffle<T>(items: readonly T[]): T[];
-  /** An independent generator derived from the seed and the label, regardless of earlier draws. */
+  /**
+   * Returns an independent generator that depends only on the seed and the label, not on how many
+   * random numbers this generator has produced.
+   */
   fork(label: string): SeededRandom;
 }
 

@@ -1,4 +1,4 @@
-// No imports: the declarations of this file are also published for CommonJS.
+// This file must have no imports, because its type declarations are also published for CommonJS.
 
 export const REJECTION_CODES = [
   "INVALID",

@@ -13,8 +13,9 @@ import { writeModel } from "./sqlite/schema.js";
 import type { SqliteStorage } from "./sqlite/sqlite-storage.js";
 
 /**
- * Converts a region store to a graph store in one durable transaction. Lossless if the region was
- * never bootstrapped, because its region tables are then empty.
+ * Converts a multi-region store to a single-region graph store in one durable transaction, by
+ * dropping the tables of cross-region metadata. Nothing is lost if the region was never
+ * bootstrapped, because those tables are then empty.
  * @throws StateMachineError `STORAGE_FAILED` if another process has the file open
  */
 export function dropRegionTables(path: string): Promise<void> {

@@ -30,8 +30,9 @@ export async function recoverLog(
     await fileSystem.syncDirectory(directory);
   }
   if (problem !== undefined) await truncateTornTail(fileSystem, directory, scan, problem, logger);
-  // If a record in the last segment shows that part of that segment was synced, so were all earlier
-  // segments. Otherwise the previous segment may be unsynced too, so both are rewritten.
+  // If a record in the last segment proves that an fsync of that segment completed, all earlier
+  // segments are durable too. Otherwise the previous segment may also be unsynced, so the tails of
+  // the last two segments are rewritten.
   const unproven = scan.segments.at(-1)?.provenBytes === 0 ? 2 : 1;
   for (const segment of scan.segments.slice(-unproven)) await rewriteTail(fileSystem, segment);
   await fileSystem.syncDirectory(directory);

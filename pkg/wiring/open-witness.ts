@@ -84,7 +84,8 @@ export async function openWitness(
 }
 
 /**
- * Maximum connections to the witness. Each cluster needs two per primary or standby, plus headroom.
+ * Maximum connections to the witness: 8 per cluster, which allows two for each database node and
+ * some headroom.
  */
 const CONNECTIONS_MAX = 8 * ARBITER_LIMITS.clustersMax;
 

@@ -7,8 +7,8 @@ export interface BoltVersion {
 }
 
 /**
- * Supported Bolt versions, newest first. Each range covers `minor` and the `back` minor versions
- * before it. Bolt 5.5 must never be negotiated.
+ * Supported Bolt versions, newest first. Each range covers version `minor` and the preceding `back`
+ * minor versions. Bolt 5.5 is left out, because no driver implements it.
  */
 export const VERSION_RANGES: readonly (BoltVersion & { readonly back: number })[] = [
   { major: 5, minor: 8, back: 2 },

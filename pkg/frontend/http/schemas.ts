@@ -32,7 +32,7 @@ const value = { type: "integer", description: "The property's value after an inc
 const edge = { from: string, to: string, type: string, properties };
 
 type Op = keyof typeof OPERATION_FIELDS;
-/** The schema of each operation field, unless `OWN_FIELDS` overrides it. */
+/** The default schema of each operation field. `OWN_FIELDS` has overrides for single operations. */
 const FIELDS: Schema = {
   ...edge,
   id: string,
@@ -48,8 +48,8 @@ const OWN_FIELDS: { readonly [op in Op]?: Schema } = {
   create_schema: { type: { enum: DEFINITION_TYPES }, properties: labels },
 };
 /**
- * Internal operations that queries emit to detect write conflicts. Omitted from the API
- * description.
+ * Operations that only queries emit, to detect write conflicts or to cache a result for retries.
+ * They are omitted from the API description.
  */
 const INTERNAL_OPERATIONS: readonly string[] = [
   "touch_node",

@@ -7,8 +7,8 @@ import type { HaView } from "./core/view.js";
 export interface HaWritesDeps extends Omit<WriteRouterDeps, "leader" | "noLeader"> {
   view(): HaView;
   /**
-   * Whether the node supports this project's extensions to the replication protocol of NornicDB, a
-   * separate database that can be one node of a pair.
+   * Whether the node supports this project's protocol extensions, such as write forwarding. The
+   * other node of a pair may instead run NornicDB, a separate database with only the base protocol.
    */
   isExtended(node: NodeId): boolean;
   isConnected(node: NodeId): boolean;

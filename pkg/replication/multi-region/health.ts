@@ -5,7 +5,10 @@ import type { RegionLinks } from "./links.js";
 
 export interface RegionHealthInput {
   readonly lag: ReadonlyMap<RegionId, RegionLag>;
-  /** Only the leader streams, so only the leader knows the stream states. */
+  /**
+   * Whether this node is its region's leader. Only the leader streams changes to other regions, so
+   * only it knows the state of each stream.
+   */
   readonly isLeading: boolean;
   readonly tickMs: number;
   /**

@@ -22,21 +22,24 @@ export interface RequestHandlerDeps {
   /** Passes another region's changes to the streaming protocol and returns its response. */
   take(message: ChangesMessage): Promise<ChangesResponse>;
   /**
-   * Receives the latest promotion known to the sender: the region that an operator designated for
-   * clients, and the epoch of that decision.
+   * Called with the sender's latest known region promotion: an operator's choice of the region that
+   * clients should use, numbered by an epoch.
    */
   promoted(promotion: Promotion | undefined): void;
   /** This node's format level: the version of the rules by which it applies log entries. */
   format(): FormatInfo | undefined;
   /** Returns the format level in effect and the highest that all members of this region support. */
   surveyFormat(): Promise<FormatInfo>;
-  /** Reports that the sending region has reached this format level. */
+  /** Called with the sending region's format level, so that this region can upgrade to it. */
   followFormat(level: number): void;
   /** Logs a settings mismatch, once per distinct reason. */
   note(region: RegionId, reason: string): void;
 }
 
-/** Authenticates and checks requests from other regions before they reach the streamer. */
+/**
+ * Authenticates and validates requests from other regions before they reach the cross-region
+ * streaming protocol.
+ */
 export class RequestHandler {
   readonly #deps: RequestHandlerDeps;
   readonly #reported = new Map<RegionId, number>();

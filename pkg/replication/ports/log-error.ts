@@ -17,12 +17,13 @@ export interface LogErrorDetails {
 }
 
 /**
+ * An error of the write-ahead log. The codes are:
  * - `LOG_FULL`: the disk is full and nothing was written; retry when there is space.
- * - `LOG_DAMAGED`: data before the durable end is corrupt.
+ * - `LOG_DAMAGED`: data that had already been synced is corrupt.
  * - `LOG_LOCKED`: another process holds the directory lock.
  * - `LOG_FOREIGN`: the directory belongs to another cluster or has a newer format.
  * - `LOG_FAILED`: a write or sync failed; the process must exit.
- * - `COMPACTED`: the range was compacted.
+ * - `COMPACTED`: the requested entries were removed by compaction.
  */
 export class LogError extends Error {
   override readonly name = "LogError";

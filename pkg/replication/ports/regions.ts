@@ -21,7 +21,7 @@ export interface RegionInfo {
   readonly strategy: string;
   /** Maximum tolerated clock skew of a remote region, in milliseconds. */
   readonly driftMsMax: number;
-  /** The changes applied from each region, including this one. */
+  /** The version vector of the changes applied here, including this region's own. */
   readonly have: Vector;
   /**
    * The compaction point: for each origin region, the changes up to this sequence number are no
@@ -32,13 +32,13 @@ export interface RegionInfo {
   readonly known: ReadonlyMap<RegionId, Vector>;
   /** Regions excluded from replication, by an operator or because their backlog grew too large. */
   readonly lost: ReadonlySet<RegionId>;
-  /** Undefined if no region was ever promoted. */
+  /** The latest promotion known to this region; undefined if there has been none. */
   readonly promotion?: Promotion | undefined;
   /** The physical part of the region's hybrid logical clock, in Unix milliseconds. */
   readonly clockMs: number;
   /**
-   * True if some indexes or constraints were created before schema changes were replicated between
-   * regions, and have yet to be sent to the other regions.
+   * True if some indexes or constraints have yet to be sent to the other regions, because they were
+   * created before the cluster supported cross-region schema replication.
    */
   readonly hasUnpublishedSchema?: boolean | undefined;
 }

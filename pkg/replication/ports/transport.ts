@@ -22,7 +22,10 @@ export interface PeerMessage {
 export interface CallOptions {
   /** Response timeout in milliseconds. */
   readonly timeoutMs: number;
-  /** `bulk` frames are chunked and yield to other traffic. Heartbeats and votes are `urgent`. */
+  /**
+   * The call's priority. `bulk` messages are sent in chunks, so that other traffic can overtake
+   * them. Heartbeats and votes are `urgent`.
+   */
   readonly priority?: "urgent" | "normal" | "bulk" | undefined;
   readonly signal?: AbortSignal | undefined;
 }

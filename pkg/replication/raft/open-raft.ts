@@ -204,8 +204,8 @@ function toTiming(settings: RaftSettings): RaftTiming {
 }
 
 /**
- * The election timeout divided by this value is the clock drift that the leader lease allows for
- * between two nodes.
+ * The leader lease tolerates a clock drift between two nodes of up to the election timeout divided
+ * by this value.
  */
 const DRIFT_DIVISOR = 10;
 

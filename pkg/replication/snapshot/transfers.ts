@@ -32,10 +32,16 @@ export interface OfferOptions {
   readonly configAt: (position: Position) => JsonValue;
 }
 
-/** How long the log is retained for a node that has just installed a snapshot: one minute. */
+/**
+ * How long the log is retained for a node that has just installed a snapshot, in timer ticks of 100
+ * ms: one minute.
+ */
 const CATCH_UP_TICKS = 600;
 
-/** Opens the snapshot receiver, recovering any transfer staged before a restart. */
+/**
+ * Opens the snapshot receiver, and recovers any incoming snapshot that was partly or fully written
+ * to disk before a restart.
+ */
 export function openReceiver(
   { directory, fileSystem, timers, logger }: SnapshotTransfersDeps,
   host: SnapshotTransfersHost,
@@ -80,7 +86,10 @@ export abstract class SnapshotTransfers {
   /** This mode's offer parameters for a snapshot that overwrites the receiver's state. */
   protected abstract forced(): OfferOptions;
 
-  /** Resumes a transfer staged before a restart, which may deliver a snapshot at once. */
+  /**
+   * Resumes an incoming transfer that a restart interrupted. If all its data is already on disk,
+   * the snapshot may be delivered at once.
+   */
   start(): void {
     this.#receiver.start();
   }

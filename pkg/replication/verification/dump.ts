@@ -1,12 +1,14 @@
 import type { FileSystem } from "../../runtime/index.js";
 import type { RoundReport } from "./report.js";
 
-/** Maximum number of verification report files retained. The oldest is deleted first. */
+/**
+ * Maximum number of report files retained from replica comparisons. The oldest is deleted first.
+ */
 const DUMPS_MAX = 16;
 const PREFIX = "difference-";
 
 /**
- * Writes the report of a verification round to a durable file.
+ * Writes the report of one comparison of all replicas' data to a durable file.
  * @returns the file's path
  */
 export async function writeDump(

@@ -356,7 +356,8 @@ export class Authenticator {
         const right = known?.find((one) =>
           matchesStoredKey(one, recoverStoredKey(one, message, proof)),
         );
-        // The policy may have been replaced since the challenge was sent.
+        // The credential is checked against the current policy, which may have been reloaded since
+        // the SCRAM challenge was sent.
         const entry = right && { name: user, role: right.role, token: right.token };
         if (right === undefined || entry === undefined || !isValid(this.#policy, entry, "scram")) {
           this.#countFailure(source, fingerprint);

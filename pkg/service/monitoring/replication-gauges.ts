@@ -64,8 +64,8 @@ export class ReplicationGauges {
   }
 
   /**
-   * Sets each peer's lag in bytes, which only the leader knows. In `ha_standby` mode the primary
-   * publishes the metric itself.
+   * Sets each peer's lag in bytes, which only the leader knows. Not used in hot standby mode, whose
+   * replication code sets this gauge directly.
    */
   #setLagBytes({ peers }: Health, before: ReadonlySet<string>): void {
     this.#lagBytes ??= this.#metrics.gauge(

@@ -3,8 +3,9 @@ import type { StateMachine } from "../../replication/ports/index.js";
 import type { Change, Page } from "../graph/graph.js";
 
 /**
- * The location of one copy of an object in a segment (a storage area registered with
- * `mount_segment`), as assigned by the segment's owner.
+ * The location of one copy of an object: a byte range in a segment. A segment is a storage area
+ * outside this database, registered with `mount_segment`. The caller allocates the range; the
+ * catalogue only records it.
  */
 export interface Replica {
   readonly segment: string;

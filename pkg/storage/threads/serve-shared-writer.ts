@@ -8,9 +8,10 @@ import type { WriterWorkerData } from "./worker-messages.js";
 import { WorkerWriter } from "./writer-proxy.js";
 
 /**
- * Entry point of a thread that runs the store's writer and also hosts other work, such as
+ * Entry point of the thread that writes to the store and also runs another component, such as
  * replication.
- * @param lodge - starts the hosted work. `port` is connected to the caller that requested it.
+ * @param lodge - starts that component in this thread. Its `port` argument is connected to the
+ * thread that requested the start.
  */
 export function serveSharedWriter<Setup>(
   data: WriterWorkerData,

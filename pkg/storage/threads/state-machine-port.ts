@@ -34,7 +34,10 @@ import { CallClient, sendProgress, serveCalls } from "./thread-calls.js";
 export const APPLY_AHEAD_MAX = 2;
 const PROGRESS_INTERVAL_MS = 50;
 
-/** A state machine that other threads can call directly, bypassing this thread. */
+/**
+ * A state machine that runs in the storage's writer thread. Any other thread can call it directly
+ * through its own message port.
+ */
 export interface WriterPortSource {
   /** A new port to pass to `connectStateMachine` in another thread. */
   writerPort(): MessagePort;
@@ -49,8 +52,8 @@ export interface WriterPortSource {
 }
 
 /**
- * Which optional members a state machine has. Replication tests for these members, so a proxy must
- * expose the same ones.
+ * Which optional methods and properties a state machine implements. Replication checks for their
+ * presence, so a proxy must expose the same ones.
  */
 export interface OptionalMembers {
   readonly content: boolean;

@@ -1,6 +1,6 @@
 /**
- * A fast-path scanner for canonical JSON, the exact encoding that this package and NornicDB
- * produce.
+ * A fast-path scanner for canonical JSON: the exact bytes that this package's encoder produces, as
+ * does that of NornicDB, a separate database with the same wire protocol.
  */
 export class ByteCursor {
   readonly bytes: Buffer;
@@ -119,7 +119,7 @@ export function ascii(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, "latin1"));
 }
 
-/** Returns a view, not a copy. */
+/** Wraps the bytes in a `Buffer` that shares their memory, without copying. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes)
     ? bytes

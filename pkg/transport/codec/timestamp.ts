@@ -9,8 +9,8 @@ function isLeap(year: number): boolean {
 }
 
 /**
- * Validates an RFC 3339 timestamp and formats it as NornicDB does: at most 9 fractional digits, no
- * trailing zeros.
+ * Validates an RFC 3339 timestamp and converts it to the wire protocol's canonical form: at most 9
+ * fractional digits, no trailing zeros.
  * @returns undefined if it is invalid
  */
 export function canonicalTime(text: string): string | undefined {

@@ -1,8 +1,11 @@
-/** NornicDB's limit: a body of exactly this many bytes is accepted. */
+/**
+ * Maximum size of a frame body in bytes, inclusive. It equals the limit of NornicDB, a separate
+ * database with the same wire protocol.
+ */
 export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 export const FRAME_HEADER_BYTES = 4;
 const FIRST_ALLOCATION_BYTES = 64 * 1024;
-/** The buffer for a whole frame body is allocated once 1/n of the body has arrived; this is n. */
+/** A frame's buffer grows to the full body size once one eighth of the body has arrived. */
 const FULL_ALLOCATION_SHARE = 8;
 
 export class FrameError extends Error {

@@ -23,12 +23,15 @@ export class Inbound {
   #running = 0;
   #runningBytes = 0;
   /**
-   * Resolves when the previous response has been sent. A NornicDB peer needs responses in request
-   * order.
+   * Resolves when the previous response has been sent. A peer that runs NornicDB, a separate
+   * database with the same wire protocol, needs responses in request order.
    */
   #previous: Promise<void> = Promise.resolve();
 
-  /** `session` is omitted for a NornicDB peer, which has no handshake. */
+  /**
+   * `session` holds the handshake's result. It is omitted for a NornicDB peer, which has no
+   * handshake.
+   */
   constructor(
     context: TransportContext,
     link: Link,

@@ -81,7 +81,9 @@ export class CypherSession {
     this.#parameters.set(name, records[0]?.get("value"));
   }
 
-  /** Fetches the names for tab completion. */
+  /**
+   * Fetches the labels, relationship types, property keys and parameter names for tab completion.
+   */
   async names(): Promise<Names> {
     const { connection } = this.#deps;
     const [labels, types, properties] = await Promise.all(

@@ -91,7 +91,8 @@ export class ExplicitTransactions {
       const expires = new Date(transaction.expiresMs).toISOString().replace(/\.\d+/, "");
       return { ...done, transaction: { id, expires } };
     } catch (error) {
-      // Clients treat a response without a `transaction` field as the end of the transaction.
+      // An error response has no `transaction` field, so the client considers the transaction
+      // ended. Roll it back on the server too.
       transaction.rollback();
       throw error;
     } finally {

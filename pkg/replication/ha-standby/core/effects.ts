@@ -46,8 +46,8 @@ export type HaInput =
       readonly terms: readonly TermRun[];
     }
   /**
-   * One timer tick. Ticks that elapsed while the process was busy arrive together, but those of an
-   * event loop stall are dropped.
+   * One timer tick. Ticks that elapsed while the process was busy are delivered together. Ticks
+   * that elapsed during an event loop stall are dropped.
    */
   | { readonly kind: "tick" }
   /**
@@ -58,8 +58,8 @@ export type HaInput =
   | { readonly kind: "message"; readonly from: NodeId; readonly body: HaMessage }
   | EntriesSent
   /**
-   * Response to the `echo` effect. If the log refused the entries appended with that effect, the
-   * refusal arrives first, so the core knows by now whether the log accepted them.
+   * The driver's response to an `echo` effect, which the core emits after a log append. A failed
+   * append is reported before this input, so its arrival without a failure confirms the append.
    */
   | { readonly kind: "echoed"; readonly seq: number }
   /** A message to the peer could not be sent, or its connection broke. */
@@ -81,7 +81,7 @@ export type HaInput =
       readonly epoch: Term;
       readonly position: Position;
     }
-  /** The snapshot transfer requested by the `full_sync` effect failed. */
+  /** The snapshot transfer from the primary, which the core had requested, failed. */
   | { readonly kind: "copy_failed"; readonly from: NodeId; readonly epoch: Term }
   /** The snapshot install is complete: the restored state machine and the reset log are durable. */
   | { readonly kind: "installed"; readonly position: Position }
@@ -108,7 +108,7 @@ export type HaInput =
       readonly target: NodeId | null;
       /**
        * Set if the primary cannot apply entries. The switchover then waits only until the standby
-       * has the whole log, not until the primary has applied it.
+       * has the whole log, and no longer for the primary to apply its own log.
        */
       readonly isApplyStalled?: true;
     };
@@ -152,7 +152,10 @@ export type ArbiterRequest =
       readonly epoch: Term;
       /** Compare-and-swap: the request is refused unless the lease record still has this epoch. */
       readonly ifEpoch: Term;
-      /** Compare-and-swap: the request is refused unless the record still has this in-sync set. */
+      /**
+       * Compare-and-swap: the request is refused unless the lease record still lists exactly these
+       * nodes as in sync.
+       */
       readonly ifInSync?: readonly NodeId[] | undefined;
       readonly inSync: readonly NodeId[];
       readonly force: boolean;
@@ -162,16 +165,16 @@ export type ArbiterRequest =
   | { readonly op: "release"; readonly epoch: Term };
 
 /**
- * Actions for the driver, in list order: `persist` (at most one per step), then sends, then the
- * rest.
+ * The actions that the core requests from the driver, which performs them in list order. Each step
+ * lists its log write (`persist`, at most one) first, then outgoing messages, then all others.
  */
 export type HaEffect =
   | Extract<Effect, { kind: "persist" | "apply" | "answer" | "refuse" }>
   | { readonly kind: "send"; readonly to: NodeId; readonly body: HaMessage }
   | SendEntries
   /**
-   * A barrier: the driver feeds back an `echoed` input with the same `seq`, after reporting whether
-   * the log refused this step's entries.
+   * A barrier that lets the core confirm a log append. The driver first reports any failure to
+   * append this step's entries, then delivers an `echoed` input with the same `seq`.
    */
   | { readonly kind: "echo"; readonly seq: number }
   /**
@@ -210,9 +213,9 @@ export type HaEffect =
   | { readonly kind: "install"; readonly position: Position }
   | { readonly kind: "discard_copy"; readonly position: Position }
   /**
-   * The write is applied but cannot be acknowledged yet: keep its result until a `settle` or
-   * `refuse` effect. The driver would otherwise drop the result once the core has handled the
-   * `applied` input.
+   * The write is applied but cannot be acknowledged yet. The driver must keep its result until a
+   * later effect acknowledges the write (`settle`) or fails it (`refuse`). By default, the driver
+   * discards a result once it has reported the write as applied.
    */
   | {
       readonly kind: "hold";

@@ -48,9 +48,9 @@ function newTexts({ origin, firstSeq, texts }: ChangesRun, planned: Vector): rea
 }
 
 /**
- * Handles a message whose changes are all applied or already proposed, so that only the sender's
- * version vector may be new. Recording that vector costs a log entry and only allows changes
- * retained for the sender to be deleted, so it is rate-limited.
+ * Handles a message that carries no new changes: all are already applied or proposed. The sender's
+ * version vector may still have advanced. Recording it costs a log entry, and its only benefit is
+ * that changes retained for the sender can be deleted, so it is rate-limited.
  */
 function onNothingNew(turn: Turn, call: number, message: ChangesMessage, receiver: Receiver): void {
   const { s, options } = turn;

@@ -38,8 +38,8 @@ export function advanceSender(turn: Turn, region: RegionId): void {
 }
 
 /**
- * Returns a third region that has been excluded from replication and whose last changes the
- * receiver lacks. That region no longer delivers them, so this one must relay them.
+ * Returns a region that was excluded from replication and whose last changes this region has but
+ * the receiver lacks. An excluded region no longer sends its changes, so this one relays them.
  */
 function orphanOf({ s }: Turn, position: Vector): RegionId | undefined {
   return [...s.view.lost].find((lost) => seqOf(s.view.have, lost) > seqOf(position, lost));
@@ -63,8 +63,8 @@ function sendBacklog(turn: Turn, region: RegionId, backlog: number): void {
 }
 
 /**
- * Handles a receiver that lacks a causal dependency: waits `relayTicks` for the origin region to
- * deliver it, then relays it from here.
+ * Handles a receiver that is blocked because it lacks earlier changes from a third region (a causal
+ * dependency). Waits `relayTicks` timer ticks for that region to deliver them, then relays them.
  */
 function advanceBlocked(
   turn: Turn,
@@ -118,8 +118,8 @@ function sendMessage(turn: Turn, region: RegionId, runs: readonly ChangesRun[]):
 }
 
 /**
- * Sends the changes that were read from storage. Storage may be ahead of the version vector sent
- * with the message, which must cover every change in it, so later changes are left out.
+ * Sends the changes that were read from storage. The message carries a version vector that must
+ * cover every change in it, so changes newer than that vector are left out.
  */
 export function onLoaded(turn: Turn, region: RegionId, ticket: number, run: ChangesRun): void {
   if (senderOf(turn, region).loading?.ticket !== ticket) return;

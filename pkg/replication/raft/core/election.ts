@@ -114,8 +114,8 @@ export function onVoteRequest(turn: Turn, from: NodeId, request: VoteRequest): v
   const { s } = turn;
   const blocked = rejectionBeforeTerm(turn, from, request);
   if (blocked !== null) {
-    // A vote request rejected because of leader stickiness must not raise this node's term, since a
-    // higher term would depose the current leader.
+    // Leader stickiness: a node that has recently heard from a leader rejects vote requests. Such a
+    // request must not raise this node's term, since a higher term would depose the current leader.
     if (blocked !== "leader_active" || request.preVote)
       sendVoteResponse(turn, from, request, blocked);
     return;

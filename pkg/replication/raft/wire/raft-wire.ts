@@ -20,7 +20,8 @@ import { toEntries, toWireEntries } from "./entries.js";
 import { WIRE_LIMITS } from "./limits.js";
 
 /**
- * The identity of the sending node. NornicDB's wire format repeats it inside the message payload.
+ * The identity of the sending node. Messages use the wire format of NornicDB, a separate database,
+ * which repeats this identity inside the payload.
  */
 export interface WireSender {
   readonly id: NodeId;

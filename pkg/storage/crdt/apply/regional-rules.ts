@@ -150,7 +150,7 @@ export class RegionalRules implements StateRules {
     const region = this.#region;
     for (const run of this.#pending.take()) {
       // Changes from other regions are stored only to relay them, so skip those that every region
-      // already has. With two regions, that is all of them.
+      // already has. With only two regions, no remote change is ever stored.
       const isRelayed = run.origin !== region?.settings.self;
       const floor = isRelayed ? (region?.floor.get(run.origin as RegionId) ?? 0) : 0;
       if (run.firstSeq + run.texts.length - 1 > floor) this.#store.appendChanges(run);
@@ -282,10 +282,10 @@ export class RegionalRules implements StateRules {
   }
 
   /**
-   * Replaces the region's metadata. The state digest (the checksum that replicas compare) must be
-   * updated only if the encoded metadata differs. If the command applied changes, it always
-   * differs, so encoding is deferred to `settle`. Otherwise the metadata is encoded now, to compare
-   * it.
+   * Replaces the region's metadata. If its encoding differs from the stored one, the state digest
+   * (the checksum that replicas compare) must be updated. After a command that applied changes it
+   * always differs, so encoding is deferred until `settle` is called. After any other command the
+   * metadata is encoded at once and compared.
    */
   #updateRegion(region: Region, { digest, version, isChanged }: RegionUpdate): void {
     if (this.#region?.meta.closed !== region.meta.closed) {

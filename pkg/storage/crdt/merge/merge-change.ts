@@ -13,8 +13,8 @@ import type { RegionRules } from "./rules.js";
 type Registers = ReadonlyMap<string, Register>;
 
 /**
- * Merges a local or remote change into an entity. Concurrent changes commute, because each removes
- * only the versions that its writer had observed.
+ * Merges a local or remote change into the CRDT state of an entity (a node or an edge). Concurrent
+ * changes commute, because each removes only the field versions that its writer had observed.
  */
 export function mergeEntity(
   entity: Entity,
@@ -72,8 +72,8 @@ function assign(
 }
 
 /**
- * Copies a map of registers. Every new entity has empty maps, so that case avoids the slow `Map`
- * copy constructor.
+ * Copies a map of CRDT registers, each of which holds the concurrent versions of one label or
+ * property. An empty map, which every new entity has, bypasses the slow `Map` copy constructor.
  */
 function copyOf(registers: Registers): Map<string, Register> {
   return registers.size === 0 ? new Map() : new Map(registers);

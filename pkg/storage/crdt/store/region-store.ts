@@ -15,13 +15,13 @@ export interface TextRecord {
 }
 
 /**
- * Flags by which entities are indexed. A flag may be set when its condition no longer holds, but is
- * always set when it does.
+ * Flags on an entity (a node or an edge) that let a scan find the entities in a given condition. A
+ * flag may stay set after its condition has ended, but is never missing while the condition holds.
  */
 export const Mark = {
   /** Contains a tombstone, so it is a candidate for GC. */
   hasTombstone: 1,
-  /** Has conflicting versions. */
+  /** The entity has conflicting versions from concurrent writes in different regions. */
   conflicted: 2,
   /** A live edge that is invisible because an endpoint is deleted. */
   hidden: 4,
@@ -32,7 +32,10 @@ export const Mark = {
 export interface EntityIndexing {
   /** A bit mask of `Mark` values. */
   readonly marks: number;
-  /** For an edge: the ids of nodes that this update adds as an endpoint of any version. */
+  /**
+   * For an edge, whose concurrent versions may have different endpoints: the ids of the nodes that
+   * become an endpoint of some version with this update.
+   */
   readonly addedEndpoints: readonly string[];
   /**
    * For an edge: the ids of nodes that, after this update, are no longer an endpoint of any
@@ -68,7 +71,8 @@ export interface RegionStore extends GraphStore {
   batchInserts?(body: () => void): void;
   markEntity(key: string, marks: number): void;
   /**
-   * Keys of the edges, including deleted and hidden ones, with a version that references the node.
+   * Returns the keys of all edges that have the node as an endpoint in any of their versions,
+   * including deleted and hidden edges.
    */
   edgeKeysAt(nodeId: string): readonly string[];
   /**

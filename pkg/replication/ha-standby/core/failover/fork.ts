@@ -8,9 +8,9 @@ interface OwnEntry {
 }
 
 /**
- * Payload of the log entry that precedes the no-ops with which a new primary skips log indexes. The
- * entry has the kind `marker`, which normally triggers a comparison of the replicas' data. The
- * comparison ignores this payload, in earlier releases too.
+ * Payload of the log entry that a new primary writes before it skips log indexes by filling them
+ * with no-ops. The entry has the kind `marker`, which normally makes the replicas compare their
+ * data. With this payload no comparison runs, even on nodes of earlier releases.
  */
 const FORK_MARKER = new TextEncoder().encode('{"id":"fork","ask":"skip"}');
 /**
@@ -39,8 +39,8 @@ export function openingEntries(turn: Turn, attempt: PromotionAttempt): readonly 
 function mayFork({ s, options }: Turn, { promotionReason, fenced }: PromotionAttempt): boolean {
   if (promotionReason === "founding" || s.follow?.yielded === true || s.log.last === 0)
     return false;
-  // Even if this log is the newest of all nodes (`all`), committed entries may be lost: the former
-  // primary's disk may have been wiped.
+  // Committed entries may be lost even if all nodes responded and this one has the newest log
+  // (reason `all`), because the former primary's disk may have been wiped.
   if (promotionReason === "order" || promotionReason === "all") return true;
   const maySplit = options.arbiter === "peer" && options.policy === "availability";
   if (maySplit && options.peers.some((id) => !fenced.has(id))) return true;

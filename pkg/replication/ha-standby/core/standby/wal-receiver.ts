@@ -22,9 +22,9 @@ function acceptPrimary(turn: Turn, from: NodeId, epoch: HaHeartbeat["epoch"]): b
     const { votedFor } = s.hard;
     if (s.lead !== null || (votedFor !== null && votedFor !== from)) {
       note(turn, "message_refused", `${from} claims epoch ${epoch}, which belongs to ${votedFor}`);
-      // This node voted for another node in this epoch, perhaps itself, but the lease service
-      // granted the epoch to the sender. Respond with a later epoch, which makes the sender start a
-      // new one.
+      // The lease service granted this epoch to the sender, but this node voted for another node
+      // (or itself) in it and cannot follow. Move to the next epoch: the response carries it and
+      // forces the sender to start a new epoch too.
       if (s.lead === null) leaveEpoch(turn);
       return false;
     }
@@ -46,13 +46,16 @@ function setFollow(turn: Turn, change: Partial<FollowedPrimary>): void {
   if (s.follow !== null) s.follow = { ...s.follow, ...change };
 }
 
-/** HA-3, HA-20: responds with this standby's log positions and a promise not to seek promotion. */
+/**
+ * HA-3, HA-20: responds to the primary's heartbeat with this standby's log positions and a
+ * time-limited promise not to become primary.
+ */
 export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): void {
   const { s, options } = turn;
   const isAccepted = acceptPrimary(turn, from, message.epoch);
-  // HA-33: renew the promise not to seek promotion even during a promotion attempt. This is safe,
-  // because the attempt waits for the promise to expire, and a primary that cannot reach its
-  // arbiter needs the promise to keep acknowledging writes.
+  // HA-33: renew the promise even while this node is attempting promotion. This is safe, because
+  // the attempt waits for the promise to expire. A primary that cannot reach the lease service
+  // needs the promise to keep acknowledging writes.
   const promise = isAccepted && s.follow?.yielded !== true;
   if (isAccepted) {
     s.quietSince = s.now;
