@@ -20,5 +20,5 @@ export const MACHINE_LIMITS = {
    */
   smallStateBytes: 1024 * 1024,
   /** A larger state is saved once the log has grown by this multiple of the state's size. */
-  snapshotExpansionFactor: 2,
+  snapshotExpansionFactor: 4,
 } as const;

@@ -34,8 +34,7 @@ const NO_DATA = Buffer.alloc(0);
 export function decodeEnvelope(payload: Uint8Array): Envelope {
   const envelope = parseObject(asText(payload));
   if (envelope === undefined) return refused("", 0, invalid("the entry is not a JSON object"));
-  const parsedMs = typeof envelope.Timestamp === "string" ? Date.parse(envelope.Timestamp) : 0;
-  const timestampMs = Number.isNaN(parsedMs) ? 0 : Math.max(parsedMs, 0);
+  const timestampMs = parseTimestamp(envelope.Timestamp);
   const requestId = envelope.RequestID ?? "";
   if (
     typeof requestId !== "string" ||
@@ -67,6 +66,18 @@ export function asText(bytes: Uint8Array): string {
 
 export function invalid(message: string): ReplicationError {
   return new ReplicationError("INVALID", message);
+}
+
+/** The last timestamp that was parsed. Under load, consecutive entries mostly have the same one. */
+let lastTimestamp = { text: "", ms: 0 };
+
+function parseTimestamp(text: unknown): number {
+  if (typeof text !== "string") return 0;
+  if (text !== lastTimestamp.text) {
+    const ms = Date.parse(text);
+    lastTimestamp = { text, ms: Number.isNaN(ms) ? 0 : Math.max(ms, 0) };
+  }
+  return lastTimestamp.ms;
 }
 
 function decodeBase64(text: unknown): Buffer | ReplicationError {
