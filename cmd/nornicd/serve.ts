@@ -1,7 +1,7 @@
 import { type Config, type LoadedConfig, renderProblems } from "../../pkg/config/index.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import type { Logger } from "../../pkg/runtime/index.js";
-import { pinoLogger, prettyFormat, tuneGarbageCollector } from "../../pkg/runtime/node/index.js";
+import { pinoLogger, prettyFormat, tuneV8 } from "../../pkg/runtime/node/index.js";
 import type { RunningServer } from "../../pkg/server/index.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { ConfigReloader } from "./config-reloader.js";
@@ -39,7 +39,7 @@ export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
       : EXIT.failed;
   });
   if (typeof server === "number") return exitWith(server);
-  tuneGarbageCollector();
+  tuneV8(config.mode === "multi_region");
   const reloader = new ConfigReloader({
     load,
     started,

@@ -1,7 +1,7 @@
 /** Limits and timeouts of cross-region streams. Times are in milliseconds. */
 export const REGION_STREAM_LIMITS = {
   /** Maximum changes per message, unless the configured batch size is larger. */
-  messageChanges: 256,
+  messageChanges: 500,
   messageCharsMax: 1_048_576,
   /**
    * Maximum number of unacknowledged messages to one region, and of uncommitted Raft proposals that

@@ -18,9 +18,10 @@ export { systemRandom } from "./random.js";
 export { syncDirectoryNow, syncFileNow } from "./sync-path.js";
 export { connectionReason } from "./system-error.js";
 export {
+  MERGE_THREAD_LIMITS,
   NODE_THREAD_LIMITS,
   THREAD_LIMITS,
-  tuneGarbageCollector,
+  tuneV8,
   WIDE_THREAD_LIMITS,
 } from "./thread-limits.js";
 export { startThread, threadProgram } from "./threads.js";

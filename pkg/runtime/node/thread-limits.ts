@@ -19,6 +19,12 @@ export const NODE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGeneration
 export const WIDE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeMb: 24 };
 
 /**
+ * Heap limits of the worker that merges other regions' changes. One command holds hundreds of
+ * changes, whose objects stay alive until it ends; a smaller young generation would copy them often.
+ */
+export const MERGE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeMb: 48 };
+
+/**
  * Heap growth, in percent of the live size, that triggers a major collection. V8's default is 300.
  */
 const GARBAGE_PERCENT = 60;
@@ -29,15 +35,29 @@ const GARBAGE_PERCENT = 60;
 const SEMI_SPACE_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
- * Tunes V8's garbage collector for all threads, so use it only in a process that this package owns.
+ * Largest function that V8 may inline in a node of a multi-region cluster, in bytes of bytecode.
+ * V8's default is 460. The first conflict in a backlog deoptimizes the code that merges changes;
+ * with less inlining, recompiling it takes a third less CPU time, and the result is as fast.
+ */
+const INLINED_BYTECODE_BYTES_MAX = 80;
+
+/**
+ * Tunes V8 for all threads, so use it only in a process that this package owns.
  * Call it after the workers have started: changing V8 flags invalidates the code cache of Node's
  * built-in modules.
+ * @param mergesRegions - whether this node merges changes from other regions
  */
-export function tuneGarbageCollector(): void {
+export function tuneV8(mergesRegions: boolean): void {
   setFlagsFromString(`--heap-growing-percent=${GARBAGE_PERCENT}`);
   // Disable pretenuring: after one large command, V8 would allocate the short-lived objects of all
   // later small commands directly in the old generation.
   setFlagsFromString("--no-allocation-site-pretenuring");
+  if (mergesRegions) {
+    setFlagsFromString(`--max-inlined-bytecode-size=${INLINED_BYTECODE_BYTES_MAX}`);
+    // Leave the main thread's young generation uncapped. The cap works through a flag that all
+    // threads share, so it would also keep the merging worker's young generation from growing.
+    return;
+  }
   const options = [...process.execArgv, process.env.NODE_OPTIONS].join(" ");
   if (!/semi[-_]space/.test(options)) limitYoungGeneration();
 }

@@ -18,11 +18,11 @@ import {
 } from "../../replication/ports/index.js";
 import type { Cancel, FileLock, Logger, Timers } from "../../runtime/index.js";
 import {
+  MERGE_THREAD_LIMITS,
   NODE_THREAD_LIMITS,
   startThread,
   THREAD_LIMITS,
   threadProgram,
-  WIDE_THREAD_LIMITS,
 } from "../../runtime/node/index.js";
 import { OfflineWrites } from "../apply/offline-writes.js";
 import type { DecodedCommand } from "../graph/commands.js";
@@ -416,7 +416,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
       workerData,
       transferList,
       name,
-      resourceLimits: isWide ? WIDE_THREAD_LIMITS : limits,
+      resourceLimits: isWide ? MERGE_THREAD_LIMITS : limits,
     });
     worker.on("message", (line: WorkerLogLine) => {
       this.#options.logger.log(line.level, line.event, line.message, line.fields);

@@ -3,6 +3,7 @@ import { NetworkLab } from "./network-lab.js";
 import {
   createNodes,
   destroyNodes,
+  type NodeHealth,
   type Nodes,
   RaftCluster,
   type RaftNode,
@@ -20,6 +21,8 @@ export interface RemoteHealth {
   readonly lag_entries: number;
   readonly lag_ms: number;
 }
+
+type RegionHealth = NodeHealth & { readonly regions: readonly RemoteHealth[] };
 
 interface ConflictSide {
   readonly origin: string;
@@ -42,6 +45,7 @@ export interface ShownNode {
 /** The Raft cluster of one region. */
 export class LabRegion extends RaftCluster {
   readonly name: string;
+  #lastLeader: RaftNode | undefined;
 
   constructor(name: string, ids: readonly string[], all: Nodes) {
     super(
@@ -53,11 +57,13 @@ export class LabRegion extends RaftCluster {
 
   /** The state of the remote regions, according to this region's leader. */
   async remotes(): Promise<readonly RemoteHealth[]> {
-    const leader = await this.leader();
-    const { replication } = (await leader.get("/health")) as {
-      readonly replication: { readonly regions: readonly RemoteHealth[] };
-    };
-    return replication.regions;
+    for (;;) {
+      // Ask the last known leader first, so that polling does not load the followers.
+      this.#lastLeader ??= await this.leader();
+      const health = (await this.#lastLeader.health()) as RegionHealth | undefined;
+      if (health?.is_leader === true) return health.regions;
+      this.#lastLeader = undefined;
+    }
   }
 }
 

@@ -340,8 +340,8 @@ export class SqliteStore implements GraphStore {
   }
 
   #changeLabels(id: string, before: string | undefined, after: string | undefined): void {
-    const old: readonly string[] = JSON.parse(before ?? "[]");
-    const now: readonly string[] = JSON.parse(after ?? "[]");
+    const old: readonly string[] = before === undefined ? [] : JSON.parse(before);
+    const now: readonly string[] = after === undefined ? [] : JSON.parse(after);
     for (const label of old) {
       if (!now.includes(label)) {
         this.#prepared("DELETE FROM node_labels WHERE label = ? AND node_id = ?").run(label, id);
