@@ -68,8 +68,8 @@ export class Driver<
   #persistSeq = 0;
   #syncWanted = false;
   /**
-   * Results of applied writes that are not acknowledged to the client yet, keyed by the internal
-   * number that identifies each write request.
+   * Results of applied writes that are not acknowledged yet, by ticket (the write's id within this
+   * node).
    */
   readonly #held = new Map<number, { readonly result: ApplyResult; readonly term: number }>();
   #results: TicketResult[] = [];

@@ -12,7 +12,7 @@ const SALT_KEY_BYTES = 32;
 
 /** Builds the authentication policy. A tokens file takes precedence over a password. */
 export function authenticationOf({ auth, authTokensFile, sql }: Config): AuthenticationPolicy {
-  // Deriving SCRAM keys takes about 1 ms per secret, and only SQL needs them.
+  // Derive SCRAM keys only if the SQL listener is enabled: it takes about 1 ms per secret.
   const salts = sql.enabled ? new ScramSalts(systemRandom.bytes(SALT_KEY_BYTES)) : undefined;
   if (authTokensFile !== null) {
     return parseTokens(readText(authTokensFile, "NORNICDB_AUTH_TOKENS_FILE"), salts);
