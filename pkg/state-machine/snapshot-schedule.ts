@@ -25,8 +25,8 @@ export function isSnapshotDue(backlog: SnapshotBacklog, settings: SnapshotSettin
   const { entries, commandBytes, elapsedMs, stateBytes } = backlog;
   const isOverThreshold = entries >= settings.snapshotThresholdEntries;
   if (elapsedMs >= settings.snapshotIntervalMs) return commandBytes > 0 || isOverThreshold;
-  const { smallStateBytes, snapshotExpansionFactor } = MACHINE_LIMITS;
-  const isCheap =
-    stateBytes <= smallStateBytes || commandBytes >= snapshotExpansionFactor * stateBytes;
+  const { smallStateBytes, snapshotExpansionFactor, longReplayEntries } = MACHINE_LIMITS;
+  const factor = snapshotExpansionFactor / (entries >= longReplayEntries ? 2 : 1);
+  const isCheap = stateBytes <= smallStateBytes || commandBytes >= factor * stateBytes;
   return isOverThreshold && isCheap;
 }
