@@ -50,4 +50,5 @@ export class GatedNetwork implements Network {
   }
 }
 
-const unreachable = () => Object.assign(new Error("cut off by the test"), { code: "EHOSTUNREACH" });
+const unreachable = () =>
+  Object.assign(new Error("partitioned by the test"), { code: "EHOSTUNREACH" });

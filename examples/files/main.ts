@@ -53,6 +53,6 @@ if (batch.length > 0) await graph.write(batch);
 const { records } = await graph.query<{ files: number; bytes: number }>(
   "MATCH (f:File) RETURN count(f) AS files, sum(f.size) AS bytes",
 );
-process.stdout.write(`${records[0]?.files} files with ${records[0]?.bytes} bytes\n`);
-process.stdout.write(`ask at ${graph.boltUrl}; Ctrl-C ends\n`);
+process.stdout.write(`${records[0]?.files} files, ${records[0]?.bytes} bytes\n`);
+process.stdout.write(`listening on ${graph.boltUrl}; press Ctrl-C to stop\n`);
 process.once("SIGINT", () => void graph.close());

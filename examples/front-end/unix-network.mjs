@@ -5,7 +5,8 @@ import { connect, createServer } from "node:net";
 const pathOf = ({ host, port }) => `\0nornic:${host}:${port}`;
 
 function refuseTls({ tls }) {
-  if (tls !== undefined) throw new Error("this network has no TLS; use NORNICDB_CLUSTER_SECRET");
+  if (tls !== undefined)
+    throw new Error("this transport does not support TLS; use NORNICDB_CLUSTER_SECRET");
 }
 
 function toStream(socket) {

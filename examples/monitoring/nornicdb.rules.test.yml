@@ -4,7 +4,7 @@ rule_files:
 evaluation_interval: 30s
 
 tests:
-  - name: nothing fires while three nodes are well and are restarted one after the other
+  - name: no alert fires during a rolling restart of three healthy nodes
     interval: 30s
     input_series:
       - series: 'up{job="nornicdb",instance="n1"}'
@@ -46,7 +46,7 @@ tests:
         eval_time: 20m
         exp_samples: []
 
-  - name: each alert fires when its cause is there
+  - name: each alert fires when its condition holds
     interval: 30s
     input_series:
       - series: 'up{job="nornicdb",instance="n1"}'
@@ -138,7 +138,7 @@ tests:
           - {labels: '{alertname="NornicRegionClockAhead"}', value: 1}
           - {labels: '{alertname="NornicConflicts"}', value: 1}
 
-  - name: a healthy cluster does not hide another that takes no writes
+  - name: a healthy cluster does not hide another that accepts no writes
     interval: 30s
     input_series:
       - series: 'nornicdb_node_info{job="nornicdb",instance="n1",cluster_id="good",node_id="n1"}'
@@ -155,10 +155,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: nornicdb, cluster_id: bad}
             exp_annotations:
-              summary: "No node of bad takes writes"
-              action: "Run nornicctl status: it says why. Reads may still work."
+              summary: "No node of bad accepts writes"
+              action: "Run nornicctl status for the cause. Reads may still work."
 
-  - name: a member that is cut off is named, not those whom it does not hear, nor its namesake elsewhere
+  - name: only the partitioned member is reported, not its peers or a node with the same id in another region
     interval: 30s
     input_series:
       - series: 'nornicdb_node_info{job="nornicdb",instance="eu1",cluster_id="a",region="eu",node_id="n1"}'
@@ -189,10 +189,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: nornicdb, cluster_id: a, region: eu, peer: n1}
             exp_annotations:
-              summary: "n1 of a in region eu does not answer the others"
-              action: "Run nornicctl member list, then start the node, or remove it for good."
+              summary: "n1 of a in region eu is unreachable from its peers"
+              action: "Run nornicctl member list, then start the node or remove it from the cluster."
 
-  - name: a certificate that has expired is not said to expire
+  - name: an expired certificate is reported as expired
     interval: 30s
     input_series:
       - series: 'nornicdb_certificate_expiry_timestamp_seconds{job="nornicdb",instance="n1",shown_to="clients"}'
@@ -203,10 +203,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: nornicdb, instance: n1, shown_to: clients}
             exp_annotations:
-              summary: "The certificate that n1 shows to clients has expired"
-              action: "Renew the file, then send the node SIGHUP."
+              summary: "The certificate that n1 presents to clients has expired"
+              action: "Renew the certificate, then send SIGHUP to the node."
 
-  - name: data that is mended at a start counts, though it was so at the start before
+  - name: a repair at startup fires even if the counter had the same value before the restart
     interval: 30s
     input_series:
       - series: 'nornicdb_storage_checks_total{job="nornicdb",instance="n1",result="mended"}'
@@ -222,5 +222,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: nornicdb, instance: n1, result: mended}
             exp_annotations:
-              summary: "n1 found damaged data and put it right"
-              action: "Look for disk and memory errors of the machine."
+              summary: "n1 found and repaired corrupt data"
+              action: "Check the machine for disk and memory errors."

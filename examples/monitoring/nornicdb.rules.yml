@@ -8,8 +8,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          action: "Read the last lines of its log; start it again."
+          summary: "{{ $labels.instance }} is down"
+          action: "Check the end of its log, then restart it."
       - alert: NornicNoWriter
         expr: |
           max by (job, cluster_id, region) (
@@ -19,8 +19,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No node of {{ $labels.cluster_id }}{{ with $labels.region }} in region {{ . }}{{ end }} takes writes"
-          action: "Run nornicctl status: it says why. Reads may still work."
+          summary: "No node of {{ $labels.cluster_id }}{{ with $labels.region }} in region {{ . }}{{ end }} accepts writes"
+          action: "Run nornicctl status for the cause. Reads may still work."
       - alert: NornicNotReady
         expr: nornicdb_ready == 0
         for: 1m
@@ -32,21 +32,21 @@ groups:
         expr: increase(nornicdb_proposals_total{outcome="unknown"}[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Clients of {{ $labels.instance }} do not know whether their writes took effect"
-          action: "Look for members that do not answer, and for a slow disk. Clients repeat these writes under the same key."
+          summary: "Writes on {{ $labels.instance }} failed with an unknown outcome"
+          action: "Look for unreachable members and slow disks. Clients should retry these writes with the same idempotency key."
       - alert: NornicSlowWrites
         expr: histogram_quantile(0.99, rate(nornicdb_commit_duration_seconds_bucket[5m])) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "One write in 100 takes {{ $value | humanizeDuration }} on {{ $labels.instance }}"
-          action: "If NornicSlowDisk fires too, it is the disk; else look at the event loop delay."
+          summary: "p99 write latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}"
+          action: "If NornicSlowDisk also fires, the disk is the cause; otherwise check the event loop delay."
       - alert: NornicWritesPileUp
         expr: nornicdb_proposals_pending > 3000
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} writes wait on {{ $labels.instance }}; above 4096 requests new ones are refused"
-          action: "Send fewer writes at once, or larger batches."
+          summary: "{{ $value }} writes are in flight on {{ $labels.instance }}; above 4096 requests, new ones are refused"
+          action: "Reduce write concurrency, or send larger batches."
 
   - name: nornicdb-machine
     rules:
@@ -56,27 +56,27 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the {{ $labels.folder }} disk of {{ $labels.instance }} is free"
-          action: "Make room before the reserve is reached: then writes are refused."
+          action: "Free disk space or enlarge the volume. Writes are refused once only the reserve is left."
       - alert: NornicSlowDisk
         expr: histogram_quantile(0.99, rate(nornicdb_wal_fsync_duration_seconds_bucket[5m])) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "One disk sync in 100 takes {{ $value | humanizeDuration }} on {{ $labels.instance }}"
-          action: "Use a faster disk, or share it with fewer programs."
+          summary: "p99 fsync latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}"
+          action: "Use a faster or dedicated disk."
       - alert: NornicBusyThread
         expr: nornicdb_event_loop_delay_seconds{thread="replication",quantile="0.99"} > 0.2
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The replication thread of {{ $labels.instance }} runs late"
-          action: "Give the machine more cores, or other programs fewer."
+          summary: "The replication thread of {{ $labels.instance }} has a high event loop delay"
+          action: "Add CPU cores, or move other programs off the machine."
       - alert: NornicCertificateExpires
         expr: nornicdb_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The certificate that {{ $labels.instance }} shows to {{ $labels.shown_to }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}"
-          action: "Renew the file, then send the node SIGHUP."
+          summary: "The certificate that {{ $labels.instance }} presents to {{ $labels.shown_to }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}"
+          action: "Renew the certificate, then send SIGHUP to the node."
 
   - name: nornicdb-data
     rules:
@@ -86,8 +86,8 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Data on the disk of {{ $labels.instance }} is damaged"
-          action: "In a cluster or pair run nornicctl reseed for that node. A node alone: stop it, then run nornicctl damage list there."
+          summary: "Data on the disk of {{ $labels.instance }} is corrupt"
+          action: "In a cluster or pair, run nornicctl reseed for that node. If the node is standalone, stop it and run nornicctl damage list on its machine."
       - alert: NornicDataMended
         # The startup check usually ends before the first scrape, so increase() can miss a repair after a restart.
         expr: |
@@ -96,14 +96,14 @@ groups:
             and on (job, instance) resets(nornicdb_wal_fsync_duration_seconds_count[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} found damaged data and put it right"
-          action: "Look for disk and memory errors of the machine."
+          summary: "{{ $labels.instance }} found and repaired corrupt data"
+          action: "Check the machine for disk and memory errors."
       - alert: NornicReplicasDiffer
         expr: increase(nornicdb_verification_mismatches_total[10m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "Replicas differ, as {{ $labels.instance }} found"
-          action: "Run nornicctl verify: it repairs what a majority agrees on, and names the rest."
+          summary: "{{ $labels.instance }} found a mismatch between replicas"
+          action: "Run nornicctl verify: it repairs the data on which a majority agrees, and lists the remaining mismatches."
 
   - name: nornicdb-members
     rules:
@@ -116,29 +116,29 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.peer }} of {{ $labels.cluster_id }}{{ with $labels.region }} in region {{ . }}{{ end }} does not answer the others"
-          action: "Run nornicctl member list, then start the node, or remove it for good."
+          summary: "{{ $labels.peer }} of {{ $labels.cluster_id }}{{ with $labels.region }} in region {{ . }}{{ end }} is unreachable from its peers"
+          action: "Run nornicctl member list, then start the node or remove it from the cluster."
       - alert: NornicNodeBehind
         expr: nornicdb_replication_lag_entries > 1000
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} entries to apply: its reads are old"
+          summary: "{{ $labels.instance }} has {{ $value }} entries to apply: its reads are stale"
           action: "Send smaller batches, or give the node a faster disk."
       - alert: NornicLeaderChanges
         # A rolling restart causes up to one leader change per member.
         expr: increase(nornicdb_cluster_leader_changes_total[15m]) >= 6
         labels: {severity: warning}
         annotations:
-          summary: "The leader changes again and again, as {{ $labels.instance }} sees it"
-          action: "Look for a slow disk or network; else set a longer election timeout."
+          summary: "{{ $labels.instance }} has seen frequent leader changes"
+          action: "Look for a slow disk or network; otherwise raise the election timeout."
       - alert: NornicFramesRefused
         # The two excluded reasons indicate frozen or slow peers, which other alerts cover.
         expr: increase(nornicdb_transport_frames_rejected_total{reason!~"handshake_timeout|send_queue_full"}[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refused a peer: {{ $labels.reason }}"
-          action: "Compare secret, certificates and cluster name of the nodes; the log names the peer."
+          action: "Compare the nodes' secrets, certificates and cluster ids. The log names the peer."
 
   - name: nornicdb-pair
     rules:
@@ -146,7 +146,7 @@ groups:
         expr: increase(nornicdb_failovers_total{reason="automatic"}[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} took over from a lost primary"
+          summary: "{{ $labels.instance }} was promoted by automatic failover"
           action: "Run nornicctl history, then nornicctl salvage list once the old primary is back."
       - alert: NornicNobodyCouldTakeOver
         expr: |
@@ -157,15 +157,15 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No standby of {{ $labels.cluster_id }} has all writes: if the primary is lost, nobody takes over"
-          action: "Start the standby. nornicctl history says since when."
+          summary: "No standby of {{ $labels.cluster_id }} is in sync: automatic failover is not possible"
+          action: "Start the standby. nornicctl history shows when it fell out of sync."
       - alert: NornicStandbyBehind
         expr: nornicdb_standby_lag_seconds > 10
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The standby {{ $labels.peer }} has lacked writes for {{ $value | humanizeDuration }}"
-          action: "Look at its disk and at the network between the two."
+          summary: "Standby {{ $labels.peer }} lags by {{ $value | humanizeDuration }}"
+          action: "Check the standby's disk and its network link to the primary."
 
   - name: nornicdb-regions
     rules:
@@ -174,25 +174,25 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The region {{ $labels.region }} lacks changes that are {{ $value | humanizeDuration }} old"
+          summary: "Region {{ $labels.region }} lags by {{ $value | humanizeDuration }}"
           action: "Run nornicctl region status."
       - alert: NornicRegionTakesNothing
         expr: nornicdb_region_streaming == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The region {{ $labels.region }} takes no changes from {{ $labels.instance }}"
-          action: "Run nornicctl region status: refused and needs_copy do not end by themselves."
+          summary: "Region {{ $labels.region }} accepts no changes from {{ $labels.instance }}"
+          action: "Run nornicctl region status. The states refused and needs_copy need an operator."
       - alert: NornicRegionClockAhead
         expr: nornicdb_region_clock_ahead_seconds > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The clock of the region {{ $labels.region }} is too far ahead: its writes win conflicts"
-          action: "Set the clocks of that region right. This ends when time has caught up with them."
+          summary: "The clock of region {{ $labels.region }} is too far ahead: its writes win conflicts"
+          action: "Correct that region's clocks. The alert clears once real time has caught up with its timestamps."
       - alert: NornicConflicts
         expr: increase(nornicdb_conflicts_total[1h]) > 0
         labels: {severity: info}
         annotations:
-          summary: "Regions changed the same things at the same time"
-          action: "Run nornicctl conflicts list; under the strategy manual each waits for a decision."
+          summary: "Concurrent writes in different regions conflicted"
+          action: "Run nornicctl conflicts list. With the manual strategy, an operator must resolve each conflict."

@@ -11,9 +11,9 @@ import {
   planEviction,
 } from "../../pkg/storage/index.js";
 
-const HELP = `Keeps a catalogue of objects in this process, replicated as the settings say.
-  --folder PATH  where log and catalogue live (./data/objects)
-Settings come from the environment, as for nornicd: without any, it is one node.`;
+const HELP = `Runs a replicated object catalogue in this process.
+  --folder PATH  directory for the log and the catalogue (default: ./data/objects)
+Settings come from the environment, as for nornicd. The default is a standalone node.`;
 const LEASE_MS_MAX = 10_000;
 const MEGABYTE = 1024 * 1024;
 
@@ -65,13 +65,13 @@ class Objects {
   async list(): Promise<string> {
     const at = await this.replicator.read("LEADER");
     const page = await this.catalogue.findObjects({ limit: 1_000 }, at);
-    return page.items.map(({ key }) => key).join(" ") || "nothing";
+    return page.items.map(({ key }) => key).join(" ") || "no objects";
   }
 
   async evict(bytes: number): Promise<string> {
     const atLeast = await this.replicator.read("LEADER");
     const plan = await planEviction(this.catalogue, this.leases, { bytes, atLeast });
-    if (plan === undefined) return "nothing to take";
+    if (plan === undefined) return "no candidates";
     return JSON.stringify((await this.write(plan.operation)).result);
   }
 }
@@ -106,22 +106,22 @@ async function tour(objects: Objects): Promise<void> {
   }
   const replicas = [{ segment: "dram-1", offset: 0, bytes: MEGABYTE }];
   const started = await objects.write({ op: "put_start", key: "video", replicas });
-  print(`under way: ${await objects.list()}`);
+  print(`after put_start: ${await objects.list()}`);
   await objects.write({ op: "put_end", key: "video", put: started.index });
-  print(`put: ${await objects.list()}`);
+  print(`after put_end: ${await objects.list()}`);
 
   for (let n = 1; n <= 3; n += 1) await objects.put(`page-${n}`, "dram-2", n * MEGABYTE);
   const found = await objects.get("page-1");
-  print(`page-1 lies at ${found?.replicas[0]?.segment}+${found?.replicas[0]?.offset}`);
-  print(`evicted while all may be leased: ${await objects.evict(MEGABYTE)}`);
+  print(`page-1 is at ${found?.replicas[0]?.segment}+${found?.replicas[0]?.offset}`);
+  print(`eviction while any object may be leased: ${await objects.evict(MEGABYTE)}`);
   advanceClock(LEASE_MS_MAX);
   await objects.get("video");
   print(`evicted: ${await objects.evict(MEGABYTE)}`);
 
   await objects.write({ op: "unmount_segment", segment: "dram-2" });
-  print(`without dram-2: ${await objects.list()}`);
+  print(`after unmounting dram-2: ${await objects.list()}`);
   const { shards } = await objects.catalogue.digest();
-  print(`shards with something in them: ${shards.filter((sum) => sum !== 0).length}`);
+  print(`non-empty shards: ${shards.filter((sum) => sum !== 0).length}`);
 }
 
 main().catch((error: unknown) => {

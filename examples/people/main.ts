@@ -27,7 +27,7 @@ const ROUTES: readonly (readonly [method: string, path: RegExp, handle: Handler]
     /^\/people\/([^/]+)$/,
     async ([id = ""], request) => {
       const { name } = await bodyOf(request);
-      if (typeof name !== "string") throw new ReplicationError("INVALID", "name: a text is needed");
+      if (typeof name !== "string") throw new ReplicationError("INVALID", "name must be a string");
       await graph.put(id, { labels: ["Person"], properties: { name } });
       return { id, name };
     },
@@ -55,7 +55,7 @@ async function bodyOf(request: IncomingMessage): Promise<{ readonly name?: unkno
   try {
     return Object(JSON.parse(text));
   } catch {
-    throw new ReplicationError("INVALID", "the body is no JSON");
+    throw new ReplicationError("INVALID", "the body is not valid JSON");
   }
 }
 
@@ -65,7 +65,7 @@ async function route(request: IncomingMessage): Promise<readonly [status: number
     const found = request.method === method ? pattern.exec(path) : null;
     if (found === null) continue;
     const body = await handle(found.slice(1).map(decodeURIComponent), request);
-    return body === undefined ? [404, { error: "nobody has this id" }] : [200, body];
+    return body === undefined ? [404, { error: "no such person" }] : [200, body];
   }
   return [404, { error: "no such route" }];
 }
@@ -77,7 +77,7 @@ async function route(request: IncomingMessage): Promise<readonly [status: number
 function failure(error: unknown): readonly [status: number, body: unknown] {
   if (error instanceof ReplicationError)
     return [STATUS[error.code] ?? 503, { error: error.message }];
-  return error instanceof URIError ? [400, { error: "the path is wrong" }] : [500, {}];
+  return error instanceof URIError ? [400, { error: "malformed URL path" }] : [500, {}];
 }
 
 const server = createServer(async (request, response) => {

@@ -11,8 +11,8 @@ import {
 } from "./data.js";
 import { tour } from "./tour.js";
 
-const HELP = `Loads countries, borders and cities into a node, then asks a few questions.
-  --endpoint URL  where the node serves HTTP (http://127.0.0.1:7474)
+const HELP = `Loads countries, borders and cities into a node, then runs sample queries.
+  --endpoint URL  the node's HTTP address (default: http://127.0.0.1:7474)
   --small         countries and borders only`;
 const BATCH_COMMANDS = 2000;
 
@@ -39,7 +39,7 @@ async function main(): Promise<void> {
   changed += await load(client, "countries", nodes);
   changed += await load(client, "borders", borders);
   if (!values.small) changed += await load(client, "cities", cities);
-  process.stdout.write(changed === 0 ? "nothing was new\n" : `${changed} things were new\n`);
+  process.stdout.write(`total: ${changed} new or changed\n`);
 
   const all = [...nodes, ...borders, ...cities];
   await checkCounts(client, all, { wasEmpty: before.nodes === 0 && before.edges === 0 });
@@ -78,10 +78,10 @@ async function checkCounts(
     ? nodes === wanted.nodes && edges === wanted.edges
     : nodes >= wanted.nodes && edges >= wanted.edges;
   if (!right) {
-    const there = `${nodes} nodes and ${edges} edges are there`;
-    throw new Error(`${there}, ${wanted.nodes} and ${wanted.edges} should be`);
+    const expected = `${wanted.nodes} nodes and ${wanted.edges} edges`;
+    throw new Error(`count mismatch: expected ${expected}, found ${nodes} and ${edges}`);
   }
-  process.stdout.write(`counts are right: ${nodes} nodes, ${edges} edges\n`);
+  process.stdout.write(`counts verified: ${nodes} nodes, ${edges} edges\n`);
 }
 
 main().catch((error: unknown) => {

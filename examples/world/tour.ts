@@ -13,8 +13,8 @@ export async function tour(client: WorldClient, withCities: boolean): Promise<vo
   printResult("Neighbours of Switzerland", sorted(named(swiss)));
 
   const reached = await reachable(client, countryId("PRT"));
-  printResult("Countries one can reach from Portugal by land", `${reached.size}`);
-  printResult("  the farthest", sorted(named(farthest(reached))));
+  printResult("Countries reachable from Portugal by land", `${reached.size}`);
+  printResult("  farthest", sorted(named(farthest(reached))));
 
   const oceania = await client.nodes("Country", { region: "Oceania" });
   printResult("Countries of Oceania", `${oceania.length}`);

@@ -111,15 +111,15 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       const [first, second] = cluster.followers(leader) as [RaftNode, RaftNode];
       await first.kill();
       await prometheus.waitForAlerts("killed", [
-        `NornicNodeDown: killed-${first.id} does not answer`,
-        `NornicMemberAway: ${first.id} of killed does not answer the others`,
+        `NornicNodeDown: killed-${first.id} is down`,
+        `NornicMemberAway: ${first.id} of killed is unreachable from its peers`,
       ]);
       await second.kill();
       await prometheus.waitForAlerts("killed", [
-        `NornicNodeDown: killed-${second.id} does not answer`,
-        "NornicNoWriter: No node of killed takes writes",
+        `NornicNodeDown: killed-${second.id} is down`,
+        "NornicNoWriter: No node of killed accepts writes",
         `NornicNotReady: killed-${leader.id} is not ready: the check leader fails`,
-        `NornicUnknownOutcomes: Clients of killed-${leader.id} do not know whether their writes took effect`,
+        `NornicUnknownOutcomes: Writes on killed-${leader.id} failed with an unknown outcome`,
       ]);
       await load.stop();
     });
@@ -130,8 +130,8 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       });
       const stop = write(node.url, 20);
       await prometheus.waitForAlerts("slow", [
-        "NornicSlowDisk: One disk sync in 100 takes * on slow-n1",
-        "NornicSlowWrites: One write in 100 takes * on slow-n1",
+        "NornicSlowDisk: p99 fsync latency is * on slow-n1",
+        "NornicSlowWrites: p99 write latency is * on slow-n1",
       ]);
       await stop();
     });
@@ -148,7 +148,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
         }
       })();
       await prometheus.waitForAlerts("busy", [
-        "NornicBusyThread: The replication thread of busy-n1 runs late",
+        "NornicBusyThread: The replication thread of busy-n1 has a high event loop delay",
       ]);
       isBusy = false;
       await turns;
@@ -172,9 +172,9 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       const standby = pair.other(primary);
       standby.pause();
       await prometheus.waitForAlerts("lost", [
-        `NornicNodeDown: lost-${standby.id} does not answer`,
-        `NornicStandbyBehind: The standby ${standby.id} has lacked writes for *`,
-        "NornicNobodyCouldTakeOver: No standby of lost has all writes: if the primary is lost, nobody takes over",
+        `NornicNodeDown: lost-${standby.id} is down`,
+        `NornicStandbyBehind: Standby ${standby.id} lags by *`,
+        "NornicNobodyCouldTakeOver: No standby of lost is in sync: automatic failover is not possible",
       ]);
       standby.resume();
       // A resumed standby first reports its stale state, so query the primary.
@@ -184,7 +184,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await pair.waitUntilInSync();
       await primary.kill();
       await prometheus.waitForAlerts("lost", [
-        `NornicTakeover: lost-${standby.id} took over from a lost primary`,
+        `NornicTakeover: lost-${standby.id} was promoted by automatic failover`,
       ]);
       await load.stop();
     });
@@ -202,20 +202,20 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await sleep(1_000);
       await regions.put("us1", "x", { v: 1 });
       await prometheus.waitForAlerts("regions", [
-        "NornicRegionClockAhead: The clock of the region us is too far ahead: its writes win conflicts",
+        "NornicRegionClockAhead: The clock of region us is too far ahead: its writes win conflicts",
       ]);
       regions.cut();
       await regions.put("us1", "x", { v: 2 });
       await regions.put("eu1", "x", { v: 3 });
       await prometheus.waitForAlerts("regions", [
-        "NornicRegionBehind: The region eu lacks changes that are * old",
-        "NornicRegionBehind: The region us lacks changes that are * old",
-        "NornicRegionTakesNothing: The region eu takes no changes from regions-us1",
-        "NornicRegionTakesNothing: The region us takes no changes from regions-eu1",
+        "NornicRegionBehind: Region eu lags by *",
+        "NornicRegionBehind: Region us lags by *",
+        "NornicRegionTakesNothing: Region eu accepts no changes from regions-us1",
+        "NornicRegionTakesNothing: Region us accepts no changes from regions-eu1",
       ]);
       regions.heal();
       await prometheus.waitForAlerts("regions", [
-        "NornicConflicts: Regions changed the same things at the same time",
+        "NornicConflicts: Concurrent writes in different regions conflicted",
       ]);
     });
 
@@ -224,7 +224,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       const { follower, stop } = await writeToSlowStore(cluster);
       await prometheus.waitForAlerts(
         "behind",
-        [`NornicNodeBehind: behind-${follower.id} has * entries to apply: its reads are old`],
+        [`NornicNodeBehind: behind-${follower.id} has * entries to apply: its reads are stale`],
         [`NornicNotReady: behind-${follower.id} is not ready: the check storage fails`],
       );
       await stop();
@@ -246,7 +246,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await sleep(5_000);
       for (const follower of cluster.followers(leader)) follower.pause();
       await prometheus.waitForAlerts("frozen", [
-        `NornicUnknownOutcomes: Clients of frozen-${leader.id} do not know whether their writes took effect`,
+        `NornicUnknownOutcomes: Writes on frozen-${leader.id} failed with an unknown outcome`,
       ]);
       for (const follower of cluster.followers(leader)) follower.resume();
       await load.stop();
@@ -269,7 +269,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
         if (at % 50 === 0) await sleep(50);
       }
       await prometheus.waitForAlerts("piled", [
-        "NornicWritesPileUp: * writes wait on piled-n1; above 4096 requests new ones are refused",
+        "NornicWritesPileUp: * writes are in flight on piled-n1; above 4096 requests, new ones are refused",
       ]);
     });
 
@@ -285,7 +285,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       };
       await startStandalone("certificate", { environment });
       await prometheus.waitForAlerts("certificate", [
-        "NornicCertificateExpires: The certificate that certificate-n1 shows to peers expires in 6d *",
+        "NornicCertificateExpires: The certificate that certificate-n1 presents to peers expires in 6d *",
       ]);
     });
 
@@ -298,13 +298,13 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       change(dataDir, "INSERT INTO node_labels VALUES ('New', 'k1')");
       const node = await startStandalone("rot");
       await prometheus.waitForAlerts("rot", [
-        "NornicDataMended: rot-n1 found damaged data and put it right",
+        "NornicDataMended: rot-n1 found and repaired corrupt data",
       ]);
       await node.kill("SIGTERM");
       change(dataDir, "DELETE FROM nodes WHERE id = 'k1'");
       await startStandalone("rot");
       await prometheus.waitForAlerts("rot", [
-        "NornicDataDamaged: Data on the disk of rot-n1 is damaged",
+        "NornicDataDamaged: Data on the disk of rot-n1 is corrupt",
       ]);
     });
 
@@ -319,7 +319,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       change(follower.dataDir, `UPDATE nodes SET properties = '{"value":"rotten"}', ${version}`);
       await follower.start();
       await prometheus.waitForAlerts("differ", [
-        "NornicReplicasDiffer: Replicas differ, as differ-* found",
+        "NornicReplicasDiffer: differ-* found a mismatch between replicas",
       ]);
       await load.stop();
     });
@@ -337,7 +337,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
         }
       })();
       await prometheus.waitForAlerts("restless", [
-        "NornicLeaderChanges: The leader changes again and again, as restless-* sees it",
+        "NornicLeaderChanges: restless-* has seen frequent leader changes",
       ]);
       isRestless = false;
       await turns;

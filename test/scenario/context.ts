@@ -104,7 +104,7 @@ export class ScenarioContext {
       }
       await new Promise<void>((done) => void systemTimers.after(POLL_INTERVAL_MS, done));
     }
-    throw new Error(`not within ${WAIT_TIMEOUT_MS} ms: ${condition}${last}`);
+    throw new Error(`timed out after ${WAIT_TIMEOUT_MS} ms waiting until ${condition}${last}`);
   }
 
   async close(): Promise<void> {

@@ -28,10 +28,12 @@ export function checkBounds(
   const verdicts: string[] = [];
   const took = `${Math.round(tookMs)} ms`;
   const rate = (count / tookMs) * 1_000;
-  if (minMs !== null) verdicts.push(tookMs >= minMs ? "not too soon" : `too soon: ${took}`);
-  if (maxMs !== null) verdicts.push(tookMs <= maxMs ? "in time" : `late: ${took}`);
+  if (minMs !== null) verdicts.push(tookMs >= minMs ? "min_ms met" : `below min_ms: ${took}`);
+  if (maxMs !== null) verdicts.push(tookMs <= maxMs ? "max_ms met" : `above max_ms: ${took}`);
   if (minRate !== null) {
-    verdicts.push(rate >= minRate ? "fast enough" : `too slow: ${Math.round(rate)} per second`);
+    verdicts.push(
+      rate >= minRate ? "min_rate met" : `below min_rate: ${Math.round(rate)} writes/s`,
+    );
   }
   return verdicts;
 }

@@ -52,7 +52,7 @@ it("a write calls every function of the chapter's write path, and that path is s
   const writePath = documentedPath();
   expect(writePath.length).toBeGreaterThan(0);
   expect(writePath.length).toBeLessThanOrEqual(CALLS_MAX);
-  const leader = await until("one leads", async () => {
+  const leader = await until("a leader is elected", async () => {
     for (const { url } of context.members()) {
       if ((await httpRequest(`${url}/health`)).body.replication.is_leader) return url;
     }

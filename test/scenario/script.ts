@@ -1,9 +1,9 @@
 /**
- * A scenario script: its suite's name, a paragraph on what it shows, commands that set the stage,
- * and scenarios. A command and the output that it must have stand in one line.
+ * A scenario script: its suite's name, a description, setup commands, and scenarios. Each step is
+ * one line: a command and its expected output.
  *
  *     Raft_Leader_A_BasicOperations
- *     What the suite shows, in prose.
+ *     A description of what the suite tests.
  *
  *     cluster n1           -> n1 leads
  *
@@ -40,9 +40,7 @@ export function parseScript(text: string): Script {
   const proseEnd = all.indexOf("");
   const suite = all[0] ?? "";
   if (!/^[A-Z]\w+$/.test(suite) || proseEnd < 2) {
-    throw new Error(
-      "a script opens with its suite's name, a paragraph of prose, and an empty line",
-    );
+    throw new Error("a script must start with its suite's name, a description, and an empty line");
   }
   const lines = all.map((line, at): Line => {
     if (at <= proseEnd || line === "") return { kind: "text", text: line };

@@ -126,13 +126,13 @@ describe("examples/objects", () => {
     const { code, out, err } = await runNode([program, "--folder", path.join(home, "example")]);
     expect({ code, err }).toEqual({ code: 0, err: "" });
     expect(out.trimEnd().split("\n")).toEqual([
-      "under way: nothing",
-      "put: video",
-      "page-1 lies at dram-2+1048576",
-      "evicted while all may be leased: nothing to take",
+      "after put_start: no objects",
+      "after put_end: video",
+      "page-1 is at dram-2+1048576",
+      "eviction while any object may be leased: no candidates",
       'evicted: {"op":"evict","evicted":["page-1"],"kept":[]}',
-      "without dram-2: video",
-      expect.stringMatching(/^shards with something in them: [2-4]$/),
+      "after unmounting dram-2: video",
+      expect.stringMatching(/^non-empty shards: [2-4]$/),
     ]);
   });
 });

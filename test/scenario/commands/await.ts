@@ -14,6 +14,6 @@ export const awaits: Command = {
           : (await context.request(id, "GET", route)).body;
       return expected.every(([field, value]) => String(seen[field]) === value);
     });
-    return "so it is";
+    return "matched";
   },
 };

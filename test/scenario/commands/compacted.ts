@@ -8,6 +8,6 @@ export const compacted: Command = {
       const { body } = await context.request(id, "GET", "/admin/wal/position");
       return body.first_index > 1;
     });
-    return "its beginning is gone";
+    return "compacted";
   },
 };

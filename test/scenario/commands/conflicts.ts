@@ -25,7 +25,7 @@ export async function listConflicts(
 }
 
 const shown = ({ origin, value }: Side) =>
-  `${origin} ${value === undefined ? "took it away" : JSON.stringify(value)}`;
+  `${origin} ${value === undefined ? "deleted" : JSON.stringify(value)}`;
 
 export const conflicts: Command = {
   usage:

@@ -13,6 +13,6 @@ export const cut: Command = {
         if (ways !== "out") context.links.cut(other, id);
       }
     }
-    return "cut";
+    return "partitioned";
   },
 };

@@ -8,6 +8,6 @@ export const logged: Command = {
     await context.until(`${event} is logged`, async () =>
       ids.some((id) => context.member(id).lines.some((line) => line.event === event)),
     );
-    return "it was";
+    return "logged";
   },
 };

@@ -5,6 +5,6 @@ export const mark: Command = {
   async run(context, args) {
     const { term, leader_id } = await context.health(args.word(0, "the node"));
     context.mark = { term, leader: leader_id };
-    return "remembered";
+    return "recorded";
   },
 };

@@ -17,6 +17,6 @@ export const remote: Command = {
       .catch((cause: unknown) => {
         throw new Error(`${id} sees ${JSON.stringify(seen)}`, { cause });
       });
-    return "so it is";
+    return "matched";
   },
 };

@@ -20,7 +20,7 @@ export const same: Command = {
       });
       if (body.equal !== true) throw new Error(`${id}: ${JSON.stringify(body)}`);
     }
-    return "the same";
+    return "converged";
   },
 };
 

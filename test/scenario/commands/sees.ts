@@ -16,6 +16,6 @@ export const sees: Command = {
       .catch((cause: unknown) => {
         throw new Error(`${id} sees ${JSON.stringify(seen)}`, { cause });
       });
-    return "so it is";
+    return "matched";
   },
 };

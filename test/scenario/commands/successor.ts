@@ -13,6 +13,6 @@ export const successor: Command = {
         leaders.length === 1 && term > context.mark.term && all.every((one) => one.term === term)
       );
     });
-    return "one leads, in a later term";
+    return "leader elected in a later term";
   },
 };

@@ -7,9 +7,9 @@ export const unmoved: Command = {
     for (const id of args.list(0, "the nodes")) {
       const now = await context.health(id);
       if (now.term !== term || now.leader_id !== leader) {
-        return `${id}: term ${term} of ${leader} became ${now.term} of ${now.leader_id}`;
+        return `${id}: changed from leader ${leader} in term ${term} to ${now.leader_id} in term ${now.term}`;
       }
     }
-    return "unmoved";
+    return "unchanged";
   },
 };
