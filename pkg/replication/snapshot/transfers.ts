@@ -67,7 +67,8 @@ export abstract class SnapshotTransfers {
   readonly #deps: SnapshotTransfersDeps;
   readonly #host: SnapshotTransfersHost;
   readonly #receiver: SnapshotReceiver;
-  readonly #senders = new Map<NodeId, SnapshotSender>();
+  /** The outgoing transfers, each with this node's applied index when the transfer began. */
+  readonly #senders = new Map<NodeId, { sender: SnapshotSender; applied: LogIndex }>();
   readonly #catchUp = new CatchUpRetention(CATCH_UP_TICKS);
   #pending: ReceivedSnapshot | undefined;
   #term: Term;
@@ -106,7 +107,7 @@ export abstract class SnapshotTransfers {
       this.#receiver.raiseTerm(term);
     }
     this.#receiver.tick();
-    for (const sender of this.#senders.values()) sender.tick();
+    for (const { sender } of this.#senders.values()) sender.tick();
     this.#catchUp.tick();
   }
 
@@ -150,7 +151,7 @@ export abstract class SnapshotTransfers {
       logger,
       limits: SNAPSHOT_LIMITS,
     });
-    this.#senders.set(to, sender);
+    this.#senders.set(to, { sender, applied: this.#host.applied().index });
     const sent = await sender.ended;
     this.#senders.delete(to);
     return sent;
@@ -166,8 +167,12 @@ export abstract class SnapshotTransfers {
    * if there are none.
    */
   neededAfter(): LogIndex | null {
-    const sending = [...this.#senders.values()].map((sender) => sender.progress().position?.index);
-    const needed = [...this.#catchUp.needed(), ...sending].filter((index) => index !== undefined);
+    // Creating a large snapshot takes long, and its position is unknown until then. It cannot be
+    // below the index that was applied when the transfer began.
+    const sending = [...this.#senders.values()].map(
+      ({ sender, applied }) => sender.progress().position?.index ?? applied,
+    );
+    const needed = [...this.#catchUp.needed(), ...sending];
     return needed.length === 0 ? null : (Math.min(...needed) as LogIndex);
   }
 
@@ -194,7 +199,7 @@ export abstract class SnapshotTransfers {
   }
 
   async close(): Promise<void> {
-    const senders = [...this.#senders.values()];
+    const senders = [...this.#senders.values()].map(({ sender }) => sender);
     for (const sender of senders) sender.abort();
     await Promise.all(senders.map((sender) => sender.ended));
     await this.#receiver.close();
