@@ -20,10 +20,5 @@ export const MACHINE_LIMITS = {
    */
   smallStateBytes: 1024 * 1024,
   /** A larger state is saved once the log has grown by this multiple of the state's size. */
-  snapshotExpansionFactor: 4,
-  /**
-   * The expansion factor is halved once this many log entries have accumulated, because the time to
-   * replay them at a restart depends on their number.
-   */
-  longReplayEntries: 200_000,
+  snapshotExpansionFactor: 2,
 } as const;

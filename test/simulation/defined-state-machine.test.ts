@@ -180,9 +180,7 @@ describe("snapshots", () => {
     await host.applyAll(node, large);
     await host.applyAll(node, puts(100, "small"));
     expect(host.snapshots()).toHaveLength(1);
-    await host.applyAll(node, [...large, ...large]);
-    expect(host.snapshots()).toHaveLength(1);
-    await host.applyAll(node, [...large, ...large]);
+    await host.applyAll(node, [...large, ...large, ...large]);
     expect(host.snapshots()).toHaveLength(2);
   });
 
