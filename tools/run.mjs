@@ -149,12 +149,27 @@ const COMMANDS = {
   bench: (args) => runBench(args),
   simulate: async (args) => runSimulation(args),
   scenario: async (args) => runScenarios(args),
+  schedules: (args) => runSchedules(args),
   chaos: async (args) => vitest("--config", "vitest.chaos.config.ts", ...args),
 };
 
 async function runBench(args) {
   runTool("tsc", ["-p", "tsconfig.bench.json"]);
   await runBuilt("bench/test/bench/main.js", args);
+}
+
+/** Bundled on demand, to keep the database drivers out of the regular build. */
+async function runSchedules(args) {
+  const esbuild = await import("esbuild");
+  await esbuild.build({
+    entryPoints: [at("test/support/schedules/main.ts")],
+    outfile: at("dist/lib/own-schedules.js"),
+    bundle: true,
+    packages: "external",
+    format: "esm",
+    platform: "node",
+  });
+  await runBuilt("lib/own-schedules.js", args);
 }
 
 /** usage: simulate [--seed N] [--count M] [test file filter] */

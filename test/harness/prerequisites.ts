@@ -11,6 +11,7 @@ import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import type { TestContext, TestOptions } from "vitest";
 import { ROOT } from "./nornicd.js";
+import { postgresProgram } from "./peers/postgres-process.js";
 
 /** The openCypher TCK is a third-party suite and is not part of the repository. */
 export const TCK_DIRECTORY = process.env.TCK_DIR ?? path.resolve(ROOT, "../shared/tck");
@@ -41,6 +42,7 @@ const PREREQUISITES = {
   nginx: program("nginx", "nginx", "-v"),
   openssl: program("openssl", "openssl", "version"),
   pgbench: program("postgresql", "pgbench"),
+  postgres: program("postgresql", postgresProgram("postgres")),
   prometheus: program("prometheus", "prometheus"),
   promtool: program("prometheus", "promtool"),
   psql: program("postgresql-client", "psql"),
