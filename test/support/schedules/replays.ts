@@ -74,6 +74,8 @@ export function replayOf(
     if (isExplicit && !open.has(session)) replay.push({ session, step: BEGIN });
     if (isExplicit) open.add(session);
     replay.push({ session, step, expected: result.status === "unknown" ? undefined : result });
+    // If the reference does not reproduce the failure, the transaction must still release its locks.
+    if (result.status === "error" || result.status === "timeout") rollBack(session);
   };
   const rollBack = (session: number) => {
     if (open.delete(session)) replay.push({ session, step: ROLLBACK });
