@@ -54,7 +54,7 @@ describe("generated schedules", () => {
 });
 
 describe("scripted histories", () => {
-  const zeros = write("zeros", (view) => {
+  const zeros = write("zeros", (view): undefined => {
     for (const k of [1, 2]) setItem(view, k, { x: 0, y: 0 });
   });
   const base = {

@@ -28,7 +28,7 @@ function propertyStatement(random: SeededRandom): Step {
       setItem(view, k, { x: 1 - property(view, k, "x") });
       return [[property(view, k, "x")]];
     }),
-    write(`MATCH (n:Item {x: ${x}}) SET n.y = ${y}`, (view) => {
+    write(`MATCH (n:Item {x: ${x}}) SET n.y = ${y}`, (view): undefined => {
       for (const one of matching(view)) setItem(view, one, { y });
     }),
   ]);
@@ -84,7 +84,7 @@ const booking: Family = {
       "SET n.x = n.x",
     ]);
     const lock = `${reach(random, 1)} ${set}`;
-    const lockAndBook = write(`${lock} ${BOOK}`, (view) => {
+    const lockAndBook = write(`${lock} ${BOOK}`, (view): undefined => {
       view.lock("i1");
       book(view);
     });
@@ -99,7 +99,7 @@ const booking: Family = {
       { op: "put_node", id: "b", labels: ["Booking"] },
       { op: "put_edge", id: "in", from: "b", to: "i1", type: "IN" },
     ];
-    return batch(commands, (view) => {
+    return batch(commands, (view): undefined => {
       view.lock("i1");
       view.insert("booking");
     });
@@ -199,13 +199,13 @@ const mergeRelationship: Family = {
 
 const MERGE_USER = write("MERGE (:User {name: 'x'})", merge("user"));
 
-const DELETE_USER = write("MATCH (u:User) DETACH DELETE u", (view) => {
+const DELETE_USER = write("MATCH (u:User) DETACH DELETE u", (view): undefined => {
   if (view.get("user") === undefined) return;
   view.lock("user");
   for (const name of ["user", "owns", "likes"]) view.set(name, undefined);
 });
 
-const LINK_USER = write("MATCH (n)-[:OWNS]->(u) CREATE (u)-[:LIKES]->(n)", (view) => {
+const LINK_USER = write("MATCH (n)-[:OWNS]->(u) CREATE (u)-[:LIKES]->(n)", (view): undefined => {
   if (view.get("owns") === undefined) return;
   view.lock("user");
   view.set("likes", 1);
@@ -217,7 +217,7 @@ const recreate: Family = {
   setup: (random) => [
     ...initialGraph(random),
     MERGE_USER,
-    write("MATCH (n:Item {k: 1}), (u:User) CREATE (n)-[:OWNS]->(u)", (view) => {
+    write("MATCH (n:Item {k: 1}), (u:User) CREATE (n)-[:OWNS]->(u)", (view): undefined => {
       view.set("owns", 1);
     }),
   ],

@@ -43,7 +43,7 @@ export function initialGraph(random: SeededRandom): Step[] {
     { op: "put_node", id: `h${item.k}`, labels: ["Hub"] },
     { op: "put_edge", id: `e${item.k}`, from: `h${item.k}`, to: `i${item.k}`, type: "HAS" },
   ]);
-  const create = batch(commands, (view) => {
+  const create = batch(commands, (view): undefined => {
     for (const { k, x, y } of items) setItem(view, k, { x, y });
   });
   const text = `items ${JSON.stringify(items.map((item) => ({ ...item, ...lock })))}`;
