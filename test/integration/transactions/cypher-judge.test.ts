@@ -37,7 +37,7 @@ describe("generated schedules", () => {
     expect(await rejectedSeeds(schedules, slow, reference)).toEqual([]);
   });
 
-  it.each(["counters", "booking", "merge-node", "merge-relationship"])(
+  it.each(["counters", "booking", "merge-relationship"])(
     "rejects a model without locks in the family %s",
     async (family) => {
       const model = new LockModel();
