@@ -6,7 +6,7 @@ export interface SnapshotSettings {
   readonly snapshotsRetained: number;
 }
 
-/** Work accumulated since the last snapshot. */
+/** The log entries, command bytes and time accumulated since the last snapshot. */
 export interface SnapshotBacklog {
   readonly entries: number;
   readonly commandBytes: number;
@@ -16,9 +16,10 @@ export interface SnapshotBacklog {
 }
 
 /**
- * Whether a snapshot should be saved now (SM-5). Saving a large state at every entry threshold
- * would make the cost of a write proportional to the state's size, so that threshold applies only
- * once the log has outgrown the state (Ongaro's dissertation, section 5.1.2).
+ * Whether a snapshot should be saved now (SM-5). Saving a large state after every fixed number of
+ * entries would make the cost of a write proportional to the state's size. The entry threshold
+ * therefore applies only once the log has outgrown the state (Ongaro's dissertation, section
+ * 5.1.2).
  */
 export function isSnapshotDue(backlog: SnapshotBacklog, settings: SnapshotSettings): boolean {
   const { entries, commandBytes, elapsedMs, stateBytes } = backlog;
