@@ -13,6 +13,7 @@ const ports = "^pkg/replication/(ports|errors|command)";
 const replication = "^pkg/replication/";
 const storage = "^pkg/storage/";
 const service = "^pkg/service/";
+const txn = "^pkg/txn/";
 const values = "^pkg/values/";
 const sql = "^pkg/sql/";
 const graphSource = "^pkg/storage/graph-source";
@@ -58,7 +59,9 @@ module.exports = {
       replication,
       storage,
       service,
+      txn,
     ]),
+    layer("txn", txn, [base, runtime, replication, storage]),
     layer("storage", "^pkg/storage/", [base, runtime, ports, values], {
       except: ["^pkg/storage/(sqlite|threads)/"],
     }),
@@ -80,9 +83,15 @@ module.exports = {
     layer("state-machine", "^pkg/state-machine/", [base, runtime, replication, storage]),
     layer("simulation", "^pkg/simulation/", [base, runtime, replication, "^pkg/transport/"]),
     layer("transport", "^pkg/transport/", [base, runtime, ports]),
-    layer("service", "^pkg/service/", [base, runtime, replication, storage]),
+    layer("service", "^pkg/service/", [base, runtime, replication, storage, txn]),
     layer("config", "^pkg/config/", [base, "^pkg/replication/replicator"]),
-    layer("frontend", "^pkg/frontend/", [base, runtime, service, values, "^pkg/session/index"]),
+    layer("frontend", "^pkg/frontend/", [
+      base,
+      runtime,
+      service,
+      values,
+      "^pkg/(session|txn)/index",
+    ]),
     {
       name: "frontends-are-independent",
       severity: "error",

@@ -66,6 +66,8 @@ export interface ErrorDetails {
    * not evaluated.
    */
   readonly replayed?: true | undefined;
+  /** Internal: why the leader's write gate refused the write. The transaction layer handles it. */
+  readonly verdict?: string | undefined;
 }
 
 /** A replication failure with a stable error code. Match on `code`, never on the message. */

@@ -23,6 +23,8 @@ export { type ClientDeps, ReplicatorClient } from "./client/replicator-client.js
 export { type Command, CommandType, type CommandTypeCode } from "./command.js";
 export { ApplyWatchdog } from "./driver/apply-watchdog.js";
 export type { NodeIdentity } from "./driver/node.js";
+export type { WriteResult } from "./driver/tickets.js";
+export type { GatedWrite, GateHost, WriteGate } from "./driver/write-gate.js";
 export {
   ERROR_CODES,
   type ErrorCode,

@@ -1,4 +1,4 @@
-import type { RequestId } from "../base/index.js";
+import type { JsonValue, RequestId } from "../base/index.js";
 import type { CommandTypeCode } from "./command.js";
 import type { Durability } from "./replicator.js";
 
@@ -37,6 +37,8 @@ export interface PackedPayloads {
    * are acknowledged), as pairs of payload index and level.
    */
   readonly wants?: readonly (readonly [number, Durability])[];
+  /** The claims for the leader's write gate, by payload index; null for a write without one. */
+  readonly claims?: readonly JsonValue[];
 }
 
 /**
@@ -49,6 +51,7 @@ export class PayloadPacker {
   #used = 0;
   #ends: number[] = [];
   #wants: [number, Durability][] = [];
+  #claims: JsonValue[] = [];
 
   get count(): number {
     return this.#ends.length;
@@ -88,6 +91,12 @@ export class PayloadPacker {
     return this.#used - start;
   }
 
+  /** Attaches a claim to the payload that was added last. */
+  claim(claim: JsonValue): void {
+    while (this.#claims.length < this.#ends.length - 1) this.#claims.push(null);
+    this.#claims.push(claim);
+  }
+
   #write(text: string): void {
     this.#used += this.#buffer.write(text, this.#used, "latin1");
   }
@@ -121,10 +130,15 @@ export class PayloadPacker {
     const ends = Uint32Array.from(this.#ends);
     this.#used = 0;
     this.#ends = [];
-    if (this.#wants.length === 0) return { bytes, ends };
-    const wants = this.#wants;
-    this.#wants = [];
-    return { bytes, ends, wants };
+    const [wants, claims] = [this.#wants, this.#claims];
+    if (wants.length + claims.length === 0) return { bytes, ends };
+    [this.#wants, this.#claims] = [[], []];
+    return {
+      bytes,
+      ends,
+      ...(wants.length > 0 && { wants }),
+      ...(claims.length > 0 && { claims }),
+    };
   }
 }
 

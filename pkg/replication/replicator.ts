@@ -33,6 +33,8 @@ export interface WriteOptions extends ApplyOptions {
    * with `INVALID`, and one that needs an absent standby fails with `NO_STANDBY`.
    */
   readonly durability?: Durability | undefined;
+  /** Internal: the transaction layer's locks and read set, which the leader checks. It is not logged. */
+  readonly claim?: JsonValue | undefined;
 }
 
 export const READ_LEVELS = ["ONE", "LEADER", "QUORUM", "LOCAL_ONE", "LOCAL_QUORUM", "ALL"] as const;

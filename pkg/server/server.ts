@@ -8,6 +8,7 @@ import { nodeFileSystem, systemClock, systemRandom, systemTimers } from "../runt
 import { createService, type ReplicasReport, type Service } from "../service/index.js";
 import { openQueries, type Queries } from "../session/index.js";
 import type { SqliteStorage } from "../storage/index.js";
+import { TransactionManager } from "../txn/index.js";
 import {
   authenticationOf,
   clientTlsOf,
@@ -134,6 +135,7 @@ type Closer = () => void | PromiseLike<void>;
 
 interface Components extends Pick<PreparedNode, "replicator" | "storage"> {
   readonly service: Service;
+  readonly transactions: TransactionManager;
   readonly queries: Queries;
   readonly monitor: ReturnType<Monitoring["start"]> | undefined;
   readonly addresses: FrontEndAddresses;
@@ -156,13 +158,15 @@ async function openComponents(
   const monitor = monitoring?.start(config, replicator);
   opened.push(() => monitor?.stop());
   const fileSystem = nodeFileSystem();
+  const metrics = monitoring?.metrics ?? noMetrics;
+  const ports = { clock: systemClock, timers: systemTimers, random: systemRandom, logger, metrics };
+  const nodeId = config.nodeId ?? "";
+  const transactions = new TransactionManager({ replicator, storage, nodeId, ...ports });
   const service = createService({
     replicator,
     storage,
-    clock: systemClock,
-    timers: systemTimers,
-    logger,
-    metrics: monitoring?.metrics ?? noMetrics,
+    transactions,
+    ...ports,
     authentication: servesClients(config) ? authenticationOf(config) : { kind: "none" },
     readLevel: config.cluster.readConsistency,
     freeBytes: () => fileSystem.freeBytes(config.dataDir),
@@ -177,18 +181,17 @@ async function openComponents(
     readLevel: config.cluster.readConsistency,
     threads: config.cluster.threads,
     importDir: config.importDir,
-    clock: systemClock,
-    timers: systemTimers,
-    random: systemRandom,
-    logger,
+    transactions,
+    ...ports,
   });
   const addresses = new FrontEndAddresses(replicator, systemTimers);
   opened.push(
+    () => transactions.close(),
     () => queries.close(),
     () => addresses.close(),
     () => service.close(),
   );
-  return { replicator, storage, service, queries, monitor, addresses, failed };
+  return { replicator, storage, service, transactions, queries, monitor, addresses, failed };
 }
 
 async function startSql(
@@ -198,9 +201,18 @@ async function startSql(
   tls: HttpTls | undefined,
 ) {
   if (!config.sql.enabled) return null;
-  const { replicator, storage, service } = components;
+  const { replicator, storage, service, transactions } = components;
   const ports = { clock: systemClock, timers: systemTimers, logger };
-  return listenSql(config, { replicator, storage, service, tls, ...ports });
+  const readLevel = config.cluster.readConsistency;
+  return listenSql(config, {
+    replicator,
+    storage,
+    service,
+    transactions,
+    readLevel,
+    tls,
+    ...ports,
+  });
 }
 
 /**

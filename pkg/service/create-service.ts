@@ -32,6 +32,7 @@ import {
   LEVEL_FIRST,
   nodeKey,
 } from "../storage/index.js";
+import type { TransactionManager } from "../txn/index.js";
 import { Admission } from "./admission.js";
 import { type AuthenticationPolicy, Authenticator } from "./auth/authentication.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
@@ -81,6 +82,8 @@ export interface ServiceDeps {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly authentication: AuthenticationPolicy;
+  /** Makes writes wait for the locks of transactions. Without it, they pass those locks. */
+  readonly transactions?: Pick<TransactionManager, "write"> | undefined;
   /** The default read consistency level. */
   readonly readLevel?: ReadLevel | undefined;
   readonly limits?: Partial<ServiceLimits> | undefined;
@@ -179,7 +182,7 @@ class NodeService implements Service {
   writeRows(command: RowCommand, options: RowWriteOptions = {}): Promise<Receipt> {
     return this.#measureWrite(async () => {
       await this.#levels.require("tables", "SQL tables", options.signal);
-      return this.#replicate(encodeRows(command), options);
+      return this.#replicate(encodeRows(command), options, options.claim);
     });
   }
 
@@ -191,7 +194,9 @@ class NodeService implements Service {
       this.#feed.notify(receipt.index);
       return receipt;
     } catch (error) {
-      this.#writeMetrics.failed(error);
+      // The transaction layer retries a commit that the leader did not admit.
+      const isRetried = error instanceof ReplicationError && error.details.verdict !== undefined;
+      if (!isRetried) this.#writeMetrics.failed(error);
       throw error;
     }
   }
@@ -375,17 +380,25 @@ class NodeService implements Service {
     // Fast path: most operations are supported at every format level (the cluster-wide version of
     // the rules for applying log entries), so the cluster's current level need not be checked.
     if (level > LEVEL_FIRST) await this.#levels.check(plain, level, options.signal);
-    const { storage, timers } = this.#deps;
+    const { storage, timers, transactions } = this.#deps;
     await checkChangeSize(valid, storage, timers, () => this.allows("changesBound"));
     const requestId = toRequestId(options.requestId);
     const encode = options.isQuery ? encodeQueryWrites : encodeCanonicalOperations;
     const { type, data } = (requestId === undefined ? encodeOperations : encode)(valid);
-    const receipt = await this.#replicate({ type, data, requestId }, options);
+    const propose = (claim: JsonValue | undefined) =>
+      this.#replicate({ type, data, requestId }, options, claim);
+    const receipt = await (options.isQuery || transactions === undefined
+      ? propose(options.claim)
+      : transactions.write(valid, propose, options));
     if (receipt.replayed && !options.isQuery) checkSameRequest(valid, receipt.result);
     return receipt;
   }
 
-  async #replicate(command: Command, options: WriteOptions): Promise<Receipt> {
+  async #replicate(
+    command: Command,
+    options: WriteOptions,
+    claim: JsonValue | undefined,
+  ): Promise<Receipt> {
     const { timeoutMs, durability, signal } = options;
     this.#checkTimeout(timeoutMs);
     const bytes = command.data.byteLength;
@@ -394,7 +407,7 @@ class NodeService implements Service {
     try {
       if (bytes >= this.limits.largeCommandBytes)
         release = await this.#largeCommands.acquire(bytes, options);
-      return await this.#deps.replicator.apply(command, { timeoutMs, durability, signal });
+      return await this.#deps.replicator.apply(command, { timeoutMs, durability, signal, claim });
     } finally {
       release();
       this.admission.leave(bytes);

@@ -39,9 +39,11 @@ export interface WriteOptions {
   readonly durability?: Durability | undefined;
   /** Aborts the wait, but not the write. */
   readonly signal?: AbortSignal | undefined;
+  /** The locks and the read set of a transaction's commit, which the leader checks. */
+  readonly claim?: JsonValue | undefined;
 }
 
-export type RowWriteOptions = Pick<WriteOptions, "timeoutMs" | "signal">;
+export type RowWriteOptions = Pick<WriteOptions, "timeoutMs" | "signal" | "claim">;
 
 export interface WriteResult {
   /** One result per operation, in order. */

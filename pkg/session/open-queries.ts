@@ -7,6 +7,7 @@ import {
   GraphSnapshots,
   type SqliteStorage,
 } from "../storage/index.js";
+import type { TransactionManager } from "../txn/index.js";
 import type { LocalHost } from "./local-host.js";
 import { Queries } from "./queries.js";
 import { needsSchemaRepair, repairSchema } from "./schema-repair.js";
@@ -15,6 +16,7 @@ import { ThreadHost } from "./thread-host.js";
 export interface OpenQueriesParts {
   readonly replicator: Pick<Replicator, "read">;
   readonly storage: SqliteStorage;
+  readonly transactions: TransactionManager;
   readonly service: Pick<Service, "write" | "allows">;
   /** How fresh reads are that do not say it. */
   readonly readLevel: ReadLevel;

@@ -13,6 +13,7 @@
  * - Every record has a hash. Reads verify it, and replicas compare the sums (integrity/).
  */
 
+export { decodeEnvelope } from "./apply/envelope.js";
 export {
   FEATURE_LEVELS,
   isFeatureEnabled,
@@ -45,6 +46,7 @@ export {
   encodeCanonicalOperations,
   encodeOperations,
   encodeQueryWrites,
+  readCommand,
 } from "./graph/commands.js";
 export type {
   Change,
@@ -118,7 +120,7 @@ export type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storag
 export type { RowOverlay, UncommittedRow, UncommittedSteps } from "./sqlite/tables/row-overlay.js";
 export { type SqlExtensions, SqlReader, type SqlRows } from "./sqlite/tables/sql-reader.js";
 export type { Storage } from "./storage.js";
-export { encodeRows, type RowCommand, type RowStep } from "./tables/row-command.js";
+export { decodeRows, encodeRows, type RowCommand, type RowStep } from "./tables/row-command.js";
 export { NOTIFICATION_KEYSPACE } from "./tables/row-store.js";
 export { serveSharedWriter } from "./threads/serve-shared-writer.js";
 export {

@@ -2,6 +2,7 @@ import { type JsonValue, once } from "../base/index.js";
 import {
   ApplyWatchdog,
   type FromNode,
+  type GateHost,
   NodeHost,
   type PeerCredentials,
   type ReplicationLimits,
@@ -13,6 +14,7 @@ import { FormatLevelCache } from "../replication/upgrade/index.js";
 import { ReplaceableState } from "../replication/verification/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { decodeCommand } from "../storage/index.js";
+import { LeaderGate, STORAGE_COMMAND_RULES } from "../txn/index.js";
 import { openSegmentedLog } from "../wal/index.js";
 import { ClusterTransports } from "./modes/cluster-transports.js";
 import { checkModeChange } from "./modes/mode-change.js";
@@ -81,6 +83,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
       onlyDeletes,
+      openGate: (host: GateHost) => new LeaderGate(host, STORAGE_COMMAND_RULES, clock),
       renew: (proof: PeerCredentials) => links.renew(proof),
       clock,
       timers,

@@ -126,7 +126,11 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
 function toWrites(message: Extract<ToNode, { readonly kind: "propose" }>): ClientWrite[] {
   const { firstCall, packed } = message;
   const writes = unpackPayloads(packed).map(
-    (payload, offset): ClientWrite => ({ call: firstCall + offset, payload }),
+    (payload, offset): ClientWrite => ({
+      call: firstCall + offset,
+      payload,
+      claim: packed.claims?.[offset] ?? undefined,
+    }),
   );
   for (const [at, durability] of packed.wants ?? []) {
     writes[at] = { ...(writes[at] as ClientWrite), durability };

@@ -220,12 +220,12 @@ export class ReplicatorClient implements Replicator {
     { type, data }: Command,
     requestId: RequestId,
     timeoutMs: number,
-    { durability, signal }: WriteOptions,
+    { durability, signal, claim }: WriteOptions,
   ): Promise<Receipt> {
     const call = this.#nextCall;
     this.#nextCall += 1;
     const timestamp = this.#timestamp();
-    this.#batcher.add(call, { type, data, requestId, timestamp, durability });
+    this.#batcher.add(call, { type, data, requestId, timestamp, durability, claim });
     return this.#pending.wait(call, timeoutMs, signal);
   }
 

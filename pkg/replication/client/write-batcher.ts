@@ -1,4 +1,4 @@
-import type { RequestId } from "../../base/index.js";
+import type { JsonValue, RequestId } from "../../base/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
 import type { ReplicationLimits } from "../limits.js";
@@ -11,6 +11,7 @@ export interface Write extends Command {
   readonly requestId: RequestId;
   readonly timestamp: string;
   readonly durability: Durability | undefined;
+  readonly claim?: JsonValue | undefined;
 }
 
 /**
@@ -41,9 +42,10 @@ export class WriteBatcher {
    * @param call - the request number, which matches the write to its response. The writes of one
    * batch must have consecutive numbers.
    */
-  add(call: number, { type, data, timestamp, requestId, durability }: Write): void {
+  add(call: number, { type, data, timestamp, requestId, durability, claim }: Write): void {
     if (this.#packer.count === 0) this.#firstCall = call;
     this.#packer.add(type, data, timestamp, requestId, durability);
+    if (claim !== undefined) this.#packer.claim(claim);
     this.#scheduleFlush();
   }
 

@@ -40,6 +40,8 @@ export interface ModeHost<State, I> {
   withImmediateApply<T>(work: () => Promise<T>): Promise<T>;
   /** Runs `body` with the core paused: the core handles no input until `body` has finished. */
   exclusively(body: () => Promise<void>): Promise<void>;
+  /** Passes another node's request to this node's write gate. */
+  coordinate(request: JsonValue): Promise<JsonValue | ReplicationError>;
   /** Emits an event to this node's listeners. */
   emit(event: ReplicatorEvent): void;
   /** Fails the node: nothing more is acknowledged, and the process must exit. */
@@ -107,6 +109,14 @@ export interface Mode<State, I, E> {
   /** Requests a leadership transfer because this leader's state machine is stalled. */
   abdicate?(): void;
   order(command: AdminCommand, settle: SettleAdminCommand): void;
+  /**
+   * Sends a request to the write gate of the leader.
+   * @returns undefined if this node is the leader, or no leader is known
+   */
+  coordinate?(
+    request: JsonValue,
+    timeoutMs: number,
+  ): Promise<JsonValue | ReplicationError> | undefined;
   describe(note: string): { readonly level: LogLevel; readonly text: string };
   /** Called for each protocol event that the core reports, after the event is logged. */
   noted?(note: string, reason: string): void;

@@ -18,12 +18,14 @@ import { FULL, NEARLY_FULL } from "./disk-conditions.js";
 import { Driver, type TicketResult } from "./driver.js";
 import { type CoreView, lagOf } from "./effects.js";
 import { LatencyHistory } from "./latency-history.js";
-import type { AdminCommand, Mode } from "./mode.js";
+import type { AdminCommand, Mode, ModeHost } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
+import { toReplicationError } from "./peers/admin-rpc.js";
 import { checkLogMatchesState } from "./recovery-check.js";
 import { Scrubber } from "./scrubber.js";
 import { TicketBook, type Write, type WriteResult } from "./tickets.js";
 import type { ReadRequest } from "./waiting-reads.js";
+import { COORDINATE_ACTION, type GateHost, type WriteGate } from "./write-gate.js";
 
 export interface NodeIdentity {
   readonly mode: ModeName;
@@ -52,6 +54,8 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> {
   readonly dataDirectory?: string | undefined;
   /** Identifies commands that only delete, which are accepted on a nearly full disk. */
   readonly onlyDeletes?: ((payload: Uint8Array) => boolean) | undefined;
+  /** Creates the write gate. Without one, no locks exist and every write is admitted. */
+  readonly openGate?: ((host: GateHost) => WriteGate) | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -63,7 +67,7 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> {
 /**
  * A write from this node's client. `call` is the number that matches the request to its response.
  */
-export interface ClientWrite extends Pick<Write, "payload" | "durability"> {
+export interface ClientWrite extends Pick<Write, "payload" | "durability" | "claim"> {
   readonly call: number;
 }
 
@@ -112,6 +116,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #reads: NodeReads;
   readonly #compactor: Compactor;
   readonly #scrubber: Scrubber;
+  readonly #gate: WriteGate | undefined;
   #pendingCount = 0;
   #pendingBytes = 0;
   /**
@@ -183,7 +188,12 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       intervalMs: deps.limits.scrubIntervalMs,
       onDamage: (found) => mode.damaged?.(found),
     });
-    mode.bind({
+    this.#gate = deps.openGate?.(this.#gateHost());
+    mode.bind(this.#modeHost());
+  }
+
+  #modeHost(): ModeHost<State, I> {
+    return {
       tickets: this.#tickets,
       input: (input) => this.#driver.input(input),
       append: (writes) => this.#append(writes),
@@ -195,9 +205,26 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       restored: (position) => this.#driver.applier.restored(position),
       withImmediateApply: (work) => this.#withImmediateApply(work),
       exclusively: (body) => this.#driver.exclusively(body),
-      emit: (event) => deps.listener.onEvent(event),
+      coordinate: (request) => this.#handleAtGate(request, true),
+      emit: (event) => this.#deps.listener.onEvent(event),
       fail: (error) => this.#driver.fail(error),
-    });
+    };
+  }
+
+  #gateHost(): GateHost {
+    const { log, identity, mode } = this.#deps;
+    return {
+      log,
+      isReplicated: identity.mode !== "standalone",
+      view: () => this.#driver.view(),
+      appliedIndex: () => this.#driver.applier.applied.index,
+      confirmLeadership: () =>
+        new Promise((resolve, reject) =>
+          mode.read("LEADER", undefined, (outcome) =>
+            outcome instanceof ReplicationError ? reject(outcome) : resolve(),
+          ),
+        ),
+    };
   }
 
   /**
@@ -230,7 +257,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   propose(writes: readonly ClientWrite[]): void {
     const accepted: Write[] = [];
     const sinceMs = this.#deps.clock.monotonicMs();
-    for (const { call, payload, durability } of writes) {
+    for (const { call, payload, durability, claim } of writes) {
       const bytes = payload.byteLength;
       const refused = this.#admit(bytes);
       if (refused !== undefined) {
@@ -241,7 +268,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         this.#respond(call, result);
         this.#release(bytes, sinceMs);
       };
-      accepted.push({ call, payload, durability, onResult });
+      accepted.push({ call, payload, durability, claim, onResult });
     }
     this.#flushResults();
     if (accepted.length > 0) this.#deps.mode.propose(accepted);
@@ -271,8 +298,26 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const failure = this.#failureError();
     if (failure !== undefined) this.#deps.listener.onAdminResult(call, failure);
     else if (command.action === "compact") void this.#compact(call);
+    else if (command.action === COORDINATE_ACTION) void this.#coordinate(call, command.args);
     else
       this.#deps.mode.order(command, (outcome) => this.#deps.listener.onAdminResult(call, outcome));
+  }
+
+  async #coordinate(
+    call: number,
+    { request = null, timeoutMs }: AdminCommand["args"],
+  ): Promise<void> {
+    const { mode, listener } = this.#deps;
+    const response = mode.coordinate?.(request, Number(timeoutMs));
+    listener.onAdminResult(call, await (response ?? this.#handleAtGate(request, false)));
+  }
+
+  async #handleAtGate(
+    request: JsonValue,
+    isRemote: boolean,
+  ): Promise<JsonValue | ReplicationError> {
+    if (this.#gate === undefined) return new ReplicationError("CONFLICT", "this node has no locks");
+    return this.#gate.handle(request, isRemote).catch(toReplicationError);
   }
 
   async #compact(call: number): Promise<void> {
@@ -340,6 +385,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    * and internal ones.
    */
   #append(writes: readonly Write[]): void {
+    if (this.#gate === undefined) this.#appendAdmitted(writes);
+    else this.#gate.admit(writes, (admitted) => this.#appendAdmitted(admitted));
+  }
+
+  #appendAdmitted(writes: readonly Write[]): void {
     const proposals = this.#admitByFreeSpace(writes).map(
       ({ call, kind, payload, durability, onResult }) => {
         return { ticket: this.#tickets.issue(onResult, call), kind, payload, durability };
@@ -408,6 +458,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#lastView = view;
     if (this.#isAwaited()) void this.#driver.applier.catchUp();
     if (before.state === "starting" && view.state !== "starting") this.#ready.resolve();
+    this.#gate?.stepped();
     this.#deps.mode.stepped?.();
     this.#reads.release();
     const { listener, clock } = this.#deps;
@@ -461,6 +512,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#housekeeping = timers.after(limits.housekeepingIntervalMs, () => {
       this.#watchDisk();
       this.#reads.expire();
+      this.#gate?.tick();
       this.#watchStateMachine();
       if (this.#driver.failure === undefined) void this.#reclaimSpace();
       if (this.#closing === undefined) this.#scheduleHousekeeping();

@@ -1,4 +1,4 @@
-import { InFlightMap } from "../../base/index.js";
+import { InFlightMap, type JsonValue } from "../../base/index.js";
 import type { PendingBatch } from "../core/state.js";
 import type { ReplicationError } from "../errors.js";
 import type { ApplyResult, Entry } from "../ports/index.js";
@@ -25,6 +25,10 @@ export type WriteResult = Applied | Refusal;
 export interface Write extends Omit<Proposal, "ticket"> {
   /** The id of the client's call, for a write from this node's own client. */
   readonly call?: number | undefined;
+  /** Checked by the leader's write gate before the write is appended. */
+  readonly claim?: JsonValue | undefined;
+  /** True if an earlier attempt of a write with a claim may be in the log. */
+  readonly isRetry?: boolean | undefined;
   /** Called once with the write's result, unless the node stops first. */
   readonly onResult: (result: WriteResult) => void;
 }

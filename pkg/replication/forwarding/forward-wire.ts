@@ -17,21 +17,24 @@ export const FORWARDED_WRITES_MAX = 16_384;
 
 /**
  * Encodes writes for the leader. For each write that requests a durability level, the wire field
- * `wants` holds a pair of its position in the message and that level.
+ * `wants` holds a pair of its position in the message and that level. `claims` holds, for each write
+ * with a claim, its position, the claim, and whether the write is a retry.
  */
 export function forwardMessage(writes: readonly ForwardedWrite[]): PeerMessage {
   const ends: number[] = [];
   const durabilities: [number, Durability][] = [];
+  const claims: PeerPayload[] = [];
   let end = 0;
-  for (const [at, { payload, durability }] of writes.entries()) {
+  for (const [at, { payload, durability, claim, isRetry = false }] of writes.entries()) {
     end += payload.length;
     ends.push(end);
     if (durability !== undefined) durabilities.push([at, durability]);
+    if (claim !== undefined) claims.push([at, claim, isRetry]);
   }
   const data = new Uint8Array(end);
   for (const [at, { payload }] of writes.entries()) data.set(payload, at === 0 ? 0 : ends[at - 1]);
   const body = durabilities.length === 0 ? { ends, data } : { ends, wants: durabilities, data };
-  return { type: MessageType.forward, payload: body };
+  return { type: MessageType.forward, payload: claims.length === 0 ? body : { ...body, claims } };
 }
 
 /**
@@ -57,7 +60,18 @@ export function forwardedWrites(payload: PeerPayload): ForwardedWrite[] {
       writes[at] = { ...(writes[at] as ForwardedWrite), durability };
     }
   }
+  if (fields.value("claims") !== undefined) readClaims(fields, writes);
   return writes;
+}
+
+function readClaims(fields: PayloadFields, writes: ForwardedWrite[]): void {
+  for (const item of fields.list("claims", writes.length)) {
+    const [at, claim, isRetry] = Array.isArray(item) ? (item as readonly JsonValue[]) : [];
+    if (!isSafeCount(at) || at >= writes.length || typeof isRetry !== "boolean") {
+      throw fields.bad("claims", "triples of a write index, a claim and a flag");
+    }
+    writes[at] = { ...(writes[at] as ForwardedWrite), claim, isRetry };
+  }
 }
 
 function readDurabilities(fields: PayloadFields, count: number): (readonly [number, Durability])[] {

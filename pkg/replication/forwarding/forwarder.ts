@@ -22,7 +22,7 @@ export interface ForwarderDeps {
 }
 
 /** The fields of a write that are sent to the leader. */
-export type ForwardedWrite = Pick<Write, "payload" | "durability">;
+export type ForwardedWrite = Pick<Write, "payload" | "durability" | "claim" | "isRetry">;
 
 /**
  * A write that is tracked until its last retry ends. `onResult` receives the result of each
@@ -35,7 +35,7 @@ interface PendingWrite extends Write {
    * True if an earlier attempt may have reached the leader's log. A later refusal then does not
    * prove that the write had no effect.
    */
-  mayBeAppended: boolean;
+  isRetry: boolean;
 }
 
 /** Errors that concern routing, not the write itself, and are therefore retried. */
@@ -55,16 +55,17 @@ export class Forwarder {
 
   submit(writes: readonly Write[]): void {
     const sinceMs = this.#deps.clock.monotonicMs();
-    const pending = writes.map(({ call, payload, durability, onResult: onFinalResult }) => {
+    const pending = writes.map(({ call, payload, durability, claim, onResult: onFinalResult }) => {
       const onResult = (result: WriteResult) => this.#onAttemptResult(write, result);
       const write: PendingWrite = {
         call,
         payload,
         durability,
+        claim,
         onResult,
         onFinalResult,
         sinceMs,
-        mayBeAppended: false,
+        isRetry: false,
       };
       return write;
     });
@@ -93,17 +94,17 @@ export class Forwarder {
   #shouldRetry(write: PendingWrite, error: ReplicationError): boolean {
     if (error.details.committed !== undefined) return false;
     const unknown = error.code === "COMMIT_UNKNOWN";
-    if (unknown) write.mayBeAppended = true;
+    if (unknown) write.isRetry = true;
     // `KEY_BLOCKED` means that an uncommitted write holds the key. That may be this write's own
     // earlier attempt, so retry until that attempt is committed or truncated.
-    const blockedByItself = write.mayBeAppended && error.code === "KEY_BLOCKED";
+    const blockedByItself = write.isRetry && error.code === "KEY_BLOCKED";
     if (!unknown && !blockedByItself && !ROUTING_ERRORS.has(error.code)) return false;
     return !this.#hasTimedOut(write);
   }
 
   #hasTimedOut(write: PendingWrite): boolean {
     const { clock, leaderWaitMs, retryMs } = this.#deps;
-    return clock.monotonicMs() - write.sinceMs >= (write.mayBeAppended ? retryMs : leaderWaitMs);
+    return clock.monotonicMs() - write.sinceMs >= (write.isRetry ? retryMs : leaderWaitMs);
   }
 
   #send(writes: readonly PendingWrite[]): void {
@@ -134,7 +135,7 @@ export class Forwarder {
 }
 
 function refuse(write: PendingWrite, error: ReplicationError): void {
-  const isAccurate = !write.mayBeAppended || error.code === "COMMIT_UNKNOWN";
+  const isAccurate = !write.isRetry || error.code === "COMMIT_UNKNOWN";
   const message = `the write may or may not take effect: ${error.message}`;
   write.onFinalResult({
     refused: isAccurate ? error : new ReplicationError("COMMIT_UNKNOWN", message),

@@ -74,14 +74,14 @@ export class WriteRouter {
     return new Promise((resolve) => {
       const results = new Array<WriteResult>(writes.length);
       let missing = writes.length;
-      const owned = writes.map(({ payload, durability }, at) => {
+      const owned = writes.map(({ payload, durability, claim, isRetry }, at) => {
         const onResult = (result: WriteResult) => {
           results[at] = result;
           this.#remoteCount -= 1;
           missing -= 1;
           if (missing === 0) resolve(results);
         };
-        return { payload, durability, onResult };
+        return { payload, durability, claim, isRetry, onResult };
       });
       this.#deps.append(owned);
     });

@@ -196,6 +196,8 @@ export class HaMode
         return this.#writes.take(message);
       case MessageType.verify:
         return this.verification.handle(message);
+      case MessageType.coordinate:
+        return this.handleCoordinate(message);
       case MessageType.order:
         return this.adminCommands.handle(message);
     }

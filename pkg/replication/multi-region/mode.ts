@@ -1,4 +1,4 @@
-import type { LogIndex, Position, RegionId } from "../../base/index.js";
+import type { JsonValue, LogIndex, Position, RegionId } from "../../base/index.js";
 import type { LogLevel } from "../../runtime/index.js";
 import type {
   AdminCommand,
@@ -231,6 +231,10 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
 
   order(command: AdminCommand, settle: SettleAdminCommand): void {
     this.#raft.order(command, settle);
+  }
+
+  coordinate(request: JsonValue, timeoutMs: number): ReturnType<RaftMode["coordinate"]> {
+    return this.#raft.coordinate(request, timeoutMs);
   }
 
   describe(note: string): { readonly level: LogLevel; readonly text: string } {

@@ -56,4 +56,6 @@ export const MessageType = {
   positionAnswer: 50,
   regionChanges: 51,
   regionChangesResponse: 52,
+  /** A request to the leader's transaction coordinator. It has the fields and the response of `order`. */
+  coordinate: 53,
 } as const;

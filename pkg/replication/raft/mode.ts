@@ -460,6 +460,7 @@ export class RaftMode
     }
     if (message.type === MessageType.forward) return this.#writes.take(message);
     if (message.type === MessageType.verify) return this.verification.handle(message);
+    if (message.type === MessageType.coordinate) return this.handleCoordinate(message);
     if (message.type === MessageType.order) return this.adminCommands.handle(message);
     throw new ReplicationError("INVALID", `unknown Raft message type ${message.type}`);
   }

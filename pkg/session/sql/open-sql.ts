@@ -1,7 +1,8 @@
-import type { Replicator } from "../../replication/index.js";
+import type { ReadLevel, Replicator } from "../../replication/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import type { Service } from "../../service/index.js";
 import type { RowCommand, SqliteStorage } from "../../storage/index.js";
+import type { TransactionManager } from "../../txn/index.js";
 import { KeyLocks } from "../key-locks.js";
 import { NoticeFeed, type NoticeSource } from "./notice-feed.js";
 import { NumberSupply, reserveNumbers, type SequenceRows } from "./numbers.js";
@@ -13,6 +14,9 @@ export interface OpenSqlParts {
   readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader">;
   readonly service: Pick<Service, "writeRows"> & NoticeSource;
   readonly storage: SqliteStorage;
+  readonly transactions: TransactionManager;
+  /** The configured read consistency level. */
+  readonly readLevel: ReadLevel;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;

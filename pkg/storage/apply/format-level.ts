@@ -45,6 +45,8 @@ export const FEATURE_LEVELS = {
    * label `P` wrongly also applies to a label such as `a"P`.
    */
   wholeLabels: 3,
+  /** Every member runs a transaction coordinator when it leads, and takes its locks at the leader. */
+  clusterLocks: 4,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

@@ -12,6 +12,7 @@ import {
   openSqliteStorage,
   type SqliteStorage,
 } from "../../../pkg/storage/index.js";
+import { TransactionManager } from "../../../pkg/txn/index.js";
 import { createReplicatorOn } from "../../../pkg/wiring/create-replicator.js";
 import {
   type NodeTime,
@@ -131,11 +132,11 @@ export class Machine {
       report(`${this.name} gave up: ${event.reason}`);
     });
     const readLevel = config.cluster.readConsistency;
+    const parts = { ...context, replicator, storage, metrics: noMetrics };
+    const transactions = new TransactionManager({ ...parts, nodeId: this.name });
     const service: Service = createService({
-      ...context,
-      replicator,
-      storage,
-      metrics: noMetrics,
+      ...parts,
+      transactions,
       authentication: { kind: "none" },
       readLevel,
       adminActions: {
@@ -146,6 +147,7 @@ export class Machine {
       ...context,
       replicator,
       storage,
+      transactions,
       service: withPlantedBug(service, storage, bug),
       readLevel,
       threads: "single",

@@ -4,14 +4,21 @@ import type { LogState } from "../../core/state.js";
 import type { NodeDiagnostics } from "../../diagnostics.js";
 import { ReplicationError } from "../../errors.js";
 import type { FailoverLog } from "../../failover-log.js";
-import type { ContentCheck, Entry, PeerConnection, PeerMessage } from "../../ports/index.js";
+import {
+  type ContentCheck,
+  type Entry,
+  MessageType,
+  type PeerConnection,
+  type PeerMessage,
+} from "../../ports/index.js";
 import { CatchUp, type ReplicaPosition } from "../../progress/index.js";
 import type { SnapshotTransfers } from "../../snapshot/index.js";
 import type { Upgrade } from "../../upgrade/index.js";
 import type { Verification, VerificationHost } from "../../verification/index.js";
 import type { AdminCommand, ModeHost, SettleAdminCommand } from "../mode.js";
 import type { CoreRequest, Refusal, Write } from "../tickets.js";
-import type { AdminResult } from "./admin-rpc.js";
+import { COORDINATE_ACTION } from "../write-gate.js";
+import { type AdminResult, callLeaderCommand, handleAdminCommand } from "./admin-rpc.js";
 import { TickClock } from "./tick-clock.js";
 
 /** Interval of periodic housekeeping, such as expiring peer requests, in milliseconds. */
@@ -176,6 +183,18 @@ export abstract class PeerMode<State extends PeerState, I> {
       return Promise.reject(new ReplicationError("NO_LEADER", `the address of ${to} is not known`));
     }
     return connection.call(message, { timeoutMs, priority: "normal" });
+  }
+
+  coordinate(request: JsonValue, timeoutMs: number): Promise<AdminResult> | undefined {
+    const leader = this.leader();
+    if (leader === null || leader === this.#deps.own.id) return undefined;
+    return callLeaderCommand(leader, { action: COORDINATE_ACTION, args: { request } }, (message) =>
+      this.call(leader, { ...message, type: MessageType.coordinate }, timeoutMs),
+    );
+  }
+
+  protected handleCoordinate(message: PeerMessage): Promise<PeerMessage> {
+    return handleAdminCommand(message, ({ args }) => this.bound().coordinate(args.request ?? null));
   }
 
   cut(base: Position): void {

@@ -1,0 +1,38 @@
+import type { JsonValue } from "../../base/index.js";
+import type { LogStore } from "../ports/index.js";
+import type { CoreView } from "./effects.js";
+import type { Write } from "./tickets.js";
+
+export type GatedWrite = Pick<Write, "payload" | "claim" | "isRetry" | "onResult">;
+
+/** What a node provides to its write gate. */
+export interface GateHost {
+  readonly log: Pick<LogStore, "firstIndex" | "last" | "read" | "outline">;
+  /** False on a standalone node. */
+  readonly isReplicated: boolean;
+  view(): Pick<CoreView, "term" | "isLeader">;
+  appliedIndex(): number;
+  /** Resolves once this node has passed a `LEADER` read barrier. */
+  confirmLeadership(): Promise<void>;
+}
+
+/**
+ * Admission control on the leader, in the same step as the log append. The transaction layer uses
+ * it for locks and validation. Claims and requests are opaque to replication.
+ */
+export interface WriteGate {
+  /** Passes writes to `append`, in order, or refuses them through their `onResult`. */
+  admit<W extends GatedWrite>(writes: readonly W[], append: (writes: readonly W[]) => void): void;
+  /**
+   * Responds to a request of any node's client.
+   * @throws ReplicationError `NO_LEADER` if this node does not lead
+   */
+  handle(request: JsonValue, isRemote: boolean): Promise<JsonValue>;
+  /** Called after the core has handled inputs. */
+  stepped(): void;
+  /** Called at the node's housekeeping interval. */
+  tick(): void;
+}
+
+/** The admin command that carries a request to the leader's write gate. */
+export const COORDINATE_ACTION = "coordinate";

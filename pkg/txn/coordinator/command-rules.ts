@@ -1,0 +1,48 @@
+import { CommandType, ReplicationError } from "../../replication/index.js";
+import {
+  decodeCommand,
+  decodeEnvelope,
+  decodeRows,
+  encodeQueryWrites,
+  LEVEL_NEWEST,
+  readCommand,
+} from "../../storage/index.js";
+import { graphFootprint, operationLocks } from "./graph-footprint.js";
+import type { CommandRules } from "./leader-gate.js";
+import { rowFootprint } from "./row-footprint.js";
+
+/** No entity has this version, so the command fails unless its request id has a cached result. */
+const PROBE = encodeQueryWrites([
+  { op: "touch_node", id: "probe", if: { version: Number.MAX_SAFE_INTEGER } },
+]);
+const PROBE_HEAD = `{"Type":${PROBE.type},"Data":"${Buffer.from(PROBE.data).toString("base64")}`;
+
+/** Whether a write failed because the leader had replaced it with a probe. It can be proposed again. */
+export const isProbeRefusal = ({ code, message }: ReplicationError): boolean =>
+  code === "VERSION_MISMATCH" &&
+  /^node "probe" has version \d+, not 9007199254740991$/.test(message);
+
+/** How the leader interprets the commands of the built-in graph and tables. */
+export const STORAGE_COMMAND_RULES: CommandRules = {
+  footprint,
+  locksOf: (payload) => operationLocks(decodeCommand(payload, LEVEL_NEWEST).operations),
+  probeOf: (payload) => {
+    const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
+    const tail = bytes.subarray(bytes.indexOf('","Timestamp":"'));
+    return Buffer.concat([Buffer.from(PROBE_HEAD), tail]);
+  },
+};
+
+function footprint(payload: Uint8Array): readonly string[] | undefined {
+  const envelope = decodeEnvelope(payload);
+  if (envelope.type !== CommandType.rows) {
+    const { operations, refusal } = readCommand(envelope, LEVEL_NEWEST);
+    return refusal === undefined ? graphFootprint(operations) : undefined;
+  }
+  try {
+    return rowFootprint(decodeRows(envelope.data));
+  } catch (error) {
+    if (error instanceof ReplicationError) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,38 @@
+/**
+ * The transaction layer: one life cycle for Cypher, SQL and the library.
+ *
+ * Algorithm: strict two-phase locking for writes, with one lock manager at the leader, and
+ * optimistic validation of read sets for SERIALIZABLE. A statement runs on a snapshot of its own
+ * node, then requests the locks that it turned out to need. If one of their keys changed after the
+ * snapshot, the statement runs again under the locks.
+ *
+ * Invariants:
+ * - Locks belong to a term and an owner. A commit is appended only while its locks are held, and
+ *   they then stay with the log entry until it is applied.
+ * - Read sets are validated in log order, against every earlier entry, applied or not.
+ * - Version checks in the entry remain, for writers that take no locks.
+ *
+ * Path of a request: `Session.begin` returns a `Transaction`, whose `execute` runs a statement.
+ * `LockOwner` sends lock requests through the replicator to the leader's `LeaderGate`, which runs a
+ * `Coordinator` and its `LockManager` on the replication thread. A commit is an ordinary write with
+ * a claim, which the gate checks as it appends the entry.
+ */
+
+export { STORAGE_COMMAND_RULES } from "./coordinator/command-rules.js";
+export { existenceKey } from "./coordinator/graph-footprint.js";
+export { LeaderGate } from "./coordinator/leader-gate.js";
+export { keyspaceKey, rowKey } from "./coordinator/row-footprint.js";
+export { CANCEL, type CancelReason, TransactionError } from "./errors.js";
+export { TXN_LIMITS } from "./limits.js";
+export { LOCK_MODES, type Lock, type LockMode, type LockSet } from "./locks/lock-modes.js";
+export type { Propose } from "./locks/lock-service.js";
+export { TransactionManager } from "./manager.js";
+export { NO_SNAPSHOT } from "./protocol.js";
+export type { ListedActivity, Protocol, Registry, SessionClient, Viewer } from "./registry.js";
+export type { Session, TerminateReason } from "./session.js";
+export type {
+  Attempt,
+  Execution,
+  Statement,
+  Transaction,
+} from "./transaction.js";

@@ -1,0 +1,200 @@
+import { type LogIndex, NO_POSITION, type Position } from "../base/index.js";
+import {
+  type ReadLevel,
+  type ReadOptions,
+  type Receipt,
+  ReplicationError,
+  type ReplicatorClient,
+} from "../replication/index.js";
+import type { Clock, Logger, Metrics, Random, Timers } from "../runtime/index.js";
+import { isFeatureEnabled, type Operation, type SqliteStorage } from "../storage/index.js";
+import { isProbeRefusal } from "./coordinator/command-rules.js";
+import { operationLocks } from "./coordinator/graph-footprint.js";
+import { TransactionError } from "./errors.js";
+import { TXN_LIMITS } from "./limits.js";
+import { Lease } from "./locks/lease.js";
+import { toLockSet } from "./locks/lock-modes.js";
+import {
+  type LockService,
+  leaderLockService,
+  localLockService,
+  type Propose,
+} from "./locks/lock-service.js";
+import { type LockWait, NO_SNAPSHOT, UNLOCKED_CLAIM } from "./protocol.js";
+import { Registry } from "./registry.js";
+import { Session, type SessionOptions } from "./session.js";
+
+export interface TransactionManagerDeps {
+  readonly replicator: Pick<ReplicatorClient, "read" | "order" | "mode" | "isLeader" | "onEvent">;
+  readonly storage: Pick<SqliteStorage, "committed" | "format">;
+  readonly nodeId: string;
+  /** The server-wide statement timeout in milliseconds; 0 or absent for none. */
+  readonly statementTimeoutMs?: number | undefined;
+  /** Statements that take at least this long are logged; 0 or absent logs none. */
+  readonly slowQueryMs?: number | undefined;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+export interface QueuedWriteOptions {
+  /** The lock timeout in milliseconds. */
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The transaction layer of one node, shared by all languages and protocols. */
+export class TransactionManager {
+  readonly registry: Registry;
+  readonly #deps: TransactionManagerDeps;
+  readonly #leader: LockService;
+  readonly #local: LockService;
+  readonly #lease: Lease;
+  readonly #unsubscribe: () => void;
+  #isClusterWide: boolean;
+  #sessions = 0;
+  #term = 0;
+
+  constructor(deps: TransactionManagerDeps) {
+    const { replicator, clock, timers, random } = deps;
+    const isReplicated = replicator.mode() !== "standalone";
+    const id = Buffer.from(random.bytes(8)).toString("base64url");
+    this.#deps = deps;
+    this.#isClusterWide = !isReplicated;
+    this.#leader = leaderLockService(replicator);
+    this.#local = localLockService(clock);
+    this.#lease = new Lease({ id, service: this.#leader, clock, timers, isReplicated });
+    const slowQueryMs = deps.slowQueryMs ?? 0;
+    this.registry = new Registry({ ...deps, slowQueryMs, waits: () => this.#waits() });
+    this.#unsubscribe = replicator.onEvent((event) => {
+      if (event.kind !== "leader" || event.term <= this.#term) return;
+      this.#term = event.term;
+      this.#lease.onNewTerm(event.term);
+    });
+  }
+
+  /**
+   * Whether locks and SERIALIZABLE hold across nodes. Below format level 4 a member may lack a
+   * coordinator, so each node has its own. Call it after a read barrier.
+   */
+  async isClusterWide(): Promise<boolean> {
+    if (this.#isClusterWide) return true;
+    const format = await this.#deps.storage.format?.();
+    this.#isClusterWide ||= format !== undefined && isFeatureEnabled("clusterLocks", format.level);
+    return this.#isClusterWide;
+  }
+
+  openSession(options: SessionOptions): Session {
+    return this.#openSession(options, async () =>
+      (await this.isClusterWide()) ? this.#leader : this.#local,
+    );
+  }
+
+  #openSession(options: SessionOptions, lockService: () => Promise<LockService>): Session {
+    const { nodeId, clock, timers, statementTimeoutMs = 0 } = this.#deps;
+    this.#sessions += 1;
+    return new Session(
+      {
+        id: `${nodeId}-transaction-${this.#sessions}`,
+        number: this.#sessions,
+        lease: this.#lease,
+        registry: this.registry,
+        clock,
+        timers,
+        statementTimeoutMs,
+        lockService,
+        snapshot: (level, after, read) => this.#snapshot(level, after, read),
+        catchUp: (index, read) => this.#catchUp(index, read),
+      },
+      options,
+    );
+  }
+
+  async #snapshot(level: ReadLevel, index: number, options: ReadOptions): Promise<Position> {
+    const { replicator, storage } = this.#deps;
+    const after = index === 0 ? undefined : positionAt(index);
+    const at = await replicator.read(level, { ...options, after });
+    await storage.committed(at);
+    return at;
+  }
+
+  /** The leader has applied a grant's index before it sends the grant, so it needs no barrier. */
+  #catchUp(index: number, options: ReadOptions): Promise<unknown> {
+    const { replicator, storage } = this.#deps;
+    if (replicator.isLeader()) return storage.committed(positionAt(index));
+    return this.#snapshot("ONE", index, { ...options, maxLagEntries: Number.MAX_SAFE_INTEGER });
+  }
+
+  /**
+   * Proposes graph operations that belong to no transaction. If a transaction has locked one of
+   * their entities, they wait their turn; otherwise they take no lock.
+   * @throws ReplicationError `KEY_BLOCKED` if the wait ends first
+   */
+  async write(
+    operations: readonly Operation[],
+    propose: Propose,
+    options: QueuedWriteOptions,
+  ): Promise<Receipt> {
+    try {
+      return await propose(UNLOCKED_CLAIM);
+    } catch (error) {
+      if (!(error instanceof ReplicationError) || error.details.verdict === undefined) throw error;
+      return this.#writeUnderLocks(operations, propose, options);
+    }
+  }
+
+  async #writeUnderLocks(
+    operations: readonly Operation[],
+    propose: Propose,
+    { timeoutMs = TXN_LIMITS.writeLockWaitMs, signal }: QueuedWriteOptions,
+  ): Promise<Receipt> {
+    const cancel = () => session.cancel("user");
+    const client = { protocol: "http", user: "", onTerminate: cancel } as const;
+    const session = this.#openSession(client, async () => this.#leader);
+    const locks = toLockSet(operationLocks(operations));
+    signal?.addEventListener("abort", cancel, { once: true });
+    session.startStatement(`(${operations.length} graph operations)`);
+    try {
+      if (signal?.aborted) cancel();
+      const { receipt } = await session.begin().execute({
+        level: "none",
+        retry: "transaction",
+        lockTimeoutMs: timeoutMs,
+        run: async () => ({ snapshot: NO_SNAPSHOT, locks, commit: { propose } }),
+        isConflict: isProbeRefusal,
+      });
+      session.endStatement(false);
+      return receipt as Receipt;
+    } catch (error) {
+      throw error instanceof TransactionError ? blocked(error) : error;
+    } finally {
+      signal?.removeEventListener("abort", cancel);
+      await session.close();
+    }
+  }
+
+  async #waits(): Promise<readonly LockWait[]> {
+    const service = this.#isClusterWide ? this.#leader : this.#local;
+    const response = await service
+      .request({ op: "waits" }, TXN_LIMITS.releaseWaitMs)
+      .catch(() => {});
+    return response?.kind === "waits" ? response.waits : [];
+  }
+
+  close(): void {
+    this.#unsubscribe();
+    this.#lease.close();
+  }
+}
+
+const positionAt = (index: number): Position => ({ ...NO_POSITION, index: index as LogIndex });
+
+function blocked(cause: TransactionError): ReplicationError {
+  const message = `a transaction has locked an entity of this write, and ${cause.message}`;
+  return new ReplicationError("KEY_BLOCKED", message, {
+    retryAfterMs: 1_000,
+    hint: "find the transaction: nornicctl transactions list",
+  });
+}

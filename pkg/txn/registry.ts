@@ -1,0 +1,139 @@
+import type { Counter, Histogram, Logger, Metrics } from "../runtime/index.js";
+import { TXN_LIMITS } from "./limits.js";
+import type { LockWait } from "./protocol.js";
+
+export type Protocol = "bolt" | "http" | "sql" | "library";
+
+/** Who opened a session. */
+export interface SessionClient {
+  readonly protocol: Protocol;
+  /** The authenticated name, which decides who may see the session; empty without authentication. */
+  readonly user: string;
+  readonly address?: string | undefined;
+  /** The backend process id of a SQL connection. */
+  readonly processId?: number | undefined;
+}
+
+/** A session in the registry. Times are milliseconds since 1970. */
+export interface Activity extends SessionClient {
+  /** Unique in the cluster while the session exists. */
+  readonly id: string;
+  readonly state: "active" | "idle" | "idle in transaction";
+  /** The running statement, or the last one. Parameter values are never recorded. */
+  readonly statement: string;
+  readonly startedMs: number;
+  readonly transactionStartedMs: number | null;
+  readonly statementStartedMs: number | null;
+  readonly stateChangedMs: number;
+  /** Further attributes that the protocol reports, such as the application name. */
+  readonly attributes: Readonly<Record<string, string>>;
+}
+
+export interface ListedActivity extends Activity {
+  readonly isWaiting: boolean;
+  /** The sessions whose locks this one waits for. They may be on other nodes. */
+  readonly blockedBy: readonly string[];
+}
+
+/** A user sees and stops only their own sessions, an administrator all of them. */
+export interface Viewer {
+  readonly user: string;
+  readonly isAdmin: boolean;
+}
+
+export interface RegisteredSession {
+  describe(): Activity;
+  cancel(reason: "user"): void;
+  terminate(reason: "user"): void;
+}
+
+export interface RegistryDeps {
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  /** Statements that take at least this long are logged; 0 logs none. */
+  readonly slowQueryMs: number;
+  /** The current lock waits. Never rejects. */
+  waits(): Promise<readonly LockWait[]>;
+}
+
+const DURATION_BUCKETS_S = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60];
+
+/** The sessions of this node, on every protocol, with the metrics and the slow-query log of their statements. */
+export class Registry {
+  readonly #deps: RegistryDeps;
+  readonly #sessions = new Map<string, RegisteredSession>();
+  readonly #count: Counter;
+  readonly #duration: Histogram;
+
+  constructor(deps: RegistryDeps) {
+    this.#deps = deps;
+    this.#count = deps.metrics.counter(
+      "nornicdb_queries_total",
+      "Statements that have ended, by protocol and outcome.",
+      ["protocol", "outcome"],
+    );
+    this.#duration = deps.metrics.histogram(
+      "nornicdb_query_duration_seconds",
+      "Duration of statements, including lock waits.",
+      DURATION_BUCKETS_S,
+      ["protocol"],
+    );
+  }
+
+  add(id: string, session: RegisteredSession): void {
+    this.#sessions.set(id, session);
+  }
+
+  remove(id: string): void {
+    this.#sessions.delete(id);
+  }
+
+  /** The sessions that the viewer may see, oldest first. */
+  async list(viewer: Viewer): Promise<ListedActivity[]> {
+    const waits = new Map((await this.#deps.waits()).map((one) => [one.label, one.blockers]));
+    return [...this.#sessions.values()]
+      .map((session) => session.describe())
+      .filter((activity) => isVisible(activity, viewer))
+      .map((one) => ({ ...one, isWaiting: waits.has(one.id), blockedBy: waits.get(one.id) ?? [] }));
+  }
+
+  /**
+   * Cancels a session's statement, or terminates the session and rolls back its transaction.
+   * @param target - a session id, or the process id of a SQL connection
+   */
+  signal(
+    target: string | number,
+    action: "cancel" | "terminate",
+    viewer: Viewer,
+  ): "signaled" | "not_found" | "forbidden" {
+    const session =
+      typeof target === "string"
+        ? this.#sessions.get(target)
+        : [...this.#sessions.values()].find((one) => one.describe().processId === target);
+    if (session === undefined) return "not_found";
+    const activity = session.describe();
+    if (!isVisible(activity, viewer)) return "forbidden";
+    if (action === "terminate") session.terminate("user");
+    else if (activity.state === "active") session.cancel("user");
+    return "signaled";
+  }
+
+  /** Records a statement that has ended. */
+  record(session: RegisteredSession, protocol: Protocol, ms: number, isFailed: boolean): void {
+    const { logger, slowQueryMs } = this.#deps;
+    const outcome = isFailed ? "error" : "ok";
+    this.#count.add(1, { protocol, outcome });
+    this.#duration.observe(ms / 1_000, { protocol });
+    if (slowQueryMs === 0 || ms < slowQueryMs) return;
+    const { id, user, address, statement } = session.describe();
+    const durationMs = Math.round(ms);
+    const fields = { session: id, protocol, user, address, durationMs, outcome, statement };
+    logger.log("warn", "slow_query", `A statement took ${durationMs} ms`, fields);
+  }
+}
+
+const isVisible = ({ user }: Activity, viewer: Viewer): boolean =>
+  viewer.isAdmin || user === viewer.user;
+
+export const truncateStatement = (text: string): string =>
+  text.slice(0, TXN_LIMITS.statementCharsMax);
