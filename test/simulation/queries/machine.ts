@@ -52,6 +52,8 @@ export interface NodeProcess {
   readonly ended: Deferred;
   replicator?: ReplicatorClient;
   storage?: SqliteStorage;
+  service?: Service;
+  transactions?: TransactionManager;
   /** Set once the node accepts queries. */
   queries?: Queries;
 }
@@ -154,7 +156,7 @@ export class Machine {
       importDir: null,
     });
     await replicator.start();
-    process.queries = queries;
+    Object.assign(process, { service, transactions, queries });
   }
 
   async #openStorage(clock: NodeTime, logger: Logger): Promise<SqliteStorage> {
