@@ -17,6 +17,8 @@
  * - No SQL runs when a log entry is applied. The package reads no clock and no disk itself.
  */
 
+export { type ReadSet, readSetOf } from "./access/read-set.js";
+export { resolveLockTable, type TableLock } from "./access/table-locks.js";
 export { Catalog } from "./catalog/catalog.js";
 export { parseSearchPath } from "./catalog/search-path.js";
 export { COLUMNS_MAX as CATALOG_COLUMNS_MAX } from "./catalog/tables.js";
@@ -29,7 +31,7 @@ export { executeDml } from "./dml/execute.js";
 export { type WriteSet, WriteSetBuilder } from "./dml/write-set.js";
 export { SqlError, type SqlErrorDetails } from "./errors.js";
 export { AGGREGATE_FUNCTIONS } from "./functions/aggregates.js";
-export type { FunctionContext } from "./functions/function.js";
+export type { ActivityRow, FunctionContext, SessionCall } from "./functions/function.js";
 export { functionLibrary } from "./functions/library.js";
 export { TABLE_FUNCTIONS } from "./functions/set-returning.js";
 export { FUNCTION_NAMES } from "./functions/signatures.js";
@@ -42,6 +44,7 @@ export type {
   CopyIn,
   CopyOptions,
   DdlCommand,
+  LockTable,
   TransactionModes,
   WriteCommand,
 } from "./parser/ast.js";

@@ -1,3 +1,4 @@
+import { AccessRecorder, type StatementAccess } from "./access/statement-access.js";
 import type { CastContext } from "./compile/casts.js";
 import type { Relations } from "./compile/relations.js";
 import { SelectCompiler } from "./compile/selects.js";
@@ -12,7 +13,7 @@ import type { SqlType } from "./types/types.js";
  * A query compiled to SQLite's SQL, with parameters `@p1`, `@p2`, … and result columns `c1`, `c2`,
  * …
  */
-export interface PreparedQuery {
+export interface PreparedQuery extends StatementAccess {
   readonly sql: string;
   readonly columns: readonly Column[];
   /** The declared or inferred parameter types. */
@@ -42,8 +43,10 @@ export function prepareQuery(command: Command, options: PrepareContext): Prepare
 
 function prepareSelect(select: Select, options: PrepareContext): PreparedQuery {
   const { context, decided } = parameterTypes(options);
-  const { sql, columns } = new SelectCompiler(context, options.relations).select(select, undefined);
-  return { sql, columns: columns.map(withType), parameters: decided() };
+  const recorder = new AccessRecorder();
+  const compiler = new SelectCompiler(context, options.relations, recorder);
+  const { sql, columns } = compiler.select(select, undefined);
+  return { ...recorder.result(), sql, columns: columns.map(withType), parameters: decided() };
 }
 
 /** A compiled INSERT, UPDATE or DELETE. `columns` is null without RETURNING. */
@@ -54,9 +57,10 @@ export interface PreparedDml extends Omit<PreparedQuery, "sql" | "columns"> {
 
 export function prepareDml(command: WriteCommand, options: PrepareContext): PreparedDml {
   const { context, decided } = parameterTypes(options);
-  const write = prepareWrite(command, options.relations, context);
+  const recorder = new AccessRecorder();
+  const write = prepareWrite(command, options.relations, context, recorder);
   const columns = write.returning?.columns.map(withType) ?? null;
-  return { write, columns, parameters: decided() };
+  return { ...recorder.result(), write, columns, parameters: decided() };
 }
 
 const typed = (type: SqlType) => (type === "unknown" ? "text" : type);
@@ -85,5 +89,10 @@ function show(setting: string): PreparedQuery {
   if (setting === "all")
     throw new SqlError("0A000", "SHOW ALL: not supported", { hint: "read pg_settings" });
   const sql = `SELECT _current_setting(${quoteText(setting)}) AS c1`;
-  return { sql, columns: [{ name: setting, type: "text" }], parameters: [] };
+  return {
+    ...new AccessRecorder().result(),
+    sql,
+    columns: [{ name: setting, type: "text" }],
+    parameters: [],
+  };
 }

@@ -31,6 +31,10 @@ export type NewName = (kind: "t" | "u" | "") => string;
 
 export const NO_CHANGES: WriteSet = {
   rows: [],
+  lockedRows: [],
+  conflictingRows: [],
+  reads: [],
+  tableLocks: [],
   versionGuards: [],
   existenceGuards: [],
   rangeGuards: [],

@@ -118,6 +118,11 @@ export class Catalog implements Relations {
     });
   }
 
+  /** Finds a table or view by its stored name. */
+  stored(name: string): Relation | undefined {
+    return this.#contents.views.find((view) => view.definition?.name === name);
+  }
+
   /**
    * Finds a relation by name. An exact match in any of the schemas wins over a case-insensitive
    * match.

@@ -25,6 +25,8 @@ export function withKeyed(relations: Relations): Relations {
 export interface LockedRows {
   /** With the keys of rows behind its columns. */
   readonly select: Select;
+  /** The stored names of the tables whose rows are locked. */
+  readonly tables: readonly string[];
   /** For each key a condition that locks its row: `_lock('t1', c3, …)` */
   readonly locks: (columns: number) => readonly string[];
 }
@@ -37,6 +39,7 @@ export function lockedRows(
 ): LockedRows {
   const { body } = select;
   const spaces = new Map<string, string>();
+  const tables: string[] = [];
   const isMeant = (name: string) =>
     lock.of.length === 0 || lock.of.some((one) => one.text === name);
   const keyed = (source: Source): Source => {
@@ -49,6 +52,7 @@ export function lockedRows(
     const name = source.alias?.name ?? unqualifiedName(known);
     if (known.table === undefined || !isMeant(name)) return source;
     spaces.set(name, known.table.keyspace);
+    tables.push(known.table.name);
     const path = [{ text: lock.wait === "skip" ? FREE : KEYED }, ...source.path];
     return { ...source, path, alias: source.alias ?? { name, columns: [] } };
   };
@@ -61,6 +65,7 @@ export function lockedRows(
   });
   return {
     select: { ...select, body: { ...body, from, targets: [...body.targets, ...keys] } },
+    tables,
     locks: (columns) =>
       [...spaces.values()].map((space, at) => {
         const key = `c${columns - spaces.size + at + 1}`;

@@ -27,6 +27,8 @@ export interface Relation extends RelationName {
     readonly text: string;
     readonly outputs: readonly string[];
   };
+  /** Set for `nodes`, `edges` and the view of a label. */
+  readonly isGraph?: boolean;
   /** The transaction has rows of its own in it. */
   readonly isChanged?: boolean;
 }

@@ -1,3 +1,4 @@
+import { AccessRecorder } from "../access/statement-access.js";
 import { SqlError, unsupported } from "../errors.js";
 import type {
   CommonTableExpression,
@@ -34,13 +35,15 @@ interface Output extends Typed {
 /** Says selects in SQLite. */
 export class SelectCompiler extends ExpressionCompiler {
   readonly #relations: Relations;
+  readonly #recorder: AccessRecorder;
   #names = 0;
   /** What WITH has named around the select at hand. */
   #known: Known = new Map();
   readonly #windows = new Map<Scope, SelectCore["windows"]>();
 
-  constructor(context: CastContext, relations: Relations) {
+  constructor(context: CastContext, relations: Relations, recorder = new AccessRecorder()) {
     super(context);
+    this.#recorder = recorder;
     this.#relations = withKeyed(relations);
   }
 
@@ -66,6 +69,7 @@ export class SelectCompiler extends ExpressionCompiler {
       this.#known.has(name) || select.with.some(({ alias }) => alias.name === name);
     const found = lockedRows({ ...select, body }, lock, { relations: this.#relations, isNamed });
     const { sql, columns } = this.select(found.select, outer);
+    for (const table of found.tables) this.#recorder.lock(table, "row share");
     const locks = found.locks(columns.length);
     const shown = columns.slice(0, -locks.length);
     const list = shown.map((_column, at) => `c${at + 1}`).join(", ");
@@ -219,10 +223,14 @@ export class SelectCompiler extends ExpressionCompiler {
     const from = compileFrom(core.from, scope, {
       compiler: this,
       relations: this.#relations,
+      recorder: this.#recorder,
       named: this.#known,
       subquery: (inner, around) => this.select(inner, around),
       view: (inner) =>
-        new SelectCompiler(this.context, inStoredView(this.#relations)).select(inner, undefined),
+        new SelectCompiler(this.context, inStoredView(this.#relations), this.#recorder).select(
+          inner,
+          undefined,
+        ),
       nextName: () => this.#nextName("r"),
     });
     const where = this.#where(core, scope, from.isWatched);

@@ -1,3 +1,4 @@
+import type { AccessRecorder } from "../access/statement-access.js";
 import { SqlError, unsupported } from "../errors.js";
 import type { Alias, Expression, Name, Select, Source } from "../parser/ast.js";
 import { unqualifiedName } from "../tables/definition.js";
@@ -26,6 +27,7 @@ export interface KnownQuery {
 export interface SourceParts {
   readonly compiler: ExpressionCompiler;
   readonly relations: Relations;
+  readonly recorder: AccessRecorder;
   readonly named: ReadonlyMap<string, KnownQuery>;
   readonly subquery: (select: Select, outer: Scope | undefined) => Query;
   /** Of a view, where the names of the statement around it mean nothing. */
@@ -94,6 +96,7 @@ function compileSource(source: Source, scope: Scope, parts: SourceParts): From {
     return { sql: `${known.sql} AS ${alias}`, tables: [table], isWatched: false };
   }
   const relation = parts.relations.find(source.path, source.position);
+  parts.recorder.read(relation);
   if (relation.view !== undefined) {
     const table = tableOf(
       source.alias,

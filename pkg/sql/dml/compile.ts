@@ -1,3 +1,4 @@
+import { AccessRecorder } from "../access/statement-access.js";
 import type { CastContext } from "../compile/casts.js";
 import type { Query } from "../compile/expressions.js";
 import type { Relation, Relations } from "../compile/relations.js";
@@ -111,8 +112,9 @@ export function prepareWrite(
   command: WriteCommand,
   relations: Relations,
   context: CastContext,
+  recorder = new AccessRecorder(),
 ): PreparedWrite {
-  return new WriteCompiler(command, relations, context).prepare();
+  return new WriteCompiler(command, relations, context, recorder).prepare();
 }
 
 /** @throws SqlError `0A000` for a view, a catalog or a graph relation */
@@ -137,11 +139,19 @@ class WriteCompiler {
   readonly #context: CastContext;
   readonly #table: TableDefinition;
   readonly #name: string;
+  readonly #recorder: AccessRecorder;
 
-  constructor(command: WriteCommand, relations: Relations, context: CastContext) {
+  constructor(
+    command: WriteCommand,
+    relations: Relations,
+    context: CastContext,
+    recorder: AccessRecorder,
+  ) {
     const { into } = command;
     this.#command = command;
     const { table, isChanged } = resolveWritable(relations, into);
+    recorder.lock(table.name, "row exclusive");
+    this.#recorder = recorder;
     this.#table = table;
     this.#name = into.alias ?? unqualifiedName(this.#table);
     this.#context = context;
@@ -169,7 +179,10 @@ class WriteCompiler {
   }
 
   #compile(select: Select): Query {
-    return new SelectCompiler(this.#context, this.#relations).select(select, undefined);
+    return new SelectCompiler(this.#context, this.#relations, this.#recorder).select(
+      select,
+      undefined,
+    );
   }
 
   #ordinal(name: Name, position: number): number {

@@ -7,7 +7,14 @@ import {
   type VersionedTable,
 } from "../tables/definition.js";
 import { UPDATED_MARKER } from "../tables/relation.js";
-import { ENCODED_NULL, encodeRow, encodeValue, indexKey, splitRow } from "../tables/row-codec.js";
+import {
+  ENCODED_NULL,
+  encodeRow,
+  encodeValue,
+  indexKey,
+  rowKeyOfEntry,
+  splitRow,
+} from "../tables/row-codec.js";
 import type { Cell } from "../types/arrays.js";
 import type { PreparedWrite } from "./compile.js";
 import {
@@ -44,6 +51,7 @@ const ROWS_PER_CHECK = 5_000;
 export function executeDml(write: PreparedWrite, context: DmlContext): WriteResult {
   const { version, name } = write.table as VersionedTable;
   context.changes.guardVersion(TABLES, name, version);
+  context.changes.lockTable(name, "row exclusive");
   return new DmlExecutor(write, context).run();
 }
 
@@ -121,12 +129,17 @@ class DmlExecutor {
    */
   #resolveConflict({ key, row: old }: KeyedRow, row: Row): Row | undefined {
     const { conflict } = this.#write;
-    const { source, parameters: given } = this.#context;
-    if (conflict === null || conflict.update === null) return undefined;
+    const { source, changes, parameters: given } = this.#context;
+    if (conflict === null || conflict.update === null) {
+      changes.markConflict(this.#table.keyspace, key);
+      return undefined;
+    }
     if (this.#writtenKeys.has(key))
       throw new SqlError("21000", "ON CONFLICT DO UPDATE command cannot affect row a second time", {
         hint: "Ensure that no rows proposed for insertion within the same command have duplicate constrained values.",
       });
+    // The lock comes first: it is held even if the condition fails or the update is rejected.
+    changes.lockRow(this.#table.keyspace, key);
     const rows = { old: `[${encodeRow(old)}]`, rows: `[${encodeRow(row)}]` };
     const [cells] = source.query(conflict.update, { ...given, ...rows });
     if (cells === undefined) return undefined;
@@ -178,7 +191,7 @@ class DmlExecutor {
     for (const index of unique.filter(isArbiter)) {
       const entry = indexKey(row, index.columns);
       const data = entry === undefined ? null : changes.get(index.keyspace, entry);
-      keys.push(data === null ? undefined : rowOfEntry(data));
+      keys.push(data === null ? undefined : rowKeyOfEntry(data));
     }
     for (const key of keys) {
       const data = key === undefined ? null : changes.get(keyspace, key);
@@ -188,5 +201,3 @@ class DmlExecutor {
     return undefined;
   }
 }
-
-const rowOfEntry = (data: string): string => (JSON.parse(data) as readonly [string])[0];

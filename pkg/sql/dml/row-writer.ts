@@ -13,6 +13,7 @@ import {
   type EncodedValue,
   encodeRow,
   indexKey,
+  rowKeyOfEntry,
   splitRow,
 } from "../tables/row-codec.js";
 import type { WriteSetBuilder } from "./write-set.js";
@@ -70,7 +71,7 @@ export class RowWriter {
    */
   remove(table: TableDefinition, key: string, row: Row, next: Row | undefined): void {
     const { changes, tables } = this.#context;
-    changes.set(table.keyspace, key, null);
+    changes.write(table.keyspace, key, null);
     for (const index of table.unique) {
       const entry = indexKey(row, index.columns);
       if (entry !== undefined) changes.set(index.keyspace, entry, null);
@@ -100,16 +101,23 @@ export class RowWriter {
     const { changes, newKey } = this.#context;
     const { keyspace, primary, unique, foreign: all = [] } = table;
     const own = primary === null ? undefined : (indexKey(row, primary.columns) as string);
-    if (primary !== null && own !== undefined && changes.get(keyspace, own) !== null)
+    if (primary !== null && own !== undefined && changes.get(keyspace, own) !== null) {
+      changes.markConflict(keyspace, own);
       throw duplicate(table, primary, row);
+    }
     const key = own ?? known ?? newKey();
     checkLength(key, primary);
-    changes.set(keyspace, key, encodeRow(row));
+    changes.write(keyspace, key, encodeRow(row));
     for (const index of unique) {
       const entry = indexKey(row, index.columns);
       if (entry === undefined) continue;
       checkLength(entry, index);
-      if (changes.get(index.keyspace, entry) !== null) throw duplicate(table, index, row);
+      const existing = changes.get(index.keyspace, entry);
+      if (existing !== null) {
+        changes.markConflict(index.keyspace, entry);
+        changes.markConflict(keyspace, rowKeyOfEntry(existing));
+        throw duplicate(table, index, row);
+      }
       changes.set(index.keyspace, entry, `[${JSON.stringify(key)}]`);
     }
     for (const foreign of all) {
@@ -117,6 +125,9 @@ export class RowWriter {
       if (entry === undefined) continue;
       checkLength(`${entry}|${key}`, foreign);
       changes.set(foreign.keyspace, `${entry}|${key}`, `[${JSON.stringify(key)}]`);
+      // As in PostgreSQL, an update that keeps the reference neither checks nor locks the parent.
+      if (!changes.isChanged(foreign.keyspace, `${entry}|${key}`)) continue;
+      changes.lockTable(foreign.parent, "row share");
       changes.markInsert(foreign.keyspace, `${entry}|`);
       this.#pendingReferences.push({ foreign, table, row, entry: `${entry}|${key}` });
     }
@@ -154,8 +165,9 @@ export class RowWriter {
     if (changes.get(foreign.parentKeyspace, key) !== null) return;
     const children = changes.under(foreign.keyspace, `${key}|`);
     const action = next === undefined ? foreign.onDelete : foreign.onUpdate;
+    changes.lockTable(table.name, action === "none" ? "row share" : "row exclusive");
     for (const data of children) {
-      const child = (JSON.parse(data) as readonly [string])[0];
+      const child = rowKeyOfEntry(data);
       const text = changes.get(table.keyspace, child);
       if (text === null) continue;
       const row = withMissingValues(table, splitRow(text));

@@ -1,3 +1,5 @@
+import type { TableLock } from "../access/table-locks.js";
+
 /** A row as the transaction sees it. `data` is null if the row does not exist. */
 export interface VersionedRow {
   readonly data: string | null;
@@ -29,16 +31,45 @@ export interface ChangedRow extends VersionedRow {
   readonly key: string;
 }
 
+/** The address of a table row or an index entry. */
+export type RowAddress = Pick<ChangedRow, "space" | "key">;
+
 /**
  * A statement's changed rows and its guards. A guard is a precondition on data that the statement
  * read; the commit fails if one no longer holds.
  */
 export interface WriteSet {
+  /**
+   * Every table row that the statement wrote, even with its previous value, and the index entries
+   * and definitions that changed. Lock all of them exclusively. One with null `data` and version 0
+   * was inserted and deleted again: it needs its lock, but no log record.
+   */
   readonly rows: readonly ChangedRow[];
+  /**
+   * Rows to lock exclusively that are not written: `ON CONFLICT DO UPDATE` whose condition failed.
+   * They are in `versionGuards` too.
+   */
+  readonly lockedRows: readonly RowAddress[];
+  /**
+   * Existing rows and unique entries that made an insert fail with `23505`, or `DO NOTHING`.
+   * PostgreSQL waits for a concurrent writer of such a row, decides again, and keeps no lock.
+   */
+  readonly conflictingRows: readonly RowAddress[];
+  /**
+   * The point reads of constraint checks, referential actions and ON CONFLICT, including absent
+   * keys. A serializable transaction adds them to the statement's `readSetOf`.
+   */
+  readonly reads: readonly RowAddress[];
+  /**
+   * The target of DML, the tables that its foreign keys reached, and the relations of DDL. The
+   * `tablesRead` of a prepared statement are not repeated. DDL that validates or discards rows has a
+   * range guard on the table, so it must run on a snapshot taken after these locks were granted.
+   */
+  readonly tableLocks: readonly TableLock[];
   /** Rows that, at commit, must still have the version that the statement read. */
   readonly versionGuards: readonly Omit<ChangedRow, "data">[];
   /** Rows that must still exist at commit, with any content. */
-  readonly existenceGuards: readonly Pick<ChangedRow, "space" | "key">[];
+  readonly existenceGuards: readonly RowAddress[];
   /**
    * Key ranges that the statement scanned. The commit fails if another transaction has inserted,
    * updated or deleted a row in one.
@@ -64,13 +95,20 @@ export interface RangeGuard {
 
 /**
  * Collects one statement's writes and its commit preconditions (guards). Reads through the builder
- * see the statement's earlier writes.
+ * see the statement's earlier writes. After a statement has failed, `result` still returns the
+ * reads and locks on which the error depends.
  */
 export class WriteSetBuilder {
   readonly #source: RowSource;
   readonly #rows = new Map<string, ChangedRow & { readonly before: string | null }>();
+  /** The rows that stay in the write set even if their data is unchanged. */
+  readonly #intents = new Set<string>();
+  readonly #reads = new Map<string, ChangedRow>();
+  readonly #lockedRows: RowAddress[] = [];
+  readonly #conflictingRows: RowAddress[] = [];
+  readonly #tableLocks = new Map<string, TableLock>();
   readonly #versionGuards = new Map<string, Omit<ChangedRow, "data">>();
-  readonly #existenceGuards = new Map<string, Pick<ChangedRow, "space" | "key">>();
+  readonly #existenceGuards = new Map<string, RowAddress>();
   readonly rangeGuards: RangeGuard[] = [];
   readonly #insertedRanges = new Map<string, Pick<RangeGuard, "space" | "prefix">>();
   readonly drop = new Set<string>();
@@ -80,11 +118,56 @@ export class WriteSetBuilder {
   }
 
   get(space: string, key: string): string | null {
-    return this.#currentRow(space, key).data;
+    const id = `${space}\0${key}`;
+    const known = this.#rows.get(id) ?? this.#reads.get(id);
+    if (known !== undefined) return known.data;
+    const { data, version } = this.#source.row(space, key);
+    this.#reads.set(id, { space, key, data, version });
+    return data;
   }
 
+  /** Changes an index entry or a definition. Setting the data that it already has is no write. */
   set(space: string, key: string, data: string | null): void {
     this.#rows.set(`${space}\0${key}`, { ...this.#currentRow(space, key), data });
+  }
+
+  /** Writes a table row, whether or not its data changes. */
+  write(space: string, key: string, data: string | null): void {
+    this.set(space, key, data);
+    this.#intents.add(`${space}\0${key}`);
+  }
+
+  /** Locks a row exclusively without writing it. */
+  lockRow(space: string, key: string): void {
+    this.#lockedRows.push({ space, key });
+    this.guardVersion(space, key, this.#currentRow(space, key).version);
+  }
+
+  /** Records an existing row or unique entry that prevents an insert. */
+  markConflict(space: string, key: string): void {
+    this.#conflictingRows.push({ space, key });
+  }
+
+  lockTable(table: string, mode: TableLock["mode"]): void {
+    this.#tableLocks.set(`${mode}\0${table}`, { table, mode });
+  }
+
+  /** Makes the commit fail if another transaction changes a row whose key has the prefix. */
+  guardRange(space: string, prefix: string): void {
+    this.rangeGuards.push({ space, prefix, ...this.#source.many(space, prefix) });
+  }
+
+  /** Whether the row's data differs from what it was before the statement. */
+  isChanged(space: string, key: string): boolean {
+    const row = this.#rows.get(`${space}\0${key}`);
+    return row !== undefined && row.data !== row.before;
+  }
+
+  /** The keys of a keyspace whose data the statement has changed. */
+  changedKeys(space: string): readonly string[] {
+    return [...this.#rows.values()]
+      .filter((row) => row.space === space && row.data !== row.before)
+      .map(({ key }) => key);
   }
 
   /** Makes the commit fail unless the row still has the version that was read. */
@@ -97,7 +180,8 @@ export class WriteSetBuilder {
    * delete it.
    */
   guardExistence(space: string, key: string): boolean {
-    const { data, version } = this.#currentRow(space, key);
+    const data = this.get(space, key);
+    const { version } = this.#currentRow(space, key);
     if (data !== null && version > 0) this.#existenceGuards.set(`${space}\0${key}`, { space, key });
     return data !== null;
   }
@@ -112,21 +196,24 @@ export class WriteSetBuilder {
    * fail if another transaction changes that key range.
    */
   under(space: string, prefix: string): readonly string[] {
-    this.rangeGuards.push({ space, prefix, ...this.#source.many(space, prefix) });
+    this.guardRange(space, prefix);
     const found = new Map<string, string | null>(this.#source.under(space, prefix));
     for (const row of this.#rows.values())
       if (row.space === space && row.key.startsWith(prefix)) found.set(row.key, row.data);
     return [...found.values()].filter((data) => data !== null);
   }
 
-  /** The write set, without rows whose data ended up unchanged. */
   result(): WriteSet {
-    const rows = [...this.#rows.values()].filter(({ data, before }) => data !== before);
+    const rows = new Map<string, ChangedRow>();
+    for (const [id, { before, ...row }] of this.#rows)
+      if (row.data !== before || this.#intents.has(id)) rows.set(id, row);
     return {
-      rows: rows.map(({ before: _, ...row }) => row),
-      versionGuards: [...this.#versionGuards]
-        .filter(([id]) => !this.#rows.has(id))
-        .map(([, row]) => row),
+      rows: [...rows.values()],
+      lockedRows: this.#lockedRows.filter(({ space, key }) => !rows.has(`${space}\0${key}`)),
+      conflictingRows: this.#conflictingRows,
+      reads: [...this.#reads.values()].map(({ space, key }) => ({ space, key })),
+      tableLocks: [...this.#tableLocks.values()],
+      versionGuards: [...this.#versionGuards].filter(([id]) => !rows.has(id)).map(([, row]) => row),
       existenceGuards: [...this.#existenceGuards.values()],
       rangeGuards: this.rangeGuards,
       insertedRanges: [...this.#insertedRanges.values()],
@@ -135,9 +222,10 @@ export class WriteSetBuilder {
   }
 
   #currentRow(space: string, key: string) {
-    const known = this.#rows.get(`${space}\0${key}`);
+    const id = `${space}\0${key}`;
+    const known = this.#rows.get(id);
     if (known !== undefined) return known;
-    const { data, version } = this.#source.row(space, key);
+    const { data, version } = this.#reads.get(id) ?? this.#source.row(space, key);
     return { space, key, data, version, before: data };
   }
 }

@@ -7,6 +7,52 @@ import type { TextContext } from "../types/text.js";
  */
 export type SqlFunction = (...given: readonly never[]) => Cell | boolean | undefined;
 
+/**
+ * A function call that only the session can perform. It is plain data. The comment of each variant
+ * gives the result that `callSession` returns; a boolean is `1n` or `0n`.
+ */
+export type SessionCall =
+  /** `advisory-lock` waits, and its result is ignored. `advisory-try-lock` returns a boolean. */
+  | (AdvisoryLock & {
+      readonly kind: "advisory-lock" | "advisory-try-lock";
+      /** A session-level lock is counted: it needs one unlock for each successful call. */
+      readonly scope: "session" | "transaction";
+    })
+  /** Releases a session-level lock once. Returns whether it was held in this mode. */
+  | (AdvisoryLock & { readonly kind: "advisory-unlock" })
+  /** Releases all session-level locks. The result is ignored. */
+  | { readonly kind: "advisory-unlock-all" }
+  /** Returns whether the process exists. */
+  | { readonly kind: "cancel-backend" | "terminate-backend"; readonly processId: number }
+  /** Returns the process ids as a JSON array, such as `"[12,15]"` or `"[]"`. */
+  | { readonly kind: "blocking-pids"; readonly processId: number };
+
+interface AdvisoryLock {
+  /** `"42"` for one `bigint` and `"0,42"` for two `integer`s, so that the forms never collide. */
+  readonly key: string;
+  readonly isShared: boolean;
+}
+
+/** A session, as `pg_stat_activity` shows it. Times are milliseconds since 1970. */
+export interface ActivityRow {
+  /** `sql` is shown as the backend type `client backend`, any other as `<protocol> client`. */
+  readonly protocol: string;
+  /** Only SQL connections have one. */
+  readonly processId?: number | undefined;
+  readonly user: string;
+  readonly applicationName?: string | undefined;
+  /** `host`, `host:port` or `[host]:port`. */
+  readonly address?: string | undefined;
+  readonly state: "active" | "idle" | "idle in transaction" | "idle in transaction (aborted)";
+  /** The session waits for a lock. */
+  readonly isWaiting: boolean;
+  readonly statement: string;
+  readonly startedMs: number;
+  readonly transactionStartedMs: number | null;
+  readonly statementStartedMs: number | null;
+  readonly stateChangedMs: number;
+}
+
 /** The session and catalog state that SQL functions can access. */
 export interface FunctionContext extends TextContext {
   readonly user: string;
@@ -49,6 +95,14 @@ export interface FunctionContext extends TextContext {
   setval(name: string, from: bigint): void;
   /** @throws SqlError for a channel or payload that is too long */
   notify(channel: string, payload: string): void;
+  /**
+   * Called once for each evaluation of such a function, in evaluation order, and never with a NULL
+   * argument. A SELECT that names one parses as `call`; DML, COPY, cursors and views can contain
+   * them too. Whatever it throws passes through the statement unchanged.
+   */
+  callSession?(call: SessionCall): Cell;
+  /** The rows of `pg_stat_activity`. One statement may call it several times. */
+  activity?(): readonly ActivityRow[];
   random(): number;
   uuid(): string;
 }

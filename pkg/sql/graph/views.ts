@@ -17,6 +17,7 @@ const NODES: Relation = {
     FROM nodes n WHERE ${VALID_NODE}`,
   keys: [1],
   isWatched: true,
+  isGraph: true,
 };
 
 const EDGES: Relation = {
@@ -28,6 +29,7 @@ const EDGES: Relation = {
     WHERE _sound_edge(e.id, e.from_id, e.to_id, e.type, e.properties, e.version, e.hash)`,
   keys: [1, 2, 3],
   isWatched: true,
+  isGraph: true,
 };
 
 /** The name of the node id column in the SQL view of a node label. */
@@ -74,5 +76,6 @@ function labelView({ label, properties }: LabelSchema, name: string): Relation {
       WHERE n.id IN (SELECT node_id FROM node_labels WHERE label = ${quoted}) AND ${VALID_NODE}`,
     keys: [1],
     isWatched: true,
+    isGraph: true,
   };
 }

@@ -432,9 +432,36 @@ export type TransactionModes = readonly (readonly [
   value: string,
 ])[];
 
+/** PostgreSQL's table-level lock modes, weakest first. */
+export const TABLE_LOCK_MODES = [
+  "access share",
+  "row share",
+  "row exclusive",
+  "share update exclusive",
+  "share",
+  "share row exclusive",
+  "exclusive",
+  "access exclusive",
+] as const;
+
+export type TableLockMode = (typeof TABLE_LOCK_MODES)[number];
+
+/** `LOCK TABLE`. The session rejects it outside a transaction block, with `25P01`. */
+export interface LockTable extends Located {
+  readonly kind: "lock-table";
+  /** The names as written; see `resolveLockTable`. */
+  readonly tables: readonly (readonly Name[])[];
+  readonly mode: TableLockMode;
+  readonly noWait: boolean;
+}
+
 export type Command =
   | CopyIn
-  /** A SELECT that has side effects: it locks rows, or calls a function that changes state. */
+  | LockTable
+  /**
+   * A SELECT that locks rows, calls a function that changes state or needs the session
+   * (`SessionCall`), or names `pg_stat_activity`.
+   */
   | { readonly kind: "call"; readonly select: Select; readonly needsWriteAccess: boolean }
   | { readonly kind: "notify"; readonly channel: string; readonly payload: string }
   | WriteCommand

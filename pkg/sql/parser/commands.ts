@@ -1,7 +1,15 @@
 import { quoteName } from "../catalog/search-path.js";
 import { SqlError, syntaxError, unsupported } from "../errors.js";
 import { ENCODINGS_HINT, encodingNamed } from "../types/encodings.js";
-import type { Command, CopyOptions, Expression, Name, Select, TransactionModes } from "./ast.js";
+import {
+  type Command,
+  type CopyOptions,
+  type Expression,
+  type Name,
+  type Select,
+  TABLE_LOCK_MODES,
+  type TransactionModes,
+} from "./ast.js";
 import { DdlParser } from "./ddl-parser.js";
 
 export interface Statement {
@@ -13,7 +21,7 @@ export interface Statement {
 
 /** PostgreSQL statements that are recognized but not supported. */
 const UNSUPPORTED_STATEMENTS = new Set(
-  `merge grant revoke reindex cluster refresh import lock security reassign
+  `merge grant revoke reindex cluster refresh import security reassign
    call do explain prepare execute load checkpoint`.split(/\s+/),
 );
 
@@ -70,6 +78,7 @@ class CommandParser extends DdlParser {
     drop: () => this.drop(),
     alter: () => this.alter(),
     truncate: () => this.truncate(),
+    lock: () => this.#lockTable(),
     comment: () => this.comment(),
     analyze: () => this.maintain("ANALYZE"),
     vacuum: () => this.maintain("VACUUM"),
@@ -119,6 +128,24 @@ class CommandParser extends DdlParser {
       return { kind: "notify", channel, payload: this.next().text };
     },
   };
+
+  #lockTable(): Command {
+    const { position } = this.token;
+    this.takeWord("table");
+    // Tables have no descendants, so ONLY and `*` select the same table.
+    const tables = this.list(() => {
+      const isOnly = this.takeWord("only");
+      if (isOnly && this.isSymbol("(")) return this.inParentheses(() => this.path());
+      const path = this.path();
+      if (!isOnly) this.takeSymbol("*");
+      return path;
+    });
+    const mode = this.takeWord("in")
+      ? TABLE_LOCK_MODES.find((one) => this.takeWord(...one.split(" "), "mode"))
+      : "access exclusive";
+    if (mode === undefined) throw this.unexpected();
+    return { kind: "lock-table", tables, mode, noWait: this.takeWord("nowait"), position };
+  }
 
   /** Truncates the channel name to 63 bytes at a character boundary, as PostgreSQL does. */
   #channel(): string {

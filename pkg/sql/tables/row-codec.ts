@@ -31,6 +31,9 @@ export function indexKey(
   return parts.includes(ENCODED_NULL) ? undefined : parts.join(",");
 }
 
+/** The key of the row that a unique or foreign key entry points to. */
+export const rowKeyOfEntry = (data: string): string => (JSON.parse(data) as readonly [string])[0];
+
 /**
  * Encodes a value for a column.
  * @throws SqlError if the value is out of range or too long
