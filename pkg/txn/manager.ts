@@ -140,7 +140,8 @@ export class TransactionManager {
     try {
       return await propose(UNLOCKED_CLAIM);
     } catch (error) {
-      if (!(error instanceof ReplicationError) || error.details.verdict === undefined) throw error;
+      if (!(error instanceof ReplicationError)) throw error;
+      if (error.details.verdict === undefined && !isProbeRefusal(error)) throw error;
       return this.#writeUnderLocks(operations, propose, options);
     }
   }

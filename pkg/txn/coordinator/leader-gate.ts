@@ -129,10 +129,9 @@ export class LeaderGate implements WriteGate {
   #check<W extends GatedWrite>(write: W): W | undefined {
     const coordinator = this.#current();
     if (write.claim === UNLOCKED_CLAIM) {
-      if (!coordinator?.hasLocks || write.isRetry) return write;
-      if (!coordinator.isLocked(this.#rules.locksOf(write.payload))) return write;
-      write.onResult({ refused: verdictError("contended") });
-      return undefined;
+      const isLocked =
+        coordinator?.hasLocks && coordinator.isLocked(this.#rules.locksOf(write.payload));
+      return isLocked ? this.#refuse(write, "contended", 0) : write;
     }
     if (coordinator === undefined) {
       write.onResult({ refused: notLeader() });
@@ -146,10 +145,14 @@ export class LeaderGate implements WriteGate {
       };
       return { ...write, onResult };
     }
+    return this.#refuse(write, admission.verdict, admission.after);
+  }
+
+  /** @param after - the log index that the retry must see; the refusal waits until it is applied */
+  #refuse<W extends GatedWrite>(write: W, verdict: Verdict, after: number): W | undefined {
     // TX-8: an earlier attempt may be in the log. Only the idempotency cache knows its outcome.
     if (write.isRetry) return { ...write, payload: this.#rules.probeOf(write.payload) };
-    const refused = verdictError(admission.verdict);
-    this.#whenApplied(admission.after, () => write.onResult({ refused }));
+    this.#whenApplied(after, () => write.onResult({ refused: verdictError(verdict) }));
     return undefined;
   }
 }

@@ -1,0 +1,103 @@
+import { beforeAll, describe, expect, it, vi } from "vitest";
+import { STORAGE_COMMAND_RULES } from "../../../pkg/txn/coordinator/command-rules.js";
+import { CommitHistory } from "../../../pkg/txn/coordinator/commit-history.js";
+import { Coordinator } from "../../../pkg/txn/coordinator/coordinator.js";
+import { WriteHistory } from "../../../pkg/txn/coordinator/write-history.js";
+import { LockOwner } from "../../../pkg/txn/locks/lock-owner.js";
+import { runsOf, someOf } from "../../support/lane-sampling.js";
+import { LOCK_MODES, LockCluster, type Running, running } from "./cluster.js";
+import { openSession, runSeed } from "./workload.js";
+
+const FIRST = Number(process.env.SIM_SEED ?? 1);
+const COUNT = runsOf(8);
+
+/** A module that is imported during a run would make virtual time pass. */
+beforeAll(async () => {
+  await import("../../../pkg/session/local-host.js");
+  await import("../../../pkg/wiring/open-host.js");
+  await import("../../../pkg/wiring/modes/open-ha-mode.js");
+  await import("../../../pkg/wiring/modes/open-raft-mode.js");
+});
+
+it.each(LOCK_MODES)(
+  "TX-3 TX-4 TX-5 TX-7 TX-8 %s: locks and read validation alone prevent lost updates under crashes and partitions",
+  async (mode) => {
+    const problems: string[] = [];
+    const total = { entity: 0, pattern: 0, serial: 0 };
+    for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+      const run = await runSeed(mode, seed);
+      problems.push(...run.problems.map((text) => `seed ${seed}: ${text}`));
+      for (const name of ["entity", "pattern", "serial"] as const)
+        total[name] += run.acknowledged[name];
+    }
+    expect(problems).toEqual([]);
+    expect(Math.min(...Object.values(total))).toBeGreaterThan(COUNT);
+  },
+  36_000_000,
+);
+
+it.each([
+  ["follower", "killed"],
+  ["follower", "partitioned"],
+  ["leader", "killed"],
+  ["leader", "partitioned"],
+] as const)("TX-6 the locks of a %s that is %s are free within 15 s", async (role, fault) => {
+  const cluster = new LockCluster("raft", 1);
+  const locks = { exclusive: ["n:1"] };
+  const advisory = { key: "a:1", mode: "exclusive" } as const;
+  const events: string[] = [];
+  await cluster.run(async () => {
+    const leader = await cluster.leader();
+    const [follower, other] = cluster.machines.filter((machine) => machine !== leader);
+    const machine = role === "leader" ? leader : follower!;
+    const holder = openSession(running(machine) as Running, () => events.push("disconnected"));
+    await holder.begin().lock(locks, { timeoutMs: 0 });
+    await holder.lock(advisory, { timeoutMs: 0 });
+    const waiter = openSession(running(other!) as Running);
+    await cluster.wait(30_000);
+    expect(await waiter.lock(advisory, { timeoutMs: 0, noWait: true })).toBe(false);
+
+    const sinceMs = cluster.nowMs;
+    if (fault === "killed") machine.end("power");
+    else cluster.isolate(machine);
+    await waiter.begin().lock(locks, { timeoutMs: 0 });
+    await waiter.lock(advisory, { timeoutMs: 0 });
+    events.push("granted");
+    expect(cluster.nowMs - sinceMs).toBeLessThan(15_000);
+  });
+  expect(events).toEqual(fault === "killed" ? ["granted"] : ["disconnected", "granted"]);
+});
+
+const { admit } = Coordinator.prototype;
+const withClaim = (change: object) =>
+  vi.spyOn(Coordinator.prototype, "admit").mockImplementation(function (this: Coordinator, claim) {
+    return admit.call(this, { ...claim, ...change });
+  });
+
+const PLANTED_BUGS = {
+  "a commit is admitted without its locks": () => {
+    withClaim({ term: undefined });
+    vi.spyOn(LockOwner.prototype, "isLost", "get").mockReturnValue(false);
+  },
+  "read sets are not validated": () => withClaim({ reads: undefined }),
+  "a grant ignores the log": () =>
+    vi.spyOn(WriteHistory.prototype, "since").mockReturnValue({ index: 0, isComplete: true }),
+  "a grant ignores the last holder's commit": () =>
+    vi.spyOn(CommitHistory.prototype, "lastConflict").mockReturnValue(0),
+  "writes without a transaction pass held locks": () =>
+    vi.spyOn(Coordinator.prototype, "isLocked").mockReturnValue(false),
+  "a resent commit is appended unchecked": () =>
+    vi.spyOn(STORAGE_COMMAND_RULES, "probeOf").mockImplementation((payload) => payload),
+  "a holder outlives its lease": () =>
+    vi.spyOn(LockOwner.prototype, "lose").mockImplementation(() => {}),
+};
+const SEARCHED_MAX = 40;
+
+describe("the simulation detects a planted bug", () => {
+  it.each(someOf(Object.entries(PLANTED_BUGS)))("%s", async (_, plant) => {
+    plant();
+    for (let seed = 1; seed <= SEARCHED_MAX; seed += 1)
+      if ((await runSeed("raft", seed)).problems.length > 0) return;
+    expect.unreachable(`${SEARCHED_MAX} seeds do not notice it`);
+  });
+});
