@@ -44,6 +44,7 @@ import {
 } from "./commands/salvage.js";
 import { failoverPause, failoverResume, promote, switchOver } from "./commands/standby.js";
 import { history, lag, status, verify } from "./commands/status.js";
+import { signalTransaction, transactionList } from "./commands/transactions.js";
 import { upgradeFinish, upgradeStatus } from "./commands/upgrade.js";
 import { Failure, toFailure } from "./failure.js";
 import type { Io } from "./io.js";
@@ -137,6 +138,7 @@ function buildProgram(io: Io, print: Print): Command {
   addSql(program, io);
   addMemberCommands(program, io, print);
   addStandbyCommands(program, io, print);
+  addTransactionCommands(program, io, print);
   addUpgradeCommands(program, io, print);
   addRegionCommands(program, io, print);
   addConflictCommands(program, io, print);
@@ -292,6 +294,31 @@ function addMemberCommands(program: Command, io: Io, print: Print): void {
       const { recover, settingsFrom } = await offlineCommands();
       print(await recover(settingsFrom(options, io), options.yes === true));
     });
+}
+
+function addTransactionCommands(program: Command, io: Io, print: Print): void {
+  const transactions = program
+    .command("transactions")
+    .description("lists and stops the transactions of a node");
+  transactions
+    .command("list")
+    .description("shows running statements and open transactions, and which locks they wait for")
+    .option("--all", "include idle SQL connections")
+    .action(async ({ all }: { all?: boolean }, command: Command) =>
+      print(await transactionList(clientOf(command, io), all === true)),
+    );
+  const descriptions = {
+    cancel: "cancels the running statement of a transaction",
+    terminate: "rolls back a transaction, and closes its SQL connection",
+  } as const;
+  for (const action of ["cancel", "terminate"] as const) {
+    transactions
+      .command(`${action} <id>`)
+      .description(descriptions[action])
+      .action(async (id: string, _options: object, command: Command) =>
+        print(await signalTransaction(clientOf(command, io), id, action)),
+      );
+  }
 }
 
 function addUpgradeCommands(program: Command, io: Io, print: Print): void {

@@ -165,6 +165,12 @@ export interface Config {
   readonly auth: Auth;
   readonly authTokensFile: string | null;
   readonly importDir: string | null;
+  readonly query: {
+    /** The server-wide statement timeout; null for none. */
+    readonly timeoutMs: number | null;
+    /** Statements that take at least this long are logged; null logs none. */
+    readonly slowThresholdMs: number | null;
+  };
   readonly log: {
     readonly level: "debug" | "info" | "warn" | "error";
     readonly format: "json" | "pretty";
@@ -221,6 +227,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     auth: v.auth,
     authTokensFile: v.auth_tokens_file,
     importDir: v.import_dir,
+    query: { timeoutMs: v["query.timeout"], slowThresholdMs: v["query.slow_threshold"] },
     log: { level: v["log.level"], format: v["log.format"] },
     cluster: {
       clusterId: v["cluster.raft.cluster_id"],

@@ -96,6 +96,14 @@ export const SETTINGS = {
     live: true,
   }),
   import_dir: optional(path, "Directory that `LOAD CSV` may read. If unset, it can read no files."),
+  "query.timeout": optional(
+    duration({ minMs: 1, maxMs: DAY }),
+    "Time after which any Cypher or SQL statement is canceled. A client's shorter timeout still applies. If unset, there is no limit.",
+  ),
+  "query.slow_threshold": optional(
+    duration({ minMs: 1, maxMs: DAY }),
+    "Statements that take at least this long are logged with their text, but without parameter values. If unset, none are.",
+  ),
   witness: setting(
     bool,
     "false",

@@ -160,8 +160,12 @@ async function openComponents(
   const fileSystem = nodeFileSystem();
   const metrics = monitoring?.metrics ?? noMetrics;
   const ports = { clock: systemClock, timers: systemTimers, random: systemRandom, logger, metrics };
-  const nodeId = config.nodeId ?? "";
-  const transactions = new TransactionManager({ replicator, storage, nodeId, ...ports });
+  const transactions = new TransactionManager({
+    replicator,
+    storage,
+    ...ports,
+    ...txnSettings(config),
+  });
   const service = createService({
     replicator,
     storage,
@@ -192,6 +196,14 @@ async function openComponents(
     () => service.close(),
   );
   return { replicator, storage, service, transactions, queries, monitor, addresses, failed };
+}
+
+function txnSettings({ nodeId, query }: Config) {
+  return {
+    nodeId: nodeId ?? "",
+    statementTimeoutMs: query.timeoutMs ?? 0,
+    slowQueryMs: query.slowThresholdMs ?? 0,
+  };
 }
 
 async function startSql(
@@ -273,6 +285,7 @@ async function listenHttp(
   const server: HttpServer = await createHttpServer({
     service: components.service,
     queries: components.queries,
+    registry: components.transactions.registry,
     boltUrl: publicUrl(config, config.bolt, components.boltUrl),
     sqlUrl: publicUrl(config, config.sql, components.sqlUrl),
     address: config.http.address,

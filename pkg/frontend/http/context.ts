@@ -1,6 +1,7 @@
 import type { Awaitable } from "../../base/index.js";
 import type { Logger, Random, Timers } from "../../runtime/index.js";
 import type { Service } from "../../service/index.js";
+import type { Registry } from "../../txn/index.js";
 import type { OriginGuard } from "../socket/index.js";
 import type { ClientAddressOf } from "./client-address.js";
 import type { ConnectionSignals } from "./connection-signals.js";
@@ -11,6 +12,8 @@ import type { PathTable } from "./path-table.js";
 /** Dependencies shared by all route handlers. */
 export interface HttpContext {
   readonly service: Service;
+  /** The sessions of this node. Without it, the routes that list and stop them are not served. */
+  readonly registry?: Registry | undefined;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;

@@ -34,6 +34,7 @@ export interface HttpServerDeps extends OriginPolicy {
   readonly service: Service;
   /** Enables the Cypher routes, such as `/query`. */
   readonly queries?: Queries | undefined;
+  readonly registry?: HttpContext["registry"];
   /** The listen address. Port 0 selects a free port. */
   readonly address: Address;
   readonly timers: Timers;

@@ -7,6 +7,7 @@ import { addChangeRoutes } from "./changes.js";
 import { addCypherRoutes } from "./cypher.js";
 import { addGraphRoutes } from "./graph.js";
 import { addHealthRoutes } from "./health.js";
+import { addTransactionRoutes } from "./transactions.js";
 
 /**
  * No-op schema compilers, which keep Fastify from loading its default ones. Requests are validated
@@ -28,4 +29,5 @@ export function addRoutes(app: FastifyInstance, context: HttpContext, queries?: 
   addChangeRoutes(app, context);
   addHealthRoutes(app, context);
   addAdminRoutes(app, context);
+  if (context.registry !== undefined) addTransactionRoutes(app, context, context.registry);
 }

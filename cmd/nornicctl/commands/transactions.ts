@@ -1,0 +1,49 @@
+import { EXIT } from "../../exit-codes.js";
+import type { Client, Json } from "../client.js";
+import { type CommandResult, table } from "../output.js";
+import { printable } from "../printable.js";
+import { list, show, unexpected } from "../response-fields.js";
+
+const PATH = "/admin/transactions";
+const HEAD = ["id", "protocol", "user", "state", "since", "waits for", "statement"];
+const STATEMENT_CHARS_MAX = 80;
+
+/** Lists the transactions of one node. */
+export async function transactionList(client: Client, withIdle: boolean): Promise<CommandResult> {
+  const body = await client.json(PATH);
+  if (!Array.isArray(body.transactions)) throw unexpected(client, PATH);
+  const transactions = list(body.transactions).filter(({ state }) => withIdle || state !== "idle");
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, transactions },
+    text: transactions.length === 0 ? "no transactions\n" : table([HEAD, ...transactions.map(row)]),
+  };
+}
+
+function row(one: Json): readonly string[] {
+  const blockers = Array.isArray(one.blocked_by) ? one.blocked_by.join(", ") : "";
+  const text = String(one.statement).replace(/\s+/g, " ").trim();
+  return [
+    show(one.id),
+    show(one.protocol),
+    show(one.user),
+    one.waiting === true ? "waiting" : show(one.state),
+    show(one.state_changed_at),
+    blockers || "-",
+    text.length > STATEMENT_CHARS_MAX ? `${text.slice(0, STATEMENT_CHARS_MAX - 1)}…` : text,
+  ].map((cell) => printable(cell));
+}
+
+export async function signalTransaction(
+  client: Client,
+  id: string,
+  action: "cancel" | "terminate",
+): Promise<CommandResult> {
+  const path = `${PATH}/${encodeURIComponent(id)}/${action}`;
+  const body = await client.json(path, { method: "POST", body: {} });
+  return {
+    exit: EXIT.ok,
+    json: { endpoint: client.endpoint, ...body },
+    text: `${action === "cancel" ? "canceled" : "terminated"} ${id}\n`,
+  };
+}

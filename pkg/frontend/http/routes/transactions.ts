@@ -1,0 +1,75 @@
+import type { FastifyInstance, FastifyRequest } from "fastify";
+import { ReplicationError } from "../../../service/index.js";
+import type { ListedActivity, Registry, Viewer } from "../../../txn/index.js";
+import type { HttpContext } from "../context.js";
+import { principalOf } from "../principal.js";
+import { sendJson } from "../response.js";
+import { addRoute } from "../route.js";
+import { ANY } from "../schemas.js";
+
+const SUMMARIES = {
+  cancel: "Cancel the running statement of a transaction",
+  terminate: "Roll back a transaction, and close its SQL connection",
+} as const;
+
+/** Registers the routes that list and stop this node's transactions. */
+export function addTransactionRoutes(
+  app: FastifyInstance,
+  context: HttpContext,
+  registry: Registry,
+): void {
+  const common = { tag: "admin", role: "read", responses: { 200: ANY } } as const;
+  addRoute(app, context, {
+    ...common,
+    method: "GET",
+    url: "/admin/transactions",
+    summary: "Transactions and SQL connections of this node: your own, or all for an administrator",
+    handle: async ({ request, reply }) => {
+      const all = await registry.list(viewerOf(request));
+      sendJson(reply, 200, { transactions: all.map(toJson) });
+    },
+  });
+  for (const action of ["cancel", "terminate"] as const) {
+    addRoute(app, context, {
+      ...common,
+      method: "POST",
+      url: `/admin/transactions/:id/${action}`,
+      summary: SUMMARIES[action],
+      problems: [404],
+      handle: ({ request, reply }) => {
+        const { id } = request.params as { readonly id: string };
+        // Another user's transaction is reported as missing, because the list does not show it.
+        if (registry.signal(id, action, viewerOf(request)) !== "signaled")
+          throw new ReplicationError("NOT_FOUND", `this node has no transaction ${id}`, {
+            hint: "it may have ended; an id begins with the name of the node that runs it",
+          });
+        sendJson(reply, 200, { id, action });
+      },
+    });
+  }
+}
+
+function viewerOf(request: FastifyRequest): Viewer {
+  const principal = principalOf(request);
+  return { user: principal?.name ?? "", isAdmin: principal?.role === "admin" };
+}
+
+function toJson(activity: ListedActivity): object {
+  const time = (ms: number | null) => (ms === null ? null : new Date(ms).toISOString());
+  return {
+    id: activity.id,
+    protocol: activity.protocol,
+    user: activity.user,
+    address: activity.address ?? null,
+    process_id: activity.processId ?? null,
+    state: activity.state,
+    waiting: activity.isWaiting,
+    blocked_by: activity.blockedBy,
+    statement: activity.statement,
+    started_at: time(activity.startedMs),
+    transaction_started_at: time(activity.transactionStartedMs),
+    statement_started_at: time(activity.statementStartedMs),
+    state_changed_at: time(activity.stateChangedMs),
+    attributes: activity.attributes,
+  };
+}
