@@ -114,7 +114,10 @@ export class TransactionManager {
 
   async #snapshot(level: ReadLevel, index: number, options: ReadOptions): Promise<Position> {
     const { replicator, storage } = this.#deps;
-    const after = index === 0 ? undefined : positionAt(index);
+    // The leader has every index that still exists, so its barrier does not wait for a lost one.
+    const isReplicated = replicator.mode() !== "standalone";
+    const isCurrent = isReplicated && (level === "LEADER" || replicator.isLeader());
+    const after = index === 0 || isCurrent ? undefined : positionAt(index);
     const at = await replicator.read(level, { ...options, after });
     await storage.committed(at);
     return at;

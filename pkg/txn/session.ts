@@ -104,8 +104,12 @@ export class Session {
   }
 
   /** A read barrier. A snapshot opened afterwards includes this session's commits and grants. */
-  snapshot(level: ReadLevel): Promise<Position> {
-    return this.#deps.snapshot(level, this.#observed, this.#readOptions());
+  async snapshot(level: ReadLevel): Promise<Position> {
+    const observed = this.#observed;
+    const at = await this.#deps.snapshot(level, observed, this.#readOptions());
+    // The observed index is beyond the leader's if a restore or an asynchronous failover lost it.
+    if (at.index < observed && observed === this.#observed) this.#observed = at.index;
+    return at;
   }
 
   #readOptions(): ReadOptions {

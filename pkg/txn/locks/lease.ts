@@ -6,6 +6,8 @@ import type { LockService } from "./lock-service.js";
 export interface LeaseHolder {
   /** The term of its locks; undefined while it holds none. */
   readonly term: number | undefined;
+  /** True if its client acts on its locks without a commit, which would detect their loss. */
+  readonly holdsSessionLocks: boolean;
   /** The owner has lost its locks, and its pending request will get no response. */
   lose(): void;
 }
@@ -72,7 +74,8 @@ export class Lease {
       const silentMs = this.#deps.clock.monotonicMs() - this.#renewedMs;
       // TX-7: the lease ends here before it ends at the leader.
       if (silentMs >= TXN_LIMITS.holderLeaseMs - TXN_LIMITS.renewMs)
-        for (const holder of [...this.#holders.values()]) holder.lose();
+        for (const holder of [...this.#holders.values()])
+          if (holder.holdsSessionLocks) holder.lose();
       void this.#renew();
       this.#schedule();
     });
@@ -86,7 +89,11 @@ export class Lease {
     const request = { op: "renew", lease: this.id, owners, lastOwner: this.#lastOwner } as const;
     this.#isDirty = false;
     const response = await service.request(request, TXN_LIMITS.holderLeaseMs).catch(() => {});
-    if (response?.kind !== "renewed") return;
+    if (response?.kind !== "renewed") {
+      const isOver = sentMs - this.#renewedMs >= TXN_LIMITS.holderLeaseMs;
+      if (isOver) for (const holder of [...this.#holders.values()]) holder.lose();
+      return;
+    }
     this.#renewedMs = Math.max(this.#renewedMs, sentMs);
     const known = new Set(response.owners);
     for (const [owner, holder] of holding)

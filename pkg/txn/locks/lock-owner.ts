@@ -21,6 +21,7 @@ export interface LockOwnerDeps {
   readonly label: string;
   readonly clock: Clock;
   readonly timers: Timers;
+  /** Set for the owner of a session's own locks, whose client must be disconnected if they are lost. */
   readonly onLost?: (() => void) | undefined;
 }
 
@@ -56,8 +57,8 @@ export class LockOwner implements LeaseHolder {
     return this.#term;
   }
 
-  get isClusterWide(): boolean {
-    return this.#deps.service.isClusterWide;
+  get holdsSessionLocks(): boolean {
+    return this.#deps.onLost !== undefined && this.#holds.length > 0;
   }
 
   /** True if locks were lost. Cleared once they have all been released. */

@@ -381,6 +381,11 @@ it("forwarded writes keep their bytes", () => {
         { payload: bytes("a") },
         { payload: bytes("bc"), durability: "local" },
       ],
+      claims: [
+        { payload: bytes("a"), claim: 0, isRetry: false },
+        { payload: bytes("b") },
+        { payload: bytes("c"), claim: { owner: 1 }, isRetry: true },
+      ],
     },
     forwardMessage,
     ({ payload }) => forwardedWrites(payload),
@@ -495,5 +500,5 @@ it.each([
 });
 
 it("message types keep their codes", () => {
-  expect(Object.values(MessageType)).toEqual(Array.from({ length: 52 }, (_, at) => at + 1));
+  expect(Object.values(MessageType)).toEqual(Array.from({ length: 53 }, (_, at) => at + 1));
 });
