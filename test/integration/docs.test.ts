@@ -22,6 +22,7 @@ import { REGION_LIMITS } from "../../pkg/storage/crdt/limits.js";
 import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
 import { OBJECT_LIMITS } from "../../pkg/storage/objects/limits.js";
 import { DEFAULT_LIMITS as TRANSPORT_LIMITS } from "../../pkg/transport/tcp/options.js";
+import { TXN_LIMITS } from "../../pkg/txn/limits.js";
 import { LOG_LIMITS } from "../../pkg/wal/limits.js";
 import { NORNICCTL, NORNICD, ROOT } from "../harness/nornicd.js";
 import { runNode } from "../harness/run-program.js";
@@ -146,6 +147,7 @@ describe("internal limits in docs/architecture/overview.md", () => {
     ["openCypher engine", CYPHER_LIMITS],
     ["Queries", QUERY_LIMITS],
     ["SQL", SQL_LIMITS],
+    ["Transactions", TXN_LIMITS],
     ["Replication", DEFAULT_LIMITS],
     ["Raft", { ...DEFAULT_RAFT_LIMITS, ...WIRE_LIMITS }],
     ["Snapshot transfer", SNAPSHOT_LIMITS],
