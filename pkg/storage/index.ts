@@ -131,6 +131,11 @@ export {
   serveStateMachine,
   type WriterPortSource,
 } from "./threads/state-machine-port.js";
-export type { CallPort } from "./threads/thread-calls.js";
-export { CallClient, serveCalls } from "./threads/thread-calls.js";
+export type { CallPort, SerializedError } from "./threads/thread-calls.js";
+export {
+  CallClient,
+  deserializeError,
+  serializeError,
+  serveCalls,
+} from "./threads/thread-calls.js";
 export type { WriterWorkerData } from "./threads/worker-messages.js";

@@ -24,7 +24,7 @@ type Reply =
   | { readonly id: number; readonly error: SerializedError };
 
 /** A serialized error. `StateMachineError` and `ReplicationError` keep their class and code. */
-interface SerializedError {
+export interface SerializedError {
   readonly kind: "state" | "replication" | "other";
   readonly data: ErrorData | { readonly code: StateMachineError["code"]; readonly message: string };
 }
@@ -137,7 +137,7 @@ export class CallClient {
   }
 }
 
-function serializeError(error: unknown): SerializedError {
+export function serializeError(error: unknown): SerializedError {
   if (error instanceof StateMachineError) {
     return { kind: "state", data: { code: error.code, message: error.message } };
   }
@@ -146,7 +146,7 @@ function serializeError(error: unknown): SerializedError {
   return { kind: "other", data: { code: "STORAGE_FAILED", message } };
 }
 
-function deserializeError({ kind, data }: SerializedError): Error {
+export function deserializeError({ kind, data }: SerializedError): Error {
   if (kind === "replication") return fromErrorData(data as ErrorData);
   return new StateMachineError(data.code as StateMachineError["code"], data.message);
 }
