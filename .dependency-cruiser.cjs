@@ -60,7 +60,9 @@ module.exports = {
       storage,
       service,
       txn,
+      "^pkg/workers/",
     ]),
+    layer("workers", "^pkg/workers/", [base, "^pkg/runtime/", replication, storage, txn]),
     layer("txn", txn, [base, runtime, replication, storage]),
     layer("storage", "^pkg/storage/", [base, runtime, ports, values], {
       except: ["^pkg/storage/(sqlite|threads)/"],

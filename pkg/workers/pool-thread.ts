@@ -1,0 +1,312 @@
+import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
+import { ReplicationError } from "../replication/index.js";
+import type { Clock, Logger, Timers } from "../runtime/index.js";
+import { startThread, WIDE_THREAD_LIMITS } from "../runtime/node/index.js";
+import { deserializeError } from "../storage/index.js";
+import { TransactionError } from "../txn/index.js";
+import type { PoolLimits } from "./limits.js";
+import {
+  CALL,
+  type Call,
+  COUNTER,
+  ONE_WAY,
+  type Reply,
+  type SharedState,
+  type WorkerData,
+} from "./protocol.js";
+
+/** The lease of a request. */
+export interface Caller {
+  readonly engine: string;
+  readonly owner: number;
+  readonly cancelFlag: Int32Array | undefined;
+  readonly isMovable: boolean;
+  isAbandoned: boolean;
+  moveTo(thread: PoolThread): void;
+}
+
+export interface Request {
+  readonly lease: Caller;
+  readonly method: string;
+  readonly args: readonly unknown[];
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (reason: unknown) => void;
+  /** When the monitor first saw the cancel flag set. */
+  canceledMs?: number | undefined;
+}
+
+/** A request that was sent to this worker. The times are those of the monitor's observations. */
+export interface PendingCall {
+  readonly id: number;
+  readonly request: Request;
+  readonly mayNest: boolean;
+  queuedMs: number | undefined;
+  startedMs: number | undefined;
+  isAbandoned: boolean;
+}
+
+export interface PoolThreadDeps {
+  readonly program: URL;
+  readonly settings: unknown;
+  readonly preload: readonly string[];
+  readonly limits: PoolLimits;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly onCall: () => void;
+  readonly onExit: (thread: PoolThread) => void;
+}
+
+/** The pool's side of one worker: its pending calls, and what the shared state says about them. */
+export class PoolThread {
+  /** The engines that it has loaded or is loading. */
+  readonly engines: Set<string>;
+  readonly loaded = new Set<string>();
+  readonly pending = new Map<number, PendingCall>();
+  /** The sum of `held` over its leases. */
+  held = 0;
+  /** Set by every call, and cleared by the pool's search for idle workers. */
+  wasUsed = true;
+  /** How long its oldest running call had run at the last `observe`. */
+  busyMs = 0;
+  readonly #deps: PoolThreadDeps;
+  readonly #worker: Worker;
+  readonly #port: MessagePort;
+  readonly #shared: SharedState;
+  readonly #exited: Promise<void>;
+  #outbox: Call[] = [];
+  #lastId = 0;
+  #heartbeat = 0;
+  /** When the heartbeat was last seen to change; undefined without pending calls. */
+  #heartbeatMs: number | undefined;
+  #isPinged = false;
+  #failure: Error | undefined;
+
+  constructor(deps: PoolThreadDeps) {
+    const { program, settings, preload, limits, logger } = deps;
+    const { port1, port2 } = new MessageChannel();
+    this.#deps = deps;
+    this.#port = port1;
+    this.engines = new Set(preload);
+    this.#shared = {
+      counters: new Int32Array(new SharedArrayBuffer(4 * Object.keys(COUNTER).length)),
+      calls: new Uint8Array(new SharedArrayBuffer(limits.callsMax + 1)),
+    };
+    const workerData: WorkerData = { ...this.#shared, port: port2, preload, limits, settings };
+    this.#worker = startThread(program, {
+      workerData,
+      transferList: [port2],
+      name: "query",
+      resourceLimits: WIDE_THREAD_LIMITS,
+    });
+    port1.on("message", (reply: Reply) => this.#onReply(reply));
+    // The port closes before the worker exits, and only after its last reply.
+    port1.on("close", () => this.#fail(workerLost()));
+    this.#worker.on("error", (error) => {
+      logger.log("error", "query_thread_lost", `[query] Worker thread failed: ${error.message}`);
+    });
+    this.#exited = new Promise((resolve) => this.#worker.once("exit", () => resolve()));
+    void this.#exited.then(() => deps.onExit(this));
+  }
+
+  get isLost(): boolean {
+    return this.#failure !== undefined;
+  }
+
+  /** How long it has had pending calls without a checkpoint or an event loop turn. */
+  silentMs(nowMs: number): number {
+    return nowMs - (this.#heartbeatMs ?? nowMs);
+  }
+
+  send(request: Request, mayNest: boolean): void {
+    const { lease, method, args, reject } = request;
+    if (this.isLost || lease.isAbandoned) {
+      reject(this.#failure ?? leaseAbandoned());
+      return;
+    }
+    const id = this.#allocateId();
+    if (id === undefined) {
+      reject(tooManyCalls(this.#deps.limits.callsMax));
+      return;
+    }
+    const times = { queuedMs: undefined, startedMs: undefined };
+    this.pending.set(id, { id, request, mayNest, isAbandoned: false, ...times });
+    this.#enqueue({ id, owner: lease.owner, engine: lease.engine, method, args, mayNest });
+    this.#deps.onCall();
+  }
+
+  sendOneWay({ owner, engine }: Caller, method: string, args: readonly unknown[]): void {
+    if (!this.isLost) this.#enqueue({ id: ONE_WAY, owner, engine, method, args, mayNest: true });
+  }
+
+  /** @returns false if the call has started */
+  withdraw({ id }: PendingCall): boolean {
+    const state = Atomics.compareExchange(this.#shared.calls, id, CALL.queued, CALL.withdrawn);
+    return state === CALL.queued && this.pending.delete(id);
+  }
+
+  /** Reads the shared state, and enforces the cancel flags that the engines have not obeyed. */
+  observe(nowMs: number): void {
+    // Withdrawn calls prove nothing about the worker, so it keeps its last assessment.
+    if (
+      this.pending.size === 0 &&
+      Atomics.load(this.#shared.counters, COUNTER.heartbeat) !== this.#heartbeat
+    )
+      this.#markIdle();
+    if (this.pending.size === 0) return;
+    const { counters, calls } = this.#shared;
+    const heartbeat = Atomics.load(counters, COUNTER.heartbeat);
+    if (heartbeat !== this.#heartbeat || this.#heartbeatMs === undefined) {
+      this.#heartbeat = heartbeat;
+      this.#heartbeatMs = nowMs;
+      this.#isPinged = false;
+    } else if (!this.#isPinged) {
+      // A worker whose calls all wait for timers has no heartbeat of its own.
+      this.#isPinged = true;
+      this.#post([]);
+    }
+    // A one-way call is not tracked, but it can occupy the worker too.
+    const silentMs = this.loaded.size === this.engines.size ? this.silentMs(nowMs) : 0;
+    this.busyMs = silentMs >= this.#deps.limits.longCallMs ? silentMs : 0;
+    for (const call of this.pending.values()) {
+      const state = Atomics.load(calls, call.id);
+      if (state === CALL.free) continue;
+      if (state === CALL.queued) call.queuedMs ??= nowMs;
+      else {
+        call.startedMs ??= nowMs;
+        this.busyMs = Math.max(this.busyMs, nowMs - call.startedMs);
+      }
+      this.#enforceCancel(call, nowMs);
+    }
+  }
+
+  /** Fails all calls. Resolves when the worker has exited, or after `exitMs`. */
+  terminate(reason: Error = workerLost()): Promise<void> {
+    const { timers, limits } = this.#deps;
+    this.#fail(reason);
+    void this.#worker.terminate();
+    return new Promise((resolve) => {
+      const cancel = timers.after(limits.exitMs, () => {
+        this.#worker.unref();
+        this.#port.close();
+        resolve();
+      });
+      void this.#exited.then(cancel).then(resolve);
+    });
+  }
+
+  #enforceCancel(call: PendingCall, nowMs: number): void {
+    const { limits, logger } = this.#deps;
+    const { counters, calls } = this.#shared;
+    const { request, id } = call;
+    if (call.isAbandoned) {
+      const current = Atomics.load(counters, COUNTER.current);
+      // A call below the innermost one cannot reach a checkpoint, and uses no CPU time.
+      if (current !== id && current !== 0) return;
+      const sinceMs = nowMs - (request.canceledMs ?? nowMs) - limits.cancelMs;
+      if (Math.min(sinceMs, this.silentMs(nowMs)) < limits.terminateMs) return;
+      const message = "[query] Terminating a worker thread: a canceled statement did not stop";
+      logger.log("warn", "query_thread_lost", message);
+      void this.terminate();
+      return;
+    }
+    const { cancelFlag } = request.lease;
+    const isCanceled = cancelFlag !== undefined && Atomics.load(cancelFlag, 0) !== 0;
+    request.canceledMs = isCanceled ? (request.canceledMs ?? nowMs) : undefined;
+    if (request.canceledMs === undefined || nowMs - request.canceledMs < limits.cancelMs) return;
+    if (!this.withdraw(call)) {
+      if (Atomics.compareExchange(calls, id, CALL.running, CALL.abandoned) !== CALL.running) return;
+      call.isAbandoned = true;
+      request.lease.isAbandoned = true;
+    }
+    request.reject(new TransactionError("canceled"));
+  }
+
+  #allocateId(): number | undefined {
+    const { callsMax } = this.#deps.limits;
+    for (let tries = 0; tries < callsMax; tries += 1) {
+      const id = (this.#lastId % callsMax) + 1;
+      this.#lastId = id;
+      if (this.pending.has(id)) continue;
+      const state = Atomics.compareExchange(this.#shared.calls, id, CALL.free, CALL.queued);
+      if (state === CALL.free) return id;
+    }
+    return undefined;
+  }
+
+  #enqueue(call: Call): void {
+    this.wasUsed = true;
+    this.engines.add(call.engine);
+    if (this.#outbox.push(call) === 1) this.#deps.timers.soon(() => this.#flush());
+  }
+
+  #flush(): void {
+    const calls = this.#outbox;
+    this.#outbox = [];
+    try {
+      this.#post(calls);
+    } catch {
+      // One call has arguments that cannot be cloned. The others must not fail with it.
+      for (const call of calls) {
+        try {
+          this.#post([call]);
+        } catch (error) {
+          Atomics.store(this.#shared.calls, call.id, CALL.free);
+          this.#reject(call.id, error as Error);
+        }
+      }
+    }
+  }
+
+  #post(calls: readonly Call[]): void {
+    this.#port.postMessage(calls);
+    Atomics.add(this.#shared.counters, COUNTER.sent, 1);
+  }
+
+  #onReply(reply: Reply): void {
+    if ("loaded" in reply) this.loaded.add(reply.loaded);
+    else if ("error" in reply) this.#reject(reply.id, deserializeError(reply.error));
+    else this.#remove(reply.id)?.resolve(reply.value);
+  }
+
+  #reject(id: number, error: Error): void {
+    if (id !== ONE_WAY) this.#remove(id)?.reject(error);
+    else this.#deps.logger.log("error", "query_call_failed", `[query] ${error.message}`);
+  }
+
+  #remove(id: number): Request | undefined {
+    const call = this.pending.get(id);
+    this.pending.delete(id);
+    if (this.pending.size === 0) this.#markIdle();
+    return call?.request;
+  }
+
+  #markIdle(): void {
+    this.busyMs = 0;
+    this.#heartbeatMs = undefined;
+  }
+
+  #fail(reason: Error): void {
+    this.#failure ??= reason;
+    for (const { request } of this.pending.values()) request.reject(this.#failure);
+    this.pending.clear();
+  }
+}
+
+function workerLost(): ReplicationError {
+  const message =
+    "the transaction's worker thread has ended, because a statement on it ran out of memory or could not be canceled; the transaction was rolled back";
+  const hint =
+    "retry; if it fails again, process less at once: LIMIT, fewer rows to sort or collect, smaller transactions";
+  return new ReplicationError("OVERLOADED", message, { hint });
+}
+
+function leaseAbandoned(): ReplicationError {
+  const message = "the transaction was rolled back, because a canceled statement did not stop";
+  return new ReplicationError("OVERLOADED", message, { hint: "retry the transaction" });
+}
+
+function tooManyCalls(callsMax: number): ReplicationError {
+  const message = `${callsMax} calls are waiting for a worker thread; the statement did not run`;
+  return new ReplicationError("OVERLOADED", message, { hint: "retry with fewer clients" });
+}

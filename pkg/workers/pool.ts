@@ -1,0 +1,234 @@
+import { ReplicationError } from "../replication/index.js";
+import type { Cancel, Clock, Logger, Timers } from "../runtime/index.js";
+import { type Lease, PoolLease } from "./lease.js";
+import { POOL_LIMITS, type PoolLimits } from "./limits.js";
+import { type PendingCall, PoolThread } from "./pool-thread.js";
+import type { Method } from "./protocol.js";
+
+export interface WorkerPoolDeps<Settings> {
+  /** Locates the script that calls `serveEngines`. Not called before the first worker starts. */
+  readonly program: () => URL;
+  readonly settings: Settings;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly limits?: Partial<PoolLimits> | undefined;
+}
+
+/** Places leases on workers, and starts and ends workers. The first one starts with the first call. */
+export class WorkerPool<Engines, Settings> {
+  readonly #deps: WorkerPoolDeps<Settings>;
+  readonly #limits: PoolLimits;
+  /** Oldest first. A terminated worker stays until it exits, since it may still use a core. */
+  #threads: readonly PoolThread[] = [];
+  /** The engines in use. A new worker loads them at once, since a busy one cannot. */
+  readonly #engines = new Set<string>();
+  readonly #owners = new WeakMap<Int32Array, number>();
+  #lastOwner = 0;
+  /** Limits the restarts of workers that fail, such as for lack of memory. */
+  #growAfterMs = 0;
+  #cancelMonitor: Cancel | undefined;
+  #cancelShrink: Cancel | undefined;
+  #isClosed = false;
+
+  constructor(deps: WorkerPoolDeps<Settings>) {
+    this.#deps = deps;
+    this.#limits = { ...POOL_LIMITS, ...deps.limits };
+  }
+
+  /** The number of worker threads. */
+  get size(): number {
+    return this.#threads.length;
+  }
+
+  /**
+   * @param cancelFlag - the session's shared flag. While it is not 0, the pool ends calls that the
+   * engine does not end itself. Leases with the same flag never nest inside each other.
+   * @throws ReplicationError `CLOSED`
+   */
+  lease<Name extends keyof Engines & string>(
+    engine: Name,
+    cancelFlag?: Int32Array,
+  ): Lease<Engines[Name]> {
+    if (this.#isClosed) throw closed();
+    return this.#newLease(engine, cancelFlag) as Lease<Engines[Name]>;
+  }
+
+  /**
+   * Calls a method on every worker that has the engine, while no other call is running there. A
+   * worker that stays busy for `broadcastMs` is terminated instead.
+   */
+  async broadcast<Name extends keyof Engines & string>(
+    engine: Name,
+    method: Method<Engines[Name]>,
+  ): Promise<void> {
+    const callOn = async (thread: PoolThread) => {
+      const lease = this.#newLease(engine, undefined);
+      lease.pinTo(thread);
+      const cancel = this.#deps.timers.after(this.#limits.broadcastMs, () => thread.terminate());
+      try {
+        await new Promise((resolve, reject) => {
+          thread.send({ lease, method, args: [], resolve, reject }, false);
+        });
+      } catch (error) {
+        if (!thread.isLost) throw error;
+        await thread.terminate();
+      } finally {
+        cancel();
+      }
+    };
+    await Promise.all(this.#threads.filter(({ engines }) => engines.has(engine)).map(callOn));
+  }
+
+  /** @returns why no worker can serve a new call and none can be started; otherwise null */
+  stuckReason(): string | null {
+    const { workersMax, stuckMs } = this.#limits;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const live = this.#live();
+    if (live.length === 0 && this.#threads.length < workersMax) return null;
+    for (const thread of live) thread.observe(nowMs);
+    if (live.some((thread) => thread.silentMs(nowMs) < stuckMs)) return null;
+    return `no query worker has responded for ${stuckMs / 1_000} s: terminate the running statements, or restart the node`;
+  }
+
+  /** Fails all pending calls and terminates the workers. Idempotent. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#cancelMonitor?.();
+    this.#cancelShrink?.();
+    await Promise.all(this.#threads.map((thread) => thread.terminate(closed())));
+  }
+
+  #newLease(engine: string, cancelFlag: Int32Array | undefined): PoolLease {
+    let owner = cancelFlag && this.#owners.get(cancelFlag);
+    if (owner === undefined) {
+      this.#lastOwner += 1;
+      owner = this.#lastOwner;
+      if (cancelFlag !== undefined) this.#owners.set(cancelFlag, owner);
+    }
+    return new PoolLease({ engine, owner, cancelFlag, chooseThread: this.#chooseThread });
+  }
+
+  #live(): readonly PoolThread[] {
+    return this.#threads.filter(({ isLost }) => !isLost);
+  }
+
+  #isFree(thread: PoolThread): boolean {
+    return !thread.isLost && thread.busyMs < this.#limits.occupiedMs;
+  }
+
+  /** If all workers are occupied, the call is queued on any of them and `#rebalance` moves it. */
+  readonly #chooseThread = (engine: string): PoolThread => {
+    if (this.#isClosed) throw closed();
+    this.#engines.add(engine);
+    const thread = this.#threads.find((one) => this.#isFree(one)) ?? this.#live()[0];
+    if (thread !== undefined) return thread;
+    if (this.#threads.length < this.#limits.workersMax) return this.#startThread();
+    const message = "all query workers are stuck in canceled statements; the statement did not run";
+    throw new ReplicationError("OVERLOADED", message, { hint: "retry, or restart the node" });
+  };
+
+  #startThread(): PoolThread {
+    const thread = new PoolThread({
+      ...this.#deps,
+      program: this.#deps.program(),
+      limits: this.#limits,
+      preload: [...this.#engines],
+      onCall: () => this.#scheduleMonitor(),
+      onExit: (exited) => {
+        this.#threads = this.#threads.filter((one) => one !== exited);
+        if (exited.loaded.size === 0) this.#delayGrowth();
+      },
+    });
+    this.#threads = [...this.#threads, thread];
+    this.#scheduleShrink();
+    return thread;
+  }
+
+  #delayGrowth(): void {
+    this.#growAfterMs = this.#deps.clock.monotonicMs() + RESTART_DELAY_MS;
+  }
+
+  #scheduleMonitor(): void {
+    this.#cancelMonitor ??= this.#deps.timers.after(this.#limits.monitorMs, () => {
+      this.#cancelMonitor = undefined;
+      const nowMs = this.#deps.clock.monotonicMs();
+      for (const thread of this.#live()) thread.observe(nowMs);
+      this.#rebalance(nowMs);
+      if (this.#threads.some(({ pending }) => pending.size > 0)) this.#scheduleMonitor();
+    });
+  }
+
+  /** Moves the calls that wait behind long ones, and starts a worker if none is free. */
+  #rebalance(nowMs: number): void {
+    const { longCallMs, workersMax } = this.#limits;
+    const live = this.#live();
+    let hasWaitingCalls = false;
+    for (const thread of live) {
+      for (const call of [...thread.pending.values()]) {
+        const { lease } = call.request;
+        if (call.queuedMs === undefined || call.startedMs !== undefined) continue;
+        if (this.#isFree(thread) && thread.loaded.has(lease.engine)) continue;
+        if (!lease.isMovable) continue;
+        hasWaitingCalls = true;
+        this.#relocate(call, thread, nowMs);
+      }
+    }
+    if (live.length === 0 || live.some((thread) => this.#isFree(thread))) return;
+    if (this.#threads.length >= workersMax || nowMs < this.#growAfterMs) return;
+    if (!hasWaitingCalls && live.some(({ busyMs }) => busyMs < longCallMs)) return;
+    try {
+      this.#startThread();
+    } catch (error) {
+      const message = `[query] Cannot start a worker thread: ${(error as Error).message}`;
+      this.#deps.logger.log("error", "query_thread_lost", message);
+      this.#delayGrowth();
+    }
+  }
+
+  #relocate(call: PendingCall, from: PoolThread, nowMs: number): void {
+    const { request, queuedMs = nowMs } = call;
+    const { engine, owner } = request.lease;
+    const { longCallMs, nestingMax } = this.#limits;
+    const ready = this.#live().filter(({ loaded }) => loaded.has(engine));
+    const free = ready.find((thread) => this.#isFree(thread));
+    let to = free;
+    if (to === undefined && (!call.mayNest || nowMs - queuedMs >= longCallMs)) {
+      const canNest = (thread: PoolThread) =>
+        thread.busyMs >= longCallMs &&
+        thread.silentMs(nowMs) < longCallMs &&
+        runningCalls(thread).length < nestingMax &&
+        runningCalls(thread).every((running) => running.request.lease.owner !== owner);
+      [to] = ready.filter(canNest).sort((a, b) => a.pending.size - b.pending.size);
+    }
+    // A worker that is still starting is better than one that cannot load the engine.
+    if (!this.#isFree(from) && !call.mayNest) to ??= this.#live().find((one) => this.#isFree(one));
+    if (to === undefined || !from.withdraw(call)) return;
+    request.lease.moveTo(to);
+    to.send(request, !this.#isFree(to));
+  }
+
+  #scheduleShrink(): void {
+    if (this.#live().length <= 1) return;
+    this.#cancelShrink ??= this.#deps.timers.after(this.#limits.idleMs, () => {
+      this.#cancelShrink = undefined;
+      for (const thread of [...this.#live()].reverse()) {
+        const isIdle = !thread.wasUsed && thread.held === 0 && thread.pending.size === 0;
+        const isSurplus = this.#threads.some((other) => other !== thread && this.#isFree(other));
+        thread.wasUsed = thread.pending.size > 0;
+        if (isIdle && isSurplus) void thread.terminate();
+      }
+      this.#scheduleShrink();
+    });
+  }
+}
+
+const RESTART_DELAY_MS = 1_000;
+
+function runningCalls({ pending }: PoolThread): readonly PendingCall[] {
+  return [...pending.values()].filter(({ startedMs }) => startedMs !== undefined);
+}
+
+function closed(): ReplicationError {
+  return new ReplicationError("CLOSED", "the query engines have been closed");
+}

@@ -1,0 +1,36 @@
+import { workerData } from "node:worker_threads";
+import type { Timers } from "../runtime/index.js";
+import { systemTimers } from "../runtime/node/index.js";
+import type { WorkerData } from "./protocol.js";
+import { Scheduler } from "./scheduler.js";
+
+export interface EngineContext<Settings> {
+  readonly settings: Settings;
+  /**
+   * Serves waiting calls if the running one is long. Cheap enough to call per row. Throws if the
+   * pool has abandoned the running call.
+   *
+   * Promises do not settle inside a checkpoint. A method that must not wait for a long call has to
+   * return its result synchronously.
+   */
+  readonly checkpoint: () => void;
+  /** Callbacks of `soon` also run at checkpoints, on behalf of the call that scheduled them. */
+  readonly timers: Timers;
+}
+
+type EngineLoaders<Engines, Settings> = {
+  readonly [Name in keyof Engines]: (context: EngineContext<Settings>) => Promise<Engines[Name]>;
+};
+
+/** The main function of a pool's worker. Exposes every public method of the engines. */
+export function serveEngines<Engines, Settings>(loaders: EngineLoaders<Engines, Settings>): void {
+  const data = workerData as WorkerData;
+  const scheduler: Scheduler = new Scheduler(data, (name) =>
+    loaders[name as keyof Engines]({
+      settings: data.settings as Settings,
+      checkpoint: scheduler.checkpoint,
+      timers: { after: systemTimers.after, soon: scheduler.soon },
+    }),
+  );
+  scheduler.start();
+}
