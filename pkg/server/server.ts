@@ -6,7 +6,7 @@ import { encodeSnapshot } from "../replication/snapshot/index.js";
 import { type Logger, type Network, noMetrics } from "../runtime/index.js";
 import { nodeFileSystem, systemClock, systemRandom, systemTimers } from "../runtime/node/index.js";
 import { createService, type ReplicasReport, type Service } from "../service/index.js";
-import { openQueries, type Queries } from "../session/index.js";
+import { createQueryPool, openQueries, type Queries, type QueryPool } from "../session/index.js";
 import type { SqliteStorage } from "../storage/index.js";
 import { TransactionManager } from "../txn/index.js";
 import {
@@ -137,6 +137,7 @@ interface Components extends Pick<PreparedNode, "replicator" | "storage"> {
   readonly service: Service;
   readonly transactions: TransactionManager;
   readonly queries: Queries;
+  readonly workers: QueryPool;
   readonly monitor: ReturnType<Monitoring["start"]> | undefined;
   readonly addresses: FrontEndAddresses;
   readonly failed: Promise<string>;
@@ -166,6 +167,8 @@ async function openComponents(
     ...ports,
     ...txnSettings(config),
   });
+  const workers = createQueryPool({ path: storage.path, importDir: config.importDir }, ports);
+  opened.push(() => workers.close());
   const service = createService({
     replicator,
     storage,
@@ -184,6 +187,7 @@ async function openComponents(
     service,
     readLevel: config.cluster.readConsistency,
     threads: config.cluster.threads,
+    workers,
     importDir: config.importDir,
     transactions,
     ...ports,
@@ -195,7 +199,17 @@ async function openComponents(
     () => addresses.close(),
     () => service.close(),
   );
-  return { replicator, storage, service, transactions, queries, monitor, addresses, failed };
+  return {
+    replicator,
+    storage,
+    service,
+    transactions,
+    queries,
+    workers,
+    monitor,
+    addresses,
+    failed,
+  };
 }
 
 function txnSettings({ nodeId, query }: Config) {
@@ -213,7 +227,7 @@ async function startSql(
   tls: HttpTls | undefined,
 ) {
   if (!config.sql.enabled) return null;
-  const { replicator, storage, service, transactions } = components;
+  const { replicator, storage, service, transactions, workers } = components;
   const ports = { clock: systemClock, timers: systemTimers, logger };
   const readLevel = config.cluster.readConsistency;
   return listenSql(config, {
@@ -221,6 +235,7 @@ async function startSql(
     storage,
     service,
     transactions,
+    workers,
     readLevel,
     tls,
     ...ports,

@@ -35,6 +35,7 @@ export { type Notification, toNotification } from "./notifications.js";
 export { openQueries } from "./open-queries.js";
 export type { Batch, RowFormat, Summary } from "./protocol.js";
 export { Queries } from "./queries.js";
+export { createQueryPool, type QueryPool } from "./query-pool.js";
 export { SQL_LIMITS } from "./sql/limits.js";
 export type { NoticeListener, SqlNotice } from "./sql/notice-feed.js";
 export { type OpenSqlParts, openSql, type Sql } from "./sql/open-sql.js";
@@ -47,7 +48,6 @@ export type {
   SqlStatement,
 } from "./sql/protocol.js";
 export type { SqlAsker, SqlResult, SqlSession } from "./sql/sql-session.js";
-export { ThreadHost } from "./thread-host.js";
 export type {
   CommittedResult,
   PlaceOptions,

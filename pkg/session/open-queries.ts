@@ -1,3 +1,4 @@
+import { invariant } from "../base/index.js";
 import type { ReadLevel, Replicator } from "../replication/index.js";
 import { type Clock, delay, type Logger, type Random, type Timers } from "../runtime/index.js";
 import type { Service } from "../service/index.js";
@@ -10,6 +11,7 @@ import {
 import type { TransactionManager } from "../txn/index.js";
 import type { LocalHost } from "./local-host.js";
 import { Queries } from "./queries.js";
+import type { QueryPool } from "./query-pool.js";
 import { needsSchemaRepair, repairSchema } from "./schema-repair.js";
 import { ThreadHost } from "./thread-host.js";
 
@@ -22,6 +24,8 @@ export interface OpenQueriesParts {
   readonly readLevel: ReadLevel;
   /** `single`: queries run in the caller's thread, in slices. */
   readonly threads: "worker" | "single";
+  /** Required with `threads: "worker"`. */
+  readonly workers?: QueryPool | undefined;
   /** The folder whose files LOAD CSV reads; null: none. */
   readonly importDir: string | null;
   readonly clock: Clock;
@@ -77,8 +81,9 @@ function startSchemaRepair(
   });
 }
 
-function threadHost({ storage, importDir, logger }: OpenQueriesParts): ThreadHost {
-  const host = new ThreadHost({ path: storage.path, importDir }, logger);
+function threadHost({ storage, workers }: OpenQueriesParts): ThreadHost {
+  invariant(workers !== undefined, "worker threads need a pool");
+  const host = new ThreadHost(workers);
   storage.onRelease(() => host.release());
   return host;
 }

@@ -1,27 +1,26 @@
-import { type MessagePort, workerData } from "node:worker_threads";
-import { systemClock, systemTimers } from "../runtime/node/index.js";
-import { GraphSnapshots, serveCalls } from "../storage/index.js";
-import { LocalHost } from "./local-host.js";
+import { systemClock, systemRandom } from "../runtime/node/index.js";
+import { GraphSnapshots } from "../storage/index.js";
+import { serveEngines } from "../workers/index.js";
+import type { QueryEngines, QueryWorkerSettings } from "./query-pool.js";
 
-/** The thread where queries run: they never hold up requests, heartbeats or writes. */
-export interface QueryWorkerData {
-  readonly port: MessagePort;
-  readonly path: string;
-  readonly importDir: string | null;
-}
-
-const { port, path, importDir } = workerData as QueryWorkerData;
-const snapshots = new GraphSnapshots(path);
-const host = new LocalHost({ snapshots, clock: systemClock, timers: systemTimers, importDir });
-
-serveCalls(port, {
-  run: host.run.bind(host),
-  fetch: host.fetch.bind(host),
-  discard: host.discard.bind(host),
-  proceed: host.proceed.bind(host),
-  changes: host.changes.bind(host),
-  replay: host.replay.bind(host),
-  survey: host.survey.bind(host),
-  end: host.end.bind(host),
-  release: () => snapshots.release(),
+// The entry point of a query worker. Each engine is imported when the worker first needs it.
+serveEngines<QueryEngines, QueryWorkerSettings>({
+  async cypher({ settings: { path, importDir }, checkpoint, timers }) {
+    const { LocalHost } = await import("./local-host.js");
+    const snapshots = new GraphSnapshots(path);
+    const parts = {
+      snapshots,
+      importDir,
+      clock: systemClock,
+      random: systemRandom,
+      timers,
+      checkpoint,
+    };
+    return Object.assign(new LocalHost(parts), { release: () => snapshots.release() });
+  },
+  async sql({ settings: { path }, checkpoint, timers }) {
+    const { SqlHost } = await import("./sql/sql-host.js");
+    const parts = { path, clock: systemClock, random: systemRandom, timers, checkpoint };
+    return new SqlHost(parts);
+  },
 });

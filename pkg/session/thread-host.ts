@@ -1,120 +1,72 @@
-import { MessageChannel, type Worker } from "node:worker_threads";
 import { ReplicationError } from "../replication/index.js";
-import type { Logger } from "../runtime/index.js";
-import { startThread, threadProgram } from "../runtime/node/index.js";
-import type { SchemaDefinition } from "../storage/index.js";
-import { CallClient } from "../storage/index.js";
-import type {
-  Answer,
-  Batch,
-  Begun,
-  Draftwork,
-  Part,
-  PartFailure,
-  QueryHost,
-  Replayed,
-  Shown,
-  StatementText,
-  StatementWorld,
-  Survey,
-  TransactionStart,
-} from "./protocol.js";
-import type { QueryWorkerData } from "./query-worker.js";
+import { TransactionError } from "../txn/index.js";
+import type { Arguments, Lease, Method, Result } from "../workers/index.js";
+import type { QueryHost } from "./protocol.js";
+import type { QueryEngines, QueryPool } from "./query-pool.js";
 
-interface Thread {
-  readonly worker: Worker;
-  readonly calls: CallClient;
-}
+type Engine = QueryEngines["cypher"];
 
-/** Queries in a thread of their own, which starts with the first one. */
+/** Runs Cypher in the worker pool. A transaction stays on the worker that ran its first statement. */
 export class ThreadHost implements QueryHost {
-  readonly #files: Omit<QueryWorkerData, "port">;
-  readonly #logger: Logger;
-  #thread: Thread | undefined;
-  #closed = false;
+  readonly #pool: QueryPool;
+  readonly #leases = new Map<number, Lease<Engine>>();
+  #isClosed = false;
 
-  constructor(files: Omit<QueryWorkerData, "port">, logger: Logger) {
-    this.#files = files;
-    this.#logger = logger;
+  constructor(pool: QueryPool) {
+    this.#pool = pool;
   }
 
-  run(
-    id: number,
-    statement: StatementText & StatementWorld,
-    start?: TransactionStart,
-  ): Promise<Answer<Begun>> {
-    if (this.#closed) return Promise.reject(new ReplicationError("CLOSED", "queries have ended"));
-    if (start !== undefined) this.#thread ??= this.#start();
-    return this.#call("run", id, statement, start);
+  async run(...args: Arguments<Engine, "run">): Promise<Result<Engine, "run">> {
+    const [id, , start] = args;
+    if (this.#isClosed) throw new ReplicationError("CLOSED", "the query engines have been closed");
+    if (start !== undefined) {
+      this.end(id);
+      const lease = this.#pool.lease("cypher", start.cancel);
+      lease.held = 1;
+      this.#leases.set(id, lease);
+    }
+    return this.#call("run", args);
   }
 
-  fetch(id: number, statement: number): Promise<Answer<Batch>> {
-    return this.#call("fetch", id, statement);
-  }
+  readonly fetch = this.#forward("fetch");
+  readonly discard = this.#forward("discard");
+  readonly proceed = this.#forward("proceed");
+  readonly changes = this.#forward("changes");
+  readonly replay = this.#forward("replay");
 
-  discard(id: number, statement: number): Promise<Answer<Batch>> {
-    return this.#call("discard", id, statement);
-  }
-
-  proceed(id: number, failure?: PartFailure): Promise<Answer<Part | undefined>> {
-    return this.#call("proceed", id, failure);
-  }
-
-  changes(id: number): Promise<Answer<Draftwork>> {
-    return this.#call("changes", id);
-  }
-
-  replay(id: number, shown: readonly Shown[]): Promise<Answer<Replayed>> {
-    return this.#call("replay", id, shown);
-  }
-
-  survey(constraint: SchemaDefinition): Promise<Answer<Survey>> {
-    return this.#call("survey", constraint);
+  async survey(...args: Arguments<Engine, "survey">): Promise<Result<Engine, "survey">> {
+    return this.#pool.lease("cypher").call("survey", ...args);
   }
 
   end(id: number): void {
-    this.#thread?.calls.tell("end", [id]);
+    const lease = this.#leases.get(id);
+    if (lease === undefined) return;
+    this.#leases.delete(id);
+    lease.held = 0;
+    lease.tell("end", id);
   }
 
-  /** Lets go of the file, which a restore replaces. */
-  async release(): Promise<void> {
-    await this.#thread?.calls.call("release", []);
+  /** Closes the connections to the database file, which a restore replaces. */
+  release(): Promise<void> {
+    return this.#pool.broadcast("cypher", "release");
   }
 
   async close(): Promise<void> {
-    this.#closed = true;
-    const thread = this.#thread;
-    this.#thread = undefined;
-    await thread?.worker.terminate();
+    this.#isClosed = true;
+    for (const id of [...this.#leases.keys()]) this.end(id);
   }
 
-  #call<T>(method: string, ...args: readonly unknown[]): Promise<T> {
-    return this.#thread?.calls.call<T>(method, args) ?? Promise.reject(lost());
+  #forward<Name extends Method<Engine>>(method: Name) {
+    return (...args: Arguments<Engine, Name>): Promise<Result<Engine, Name>> =>
+      this.#call(method, args);
   }
 
-  #start(): Thread {
-    const { port1, port2 } = new MessageChannel();
-    const url = threadProgram("query-worker", import.meta.url);
-    const workerData: QueryWorkerData = { ...this.#files, port: port2 };
-    const worker = startThread(url, { workerData, transferList: [port2], name: "query" });
-    // The port closes before the thread says why it ended: the next query gets a new one at once.
-    port1.on("close", () => {
-      if (this.#thread === thread) this.#thread = undefined;
-      thread.calls.fail(lost());
-    });
-    const thread: Thread = { worker, calls: new CallClient(port1) };
-    worker.on("error", (error) => {
-      this.#logger.log("error", "query_thread_lost", `[query] Thread ended: ${error.message}`);
-    });
-    return thread;
+  /** @param args - begin with the id of the transaction */
+  #call<Name extends Method<Engine>>(
+    method: Name,
+    args: Arguments<Engine, Name>,
+  ): Promise<Result<Engine, Name>> {
+    const lease = this.#leases.get(args[0] as number);
+    return lease?.call(method, ...args) ?? Promise.reject(new TransactionError("canceled"));
   }
-}
-
-/** It ran out of memory, most likely; nothing was written, since only a commit writes. */
-function lost(): ReplicationError {
-  const message =
-    "the queries that ran have ended, since one of them took more memory than there is";
-  const hint =
-    "ask for less at once: LIMIT, fewer rows to sort or collect, CALL { … } IN TRANSACTIONS";
-  return new ReplicationError("OVERLOADED", message, { hint });
 }

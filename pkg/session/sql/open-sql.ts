@@ -4,6 +4,7 @@ import type { Service } from "../../service/index.js";
 import type { RowCommand, SqliteStorage } from "../../storage/index.js";
 import type { TransactionManager } from "../../txn/index.js";
 import { KeyLocks } from "../key-locks.js";
+import type { QueryPool } from "../query-pool.js";
 import { NoticeFeed, type NoticeSource } from "./notice-feed.js";
 import { NumberSupply, reserveNumbers, type SequenceRows } from "./numbers.js";
 import { SqlSession, type SqlSessionParts } from "./sql-session.js";
@@ -15,6 +16,7 @@ export interface OpenSqlParts {
   readonly service: Pick<Service, "writeRows"> & NoticeSource;
   readonly storage: SqliteStorage;
   readonly transactions: TransactionManager;
+  readonly workers: QueryPool;
   /** The configured read consistency level. */
   readonly readLevel: ReadLevel;
   readonly clock: Clock;
@@ -30,8 +32,8 @@ export interface Sql {
 }
 
 export function openSql(given: OpenSqlParts): Sql {
-  const { replicator, service, storage, clock, timers, logger } = given;
-  const threads = new SqlThreads(storage.path, logger);
+  const { replicator, service, storage, clock, timers } = given;
+  const threads = new SqlThreads(given.workers);
   const open = new Set<SqlSession>();
   storage.onRelease(async () => {
     // It would wait for every statement else.
@@ -82,6 +84,8 @@ export function openSql(given: OpenSqlParts): Sql {
       open.add(session);
       return session;
     },
-    close: () => threads.close(),
+    close: async () => {
+      for (const session of [...open]) session.close();
+    },
   };
 }

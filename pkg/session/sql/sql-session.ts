@@ -466,7 +466,10 @@ export class SqlSession {
     this.#cancelIdle();
     this.#running = thread;
     try {
-      const answer = await thread.call<SqlAnswer<T>>(method, ...args);
+      const answer = await (thread.call as (...call: unknown[]) => Promise<SqlAnswer<T>>)(
+        method,
+        ...args,
+      );
       if ("value" in answer) return answer.value;
       if ("missing" in answer)
         throw new NumbersMissing(

@@ -1,0 +1,29 @@
+import type { Clock, Logger, Timers } from "../runtime/index.js";
+import { threadProgram } from "../runtime/node/index.js";
+import { WorkerPool } from "../workers/index.js";
+import type { LocalHost } from "./local-host.js";
+import type { SqlHost } from "./sql/sql-host.js";
+
+export interface QueryEngines {
+  /** `release` closes the connections to the database file, which a restore replaces. */
+  readonly cypher: LocalHost & { release(): void };
+  readonly sql: SqlHost;
+}
+
+export interface QueryWorkerSettings {
+  /** The database file. */
+  readonly path: string;
+  /** The directory that LOAD CSV reads, if any. */
+  readonly importDir: string | null;
+}
+
+export type QueryPool = WorkerPool<QueryEngines, QueryWorkerSettings>;
+
+/** The worker threads that Cypher and SQL share. Close it after both. */
+export function createQueryPool(
+  settings: QueryWorkerSettings,
+  deps: { readonly clock: Clock; readonly timers: Timers; readonly logger: Logger },
+): QueryPool {
+  const program = () => threadProgram("query-worker", import.meta.url);
+  return new WorkerPool({ ...deps, program, settings });
+}
