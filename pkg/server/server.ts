@@ -176,6 +176,7 @@ async function openComponents(
     ...ports,
     authentication: servesClients(config) ? authenticationOf(config) : { kind: "none" },
     readLevel: config.cluster.readConsistency,
+    workers,
     freeBytes: () => fileSystem.freeBytes(config.dataDir),
     snapshot: () => containedSnapshot(config, storage),
     adminActions: nodeActions(replicator),

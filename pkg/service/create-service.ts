@@ -89,6 +89,8 @@ export interface ServiceDeps {
   readonly limits?: Partial<ServiceLimits> | undefined;
   /** Returns the free bytes on the data volume, for the `disk` health check. */
   readonly freeBytes?: (() => Awaitable<number>) | undefined;
+  /** The threads that run statements, for the `queries` health check. */
+  readonly workers?: { stuckReason(): string | null } | undefined;
   /** Opens a snapshot for a backup. Defaults to the storage's `snapshot` method. */
   readonly snapshot?: (() => Promise<SnapshotReader>) | undefined;
   /** The admin commands of this replication mode. Others fail with `CONFLICT`. */

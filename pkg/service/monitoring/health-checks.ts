@@ -3,7 +3,7 @@ import type { Health, Replicator } from "../../replication/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Timers } from "../../runtime/index.js";
 
-export const CHECK_NAMES = ["loop", "storage", "log", "disk", "leader"] as const;
+export const CHECK_NAMES = ["loop", "storage", "log", "disk", "leader", "queries"] as const;
 export type CheckName = (typeof CHECK_NAMES)[number];
 
 /** The result of one health check. `reason` describes the failure; null if the check passed. */
@@ -19,6 +19,8 @@ export interface HealthSources {
   readonly timers: Timers;
   /** Free bytes on the data volume. Without it, the `disk` check uses only the node's state. */
   readonly freeBytes?: (() => Awaitable<number>) | undefined;
+  /** The threads that run statements. Without them, the `queries` check passes. */
+  readonly workers?: { stuckReason(): string | null } | undefined;
   readonly limits: { readonly checkTimeoutMs: number; readonly diskFreeBytesMin: number };
 }
 
@@ -31,6 +33,8 @@ export async function runChecks(
   sources: HealthSources,
 ): Promise<readonly CheckResult[]> {
   const health = withCheckTimeout(() => sources.replicator.health(), sources);
+  // Not every check awaits it.
+  health.catch(() => {});
   return Promise.all(
     names.map(async (name) => {
       let reason: string | null;
@@ -63,6 +67,7 @@ async function check(
     await withCheckTimeout(() => sources.storage.getWALPosition(), sources);
     return null;
   }
+  if (name === "queries") return sources.workers?.stuckReason() ?? null;
   const health = await pendingHealth;
   switch (name) {
     case "loop":

@@ -220,7 +220,9 @@ describe("a server", () => {
 
   it("/readyz?verbose lists its checks, serves each one separately, and rejects an unknown one", async () => {
     const { text } = await httpRequest(`${url}/readyz?verbose`);
-    expect(text).toBe("[+] loop ok\n[+] storage ok\n[+] log ok\n[+] disk ok\n[+] leader ok\n");
+    expect(text).toBe(
+      "[+] loop ok\n[+] storage ok\n[+] log ok\n[+] disk ok\n[+] leader ok\n[+] queries ok\n",
+    );
     expect((await httpRequest(`${url}/readyz/log`)).status).toBe(200);
     const unknown = await httpRequest(`${url}/readyz/lgo`);
     expect([unknown.status, unknown.body.code]).toEqual([400, "INVALID"]);
