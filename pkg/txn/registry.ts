@@ -2,7 +2,8 @@ import type { Counter, Histogram, Logger, Metrics } from "../runtime/index.js";
 import { TXN_LIMITS } from "./limits.js";
 import type { LockWait } from "./protocol.js";
 
-export type Protocol = "bolt" | "http" | "sql" | "library";
+const PROTOCOLS = ["bolt", "http", "sql", "library"] as const;
+export type Protocol = (typeof PROTOCOLS)[number];
 
 /** Who opened a session. */
 export interface SessionClient {
@@ -72,6 +73,8 @@ export class Registry {
       "Statements that have ended, by protocol and outcome.",
       ["protocol", "outcome"],
     );
+    for (const protocol of PROTOCOLS)
+      for (const outcome of ["ok", "error"]) this.#count.add(0, { protocol, outcome });
     this.#duration = deps.metrics.histogram(
       "nornicdb_query_duration_seconds",
       "Duration of statements, including lock waits.",
