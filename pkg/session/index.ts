@@ -38,6 +38,7 @@ export { Queries } from "./queries.js";
 export { createQueryPool, type QueryPool } from "./query-pool.js";
 export { SQL_LIMITS } from "./sql/limits.js";
 export type { NoticeListener, SqlNotice } from "./sql/notice-feed.js";
+export type { Rows as SqlRows } from "./sql/open-results.js";
 export { type OpenSqlParts, openSql, type Sql } from "./sql/open-sql.js";
 export type {
   SettingChange,
@@ -47,7 +48,9 @@ export type {
   SqlColumn,
   SqlStatement,
 } from "./sql/protocol.js";
-export type { SqlAsker, SqlResult, SqlSession } from "./sql/sql-session.js";
+export type { ParsedText, SqlWarning, StatementSettings } from "./sql/session-context.js";
+export type { SqlSession } from "./sql/sql-session.js";
+export { ThreadHost } from "./thread-host.js";
 export type {
   CommittedResult,
   PlaceOptions,

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { openAuthenticated } from "../../test/support/sql/bare-connection.js";
 import { corruptRows } from "../../test/support/sql/corrupt-rows.js";
 import { openSqlFixture, type SqlFixture } from "../../test/support/sql/sql-fixture.js";
 import { systemClock } from "../runtime/node/index.js";
@@ -166,13 +167,17 @@ describe("execution", () => {
     }
   });
 
-  it("SQ-7 a transaction reads one snapshot", async () => {
-    room.host.begin(1);
-    expect(room.show("select count(*) from nodes")).toBe("3");
+  it("SQ-7 a REPEATABLE READ transaction reads one snapshot", async () => {
+    const { send, received, connection } = await openAuthenticated(room);
+    const count = "select count(*) from nodes";
+    await send("begin isolation level repeatable read", count);
     await room.write(node("4", [], {}));
-    expect(room.show("select count(*) from nodes")).toBe("3");
-    room.host.end(1);
-    expect(room.show("select count(*) from nodes")).toBe("4");
+    await send(count, "commit", count);
+    connection.close();
+    const counts = received
+      .filter(({ type }) => type === "D")
+      .map(({ content }) => `${content.subarray(6)}`);
+    expect(counts).toEqual(["3", "3", "4"]);
   });
 
   it.each([

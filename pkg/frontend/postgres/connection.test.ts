@@ -132,7 +132,7 @@ describe("statements", () => {
 
   it("SQ-7 a transaction fails after a restore replaces its data", async () => {
     const { exchange } = await connectAuthenticated();
-    await exchange(requests.query("begin; select 1"));
+    await exchange(requests.query("begin isolation level repeatable read; select 1"));
     fixture.host.release();
     expect(await exchange(requests.query("select 1"))).toBe("E40001 ZE");
     expect(await exchange(requests.query("rollback; select 1"))).toBe("C T D C ZI");

@@ -1,16 +1,16 @@
 import type { Duplex } from "node:stream";
 import { type Deferred, deferred, InvariantViolation } from "../../base/index.js";
 import type { Cancel, Clock, Logger, Random, Timers } from "../../runtime/index.js";
-import type { Authenticator, Principal } from "../../service/index.js";
+import type { Authenticator } from "../../service/index.js";
 import {
   type NoticeListener,
   SQL_LIMITS,
   type Sql,
-  type SqlAsker,
   type SqlNotice,
-  type SqlResult,
+  type SqlRows,
   type SqlSession,
 } from "../../session/index.js";
+import type { TerminateReason } from "../../txn/index.js";
 import type { AuthenticatedClient, Effect, StartupInfo } from "./effects.js";
 import { type Frame, FrameDecoder } from "./frames.js";
 import type { PostgresLimits } from "./limits.js";
@@ -49,20 +49,18 @@ export class PostgresConnection {
   readonly #deps: ConnectionDeps;
   readonly #stream: Duplex;
   readonly #frames = new FrameDecoder();
-  readonly #session: SqlSession;
+  /** Undefined until the client has authenticated. */
+  #opened: SqlSession | undefined;
   readonly #listener: NoticeListener;
-  readonly #results = new Map<number, Pick<SqlResult, "next" | "close">>();
+  readonly #results = new Map<number, SqlRows>();
   readonly secret: number;
   #lastResult = 0;
-  #client: SqlAsker | undefined;
-  #principal: Principal | undefined;
   /** Output buffered until the next flush. */
   #output: Uint8Array[] = [];
   #outputBytes = 0;
   #wakeup: Deferred | undefined;
   #drain: Deferred | undefined;
   #stalledSinceMs: number | undefined;
-  #cancelStatementTimeout: Cancel = () => {};
   #unsubscribe: Cancel = () => {};
   #isInTransaction = false;
   #isReadyForQuery = true;
@@ -71,13 +69,17 @@ export class PostgresConnection {
   constructor(stream: Duplex, deps: ConnectionDeps) {
     this.#stream = stream;
     this.#deps = deps;
-    this.#session = deps.sql.openSession();
     this.#listener = deps.sql.notices.listener(() => this.#onNotification());
     this.secret = Buffer.from(deps.random.bytes(4)).readInt32BE();
     stream.on("data", (bytes: Buffer) => this.#onData(bytes));
     stream.on("drain", () => this.#onDrain());
     for (const event of ["error", "end", "close"]) stream.on(event, () => this.close());
     void this.#run();
+  }
+
+  get #session(): SqlSession {
+    if (this.#opened === undefined) throw new InvariantViolation("the client is not authenticated");
+    return this.#opened;
   }
 
   get isClosed(): boolean {
@@ -91,7 +93,7 @@ export class PostgresConnection {
 
   /** Cancels the running statement. The connection stays open. */
   cancel(): void {
-    if (!this.#isReadyForQuery) this.#session.cancel("user");
+    if (!this.#isReadyForQuery) this.#opened?.cancel("user");
   }
 
   /** Called periodically. Enforces the send timeout. */
@@ -102,18 +104,28 @@ export class PostgresConnection {
   }
 
   /** Sends a FATAL error and closes the connection. */
-  stop(message = "terminating connection due to administrator command"): void {
-    if (!this.#isClosed) this.#stream.write(errorResponse({ code: "57P01", message }, "FATAL"));
+  stop(message = "terminating connection due to administrator command", code = "57P01"): void {
+    if (!this.#isClosed) this.#stream.write(errorResponse({ code, message }, "FATAL"));
     this.close();
+  }
+
+  #terminate(reason: TerminateReason): void {
+    if (reason === "user") this.stop();
+    else if (reason === "lock_lost")
+      this.stop(
+        "terminating connection because its advisory locks were lost: the leader changed or was unreachable",
+      );
+    else if (this.#isInTransaction)
+      this.stop("terminating connection due to idle-in-transaction timeout", "25P03");
+    else this.stop("terminating connection due to idle-session timeout", "57P05");
   }
 
   /** Closes the connection. Idempotent. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#cancelStatementTimeout();
     this.#unsubscribe();
-    this.#session.close();
+    this.#opened?.close();
     this.#listener.close();
     this.#onDrain();
     this.#wakeup?.resolve();
@@ -172,6 +184,8 @@ export class PostgresConnection {
     switch (effect.kind) {
       case "read":
         return this.#read(effect.isFirst, effect.bytesMax);
+      case "read-buffered":
+        return this.#frames.take(false, effect.bytesMax);
       case "send":
         return this.#send(effect.bytes);
       case "end":
@@ -188,12 +202,18 @@ export class PostgresConnection {
         return Buffer.from(random.bytes(NONCE_BYTES)).toString("base64");
       case "authenticated":
         return this.#completeStartup(effect.client);
-      case "timeout":
-        return this.#setStatementTimeout(effect.ms);
+      case "start-statement":
+        return this.#session.startStatement(effect.text, effect.timeoutMs);
+      case "end-statement":
+        return this.#session.endStatement(effect.isFailed);
+      case "status":
+        return this.#session.setStatus(effect.applicationName, effect.isAborted);
+      case "warnings":
+        return this.#session.takeWarnings();
       case "idle":
         this.#isInTransaction = effect.isInTransaction;
         this.#isReadyForQuery = true;
-        return this.#session.rest();
+        return this.#session.idle(effect.timeoutMs);
       default:
         return this.#performOnSession(effect);
     }
@@ -204,22 +224,24 @@ export class PostgresConnection {
       case "parse":
         return this.#session.parse(effect.text);
       case "describe":
-        return this.#session.describe(
-          effect.statement,
-          effect.types,
-          this.#clientContext(effect.settings),
-        );
+        return this.#session.describe(effect.statement, effect.settings);
+      case "lock-tables":
+        return this.#session.lockTables(effect.statement, effect.settings);
+      case "unlock-all":
+        return this.#session.unlockAll();
+      case "abort":
+        return this.#session.abort();
       case "open":
         return this.#open(effect);
       case "next":
-        return (this.#results.get(effect.result) as Pick<SqlResult, "next">).next(effect.rowsMax);
+        return (this.#results.get(effect.result) as SqlRows).next(effect.rowsMax);
       case "close":
         this.#results.get(effect.result)?.close();
         return this.#results.delete(effect.result);
       case "begin":
         return this.#session.begin();
       case "keep-snapshot":
-        return this.#session.keepSnapshot();
+        return this.#session.keepSnapshot(effect);
       case "finish":
         return effect.isCommit ? this.#session.commit() : this.#session.rollBack();
       case "listen":
@@ -241,37 +263,48 @@ export class PostgresConnection {
     }
   }
 
-  #clientContext(settings: string): SqlAsker {
-    return { ...(this.#client as SqlAsker), settings, channels: this.#listener.channels };
-  }
-
   async #write({ statement, given, settings }: Extract<Effect, { readonly kind: "write" }>) {
-    const { authenticator } = this.#deps;
-    if (this.#principal !== undefined) authenticator.authorize(this.#principal, "write");
-    const result = await this.#session.write(statement, given, this.#clientContext(settings));
-    this.#lastResult += 1;
-    this.#results.set(this.#lastResult, result);
-    return { result: this.#lastResult, columns: result.columns, tag: result.tag };
+    const { result, rows } = await this.#session.write(statement, given, settings);
+    return { result: this.#register(rows), columns: result.columns, tag: result.tag };
   }
 
   async #open({ statement, given, settings }: Extract<Effect, { readonly kind: "open" }>) {
-    const result = await this.#session.open(statement, given, this.#clientContext(settings));
-    this.#lastResult += 1;
-    this.#results.set(this.#lastResult, result);
+    const { result, rows } = await this.#session.open(statement, given, settings);
     const { columns, head, settingChanges } = result;
-    return { result: this.#lastResult, columns, head, settingChanges };
+    return { result: this.#register(rows), columns, head, settingChanges };
+  }
+
+  /** @returns the handle by which the protocol fetches the rows */
+  #register(rows: SqlRows): number {
+    this.#lastResult += 1;
+    this.#results.set(this.#lastResult, rows);
+    return this.#lastResult;
   }
 
   async #completeStartup({ principal, user, database }: AuthenticatedClient): Promise<StartupInfo> {
     const { authenticator, isReplica, processId, onAuthenticated, startedMs, version } = this.#deps;
     authenticator.authorize(principal, "read");
     onAuthenticated();
-    this.#principal = principal;
     this.#unsubscribe = authenticator
       .grantOf(principal)
       .onRevoked(({ message }) => this.stop(`terminating connection: ${message}`));
     const isStandby = await isReplica();
-    this.#client = { user, database, processId, isReplica: isStandby, startedMs, settings: "[]" };
+    if (this.#isClosed) throw new ConnectionEnded();
+    this.#opened = this.#deps.sql.openSession({
+      user,
+      database,
+      processId,
+      startedMs,
+      address: this.#deps.remote,
+      viewer: {
+        user: authenticator.required ? principal.name : "",
+        isAdmin: principal.role === "admin",
+      },
+      expectsLeader: !isStandby,
+      channels: () => this.#listener.channels,
+      authorizeWrite: () => authenticator.authorize(principal, "write"),
+      onTerminate: (reason) => this.#terminate(reason),
+    });
     const [major = "0"] = version.split(".");
     const settings = new Map([
       ["server_version", version],
@@ -284,17 +317,11 @@ export class PostgresConnection {
     return { processId, secret: this.secret, settings };
   }
 
-  #setStatementTimeout(ms: number): void {
-    this.#cancelStatementTimeout();
-    this.#cancelStatementTimeout =
-      ms === 0 ? () => {} : this.#deps.timers.after(ms, () => this.#session.cancel("timeout"));
-  }
-
   #read(isFirst: boolean, bytesMax: number): Frame | Promise<Frame> {
     const frame = this.#frames.take(isFirst, bytesMax);
     if (frame === undefined) return this.#awaitFrame(isFirst, bytesMax);
     const isResponseComplete = this.#isReadyForQuery;
-    this.#isReadyForQuery = false;
+    this.#onRequest();
     if (this.#stream.isPaused()) this.#stream.resume();
     // Flush the completed response first, because the next request may block on a lock.
     return isResponseComplete && this.#output.length > 0 ? this.#flush().then(() => frame) : frame;
@@ -307,11 +334,16 @@ export class PostgresConnection {
       // Check the input buffer before waiting: the next message may have arrived during the flush.
       const frame = this.#frames.take(isFirst, bytesMax);
       if (frame !== undefined) {
-        this.#isReadyForQuery = false;
+        this.#onRequest();
         return frame;
       }
       await this.#awaitWakeup();
     }
+  }
+
+  #onRequest(): void {
+    if (this.#isReadyForQuery) this.#opened?.resume();
+    this.#isReadyForQuery = false;
   }
 
   #onNotification(): void {

@@ -1,11 +1,14 @@
 import type { Credentials, Principal, ScramChallenge } from "../../service/index.js";
 import type {
+  ParsedText,
   SettingChange,
   SqlArguments,
   SqlBatch,
   SqlColumn,
   SqlNotice,
   SqlStatement,
+  SqlWarning,
+  StatementSettings,
 } from "../../session/index.js";
 import type { Frame } from "./frames.js";
 
@@ -16,6 +19,8 @@ import type { Frame } from "./frames.js";
  */
 export type Effect =
   | { readonly kind: "read"; readonly isFirst: boolean; readonly bytesMax: number }
+  /** Returns the next message only if it has already arrived. */
+  | { readonly kind: "read-buffered"; readonly bytesMax: number }
   | { readonly kind: "send"; readonly bytes: Uint8Array }
   /** Flushes the output before the connection closes. */
   | { readonly kind: "end" }
@@ -29,28 +34,40 @@ export type Effect =
     }
   | { readonly kind: "nonce" }
   | { readonly kind: "authenticated"; readonly client: AuthenticatedClient }
-  /** Starts the statement timeout. A duration of 0 ms cancels the timeout. */
-  | { readonly kind: "timeout"; readonly ms: number }
-  /** The request is complete, and the connection is idle until the next one. */
-  | { readonly kind: "idle"; readonly isInTransaction: boolean }
+  /** Marks the session active and starts the statement timeout; 0 ms means none. */
+  | { readonly kind: "start-statement"; readonly text: string; readonly timeoutMs: number }
+  | { readonly kind: "end-statement"; readonly isFailed: boolean }
+  /** Updates the session's entry in the list of running work. */
+  | { readonly kind: "status"; readonly applicationName: string; readonly isAborted: boolean }
+  /** The request is complete. The connection is closed unless another arrives within the timeout. */
+  | { readonly kind: "idle"; readonly isInTransaction: boolean; readonly timeoutMs: number }
+  /** Fetches the warnings of the last statement. */
+  | { readonly kind: "warnings" }
   | { readonly kind: "parse"; readonly text: string }
   | {
-      readonly kind: "describe";
+      readonly kind: "describe" | "lock-tables";
       readonly statement: SqlStatement;
-      readonly types: readonly number[];
-      readonly settings: string;
+      readonly settings: StatementSettings;
     }
   | {
       readonly kind: "open";
       readonly statement: SqlStatement;
       readonly given: SqlArguments;
-      readonly settings: string;
+      readonly settings: StatementSettings;
     }
   | { readonly kind: "next"; readonly result: number; readonly rowsMax: number }
   | { readonly kind: "close"; readonly result: number }
   | { readonly kind: "begin" }
   /** Pins the snapshot of the next statement for the rest of the transaction. */
-  | { readonly kind: "keep-snapshot" }
+  | {
+      readonly kind: "keep-snapshot";
+      readonly isSerializable: boolean;
+      readonly isImplicit: boolean;
+    }
+  /** A statement of the transaction block has failed. */
+  | { readonly kind: "abort" }
+  /** Releases the session-level advisory locks. */
+  | { readonly kind: "unlock-all" }
   /** Commits or rolls back the open transaction. */
   | { readonly kind: "finish"; readonly isCommit: boolean }
   /** Replaces the set of channels listened on. */
@@ -69,7 +86,7 @@ export type Effect =
       readonly kind: "write";
       readonly statement: SqlStatement;
       readonly given: SqlArguments;
-      readonly settings: string;
+      readonly settings: StatementSettings;
     };
 
 export interface AuthenticatedClient {
@@ -108,7 +125,9 @@ interface EffectResults {
   readonly prove: { readonly principal: Principal; readonly signature: Buffer };
   readonly nonce: string;
   readonly authenticated: StartupInfo;
-  readonly parse: readonly SqlStatement[];
+  readonly "read-buffered": Frame | undefined;
+  readonly warnings: readonly SqlWarning[];
+  readonly parse: ParsedText;
   readonly describe: SqlStatement;
   readonly open: OpenResult & { readonly settingChanges: readonly SettingChange[] };
   readonly next: SqlBatch;

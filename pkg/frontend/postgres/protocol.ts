@@ -56,6 +56,8 @@ interface Portal {
   readonly given: SqlArguments;
   opened: OpenResult | undefined;
   isAtEnd: boolean;
+  /** A Describe message is answered once the write has executed and its columns are known. */
+  isDescribePending?: boolean;
   /** The command tag, set once a write statement has executed. */
   tag?: string;
   /** True if the statement was committed in autocommit mode. */
@@ -70,11 +72,22 @@ const ALLOWED_WHEN_ABORTED: readonly SqlAction["kind"][] = ["commit", "rollback"
 /** Statements that take a snapshot, after which the isolation level is fixed. */
 const TAKES_SNAPSHOT: readonly SqlAction["kind"][] = ["select", "write", "copy", "declare"];
 
+/** Statements whose parameters and columns depend on the catalog. */
+const HAS_PLAN: readonly SqlAction["kind"][] = [...TAKES_SNAPSHOT, "show"];
+
+/** The content of a Describe message for the unnamed portal. */
+const UNNAMED_PORTAL = Buffer.from("P\0");
+
 /**
  * Statements that need an implicit transaction, so that they are rolled back if a later statement
  * in the same message fails.
  */
-const NEEDS_TRANSACTION: readonly SqlAction["kind"][] = ["write", "listen", "unlisten"];
+const NEEDS_TRANSACTION: readonly SqlAction["kind"][] = [
+  "write",
+  "lock-table",
+  "listen",
+  "unlisten",
+];
 
 /**
  * Builds the error for a statement that committed but whose result could not be sent. The SQLSTATE
@@ -111,8 +124,16 @@ class PostgresProtocol {
   /** The LISTEN channels now in effect. Changes stay in `#pendingChannels` until the commit. */
   #listening: ReadonlySet<string> = new Set();
   #pendingChannels = this.#listening;
-  /** A message that was read ahead to decide whether a write can autocommit. */
-  #lookahead: Frame | undefined;
+  /** Messages that were read ahead, oldest first. */
+  readonly #lookahead: Frame[] = [];
+  /** The unnamed statement, if its Parse message did not describe it. */
+  #undescribed: SqlStatement | undefined;
+  /** The next message is the Bind for which `#undescribed` was parsed. */
+  #isBindExpected = false;
+  /** The statement that the statement timeout is running for. */
+  #active: SqlStatement | undefined;
+  /** What the list of running work last received. */
+  #status = { applicationName: "", isAborted: false };
   /** True in an implicit transaction: statements sent together without BEGIN commit atomically. */
   #isImplicitTransaction = false;
   /** The current Query message has several statements, which form an implicit transaction block. */
@@ -143,6 +164,7 @@ class PostgresProtocol {
       try {
         yield* this.#handle(readRequest(type, content, this.#settings.encoding));
       } catch (error) {
+        this.#isBindExpected = false;
         yield* this.#fail(error);
         // After an error in the extended query protocol, discard messages until Sync.
         if (type !== "Q" && !(yield* this.#skipToSync())) return;
@@ -152,8 +174,7 @@ class PostgresProtocol {
   }
 
   *#read(): Routine<Frame> {
-    const ahead = this.#lookahead;
-    this.#lookahead = undefined;
+    const ahead = this.#lookahead.shift();
     if (ahead !== undefined) return ahead;
     const bytesMax = this.#limits.messageBytesMax;
     return yield* perform({ kind: "read", isFirst: false, bytesMax });
@@ -170,8 +191,10 @@ class PostgresProtocol {
   *#fail(error: unknown): Routine {
     const failure = toFailure(error);
     if (failure === undefined) throw error;
-    yield* perform({ kind: "timeout", ms: 0 });
+    yield* this.#endStatement(true);
     if (this.#isImplicitTransaction) yield* this.#endTransaction(false);
+    if (this.#state === "T") yield* perform({ kind: "abort" });
+    yield* this.#sendWarnings();
     if (this.#state === "I") this.#settings.end(false);
     const committed = "A write earlier in this request was committed and is not rolled back.";
     const detail = this.#hasCommitted
@@ -193,18 +216,48 @@ class PostgresProtocol {
     this.#hasCommitted = false;
     yield* this.#reportSettings();
     if (isListening) yield* this.#sendNotifications("own");
-    yield* perform({ kind: "idle", isInTransaction: this.#state !== "I" });
+    yield* this.#reportStatus();
+    this.#active = undefined;
+    const isInTransaction = this.#state !== "I";
+    const timeout = isInTransaction
+      ? "idle_in_transaction_session_timeout"
+      : "idle_session_timeout";
+    yield* perform({ kind: "idle", isInTransaction, timeoutMs: this.#settings.timeoutMs(timeout) });
     yield* send(readyForQuery(this.#state));
     while (isListening && (yield* this.#sendNotifications("any")));
   }
 
-  /**
-   * Sends any warning caused by a settings change, and ParameterStatus for each changed reported
-   * setting.
-   */
+  *#startStatement(text: string): Routine {
+    const timeoutMs = this.#settings.timeoutMs("statement_timeout");
+    yield* perform({ kind: "start-statement", text, timeoutMs });
+  }
+
+  /** In the extended protocol, a statement is active from Bind to the end of Execute. */
+  *#activate(statement: SqlStatement): Routine {
+    if (this.#active !== statement) yield* this.#startStatement(statement.text);
+    this.#active = statement;
+  }
+
+  *#endStatement(isFailed: boolean): Routine {
+    this.#active = undefined;
+    yield* perform({ kind: "end-statement", isFailed });
+  }
+
+  *#reportStatus(): Routine {
+    const { applicationName } = this.#settings;
+    const isAborted = this.#state === "E";
+    if (applicationName === this.#status.applicationName && isAborted === this.#status.isAborted)
+      return;
+    this.#status = { applicationName, isAborted };
+    yield* perform({ kind: "status", ...this.#status });
+  }
+
+  *#sendWarnings(): Routine {
+    for (const warning of yield* perform({ kind: "warnings" })) yield* this.#warn(warning);
+  }
+
+  /** Sends ParameterStatus for each reported setting that has changed. */
   *#reportSettings(): Routine {
-    const settingWarning = this.#settings.takeWarning();
-    if (settingWarning !== undefined) yield* this.#warn(settingWarning);
     if (this.#settings.text === this.#reported.text) return;
     const { text, reported, encoding } = this.#settings;
     for (const [name, value] of reported)
@@ -291,14 +344,15 @@ class PostgresProtocol {
   }
 
   *#query(text: string): Routine {
-    yield* perform({ kind: "timeout", ms: this.#settings.statementTimeoutMs });
-    const statements = yield* perform({ kind: "parse", text });
+    yield* this.#startStatement(text);
+    const { statements } = yield* perform({ kind: "parse", text });
     if (statements.length === 0) yield* send(emptyQuery());
     this.#isInImplicitBlock = statements.length > 1;
     const lastChange = statements.findLastIndex(({ action }) =>
       NEEDS_TRANSACTION.includes(action.kind),
     );
     for (const [at, statement] of statements.entries()) {
+      if (at > 0) yield* this.#startStatement(text);
       // A COMMIT or ROLLBACK in the message ends the implicit transaction, so begin a new one.
       if (this.#isInImplicitBlock && at <= lastChange) yield* this.#beginImplicit();
       this.#checkState(statement);
@@ -315,7 +369,6 @@ class PostgresProtocol {
       if (portal.opened !== undefined && !this.#isRegistered(portal))
         yield* perform({ kind: "close", result: portal.opened.result });
     }
-    yield* perform({ kind: "timeout", ms: 0 });
     if (this.#isImplicitTransaction) yield* this.#endTransaction(true);
     yield* this.#readyForQuery();
   }
@@ -333,7 +386,9 @@ class PostgresProtocol {
   *#startQuery({ action }: SqlStatement): Routine {
     if (!TAKES_SNAPSHOT.includes(action.kind) || !this.#settings.startQuery()) return;
     yield* this.#beginImplicit();
-    yield* perform({ kind: "keep-snapshot" });
+    const { isSerializable } = this.#settings;
+    yield* perform({ kind: "keep-snapshot", isSerializable, isImplicit: this.#state === "I" });
+    yield* this.#sendWarnings();
   }
 
   *#endTransaction(isCommit: boolean): Routine {
@@ -360,19 +415,54 @@ class PostgresProtocol {
         "53000",
         `more than ${this.#limits.statementsMax} prepared statements`,
       );
-    const parsed = yield* perform({ kind: "parse", text });
-    const [statement, ...others] = parsed;
+    const { statements, wasDescribed } = yield* perform({ kind: "parse", text });
+    const [statement, ...others] = statements;
     if (others.length > 0)
       throw new PostgresError("42601", "cannot insert multiple commands into a prepared statement");
     if (statement === undefined) this.#statements.set(name, null);
     else {
       this.#checkState(statement);
       yield* this.#startQuery(statement);
-      const settings = this.#settings.text;
-      const described = yield* perform({ kind: "describe", statement, types, settings });
-      this.#statements.set(name, described);
+      const typed = { ...statement, types };
+      const isDeferred = name === "" && wasDescribed && (yield* this.#isExecutedNext());
+      if (isDeferred) this.#undescribed = typed;
+      this.#isBindExpected = isDeferred;
+      this.#statements.set(name, isDeferred ? typed : yield* this.#describeStatement(typed));
     }
     yield* send(parseComplete());
+  }
+
+  *#describeStatement(statement: SqlStatement): Routine<SqlStatement> {
+    if (!HAS_PLAN.includes(statement.action.kind)) return statement;
+    return yield* perform({ kind: "describe", statement, settings: this.#settings.forStatement });
+  }
+
+  /**
+   * Whether the client has already sent Bind, an optional Describe, and Execute for the unnamed
+   * statement and portal. The execution then reports all that describing the statement would.
+   */
+  *#isExecutedNext(): Routine<boolean> {
+    const bind = yield* this.#peek(0);
+    if (bind?.type !== "B" || bind.content[0] !== 0 || bind.content[1] !== 0) return false;
+    const second = yield* this.#peek(1);
+    const isDescribe = second?.type === "D" && second.content.equals(UNNAMED_PORTAL);
+    const execute = isDescribe ? yield* this.#peek(2) : second;
+    return execute?.type === "E" && execute.content[0] === 0;
+  }
+
+  /** Returns a later message if it has arrived, and leaves it to be read. */
+  *#peek(at: number): Routine<Frame | undefined> {
+    if (at < this.#lookahead.length) return this.#lookahead[at];
+    const frame = yield* perform({ kind: "read-buffered", bytesMax: this.#limits.messageBytesMax });
+    if (frame !== undefined) this.#lookahead.push(frame);
+    return frame;
+  }
+
+  /** Describes the unnamed statement if it is used again after the execution that followed its Parse. */
+  *#completeUnnamed(): Routine {
+    const statement = this.#statements.get("");
+    if (statement && statement === this.#undescribed)
+      this.#statements.set("", yield* this.#describeStatement(statement));
   }
 
   #statementNamed(name: string): SqlStatement | null {
@@ -392,6 +482,8 @@ class PostgresProtocol {
     statement: of,
     given,
   }: Extract<Request, { readonly kind: "bind" }>): Routine {
+    if (of === "" && !this.#isBindExpected) yield* this.#completeUnnamed();
+    this.#isBindExpected = false;
     const statement = this.#statementNamed(of);
     if (name !== "" && this.#portals.has(name))
       throw new PostgresError("42P03", `cursor "${name}" already exists`);
@@ -399,9 +491,8 @@ class PostgresProtocol {
       throw new PostgresError("53000", `more than ${this.#limits.statementsMax} portals`);
     yield* this.#closePortal(name);
     if (statement !== null) this.#checkState(statement);
-    yield* perform({ kind: "timeout", ms: this.#settings.statementTimeoutMs });
+    if (statement !== null) yield* this.#activate(statement);
     this.#portals.set(name, yield* this.#open(statement, given));
-    yield* perform({ kind: "timeout", ms: 0 });
     yield* send(bindComplete());
   }
 
@@ -421,7 +512,7 @@ class PostgresProtocol {
       kind: "open",
       statement,
       given,
-      settings: this.#settings.text,
+      settings: this.#settings.forStatement,
     });
     try {
       for (const { name, value, isLocal } of opened.settingChanges) this.#set(name, value, isLocal);
@@ -429,6 +520,7 @@ class PostgresProtocol {
       yield* perform({ kind: "close", result: opened.result });
       throw error;
     }
+    yield* this.#sendWarnings();
     return opened;
   }
 
@@ -440,21 +532,22 @@ class PostgresProtocol {
     if (statement?.action.kind === "fetch")
       return this.#portalNamed(statement.action.name).opened?.columns ?? null;
     // A write's RETURNING columns are known before it executes.
-    if (statement?.action.kind === "write") return statement.columns;
+    if (statement?.action.kind === "write") return opened?.columns ?? statement.columns;
     return opened?.columns ?? null;
   }
 
   *#describe({ what, name }: Extract<Request, { readonly kind: "describe" | "close" }>): Routine {
     if (what === "P") {
       const portal = this.#portalNamed(name);
-      const columns = this.#columnsOf(portal);
-      const isRows = columns !== null && portal.statement?.action.kind !== "copy";
-      return yield* send(
-        isRows
-          ? rowDescription(columns, this.#settings.encoding, portal.given.resultFormats)
-          : noData(),
-      );
+      const { action } = portal.statement ?? {};
+      portal.isDescribePending =
+        portal.statement === this.#undescribed &&
+        portal.tag === undefined &&
+        action?.kind === "write" &&
+        action.returnsRows;
+      return portal.isDescribePending ? undefined : yield* this.#describePortal(portal);
     }
+    if (name === "") yield* this.#completeUnnamed();
     const statement = this.#statementNamed(name);
     const isFetch = statement?.action.kind === "fetch";
     const columns = isFetch
@@ -468,18 +561,26 @@ class PostgresProtocol {
     );
   }
 
+  *#describePortal(portal: Portal): Routine {
+    const columns = this.#columnsOf(portal);
+    if (columns === null || portal.statement?.action.kind === "copy") return yield* send(noData());
+    yield* send(rowDescription(columns, this.#settings.encoding, portal.given.resultFormats));
+  }
+
   *#execute({ portal: name, rowsMax }: Extract<Request, { readonly kind: "execute" }>): Routine {
     const portal = this.#portalNamed(name);
     if (portal.statement === null) return yield* send(emptyQuery());
     this.#checkState(portal.statement);
-    yield* perform({ kind: "timeout", ms: this.#settings.statementTimeoutMs });
+    yield* this.#activate(portal.statement);
     if (portal.statement.action.kind === "write" && portal.tag === undefined) {
       const isCopy = portal.statement.action.what === "copy-in";
       if (this.#state === "I" && !this.#isImplicitTransaction && !isCopy) yield* this.#lookAhead();
       yield* this.#write(portal);
     }
+    if (portal.isDescribePending) yield* this.#describePortal(portal);
+    portal.isDescribePending = false;
     yield* this.#run(portal, rowsMax);
-    yield* perform({ kind: "timeout", ms: 0 });
+    yield* this.#endStatement(false);
   }
 
   /**
@@ -487,8 +588,9 @@ class PostgresProtocol {
    * implicit transaction is started.
    */
   *#lookAhead(): Routine {
-    this.#lookahead = yield* this.#read();
-    if (this.#lookahead.type !== "S") yield* this.#beginImplicit();
+    const next = yield* this.#read();
+    this.#lookahead.unshift(next);
+    if (next.type !== "S") yield* this.#beginImplicit();
   }
 
   *#write(portal: Portal): Routine {
@@ -503,7 +605,7 @@ class PostgresProtocol {
       throw readOnly(true);
     if (!runsOnAnyNode && (isReadOnly ?? !(yield* perform({ kind: "is-leader" }))))
       throw readOnly(isReadOnly !== undefined);
-    const settings = this.#settings.text;
+    const settings = this.#settings.forStatement;
     const isCopy = action.kind === "write" && action.what === "copy-in";
     const given = isCopy
       ? { ...NO_ARGUMENTS, values: [yield* this.#receiveCopyData()] }
@@ -516,6 +618,15 @@ class PostgresProtocol {
     else this.#hasWritten = true;
     if (columns === null) yield* perform({ kind: "close", result });
     else portal.opened = { result, columns, head: undefined };
+    yield* this.#sendWarnings();
+  }
+
+  *#lockTables(statement: SqlStatement): Routine {
+    if (this.#state === "I" && !this.#isInImplicitBlock)
+      throw new PostgresError("25P01", "LOCK TABLE can only be used in transaction blocks");
+    yield* perform({ kind: "lock-tables", statement, settings: this.#settings.forStatement });
+    yield* this.#sendWarnings();
+    yield* send(commandComplete("LOCK TABLE"));
   }
 
   /** Receives the data of `COPY … FROM STDIN`. */
@@ -614,6 +725,8 @@ class PostgresProtocol {
           this.#set(action.isDefault ? `default_${name}` : name, value, action.isLocal);
         yield* this.#reportSettings();
         return yield* send(commandComplete("SET"));
+      case "lock-table":
+        return yield* this.#lockTables(portal.statement as SqlStatement);
       case "declare":
         return yield* this.#declare(action, portal);
       case "fetch":
@@ -656,6 +769,7 @@ class PostgresProtocol {
         this.#settings.resetAll();
         this.#statements.clear();
         yield* this.#listen(new Set());
+        yield* perform({ kind: "unlock-all" });
         yield* this.#closePortals();
         return yield* send(commandComplete("DISCARD ALL"));
       default:

@@ -4,9 +4,11 @@ import {
   encodingNamed,
   ISOLATION_LEVELS,
   parseSearchPath,
+  type StatementSettings,
   UTF8,
 } from "../../session/index.js";
-import { type Failure, PostgresError } from "./failures.js";
+import { formatDuration, parseDuration } from "./durations.js";
+import { PostgresError } from "./failures.js";
 
 interface Setting {
   readonly name: string;
@@ -50,6 +52,22 @@ const LEVEL: Omit<Setting, "name"> = {
   hint: `Available values: ${ISOLATION_LEVELS.join(", ")}.`,
 };
 
+const TIMEOUTS = [
+  "statement_timeout",
+  "lock_timeout",
+  "idle_in_transaction_session_timeout",
+  "idle_session_timeout",
+] as const;
+
+const TIMEOUT: Omit<Setting, "name"> = {
+  value: "0",
+  parse: (value) => {
+    const ms = parseDuration(value);
+    return ms === undefined ? undefined : formatDuration(ms);
+  },
+  hint: 'Use 0 to 2147483647 ms. Valid units are "us", "ms", "s", "min", "h", and "d".',
+};
+
 const SETTINGS: readonly Setting[] = [
   { name: "application_name", value: "", allowed: ANY, isReported: true },
   {
@@ -72,7 +90,7 @@ const SETTINGS: readonly Setting[] = [
   { name: READ_ONLY, value: "off", parse: parseBoolean },
   { name: ISOLATION, ...LEVEL },
   { name: ISOLATION_DEFAULT, ...LEVEL },
-  { name: "statement_timeout", value: "0", allowed: NUMBER },
+  ...TIMEOUTS.map((name) => ({ name, ...TIMEOUT })),
   {
     name: "search_path",
     value: "public",
@@ -89,10 +107,8 @@ const SETTINGS: readonly Setting[] = [
     "is_superuser=off",
   ].map((text) => ({ ...fixed(text), isReported: true })),
   ...["lc_collate=C", "lc_ctype=C.UTF-8", "max_identifier_length=63", "row_security=on"].map(fixed),
-  // The following settings are accepted for client compatibility, but have no effect.
-  ...["lock_timeout", "idle_in_transaction_session_timeout", "idle_session_timeout", "jit"].map(
-    (name) => ({ name, value: "0", allowed: ANY }),
-  ),
+  // Accepted for client compatibility. There is no JIT compiler to turn on or off.
+  { name: "jit", value: "0", allowed: ANY },
 ];
 
 const BY_NAME = new Map(SETTINGS.map((setting) => [setting.name.toLowerCase(), setting]));
@@ -121,14 +137,6 @@ function changed(values: Values, key: string, value: string | undefined): Values
   return copy;
 }
 
-const SNAPSHOT_ONLY: Failure = {
-  code: "01000",
-  message:
-    "SERIALIZABLE is not implemented: transactions run under snapshot isolation (REPEATABLE READ)",
-  detail: "Lost updates are prevented, but write skew is possible.",
-  hint: "lock the rows that a decision depends on with SELECT ... FOR UPDATE",
-};
-
 /**
  * The settings of one session. As in PostgreSQL a transaction is always open, implicitly or by BEGIN: `end` commits or
  * rolls back its changes and begins the next one.
@@ -142,7 +150,7 @@ export class Settings {
   #committed = NONE;
   #state: SettingsState = { session: NONE, local: NONE };
   #text: string | undefined;
-  #warning: Failure | undefined;
+  #forStatement: StatementSettings | undefined;
   #hasQueried = false;
 
   /** @param given - server-provided values, such as `server_version`, by name */
@@ -192,10 +200,28 @@ export class Settings {
     return [...own, ...REPORTED_READ_ONLY].map((name) => [name, this.#get(name.toLowerCase())]);
   }
 
-  get statementTimeoutMs(): number {
-    const [, count = "0", unit = "ms"] =
-      /^(\d+(?:\.\d+)?) ?(\w+)?$/.exec(this.#get("statement_timeout")) ?? [];
-    return Math.ceil(Number(count) * (UNITS_MS[unit] ?? 1));
+  /** The settings that the SQL session needs for a statement. */
+  get forStatement(): StatementSettings {
+    this.#forStatement ??= {
+      text: this.text,
+      lockTimeoutMs: this.timeoutMs("lock_timeout"),
+      isReadOnly: this.isReadOnly,
+    };
+    return this.#forStatement;
+  }
+
+  /** @returns 0 for no limit */
+  timeoutMs(name: (typeof TIMEOUTS)[number]): number {
+    const value = this.#clientValue(name);
+    return value === undefined ? 0 : (parseDuration(value) as number);
+  }
+
+  get applicationName(): string {
+    return this.#get("application_name");
+  }
+
+  get isSerializable(): boolean {
+    return this.#get(ISOLATION) === "serializable";
   }
 
   get encoding(): Encoding {
@@ -237,6 +263,7 @@ export class Settings {
   restore(state: SettingsState): void {
     this.#state = state;
     this.#text = undefined;
+    this.#forStatement = undefined;
   }
 
   /**
@@ -257,13 +284,6 @@ export class Settings {
     const isFirst = !this.#hasQueried;
     this.#hasQueried = true;
     return isFirst && !this.#get(ISOLATION).startsWith("read ");
-  }
-
-  /** @returns the warning raised by a setting since the last call, if any */
-  takeWarning(): Failure | undefined {
-    const warning = this.#warning;
-    this.#warning = undefined;
-    return warning;
   }
 
   /**
@@ -302,7 +322,6 @@ export class Settings {
         session: changed(session, key, newValue),
         local: changed(local, key, undefined),
       });
-    if (key.endsWith(ISOLATION) && newValue === "serializable") this.#warning = SNAPSHOT_ONLY;
   }
 
   #validated(name: string, value: string | null): string | null {
@@ -368,11 +387,3 @@ export class Settings {
 
 /** Read-only parameters that are also reported in ParameterStatus. */
 const REPORTED_READ_ONLY = ["server_version", "in_hot_standby", "session_authorization"];
-const UNITS_MS: Readonly<Record<string, number>> = {
-  us: 0.001,
-  ms: 1,
-  s: 1_000,
-  min: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};

@@ -241,7 +241,7 @@ describe("an error after a commit", () => {
     const { send, received, letters } = await connectAuthenticated();
     const failed = { code: "57014", message: "its thread was ended", details: {} };
     const next = vi.spyOn(fixture.host, "next").mockReturnValueOnce({ failed });
-    await send("insert into acc values (3, 30) returning n");
+    await send("insert into acc values (3, 30) returning repeat('x', 70000)");
     next.mockRestore();
     expect(`${received[1]?.content}`).toContain("the statement was committed (INSERT 0 1)");
     expect(letters()).toBe("T E08007 ZI");

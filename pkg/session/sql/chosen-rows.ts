@@ -1,64 +1,55 @@
-import { type Cell, SqlError } from "../../sql/index.js";
-import type { Locked } from "./written-rows.js";
+import { type Cell, type functionLibrary, SqlError } from "../../sql/index.js";
+import { rowKey } from "../../txn/index.js";
 
 export interface ChosenRow {
   readonly space: string;
   readonly key: string;
   readonly isShared: boolean;
-  /** It waits for others who have locked it. */
-  readonly isPatient: boolean;
+  /** False for `NOWAIT` and `SKIP LOCKED`. */
+  readonly waits: boolean;
 }
 
-/** Rows that the statement at hand locks by FOR UPDATE and the like, and those that it leaves out. */
+/** The rows that one execution selects with `FOR UPDATE` or `FOR SHARE`. */
 export class ChosenRows {
-  #rows = new Map<string, ChosenRow>();
-  #busy: ReadonlySet<string> = new Set();
-  #isWriting = false;
+  readonly rows: ChosenRow[] = [];
+  readonly #busy: ReadonlySet<string> | undefined;
 
-  /** @param busy - rows that others have locked */
-  begin(busy: readonly string[]): void {
-    this.#isWriting = true;
-    this.#rows = new Map();
-    this.#busy = new Set(busy);
+  /** @param busy - the lock keys of rows that other transactions hold */
+  constructor(busy: readonly string[] | undefined) {
+    this.#busy = busy && new Set(busy);
   }
 
-  end(): void {
-    this.#isWriting = false;
+  isBusy(space: string, key: string): boolean {
+    return this.#busy?.has(rowKey(space, key)) ?? false;
   }
 
-  get rows(): readonly ChosenRow[] {
-    return [...this.#rows.values()];
+  /** @throws SqlError `55P03` for a locked row under `NOWAIT` */
+  add(row: ChosenRow): void {
+    if (!row.waits && this.isBusy(row.space, row.key))
+      throw new SqlError("55P03", "could not obtain lock on row");
+    this.rows.push(row);
   }
+}
 
-  /** By the names of locks. */
-  locked(isPatient: boolean): Locked {
-    const all = [...this.#rows].filter(([, row]) => row.isPatient === isPatient);
-    const names = (areShared: boolean) =>
-      all.filter(([, { isShared }]) => isShared === areShared).map(([name]) => name);
-    return { keys: names(false), shared: names(true) };
-  }
-
-  /** What statements call. */
-  readonly functions = [
-    {
-      name: "_is_free",
-      isDeterministic: false,
-      call: (space: Cell, key: Cell) => (this.#busy.has(`${space}\0${key}`) ? 0n : 1n),
-    },
-    {
-      name: "_lock",
-      isDeterministic: false,
-      call: (space: Cell, key: Cell, isShared: Cell, wait: Cell) => {
-        if (!this.#isWriting)
-          throw new SqlError("0A000", "FOR UPDATE in a cursor, a view or COPY: not supported", {
-            hint: "use it in a SELECT",
-          });
-        // Of an outer join there may be none.
-        if (typeof key !== "string" || typeof space !== "string") return 1n;
-        const row = { space, key, isShared: isShared === 1n, isPatient: wait === "wait" };
-        this.#rows.set(`${space}\0${key}`, row);
-        return 1n;
-      },
-    },
+/** The SQLite functions that a locking clause compiles to. */
+export function rowLockFunctions(
+  current: () => ChosenRows | undefined,
+): ReturnType<typeof functionLibrary> {
+  const isFree = (space: Cell, key: Cell): Cell =>
+    current()?.isBusy(space as string, key as string) ? 0n : 1n;
+  const lock = (space: Cell, key: Cell, isShared: Cell, wait: Cell): Cell => {
+    const chosen = current();
+    if (chosen === undefined)
+      throw new SqlError("0A000", "FOR UPDATE in a cursor, a view or COPY: not supported", {
+        hint: "use it in a SELECT",
+      });
+    // The nullable side of an outer join may have no row.
+    if (typeof key === "string" && typeof space === "string")
+      chosen.add({ space, key, isShared: isShared === 1n, waits: wait === "wait" });
+    return 1n;
+  };
+  return [
+    { name: "_is_free", isDeterministic: false, call: isFree },
+    { name: "_lock", isDeterministic: false, call: lock },
   ];
 }

@@ -56,9 +56,9 @@ export class ColumnsOfGraph {
 
   /** For labels that are new, and for properties that are new on known ones. */
   look(reader: GraphSamples): void {
-    this.#foundMs = this.#clock.monotonicMs();
     const before = this.#shapes;
-    this.#shapes = new Map();
+    // Sampling can be canceled, or run other statements, so the result is published at the end.
+    const shapes = new Map<string, LabelSchema>();
     let hasChanged = false;
     for (const label of reader.source.labels()) {
       const known = before.get(label);
@@ -71,8 +71,11 @@ export class ColumnsOfGraph {
       // Each time others, so that in the end all of them were looked at.
       shape.lastSampledId = nodes.length < max ? "" : (nodes.at(-1)?.id ?? "");
       hasChanged ||= known === undefined || columns !== JSON.stringify(shape.properties);
-      this.#shapes.set(label, shape);
+      shapes.set(label, shape);
     }
+    hasChanged ||= this.#shapes !== before;
+    this.#shapes = shapes;
+    this.#foundMs = this.#clock.monotonicMs();
     if (hasChanged || before.size !== this.#shapes.size) this.generation += 1;
   }
 }

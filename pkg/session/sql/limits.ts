@@ -1,17 +1,23 @@
-/** The bounds of SQL. */
+/** Limits of SQL sessions. */
 export const SQL_LIMITS = {
-  /** Threads that run statements; each starts when all others are busy. */
-  threadsMax: 4,
-  /** Rows leave in parts of about this size. */
+  /** Approximate size of a batch of result rows. */
   batchBytes: 64 * 1024,
-  /** An open transaction keeps its view of the data for so long while nothing is asked, in milliseconds. */
+  /** An idle transaction keeps its snapshot for this long. */
   idleViewMs: 60_000,
-  /** A statement that does not end within so long after it was cancelled ends with its thread, in milliseconds. */
-  cancelMs: 5_000,
-  /** A statement that others overtake is run so often at most. */
-  attemptsMax: 50,
-  /** Longest that a statement waits for a row that a transaction has changed, in milliseconds. */
-  lockWaitMs: 30_000,
+  /** Restarts of a statement that lost only locks whose effect its client has not seen. */
+  restartsMax: 10,
+  /** Executions of one statement whose session calls differ from those of the previous execution. */
+  divergentCallsMax: 100,
+  /** A transaction with at most this many writes and preconditions commits without calling its worker. */
+  bufferedStepsMax: 256,
+  /** The same limit for the characters of row data that one statement writes. */
+  bufferedCharsMax: 64 * 1024,
+  /** A larger serializable read set is widened to whole tables. */
+  readKeysMax: 10_000,
+  /** Longer query strings are parsed on a worker. */
+  inlineParseCharsMax: 2_000,
+  /** Longer query strings are not cached. */
+  cachedCharsMax: 20_000,
   /** Nodes of each label whose properties are looked at to find its columns: first, and each time after. */
   nodesSampled: 1_000,
   nodesSampledAgain: 200,
@@ -21,6 +27,6 @@ export const SQL_LIMITS = {
   ownNoticesMs: 1_000,
   /** After so long labels and columns are looked for again, in milliseconds. */
   columnsKeptMs: 10_000,
-  /** Translated statements that each thread keeps. */
+  /** Parsed or compiled statements that each thread caches. */
   statementsKept: 500,
 } as const;

@@ -5,21 +5,10 @@ import { NOTIFICATION_KEYSPACE, type UncommittedRow } from "../../storage/index.
 const CHANNEL_BYTES_MAX = 63;
 const PAYLOAD_BYTES_MAX = 7_999;
 
-/** What the statements of one thread send with NOTIFY: rows that are told with their transaction. */
+/** One statement's notifications, as rows that are committed with its transaction. */
 export class Notices {
   /** By channel and payload: equal ones are sent once. */
   readonly #rows = new Map<string, UncommittedRow>();
-  #isWriting = false;
-
-  /** A statement that writes begins. */
-  begin(): void {
-    this.#isWriting = true;
-    this.#rows.clear();
-  }
-
-  end(): void {
-    this.#isWriting = false;
-  }
 
   get rows(): readonly UncommittedRow[] {
     return [...this.#rows.values()];
@@ -27,10 +16,6 @@ export class Notices {
 
   /** @throws SqlError `22023` as PostgreSQL does */
   add(channel: string, payload: string, processId: number): void {
-    if (!this.#isWriting)
-      throw new SqlError("0A000", "pg_notify in a cursor, a view or COPY: not supported", {
-        hint: "call it in a SELECT",
-      });
     if (channel === "") throw new SqlError("22023", "channel name cannot be empty");
     if (Buffer.byteLength(channel) > CHANNEL_BYTES_MAX)
       throw new SqlError("22023", "channel name too long");

@@ -1,54 +1,76 @@
 import { expect, it } from "vitest";
-import { NumberSupply, Numbers, NumbersMissing } from "./numbers.js";
+import { ExecutionInterrupted } from "./errors.js";
+import { NumberSupply, Numbers, readSequence } from "./numbers.js";
+import type { Drawn, SharedNumbers } from "./protocol.js";
 
-/** Simulates the replicated state of a sequence: its first unreserved value. */
-function sequence(first: bigint) {
-  const state = { next: first };
-  const reserve = async (_: string, count: number, from = state.next) => {
-    state.next = from + BigInt(count);
-    return from;
+/** The replicated row of a sequence, and nodes that reserve blocks from it. */
+function sequence() {
+  const row = { data: null as string | null, version: 0 };
+  const rows = { row: () => row };
+  const node = () => {
+    const supply = new NumberSupply({
+      read: async (name) => readSequence(rows, name),
+      replicate: async ({ rows: [step] }) => {
+        row.data = (step as { readonly data: string }).data;
+        row.version += 1;
+      },
+    });
+    return { supply, worker: () => worker(supply) };
   };
-  return { state, supply: new NumberSupply({ reserve }) };
-}
-
-/** Takes values as a statement does, which is retried when the sequence cache runs out. */
-async function draw(numbers: Numbers, supply: NumberSupply, count: number) {
-  for (let [again, given] = [{}, {}]; ; ) {
-    numbers.begin(again, given);
-    try {
-      return Array.from({ length: count }, () => Number(numbers.draw("s")));
-    } catch (error) {
-      if (!(error instanceof NumbersMissing)) throw error;
-      again = error.drawn;
-      given = { s: await supply.of("s", error.drawn.s?.length ?? 0) };
-    } finally {
-      numbers.end();
-    }
-  }
+  /** Takes values as a statement does, which is executed again when its block has ended. */
+  const worker = (supply: NumberSupply) => {
+    const blocks = new Map<string, BigInt64Array>();
+    return async (count: number) => {
+      let [drawn, given]: [Drawn, Record<string, SharedNumbers>] = [{}, {}];
+      for (;;) {
+        const numbers = new Numbers(blocks, drawn, given);
+        try {
+          const values = Array.from({ length: count }, () => Number(numbers.draw("s")));
+          numbers.validate(rows);
+          return values;
+        } catch (error) {
+          if (!(error instanceof ExecutionInterrupted)) throw error;
+          drawn = numbers.drawn;
+          given = { s: await supply.of("s", drawn.s?.length ?? 0) };
+        }
+      }
+    };
+  };
+  return { row, node };
 }
 
 it("SQ-13 threads take turns at a serial column's values, without duplicates or gaps", async () => {
-  const { supply } = sequence(1n);
-  const [one, other] = [new Numbers(), new Numbers()];
-  expect(await draw(one, supply, 2)).toEqual([1, 2]);
-  expect(await draw(other, supply, 2)).toEqual([3, 4]);
-  const many = await draw(one, supply, 100);
-  expect(many).toEqual(Array.from({ length: 100 }, (_, at) => at + 5));
+  const { worker } = sequence().node();
+  const [one, other] = [worker(), worker()];
+  expect(await one(2)).toEqual([1, 2]);
+  expect(await other(2)).toEqual([3, 4]);
+  expect(await one(100)).toEqual(Array.from({ length: 100 }, (_, at) => at + 5));
 });
 
 it("SQ-13 a sequence continues from the value that it is set to", async () => {
-  const { supply } = sequence(1n);
-  const numbers = new Numbers();
-  expect(await draw(numbers, supply, 1)).toEqual([1]);
+  const { supply, worker } = sequence().node();
+  const draw = worker();
+  expect(await draw(1)).toEqual([1]);
   await supply.of("s", 0, 70n);
-  expect(await draw(numbers, supply, 2)).toEqual([70, 71]);
+  expect(await draw(2)).toEqual([70, 71]);
+});
+
+it("SQ-13 setval ends the block of another node", async () => {
+  const { node } = sequence();
+  const [one, other] = [node(), node()];
+  const draw = one.worker();
+  expect(await draw(1)).toEqual([1]);
+  await other.supply.of("s", 0, 201n);
+  expect(await draw(2)).toEqual([233, 234]);
+  expect(await draw(1)).toEqual([235]);
 });
 
 it("SQ-13 reserves sequence values again after a restore", async () => {
-  const { state, supply } = sequence(1n);
-  const numbers = new Numbers();
-  expect(await draw(numbers, supply, 1)).toEqual([1]);
-  state.next = 500n;
+  const { row, node } = sequence();
+  const { supply, worker } = node();
+  const draw = worker();
+  expect(await draw(1)).toEqual([1]);
+  row.data = '["500"]';
   supply.forget();
-  expect(await draw(numbers, supply, 1)).toEqual([500]);
+  expect(await draw(1)).toEqual([500]);
 });

@@ -1,176 +1,209 @@
 import { ReplicationError } from "../../replication/index.js";
 import { SEQUENCES, SqlError } from "../../sql/index.js";
-import type { RowCommand } from "../../storage/index.js";
-import type { Drawn, SharedNumbers, SqlAnswer } from "./protocol.js";
+import type { RowCommand, RowOverlay } from "../../storage/index.js";
+import { ExecutionInterrupted } from "./errors.js";
+import type { Drawn, SharedNumbers } from "./protocol.js";
 
-const [NEXT, END] = [0, 1];
-
-/** A sequence has no numbers left, or this thread does not know it yet, or it is to go on elsewhere. */
-export class NumbersMissing extends Error {
-  override readonly name = "NumbersMissing";
-  constructor(
-    readonly sequence: string,
-    readonly drawn: Drawn,
-    /** From this number on; undefined: from where it is. */
-    readonly from?: bigint | undefined,
-  ) {
-    super(`numbers of ${sequence} are missing`);
-  }
-}
-
-/** Where statements of one thread draw the numbers of `serial` columns. */
-export class Numbers {
-  readonly #known = new Map<string, BigInt64Array>();
-  readonly #again = new Map<string, bigint[]>();
-  readonly #drawn = new Map<string, bigint[]>();
-
-  #isWriting = false;
-
-  /** A statement that writes begins. */
-  begin(again: Drawn, given: Readonly<Record<string, SharedNumbers>>): void {
-    this.#isWriting = true;
-    this.#drawn.clear();
-    this.#again.clear();
-    for (const [sequence, numbers] of Object.entries(again))
-      this.#again.set(sequence, [...numbers]);
-    for (const [sequence, shared] of Object.entries(given))
-      this.#known.set(sequence, new BigInt64Array(shared));
-  }
-
-  end(): void {
-    this.#isWriting = false;
-  }
-
-  get drawn(): Drawn {
-    return Object.fromEntries(this.#drawn);
-  }
-
-  /** @throws NumbersMissing */
-  draw(sequence: string): bigint {
-    if (!this.#isWriting)
-      throw new SqlError("0A000", "nextval in a statement that only reads: not supported");
-    const number = this.#again.get(sequence)?.shift() ?? this.#next(sequence);
-    if (number === undefined) throw new NumbersMissing(sequence, this.drawn);
-    const drawn = this.#drawn.get(sequence) ?? [];
-    this.#drawn.set(sequence, drawn);
-    drawn.push(number);
-    return number;
-  }
-
-  /**
-   * `setval`: at once and for all, whatever becomes of the statement.
-   * @throws NumbersMissing until it has happened
-   */
-  goOn(sequence: string, from: bigint): void {
-    if (!this.#isWriting)
-      throw new SqlError("0A000", "setval in a statement that only reads: not supported");
-    const done = this.#again.get(sequence)?.shift();
-    if (done === undefined) throw new NumbersMissing(sequence, this.drawn, from);
-    this.#drawn.set(sequence, [...(this.#drawn.get(sequence) ?? []), done]);
-  }
-
-  #next(sequence: string): bigint | undefined {
-    const numbers = this.#known.get(sequence);
-    if (numbers === undefined) return undefined;
-    for (;;) {
-      const next = Atomics.load(numbers, NEXT);
-      if (next >= Atomics.load(numbers, END)) return undefined;
-      if (Atomics.compareExchange(numbers, NEXT, next, next + 1n) === next) return next;
-    }
-  }
-}
-
-export interface SupplyParts {
-  /** Takes numbers out of the replicated sequence, or from another number on. @returns the first one */
-  readonly reserve: (sequence: string, count: number, from?: bigint) => Promise<bigint>;
-}
-
+/** The slots of a block: its next value, its end, and the generation in which it was reserved. */
+const [NEXT, END, GENERATION] = [0, 1, 2];
+const BLOCK_BYTES = 24;
 const BLOCK_MIN = 32;
 const BLOCK_MAX = 100_000;
 
-/** Numbers that this node has reserved, a block at a time; what is left when it stops is lost. */
-export class NumberSupply {
-  readonly #parts: SupplyParts;
-  readonly #known = new Map<string, SharedNumbers>();
-  readonly #reserving = new Map<string, Promise<void>>();
+/** The replicated state of a sequence. */
+export interface SequenceState {
+  /** The first value that no node has reserved. */
+  readonly next: bigint;
+  /** Rises with each `setval`, which ends the blocks of earlier generations. */
+  readonly generation: number;
+  readonly version: number;
+}
 
-  constructor(parts: SupplyParts) {
-    this.#parts = parts;
+/** Released versions read only the first element of the row, and write no generation. */
+export function readSequence(rows: Pick<RowOverlay, "row">, sequence: string): SequenceState {
+  const { data, version } = rows.row(SEQUENCES, sequence);
+  const [next, generation = 0] = JSON.parse(data ?? '["1"]') as readonly [string, number?];
+  return { next: BigInt(next), generation, version };
+}
+
+/** `nextval` and `setval` for one execution of a statement, on a worker. */
+export class Numbers {
+  readonly #blocks: Map<string, BigInt64Array>;
+  readonly #reused: Drawn;
+  readonly #drawn = new Map<string, bigint[]>();
+  /** The generation of the first block that each sequence's new values came from. */
+  readonly #generations = new Map<string, bigint>();
+
+  /**
+   * @param blocks - the blocks that this worker knows; `given` is added to them
+   * @param reused - the values of the previous execution, which are returned first
+   */
+  constructor(
+    blocks: Map<string, BigInt64Array>,
+    reused: Drawn = {},
+    given: Readonly<Record<string, SharedNumbers>> = {},
+  ) {
+    this.#blocks = blocks;
+    this.#reused = reused;
+    for (const [sequence, shared] of Object.entries(given))
+      blocks.set(sequence, new BigInt64Array(shared));
+  }
+
+  /** The values for the next execution, including those that this one has not reached. */
+  get drawn(): Drawn {
+    const drawn = { ...this.#reused };
+    for (const [sequence, values] of this.#drawn)
+      if (values.length > (drawn[sequence]?.length ?? 0)) drawn[sequence] = values;
+    return drawn;
+  }
+
+  /** @throws ExecutionInterrupted if the block is used up */
+  draw(sequence: string): bigint {
+    const values = this.#valuesOf(sequence);
+    const value = this.#reused[sequence]?.[values.length] ?? this.#next(sequence);
+    if (value === undefined) throw new ExecutionInterrupted({ kind: "sequence", sequence });
+    values.push(value);
+    return value;
   }
 
   /**
-   * @param wanted - so many a statement has drawn already: it may need as many more
-   * @param from - the sequence goes on there
+   * `setval`, which takes effect at once and is not rolled back.
+   * @throws ExecutionInterrupted until the session has performed it
    */
-  async of(sequence: string, wanted: number, from?: bigint): Promise<SharedNumbers> {
-    const shared = this.#known.get(sequence) ?? new SharedArrayBuffer(16);
-    this.#known.set(sequence, shared);
-    const numbers = new BigInt64Array(shared);
+  restart(sequence: string, from: bigint): void {
+    const values = this.#valuesOf(sequence);
+    const done = this.#reused[sequence]?.[values.length];
+    if (done === undefined) throw new ExecutionInterrupted({ kind: "sequence", sequence, from });
+    values.push(done);
+  }
+
+  /**
+   * Ends the blocks that a `setval` on another node has outdated. The connection is busy while a
+   * statement runs, so this is checked afterwards, whether or not the statement failed.
+   * @throws ExecutionInterrupted if the execution took a value from such a block
+   */
+  validate(rows: Pick<RowOverlay, "row">): void {
+    let outdated: string | undefined;
+    for (const [sequence, generation] of this.#generations) {
+      if (BigInt(readSequence(rows, sequence).generation) <= generation) continue;
+      const block = this.#blocks.get(sequence) as BigInt64Array;
+      if (Atomics.load(block, GENERATION) === generation) Atomics.store(block, END, 0n);
+      this.#drawn.delete(sequence);
+      outdated = sequence;
+    }
+    if (outdated !== undefined)
+      throw new ExecutionInterrupted({ kind: "sequence", sequence: outdated });
+  }
+
+  #valuesOf(sequence: string): bigint[] {
+    const values = this.#drawn.get(sequence) ?? [];
+    this.#drawn.set(sequence, values);
+    return values;
+  }
+
+  #next(sequence: string): bigint | undefined {
+    const block = this.#blocks.get(sequence);
+    if (block === undefined) return undefined;
+    for (;;) {
+      const generation = Atomics.load(block, GENERATION);
+      const next = Atomics.load(block, NEXT);
+      if (next >= Atomics.load(block, END)) return undefined;
+      if (Atomics.compareExchange(block, NEXT, next, next + 1n) !== next) continue;
+      if (!this.#generations.has(sequence)) this.#generations.set(sequence, generation);
+      return next;
+    }
+  }
+}
+
+export interface SequenceStore {
+  /** Reads the leader's state of the sequence. */
+  read(sequence: string): Promise<SequenceState>;
+  replicate(command: RowCommand): Promise<unknown>;
+}
+
+/** The blocks of sequence values that this node has reserved. Unused values are lost at a restart. */
+export class NumberSupply {
+  readonly #store: SequenceStore;
+  readonly #blocks = new Map<string, SharedNumbers>();
+  readonly #reserving = new Map<string, Promise<void>>();
+
+  constructor(store: SequenceStore) {
+    this.#store = store;
+  }
+
+  /**
+   * Returns the sequence's block, refilled if it is used up.
+   * @param drawn - the number of values that the statement has taken; it may need as many again
+   * @param from - restarts the sequence at this value
+   */
+  async of(sequence: string, drawn: number, from?: bigint): Promise<SharedNumbers> {
+    const shared = this.#blocks.get(sequence) ?? new SharedArrayBuffer(BLOCK_BYTES);
+    this.#blocks.set(sequence, shared);
+    const block = new BigInt64Array(shared);
     if (from !== undefined) {
       while (this.#reserving.has(sequence)) await this.#reserving.get(sequence);
-      Atomics.store(numbers, END, 0n);
+      Atomics.store(block, END, 0n);
     }
-    if (Atomics.load(numbers, NEXT) < Atomics.load(numbers, END)) return shared;
+    if (Atomics.load(block, NEXT) < Atomics.load(block, END)) return shared;
+    const count = Math.min(Math.max(BLOCK_MIN, drawn), BLOCK_MAX);
     const reserving =
-      this.#reserving.get(sequence) ?? this.#reserve(sequence, numbers, wanted, from);
+      this.#reserving.get(sequence) ??
+      this.#refill(sequence, block, count, from).finally(() => this.#reserving.delete(sequence));
     this.#reserving.set(sequence, reserving);
-    try {
-      await reserving;
-    } finally {
-      this.#reserving.delete(sequence);
-    }
+    await reserving;
     return shared;
   }
 
-  /** The state is about to be replaced by another one, where other numbers are free. */
+  /** Ends all blocks: after a restore they may be free again, and a new leader must not reuse old ones. */
   forget(): void {
-    for (const shared of this.#known.values()) Atomics.store(new BigInt64Array(shared), END, 0n);
+    for (const shared of this.#blocks.values()) Atomics.store(new BigInt64Array(shared), END, 0n);
   }
 
-  async #reserve(
+  async #refill(
     sequence: string,
-    numbers: BigInt64Array,
-    wanted: number,
-    from?: bigint,
+    block: BigInt64Array,
+    count: number,
+    from: bigint | undefined,
   ): Promise<void> {
-    const count = Math.min(Math.max(BLOCK_MIN, wanted), BLOCK_MAX);
-    const first = await this.#parts.reserve(sequence, count, from);
-    if (first + BigInt(count) > 2n ** 63n - 1n)
-      throw new SqlError("2200H", `nextval: reached maximum value of sequence "${sequence}"`);
-    // The old end is not above the new beginning: nobody draws before the new end is there.
-    Atomics.store(numbers, NEXT, first);
-    Atomics.store(numbers, END, first + BigInt(count));
-  }
-}
-
-export interface SequenceRows {
-  readonly look: () => Promise<SqlAnswer<{ readonly next: bigint; readonly version: number }>>;
-  readonly replicate: (command: RowCommand) => Promise<unknown>;
-}
-
-/**
- * Takes numbers out of a sequence that all nodes draw from.
- * @param from - the first one; undefined: the first that nobody has
- * @returns the first one
- */
-export async function reserveNumbers(
-  sequence: string,
-  count: number,
-  { look, replicate }: SequenceRows,
-  from?: bigint,
-): Promise<bigint> {
-  for (;;) {
-    const found = await look();
-    if (!("value" in found)) throw new SqlError("55000", `sequence ${sequence} cannot be read`);
-    const { version } = found.value;
-    const next = from ?? found.value.next;
-    const data = JSON.stringify([String(next + BigInt(count))]);
-    try {
-      await replicate({ rows: [{ space: SEQUENCES, key: sequence, data, if: { version } }] });
-      return next;
-    } catch (error) {
-      // Another node was faster.
-      if (!(error instanceof ReplicationError) || error.code !== "VERSION_MISMATCH") throw error;
+    for (;;) {
+      const { command, values } = reservation(
+        sequence,
+        await this.#store.read(sequence),
+        count,
+        from,
+      );
+      try {
+        await this.#store.replicate(command);
+      } catch (error) {
+        // Another node reserved a block first.
+        if (error instanceof ReplicationError && error.code === "VERSION_MISMATCH") continue;
+        throw error;
+      }
+      // Workers take no value until the end is stored.
+      for (const slot of [NEXT, GENERATION, END])
+        Atomics.store(block, slot, values[slot] as bigint);
+      return;
     }
   }
+}
+
+/** The command that reserves a block, and the values of the block's slots. */
+export function reservation(
+  sequence: string,
+  state: SequenceState,
+  count: number,
+  from: bigint | undefined,
+): { readonly command: RowCommand; readonly values: readonly bigint[] } {
+  const { version } = state;
+  const first = from ?? state.next;
+  const end = first + BigInt(count);
+  if (end > 2n ** 63n - 1n)
+    throw new SqlError("2200H", `nextval: reached maximum value of sequence "${sequence}"`);
+  // Derived from the row's version, so it rises even after a released version has dropped it.
+  const generation = from === undefined ? state.generation : version + 1;
+  const data = JSON.stringify(generation === 0 ? [String(end)] : [String(end), generation]);
+  return {
+    command: { rows: [{ space: SEQUENCES, key: sequence, data, if: { version } }] },
+    values: [first, end, BigInt(generation)],
+  };
 }

@@ -1,18 +1,19 @@
 import type { ReadLevel, Replicator } from "../../replication/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import type { Service } from "../../service/index.js";
-import type { RowCommand, SqliteStorage } from "../../storage/index.js";
+import type { SqliteStorage } from "../../storage/index.js";
 import type { TransactionManager } from "../../txn/index.js";
-import { KeyLocks } from "../key-locks.js";
 import type { QueryPool } from "../query-pool.js";
+import { unwrap } from "./errors.js";
 import { NoticeFeed, type NoticeSource } from "./notice-feed.js";
-import { NumberSupply, reserveNumbers, type SequenceRows } from "./numbers.js";
-import { SqlSession, type SqlSessionParts } from "./sql-session.js";
+import { NumberSupply } from "./numbers.js";
+import type { SqlClient, SqlSessionDeps } from "./session-context.js";
+import { SqlSession } from "./sql-session.js";
 import { SqlThreads } from "./sql-threads.js";
-import { WrittenRows } from "./written-rows.js";
+import { StatementCache } from "./statements.js";
 
 export interface OpenSqlParts {
-  readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader">;
+  readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader" | "leaderId" | "onEvent">;
   readonly service: Pick<Service, "writeRows"> & NoticeSource;
   readonly storage: SqliteStorage;
   readonly transactions: TransactionManager;
@@ -24,68 +25,55 @@ export interface OpenSqlParts {
   readonly logger: Logger;
 }
 
-/** Runs SQL for front ends, over what this node has applied. */
+/** SQL on one node. */
 export interface Sql {
-  openSession(): SqlSession;
+  openSession(client: SqlClient): SqlSession;
   readonly notices: Pick<NoticeFeed, "listener">;
   close(): Promise<void>;
 }
 
-export function openSql(given: OpenSqlParts): Sql {
-  const { replicator, service, storage, clock, timers } = given;
-  const threads = new SqlThreads(given.workers);
-  const open = new Set<SqlSession>();
+export function openSql(parts: OpenSqlParts): Sql {
+  const { replicator, service, storage } = parts;
+  const threads = new SqlThreads(parts.workers);
+  const sessions = new Set<SqlSession>();
+  const supply = new NumberSupply({
+    read: async (sequence) => {
+      await storage.committed(await replicator.read("LEADER"));
+      return unwrap(await threads.pick().call("sequence", sequence));
+    },
+    replicate: (command) => service.writeRows(command),
+  });
   storage.onRelease(async () => {
-    // It would wait for every statement else.
-    for (const session of open) if (session.isRunning) session.cancel("closing");
+    for (const session of sessions) session.onRestore();
     await threads.release();
     supply.forget();
-    written.forget();
   });
-  let [sessions, cursors] = [0, 0];
-  const locks = new KeyLocks(timers);
-  const written = new WrittenRows();
-  const ready: SqlSessionParts["ready"] = async (after) => {
-    const isLatest = after === "latest";
-    const at = await replicator.read(isLatest ? "LEADER" : "ONE", isLatest ? {} : { after });
-    await storage.committed(at);
-  };
-  const supply = new NumberSupply({
-    reserve: (sequence, count, from) => {
-      const look: SequenceRows["look"] = async () => {
-        await ready("latest");
-        return threads.pick().call("sequence", sequence);
-      };
-      const replicate = (command: RowCommand) => service.writeRows(command);
-      return reserveNumbers(sequence, count, { look, replicate }, from);
-    },
+  const unsubscribe = replicator.onEvent(({ kind }) => {
+    if (kind === "leader") supply.forget();
   });
-  const world = {
-    supply,
+  let lastId = 0;
+  const deps: SqlSessionDeps = {
+    ...parts,
     threads,
-    clock,
-    timers,
-    locks,
-    written,
-    ready,
-    replicate: (command: RowCommand) => service.writeRows(command),
+    supply,
+    parsed: new StatementCache(),
     hasTables: replicator.mode() !== "multi_region",
-  };
-  const nextCursor = () => {
-    cursors += 1;
-    return cursors;
+    replicate: (command, claim) => service.writeRows(command, { claim }),
+    nextId: () => {
+      lastId += 1;
+      return lastId;
+    },
   };
   return {
     notices: new NoticeFeed(service),
-    openSession: () => {
-      sessions += 1;
-      const onClose = () => void open.delete(session);
-      const session = new SqlSession({ ...world, id: sessions, nextCursor, onClose });
-      open.add(session);
+    openSession: (client) => {
+      const session = new SqlSession(deps, client, () => sessions.delete(session));
+      sessions.add(session);
       return session;
     },
     close: async () => {
-      for (const session of [...open]) session.close();
+      unsubscribe();
+      for (const session of [...sessions]) session.close();
     },
   };
 }

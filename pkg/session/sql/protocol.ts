@@ -1,16 +1,20 @@
 import type {
+  ActivityRow,
+  Cell,
   Command,
   CopyIn,
   CopyOptions,
   DdlCommand,
   Format,
+  LockTable,
+  SessionCall,
   SqlErrorDetails,
   WriteCommand,
 } from "../../sql/index.js";
-import type { RowCommand } from "../../storage/index.js";
-import type { Locked } from "./written-rows.js";
+import type { RowCommand, UncommittedRow, UncommittedSteps } from "../../storage/index.js";
+import type { Execution, LockSet } from "../../txn/index.js";
 
-/** What crosses between a front end's thread and those where SQL runs: plain data only. */
+/** The session state that SQL functions see. Like all types here, it is plain data that is sent to a worker. */
 export interface SqlEnvironment {
   readonly user: string;
   readonly database: string;
@@ -37,12 +41,14 @@ export interface SqlColumn {
 
 /** A command without the select in it. */
 export type SqlAction =
-  | Exclude<Command, { readonly select: unknown } | WriteCommand | DdlCommand | CopyIn>
+  | Exclude<Command, { readonly select: unknown } | WriteCommand | DdlCommand | CopyIn | LockTable>
+  | Pick<LockTable, "kind" | "mode" | "noWait">
   | {
       readonly kind: "write";
       readonly what: (WriteCommand | DdlCommand)["kind"] | "call" | "notify" | "copy-in";
-      /** False for notifications, which a read-only transaction may send. */
+      /** False for notifications and session calls, which a read-only transaction may make. */
       readonly needsWriteAccess: boolean;
+      readonly returnsRows: boolean;
     }
   | { readonly kind: "select" }
   | { readonly kind: "copy"; readonly options: CopyOptions }
@@ -75,24 +81,87 @@ export interface SqlBatch {
   readonly isLast: boolean;
 }
 
-/** Numbers that an attempt of a statement has drawn, by sequence; the next attempt draws them again. */
+/** The sequence values that an execution has taken, by sequence. The next execution reuses them. */
 export type Drawn = Readonly<Record<string, readonly bigint[]>>;
 
-/** The numbers that are left of a sequence: the next one and the end, for all threads alike. */
+/** A node's block of sequence values, shared by all its workers. */
 export type SharedNumbers = SharedArrayBuffer;
 
-/** A statement that has found out what it writes. */
-export interface SqlWriting {
-  /** Of `RETURNING`; null: there is none. */
+/** Identifies a transaction's state on the worker that it is pinned to. */
+export interface TransactionRef {
+  readonly id: number;
+  /** Present in the first call, which creates the state: the savepoints that are already set. */
+  readonly savepoints?: readonly number[] | undefined;
+  /** The cursor id of the last accepted execution. The writes of any later one are discarded. */
+  readonly accepted: number;
+  /** Switches to the newest snapshot first. */
+  readonly isRenewed?: boolean | undefined;
+}
+
+/** The results of the session calls that earlier executions of a statement asked for. */
+export interface RecordedCalls {
+  /** By `callName`, in call order. */
+  readonly results: ReadonlyMap<string, readonly Cell[]>;
+  readonly activity: readonly ActivityRow[] | undefined;
+}
+
+export interface DescribeRequest {
+  /** Undefined if the statement takes its own snapshot and has no earlier writes to see. */
+  readonly transaction: TransactionRef | undefined;
+  readonly statement: SqlStatement;
+  readonly environment: SqlEnvironment;
+  readonly cancel: Int32Array;
+}
+
+export interface OpenRequest extends DescribeRequest {
+  /** Identifies this execution, and its cursor if the result is large. */
+  readonly cursor: number;
+  readonly given: SqlArguments;
+  /** Asks for the read set. */
+  readonly tracksReads?: boolean | undefined;
+  readonly recorded?: RecordedCalls | undefined;
+}
+
+export interface WriteRequest extends OpenRequest {
+  /** The lock keys of rows that other transactions hold, for `SKIP LOCKED` and `NOWAIT`. */
+  readonly busy?: readonly string[] | undefined;
+  readonly drawn?: Drawn | undefined;
+  /** By sequence. */
+  readonly numbers?: Readonly<Record<string, SharedNumbers>> | undefined;
+}
+
+/** What every execution reports. */
+export interface SqlExecuted {
+  /** The log index of the snapshot that it read. */
+  readonly snapshot: number;
+  /** The lock keys of the tables that it read. */
+  readonly tablesRead: readonly string[];
+  /** The validation keys of its read set, if they were asked for. */
+  readonly reads: readonly string[] | undefined;
+  /** All result rows if they fit into one batch. Otherwise the worker keeps a cursor. */
+  readonly whole: SqlBatch | undefined;
+}
+
+/** The writes and commit preconditions of a statement or a transaction. */
+export interface BufferedWrites extends UncommittedSteps {
+  readonly rows: readonly UncommittedRow[];
+}
+
+/** An execution of a statement that writes or locks. Nothing has been committed. */
+export interface SqlWriting extends SqlExecuted {
+  /** Null if the statement returns no rows. */
   readonly columns: readonly SqlColumn[] | null;
   readonly tag: string;
-  /** What is to be put into the log; null: nothing, or it is kept by the transaction. */
+  /** Outside a transaction: the command to commit, or null if nothing is written. */
   readonly command: RowCommand | null;
-  /** What it changes and relies on. */
-  readonly locked: Locked;
-  /** Rows that it wants to lock without waiting for others. */
-  readonly hurried: Locked;
-  /** It sends some, when its transaction is committed. */
+  /** Inside a transaction: a copy of the statement's writes, unless they are large. */
+  readonly writes: BufferedWrites | undefined;
+  readonly locks: LockSet;
+  readonly noWait: Execution["noWait"];
+  /** The lock keys of rows that prevented an insert. Their writers are awaited; no lock is kept. */
+  readonly conflicts: readonly string[];
+  /** A constraint violation. It stands only if the execution is still valid under its locks. */
+  readonly failure: SqlFailure | undefined;
   readonly hasNotices: boolean;
   readonly drawn: Drawn;
 }
@@ -104,14 +173,12 @@ export interface SettingChange {
   readonly isLocal: boolean;
 }
 
-/** A statement that has begun. */
-export interface SqlBegun {
+/** An execution of a query. */
+export interface SqlBegun extends SqlExecuted {
   readonly columns: readonly SqlColumn[];
   /** Of a COPY with a header. */
   readonly head: Uint8Array | undefined;
   readonly settingChanges: readonly SettingChange[];
-  /** All of its rows, if they are few; undefined: they are asked for. */
-  readonly whole: SqlBatch | undefined;
 }
 
 export interface SqlFailure {
@@ -120,17 +187,15 @@ export interface SqlFailure {
   readonly details: SqlErrorDetails;
 }
 
+/** Why an execution was abandoned: the session must do something, then execute the statement again. */
+export type SqlNeed =
+  /** The node has no values of the sequence left, or `setval` restarts it at `from`. */
+  | { readonly kind: "sequence"; readonly sequence: string; readonly from?: bigint | undefined }
+  /** @property unused - the number of recorded results that the execution has not asked for again */
+  | { readonly kind: "call"; readonly call: SessionCall; readonly unused: number }
+  | { readonly kind: "activity" };
+
 export type SqlAnswer<T> =
   | { readonly value: T }
   | { readonly failed: SqlFailure }
-  /** The sequence has no numbers left here, or is to go on from another one. */
-  | {
-      readonly missing: {
-        readonly sequence: string;
-        readonly drawn: Drawn;
-        readonly from: bigint | undefined;
-      };
-    };
-
-/** Why a statement is to end: a number in memory that both threads see. 0: it goes on. */
-export const CANCEL = { user: 1, timeout: 2, closing: 3 } as const;
+  | { readonly need: SqlNeed; readonly drawn: Drawn };

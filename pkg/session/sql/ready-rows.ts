@@ -3,17 +3,11 @@ import type { SqlBatch } from "./protocol.js";
 /** The kind of a message and its length, which counts itself. */
 const KIND_BYTES = 1;
 
-interface Rows {
-  /** @param rowsMax - 0: all */
-  next(rowsMax: number): Promise<SqlBatch>;
-  close(): void;
-}
-
-/** Rows that are here already, given as a client asks for them. */
-export function readyRows(whole: SqlBatch): Rows {
+/** Returns rows that have all arrived, in the portions that the client asks for. */
+export function readyRows(whole: SqlBatch): { next(rowsMax: number): SqlBatch; close(): void } {
   let { bytes, rows } = whole;
   return {
-    next: async (rowsMax) => {
+    next: (rowsMax) => {
       const count = rowsMax === 0 ? rows : Math.min(rowsMax, rows);
       const end = count === rows ? bytes.length : endOf(bytes, count);
       const batch = { bytes: bytes.subarray(0, end), rows: count, isLast: count === rows };

@@ -1,4 +1,4 @@
-import { TABLES, type WriteSet } from "../../sql/index.js";
+import type { WriteSet } from "../../sql/index.js";
 import type {
   RowCommand,
   RowOverlay,
@@ -6,7 +6,7 @@ import type {
   UncommittedRow,
   UncommittedSteps,
 } from "../../storage/index.js";
-import type { Locked } from "./written-rows.js";
+import type { BufferedWrites } from "./protocol.js";
 
 /** What must hold beside the rows that a statement changes, and what goes as a whole. */
 export function stepsOf({
@@ -23,10 +23,7 @@ export function stepsOf({
 }
 
 /** @returns undefined if nothing is left to be written */
-export function commandOf(
-  rows: readonly UncommittedRow[],
-  { guards, drop }: UncommittedSteps,
-): RowCommand | undefined {
+export function commandOf({ rows, guards, drop }: BufferedWrites): RowCommand | undefined {
   const gone = new Set(drop);
   const changed = rows.filter(
     ({ space, data, version }) => !gone.has(space) && (data !== null || version > 0),
@@ -50,20 +47,6 @@ export function withChosen(
     .filter((row) => !changed.has(nameOfRow(row)))
     .map(({ space, key }) => ({ space, key, version: rows.row(space, key).version }));
   return { ...changes, versionGuards: [...changes.versionGuards, ...versionGuards] };
-}
-
-/** By which names others of this node wait for what a statement changes, or relies on. */
-export function locksOf({ rows, versionGuards, rangeGuards, insertedRanges }: WriteSet): Locked {
-  // Definitions are made independently of each other: versions decide there.
-  const relied = rangeGuards.filter(({ space }) => space !== TABLES);
-  const definitions = versionGuards.filter(({ space }) => space === TABLES);
-  return {
-    keys: [...rows.map(nameOfRow), ...relied.map(({ space, prefix }) => `${space}\0${prefix}`)],
-    shared: [
-      ...definitions.map(nameOfRow),
-      ...insertedRanges.map(({ space, prefix }) => `${space}\0${prefix}`),
-    ],
-  };
 }
 
 const nameOfRow = ({ space, key }: Pick<UncommittedRow, "space" | "key">) => `${space}\0${key}`;

@@ -11,6 +11,7 @@ import {
   type PreparedQuery,
   parameterTypes,
   prepareDml,
+  SqlError,
   type WriteSet,
   WriteSetBuilder,
 } from "../../sql/index.js";
@@ -24,6 +25,8 @@ export interface Writing {
   readonly changes: WriteSet;
   /** Of `RETURNING`. */
   readonly rows: Iterable<readonly Cell[]>;
+  /** A constraint violation. `changes` then holds the reads and locks on which it depends. */
+  readonly violation?: SqlError | undefined;
 }
 
 /** Makes names that nothing has or had. */
@@ -54,13 +57,22 @@ export function runWriting(
   const changes = new WriteSetBuilder(source);
   const { tables } = view.look();
   const newKey = () => newName("");
-  const { count, rows } = executeDml(write, { source, changes, parameters: given, newKey, tables });
-  const tag = `${write.kind === "insert" ? "INSERT 0" : write.kind.toUpperCase()} ${count}`;
-  const { returning } = write;
-  const shown =
-    returning === null ? [] : source.query(returning.sql, { ...given, rows: `[${rows.join()}]` });
-  return { tag, changes: changes.result(), rows: shown };
+  const context = { source, changes, parameters: given, newKey, tables };
+  try {
+    const { count, rows } = executeDml(write, context);
+    const tag = `${write.kind === "insert" ? "INSERT 0" : write.kind.toUpperCase()} ${count}`;
+    const { returning } = write;
+    const returned =
+      returning === null ? [] : source.query(returning.sql, { ...given, rows: `[${rows.join()}]` });
+    return { tag, changes: changes.result(), rows: returned };
+  } catch (error) {
+    if (!(error instanceof SqlError) || !error.code.startsWith(INTEGRITY_VIOLATION)) throw error;
+    return { tag: "", changes: changes.result(), rows: [], violation: error };
+  }
 }
+
+/** The SQLSTATE class of constraint violations. */
+const INTEGRITY_VIOLATION = "23";
 
 /** @param sent - all bytes that the client has sent, as one */
 export function runCopying(
@@ -68,15 +80,14 @@ export function runCopying(
   copy: CopyIn,
   [sent]: readonly (Uint8Array | null)[],
   newName: NewName,
-) {
+): Writing {
   const { catalog } = view.look();
   const { command, relations, width } = copyAsInsert(copy, catalog);
   const prepared = prepareDml(command, { relations, text: view.context, types: [] });
   const encoding = copyEncoding(copy.options, view.context);
   const lines = decodeCopyInput(Buffer.from(sent ?? []), encoding, copy.options, width);
   const written = runWriting(view, prepared, { copied: JSON.stringify(lines) }, newName);
-  const tag = `COPY ${lines.length}`;
-  return { ...written, tag, columns: null, encode: () => Buffer.alloc(0), ready: [] };
+  return { ...written, tag: `COPY ${lines.length}` };
 }
 
 /** Reads all rows, for what the functions in them do. */
@@ -95,7 +106,7 @@ export function runDefining(view: View, command: DdlCommand, newKeyspace: NewNam
   return { tag, changes: changes.result(), rows: [] };
 }
 
-const sourceOf = (reader: SqlReader) => ({
+export const sourceOf = (reader: SqlReader) => ({
   *query(sql: string, given: Given): Iterable<readonly Cell[]> {
     const rows = reader.query(sql, given);
     try {

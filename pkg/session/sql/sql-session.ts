@@ -1,553 +1,327 @@
 import type { Position } from "../../base/index.js";
-import { type Receipt, ReplicationError } from "../../replication/index.js";
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
+import type { ReadLevel } from "../../replication/index.js";
+import type { Cancel } from "../../runtime/index.js";
 import { SqlError } from "../../sql/index.js";
-import type { RowCommand } from "../../storage/index.js";
-import type { KeyLocks } from "../key-locks.js";
-import { SQL_LIMITS } from "./limits.js";
-import { type NumberSupply, NumbersMissing } from "./numbers.js";
 import {
-  CANCEL,
-  type Drawn,
-  type SettingChange,
-  type SharedNumbers,
-  type SqlAction,
-  type SqlAnswer,
-  type SqlArguments,
-  type SqlBatch,
-  type SqlBegun,
-  type SqlColumn,
-  type SqlEnvironment,
-  type SqlStatement,
-  type SqlWriting,
-} from "./protocol.js";
-import { readyRows } from "./ready-rows.js";
-import type { WriteRequest } from "./sql-host.js";
-import type { SqlPlace } from "./sql-threads.js";
-import type { Locked, UnderWay, WrittenRows } from "./written-rows.js";
+  type CancelReason,
+  NO_SNAPSHOT,
+  type Propose,
+  type Session,
+  TransactionError,
+} from "../../txn/index.js";
+import { dataRestored, toSqlError, unwrap } from "./errors.js";
+import { SQL_LIMITS } from "./limits.js";
+import { OpenResults } from "./open-results.js";
+import type { SqlArguments, SqlBegun, SqlStatement, SqlWriting } from "./protocol.js";
+import type {
+  Guarantee,
+  ParsedText,
+  SessionContext,
+  SqlClient,
+  SqlSessionDeps,
+  SqlWarning,
+  StatementSettings,
+} from "./session-context.js";
+import { type Executed, StatementRun } from "./statement-run.js";
+import { parseCommands, toStatements } from "./statements.js";
+import { type FixedSnapshot, TransactionBlock } from "./transaction-block.js";
 
-export interface SqlSessionParts {
-  readonly threads: { pick(): SqlPlace };
-  readonly clock: Clock;
-  readonly timers: Timers;
-  /**
-   * Makes all that this node has applied readable, if it may answer.
-   * @param after - what must be readable, such as the session's own writes; `"latest"`: all that the leader has
-   */
-  readonly ready: (after: Position | "latest" | undefined) => Promise<void>;
-  /** Puts changed rows into the log, all or none. */
-  readonly replicate: (command: RowCommand) => Promise<Receipt>;
-  readonly supply: Pick<NumberSupply, "of">;
-  /** Between the sessions of this node. */
-  readonly locks: KeyLocks;
-  readonly written: WrittenRows;
-  /** Whether this mode keeps tables; they are refused else. */
-  readonly hasTables: boolean;
-  readonly id: number;
-  readonly nextCursor: () => number;
-  readonly onClose: () => void;
-}
-
-/** Rows of one statement, which its thread reads as they are asked for. */
-export interface SqlResult {
-  readonly columns: readonly SqlColumn[];
-  /** Of a COPY with a header. */
-  readonly head: Uint8Array | undefined;
-  readonly settingChanges: readonly SettingChange[];
-  /** @param rowsMax 0: as many as a batch holds */
-  next(rowsMax: number): Promise<SqlBatch>;
-  /** Idempotent. */
-  close(): void;
-}
-
-/** A statement that has written; its rows are those of `RETURNING`. */
-export interface SqlWritten extends Pick<SqlResult, "next" | "close"> {
-  /** null: it gives no rows. */
-  readonly columns: readonly SqlColumn[] | null;
-  readonly tag: string;
-}
-
-interface Drawing {
-  drawn: Drawn;
-  numbers: Readonly<Record<string, SharedNumbers>>;
-}
-
-/** A statement that writes, over its attempts. */
-interface Trial {
-  readonly drawing: Drawing;
-  /** What the next attempt must see. */
-  after: Position | "latest" | undefined;
-  /** Rows that it leaves out. */
-  busy: readonly string[];
-  /** Why the log has refused the last one. */
-  why?: ReplicationError;
-}
-
-/** What is said of a session with each statement. */
-export type SqlAsker = Omit<SqlEnvironment, "nowMs">;
-
-/** One client's statements, one call at a time; `cancel` and `close` may come at any time. */
+/** One client's statements, one call at a time. `cancel` and `close` may be called at any time. */
 export class SqlSession {
-  readonly #parts: SqlSessionParts;
-  readonly #cancel = new Int32Array(new SharedArrayBuffer(4));
-  /** Where the open transaction has its view of the data, if it has one already. */
-  #view: SqlPlace | undefined;
-  #isInTransaction = false;
-  #keepsView = false;
-  /** The next call takes the snapshot that the transaction keeps. */
-  #needsSnapshot = false;
-  /** The next call looks at the newest state, behind what the transaction has written. */
-  #isRenewed = false;
-  /** Why the transaction cannot go on. */
-  #lost: SqlError | undefined;
-  /** Its transaction has changed rows. */
-  #hasWritten = false;
-  #hasNotices = false;
+  readonly #deps: SqlSessionDeps;
+  readonly #session: Session;
+  readonly #context: SessionContext;
+  readonly #onClose: () => void;
+  readonly #warned = new Set<string>();
+  #warnings: SqlWarning[] = [];
+  #block: TransactionBlock | undefined;
   #notified: Position | undefined;
-  /** Nothing has been read or written in its transaction yet. */
-  #isFresh = false;
-  /** Of the last write: what comes after it sees it. */
-  #position: Position | undefined;
-  #savepoints = 0;
-  #startedMs = 0;
-  #running: SqlPlace | undefined;
-  #cancelIdle: Cancel = () => {};
-  /** Of statements whose rows are not read to their end. */
-  readonly #open = new Set<Pick<SqlResult, "close">>();
-  #isClosed = false;
+  #interruptBarrier: ((error: Error) => void) | undefined;
+  #cancelIdleSnapshot: Cancel | undefined;
+  #isBusy = false;
 
-  constructor(parts: SqlSessionParts) {
-    this.#parts = parts;
+  constructor(deps: SqlSessionDeps, client: SqlClient, onClose: () => void) {
+    this.#deps = deps;
+    this.#onClose = onClose;
+    this.#session = deps.transactions.openSession({
+      protocol: "sql",
+      user: client.viewer.user,
+      address: client.address,
+      processId: client.processId,
+      onCancel: () => this.#interruptBarrier?.(new TransactionError("canceled")),
+      onTerminate: client.onTerminate,
+    });
+    this.#context = {
+      deps,
+      client,
+      session: this.#session,
+      results: new OpenResults((work) => this.#use(work)),
+      barrier: (level) => this.#barrier(level),
+      warn: (warning) => void this.#warnings.push(warning),
+      warnIfNodeLocal: (guarantee) => this.#warnIfNodeLocal(guarantee),
+      onNotified: (receipt) => {
+        this.#notified = receipt;
+      },
+    };
+    this.setStatus("", false);
   }
 
-  /** Of the last write that sent notices. */
+  /** The log position of the last commit that sent notifications. */
   get notified(): Position | undefined {
     return this.#notified;
   }
 
-  /** A thread is at work for it. */
-  get isRunning(): boolean {
-    return this.#running !== undefined;
+  /** Updates the session's entry in the registry. */
+  setStatus(applicationName: string, isAborted: boolean): void {
+    const { user, database } = this.#context.client;
+    const attributes = { user, database, application_name: applicationName };
+    this.#session.attributes = isAborted ? { ...attributes, aborted: "true" } : attributes;
   }
 
-  /** Says what the statements of a text are. @throws SqlError for one that cannot run */
-  async parse(text: string): Promise<readonly SqlStatement[]> {
-    return this.#call(this.#parts.threads.pick(), "parse", text);
+  /** @param timeoutMs - the statement timeout; 0 for none */
+  startStatement(text: string, timeoutMs: number): void {
+    this.endStatement(false);
+    this.#session.startStatement(text, timeoutMs);
   }
 
-  /** Says what a statement takes and gives. @throws SqlError for what it names and is not there */
-  async describe(
-    statement: SqlStatement,
-    types: readonly number[],
-    asker: SqlAsker,
-  ): Promise<SqlStatement> {
-    const thread = await this.#thread();
-    return this.#call(thread, "describe", {
-      ...this.#place(asker),
-      statement: { ...statement, types },
-    });
+  endStatement(isFailed: boolean): void {
+    this.#session.endStatement(isFailed);
+    // A timeout that fired too late must not cancel the request's next statement.
+    if (this.#session.cancelReason === "timeout") this.#session.clearCancel();
   }
 
-  async open(statement: SqlStatement, given: SqlArguments, asker: SqlAsker): Promise<SqlResult> {
-    const thread = await this.#thread();
-    const request = this.#request(statement, given, asker);
-    const { whole, ...begun } = await this.#call<SqlBegun>(thread, "open", request);
-    this.#isFresh = false;
-    const rows = whole === undefined ? this.#cursor(thread, request.cursor) : readyRows(whole);
-    return { ...begun, ...rows };
+  /** The request is complete. The session is terminated unless `resume` is called in time. */
+  idle(timeoutMs: number): void {
+    this.endStatement(false);
+    this.#session.clearCancel();
+    this.#session.idle(timeoutMs);
   }
 
-  /**
-   * Runs a statement that writes. Outside of a transaction it is committed on return. If others have changed its
-   * rows meanwhile, it was run again on what they have left, unless its transaction keeps one view of the data.
-   */
-  async write(statement: SqlStatement, given: SqlArguments, asker: SqlAsker): Promise<SqlWritten> {
-    const { action } = statement;
-    if (!this.#parts.hasTables && action.kind === "write") checkRegions(action.what);
-    const { written } = this.#parts;
-    const trial: Trial = {
-      after: written.position,
-      busy: [],
-      drawing: { drawn: {}, numbers: {} },
+  resume(): void {
+    this.#session.resume();
+  }
+
+  /** Returns the warnings since the last call. */
+  takeWarnings(): readonly SqlWarning[] {
+    const warnings = this.#warnings;
+    if (warnings.length > 0) this.#warnings = [];
+    return warnings;
+  }
+
+  /** @throws SqlError for a syntax error or an unsupported statement */
+  parse(text: string): ParsedText | Promise<ParsedText> {
+    const { parsed, threads } = this.#deps;
+    const remember = (statements: readonly SqlStatement[]): ParsedText => {
+      const entry = { statements, wasDescribed: false };
+      parsed.set(text, entry);
+      return entry;
     };
+    const known = parsed.get(text);
+    if (known !== undefined) return known;
     try {
-      for (let attempt = 0; attempt <= SQL_LIMITS.attemptsMax; attempt += 1) {
-        const underWay = written.begin();
-        const isAgain = attempt > 0;
-        try {
-          const request = () => ({ ...this.#request(statement, given, asker), isAgain });
-          const result = await this.#tryToWrite(request, trial, underWay);
-          if (result !== undefined) return result;
-        } finally {
-          written.end(underWay);
-        }
-      }
-      throw overtaken(trial.why);
-    } finally {
-      if (!this.#isInTransaction) this.#unlock();
-    }
-  }
-
-  /** @returns undefined: others were faster, and the statement must look again */
-  async #tryToWrite(
-    request: () => Omit<WriteRequest, "busy" | keyof Drawing>,
-    trial: Trial,
-    underWay: UnderWay,
-  ): Promise<SqlWritten | undefined> {
-    const thread = await this.#thread(trial.after);
-    const asked = { ...request(), busy: trial.busy };
-    const writing = await this.#draw(trial.drawing, () =>
-      this.#call<SqlWriting>(thread, "write", { ...asked, ...trial.drawing }),
-    );
-    const { columns, tag } = writing;
-    const written = { columns, tag, ...this.#cursor(thread, asked.cursor) };
-    let isDone = false;
-    try {
-      isDone = await this.#settle(writing, trial, underWay);
-      return isDone ? written : undefined;
-    } finally {
-      if (!isDone) written.close();
-    }
-  }
-
-  /** Runs it again with more numbers until they are enough. What was drawn in vain is drawn again. */
-  async #draw(drawing: Drawing, run: () => Promise<SqlWriting>): Promise<SqlWriting> {
-    for (;;) {
-      try {
-        const writing = await run();
-        drawing.drawn = writing.drawn;
-        return writing;
-      } catch (error) {
-        if (!(error instanceof NumbersMissing)) throw error;
-        const { sequence, drawn, from } = error;
-        const own = drawn[sequence] ?? [];
-        const numbers = await this.#parts.supply.of(sequence, own.length, from);
-        // The next run sees that the sequence has gone on there.
-        drawing.drawn = from === undefined ? drawn : { ...drawn, [sequence]: [...own, from] };
-        drawing.numbers = { ...drawing.numbers, [sequence]: numbers };
-      }
-    }
-  }
-
-  async #settle(writing: SqlWriting, trial: Trial, underWay: UnderWay): Promise<boolean> {
-    const { written } = this.#parts;
-    const { locked, hurried } = writing;
-    if (this.#meetsOthers(hurried, trial)) return false;
-    const isHeld = (await this.#lock(hurried)) && (await this.#lock(locked));
-    trial.after = written.position;
-    const isOld = !isHeld || [hurried, locked].some((one) => written.areNewer(one, underWay));
-    if (this.#isInTransaction) {
-      const mayLookAgain = isOld && (!this.#keepsView || this.#isFresh);
-      if (mayLookAgain && this.#keepsView) this.#letGo();
-      if (mayLookAgain) return false;
-      this.#hasWritten ||= locked.keys.length + hurried.keys.length > 0 || writing.hasNotices;
-      this.#hasNotices ||= writing.hasNotices;
-      this.#isFresh = false;
-      return true;
-    }
-    if (isOld) return false;
-    try {
-      if (writing.command !== null) await this.#replicate(writing.command);
-      if (writing.hasNotices) this.#notified = this.#position;
-      return true;
+      if (text.length <= SQL_LIMITS.inlineParseCharsMax)
+        return remember(toStatements(parseCommands(text), text));
     } catch (error) {
-      if (!isOvertaken(error)) throw error;
-      trial.why = error;
-      trial.after = "latest";
-      return false;
+      // A worker has a larger stack for deeply nested expressions.
+      if (!(error instanceof RangeError)) throw error;
     }
+    return this.#use(async () =>
+      remember(unwrap(await threads.pick(this.#session.cancelFlag).call("parse", text))),
+    );
   }
 
-  /** Puts rows into the log while they are still locked. */
-  async #replicate(command: RowCommand): Promise<void> {
-    const { replicate, written, locks, id } = this.#parts;
-    this.#position = await replicate(command);
-    written.note(locks.heldBy(id), this.#position);
+  /** Resolves a statement's parameter types and result columns. */
+  async describe(statement: SqlStatement, settings: StatementSettings): Promise<SqlStatement> {
+    const described = await this.#use(() => this.#run(statement, settings).describe());
+    const parsed = this.#deps.parsed.get(statement.text);
+    if (parsed !== undefined) parsed.wasDescribed = true;
+    return described;
   }
 
-  /**
-   * Whether the statement has found rows that others have locked. It is to leave them out; finding them again, it
-   * was to end there.
-   */
-  #meetsOthers({ keys, shared }: Locked, trial: Trial): boolean {
-    const wanted = new Set([...keys, ...shared]);
-    if (wanted.size === 0) return false;
-    const spaces = new Set([...wanted].map(spaceOf));
-    const others = [...this.#parts.locks.heldByOthers(this.#parts.id, keys.length === 0)];
-    const isMet = others.some((key) => wanted.has(key));
-    const known = new Set(trial.busy);
-    if (others.some((key) => wanted.has(key) && known.has(key)))
-      throw new SqlError("55P03", "could not obtain lock on row");
-    trial.busy = others.filter((key) => spaces.has(spaceOf(key)));
-    return isMet;
+  open(
+    statement: SqlStatement,
+    given: SqlArguments,
+    settings: StatementSettings,
+  ): Promise<Executed<SqlBegun>> {
+    return this.#use(() => this.#run(statement, settings).query(given));
   }
 
-  /** Waits for others of this node that write the same rows. @returns false: it holds nothing, and must begin anew */
-  async #lock({ keys, shared }: Locked): Promise<boolean> {
-    const { locks, id } = this.#parts;
-    if (keys.length + shared.length === 0) return true;
-    const outcome = await locks.acquire(id, keys, SQL_LIMITS.lockWaitMs, shared);
-    if (this.#isClosed) this.#unlock();
-    if (outcome === "free" || outcome === "waited") return true;
-    if (outcome === "deadlock" && !this.#isInTransaction) {
-      // It holds nothing that its client has seen.
-      this.#unlock();
-      return false;
-    }
-    if (outcome === "deadlock") throw new SqlError("40P01", "deadlock detected");
-    if (outcome === "released")
-      throw new SqlError("57014", "canceling statement due to user request");
-    throw new SqlError("55P03", "canceling statement due to lock timeout");
+  /** Runs a statement that writes or locks. Outside a transaction block it is committed on return. */
+  write(
+    statement: SqlStatement,
+    given: SqlArguments,
+    settings: StatementSettings,
+  ): Promise<Executed<SqlWriting>> {
+    const { action } = statement;
+    if (action.kind === "write" && action.needsWriteAccess) this.#context.client.authorizeWrite();
+    const isCreate =
+      action.kind === "write" &&
+      (action.what === "create-table" || action.what === "create-schema");
+    if (isCreate && !this.#deps.hasTables) throw tablesUnsupported();
+    return this.#use(() => this.#run(statement, settings).write(given));
   }
 
-  #unlock(): void {
-    this.#parts.locks.release(this.#parts.id);
+  /** `LOCK TABLE`, in a transaction block. */
+  lockTables(statement: SqlStatement, settings: StatementSettings): Promise<void> {
+    const { action } = statement;
+    if (action.kind === "lock-table" && action.mode !== "access share")
+      this.#context.client.authorizeWrite();
+    return this.#use(() => this.#run(statement, settings).lockTables(this.#inBlock()));
   }
 
-  #request(statement: SqlStatement, given: SqlArguments, asker: SqlAsker) {
-    return { ...this.#place(asker), cursor: this.#parts.nextCursor(), statement, given };
-  }
-
-  #place(asker: SqlAsker) {
-    return {
-      session: this.#parts.id,
-      isInView: this.#view !== undefined,
-      isRenewed: this.#isRenewed,
-      environment: this.#environment(asker),
-      cancel: this.#cancel,
-    };
-  }
-
-  /** Rows that the thread has ready, or reads. */
-  #cursor(thread: SqlPlace, cursor: number): Pick<SqlResult, "next" | "close"> {
-    thread.held += 1;
-    const end = () => {
-      if (this.#open.delete(result)) thread.held -= 1;
-    };
-    const result = {
-      next: async (rowsMax: number) => {
-        const batch = await this.#call<SqlBatch>(thread, "next", cursor, rowsMax);
-        if (batch.isLast) end();
-        return batch;
-      },
-      close: () => {
-        if (this.#open.has(result)) thread.tell("close", cursor);
-        end();
-      },
-    };
-    this.#open.add(result);
-    // The client may have gone meanwhile.
-    if (this.#isClosed) result.close();
-    return result;
+  /** Releases the session-level advisory locks. */
+  unlockAll(): Promise<void> {
+    return this.#session.unlockAll();
   }
 
   /** Begins a READ COMMITTED transaction; see `keepSnapshot`. */
   begin(): void {
-    this.#isInTransaction = true;
-    this.#isFresh = true;
-    this.#keepsView = false;
-    this.#startedMs = this.#parts.clock.wallMs();
+    const { nextId, clock, threads } = this.#deps;
+    const pick = () => threads.pick(this.#session.cancelFlag);
+    this.#block = new TransactionBlock(this.#session.begin(), nextId(), clock.wallMs(), pick);
   }
 
-  /** Snapshot isolation: the rest of the transaction reads the state that its next statement sees. */
-  keepSnapshot(): void {
-    this.#keepsView = true;
-    this.#needsSnapshot = true;
+  /** The rest of the transaction reads the snapshot of its next statement. */
+  async keepSnapshot(isolation: FixedSnapshot): Promise<void> {
+    this.#inBlock().fixed = isolation;
+    if (isolation.isSerializable) await this.#warnIfNodeLocal("serializable");
   }
 
-  /** @throws SqlError `40001`: another node has changed its rows, and nothing of it has happened */
-  async commit(): Promise<void> {
-    try {
-      if (this.#view?.isLost) this.#lose(threadLost());
-      if (this.#lost !== undefined && this.#hasWritten) throw this.#lost;
-      if (!this.#hasWritten || this.#view === undefined) return;
-      const command = await this.#call<RowCommand | null>(this.#view, "changes", this.#parts.id);
-      if (command !== null) await this.#replicate(command);
-      if (this.#hasNotices) this.#notified = this.#position;
-    } catch (error) {
-      throw isOvertaken(error) ? overtaken(error) : error;
-    } finally {
-      this.rollBack();
-    }
+  /** Ends the transaction, whether or not it succeeds. Its locks are free on return. */
+  commit(): Promise<void> {
+    const block = this.#block;
+    if (block === undefined || !block.needsLocks) return this.rollBack();
+    return this.#use(async () => {
+      try {
+        const command = await block.command();
+        const propose: Propose | undefined =
+          command === null ? undefined : (claim) => this.#deps.replicate(command, claim);
+        const execution = {
+          snapshot: NO_SNAPSHOT,
+          locks: {},
+          commit: { propose, reads: block.reads },
+        };
+        const { receipt } = await block.transaction.execute({
+          level: "none",
+          retry: "none",
+          lockTimeoutMs: 0,
+          run: async () => execution,
+        });
+        if (receipt !== undefined && block.hasNotices) this.#notified = receipt;
+      } finally {
+        await this.rollBack();
+      }
+    });
   }
 
-  rollBack(): void {
-    this.#isInTransaction = false;
-    this.#lost = undefined;
-    this.#hasWritten = false;
-    this.#hasNotices = false;
-    this.#unlock();
-    this.#letGo();
+  /** Resolves when the transaction's locks are free. */
+  async rollBack(): Promise<void> {
+    const block = this.#block;
+    this.#block = undefined;
+    this.#cancelIdleSnapshot?.();
+    await block?.end();
   }
 
-  /** @returns its number, by which `rollBackTo` knows it */
-  async savepoint(): Promise<number> {
-    this.#savepoints += 1;
-    const number = this.#savepoints;
-    await this.#call(await this.#thread(), "savepoint", this.#parts.id, number);
-    this.#isFresh = false;
-    return number;
+  /** A statement of the transaction block has failed: frees the locks since the last savepoint. */
+  async abort(): Promise<void> {
+    await this.#block?.abort();
   }
 
-  /** What was written since counts as written since the savepoint before it. */
+  /** @returns the savepoint's number */
+  savepoint(): Promise<number> {
+    return this.#use(() => this.#inBlock().savepoint());
+  }
+
   releaseSavepoint(number: number): void {
-    this.#view?.tell("releaseSavepoint", this.#parts.id, number);
+    this.#inBlock().releaseSavepoint(number);
   }
 
-  async rollBackTo(number: number): Promise<void> {
-    await this.#call(await this.#thread(), "rollBackTo", this.#parts.id, number);
+  rollBackTo(number: number): Promise<void> {
+    return this.#use(() => this.#inBlock().rollBackTo(number));
   }
 
-  /** Ends the statement under way. */
-  cancel(reason: keyof typeof CANCEL): void {
-    const thread = this.#running;
-    // It may wait for a row.
-    if (thread === undefined) this.#parts.locks.interrupt(this.#parts.id);
-    // Between two parts of its rows the next part ends it.
-    Atomics.store(this.#cancel, 0, CANCEL[reason]);
-    if (thread === undefined) return;
-    this.#parts.timers.after(SQL_LIMITS.cancelMs, () => {
-      if (this.#running === thread && Atomics.load(this.#cancel, 0) !== 0) void thread.end();
-    });
+  /** Interrupts the running statement. A commit in flight continues. */
+  cancel(reason: CancelReason): void {
+    this.#session.cancel(reason);
   }
 
-  /** No statement is under way: a `cancel` that came too late does not end the next one. */
-  rest(): void {
-    Atomics.store(this.#cancel, 0, 0);
+  /** A restore is about to replace the database file, and cannot wait for a long statement. */
+  onRestore(): void {
+    if (this.#isBusy) this.cancel("closing");
+    this.#block?.lose(dataRestored());
   }
 
-  /** Lets go of all that it holds, also of what is still under way. */
+  /** Cancels the statement, rolls back, and releases all locks. Idempotent. */
   close(): void {
-    this.#isClosed = true;
-    this.cancel("closing");
-    for (const result of [...this.#open]) result.close();
-    this.rollBack();
-    this.#parts.onClose();
+    void this.#session.close();
+    this.#context.results.close();
+    void this.rollBack();
+    this.#onClose();
   }
 
-  #environment(asker: SqlAsker): SqlEnvironment {
-    return {
-      ...asker,
-      nowMs: this.#isInTransaction ? this.#startedMs : this.#parts.clock.wallMs(),
-    };
+  #run(statement: SqlStatement, settings: StatementSettings): StatementRun {
+    return new StatementRun(this.#context, this.#block, statement, settings);
   }
 
-  /**
-   * Where the next call goes. The first one of a transaction decides that, and what is seen if it keeps its view.
-   * @param after - what must be seen at least; see `SqlSessionParts.ready`
-   */
-  async #thread(after: Position | "latest" | undefined = this.#position): Promise<SqlPlace> {
-    const { threads, ready, id } = this.#parts;
-    if (this.#view?.isLost) this.#lose(threadLost());
-    if (this.#lost !== undefined) throw this.#lost;
-    const isKept = this.#keepsView && !this.#needsSnapshot;
-    this.#isRenewed = this.#view !== undefined && !isKept;
-    if (this.#view !== undefined && isKept) return this.#view;
-    await ready(after);
-    this.#needsSnapshot = false;
-    if (this.#view !== undefined) return this.#view;
-    const thread = threads.pick();
-    if (!this.#isInTransaction) return thread;
-    await this.#call(thread, "begin", id);
-    thread.held += 1;
-    this.#view = thread;
-    // The client may have gone meanwhile.
-    if (this.#isClosed) this.#letGo();
-    return thread;
+  #inBlock(): TransactionBlock {
+    if (this.#block === undefined)
+      throw new SqlError("25P01", "there is no transaction in progress");
+    return this.#block;
   }
 
-  /** The transaction's view has gone: what only reads looks at newer data, if it may. */
-  #lose(why: SqlError): void {
-    if (this.#keepsView || this.#hasWritten) this.#lost = why;
-    this.#letGo();
-  }
-
-  async #call<T>(thread: SqlPlace, method: string, ...args: readonly unknown[]): Promise<T> {
-    this.#cancelIdle();
-    this.#running = thread;
+  async #use<T>(work: () => Promise<T>): Promise<T> {
+    this.#cancelIdleSnapshot?.();
+    this.#isBusy = true;
     try {
-      const answer = await (thread.call as (...call: unknown[]) => Promise<SqlAnswer<T>>)(
-        method,
-        ...args,
-      );
-      if ("value" in answer) return answer.value;
-      if ("missing" in answer)
-        throw new NumbersMissing(
-          answer.missing.sequence,
-          answer.missing.drawn,
-          answer.missing.from,
-        );
-      const { code, message, details } = answer.failed;
-      throw new SqlError(code, message, details);
+      return await work();
     } catch (error) {
-      // What looks at no rows, such as one long match of a pattern, ends with its thread.
-      const isEnded = thread.isLost && Atomics.load(this.#cancel, 0) !== 0;
-      if (!isEnded) throw error;
-      throw new SqlError("57014", "canceling statement: its thread was ended");
+      throw toSqlError(error, this.#session.cancelFlag);
     } finally {
-      this.#running = undefined;
-      this.#awaitUse();
+      this.#isBusy = false;
+      this.#limitIdleSnapshot();
     }
   }
 
-  /** A view that nobody uses keeps SQLite's files from shrinking. */
-  #awaitUse(): void {
-    if (this.#view === undefined) return;
-    this.#cancelIdle = this.#parts.timers.after(SQL_LIMITS.idleViewMs, () => {
-      if (this.#keepsView) this.#lose(viewLost());
-      else this.#view?.tell("rest", this.#parts.id);
+  /** An open snapshot keeps SQLite from truncating its write-ahead log. */
+  #limitIdleSnapshot(): void {
+    const block = this.#block;
+    const { results } = this.#context;
+    if (block === undefined || (!block.isPinned && results.size === 0)) return;
+    this.#cancelIdleSnapshot = this.#deps.timers.after(SQL_LIMITS.idleViewMs, () => {
+      results.closeAll();
+      if (block.fixed === undefined) block.rest();
+      else block.lose(snapshotExpired());
     });
   }
 
-  #letGo(): void {
-    this.#cancelIdle();
-    const thread = this.#view;
-    this.#view = undefined;
-    if (thread === undefined) return;
-    thread.held -= 1;
-    thread.tell("end", this.#parts.id);
+  #barrier(level: ReadLevel): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.#interruptBarrier = reject;
+      this.#session.snapshot(level).then(resolve, reject);
+    });
+  }
+
+  async #warnIfNodeLocal(guarantee: Guarantee): Promise<void> {
+    if (this.#warned.has(guarantee) || (await this.#deps.transactions.isClusterWide())) return;
+    this.#warned.add(guarantee);
+    const message =
+      guarantee === "serializable"
+        ? "SERIALIZABLE needs format level 4: transactions run under snapshot isolation (REPEATABLE READ)"
+        : "locks exclude only the transactions of this node below format level 4";
+    const hint = "upgrade all members, then run: nornicctl upgrade finish";
+    this.#warnings.push({ code: "01000", message, hint });
   }
 }
 
-function viewLost(): SqlError {
-  const seconds = SQL_LIMITS.idleViewMs / 1000;
-  return new SqlError(
-    "25P03",
-    `the transaction was idle for ${seconds} s: its view of the data is gone`,
-    {
-      hint: "roll back and begin again",
-    },
-  );
+function snapshotExpired(): SqlError {
+  const message = `the transaction was idle for ${SQL_LIMITS.idleViewMs / 1000} s, and its snapshot was closed`;
+  return new SqlError("25P03", message, { hint: "roll back and begin again" });
 }
 
-function threadLost(): SqlError {
-  return new SqlError("40001", "the transaction's thread has ended: nothing of it has happened", {
-    hint: "run the transaction again",
-  });
-}
-
-const spaceOf = (key: string) => key.slice(0, key.indexOf("\0"));
-
-const isOvertaken = (error: unknown): error is ReplicationError =>
-  error instanceof ReplicationError && error.code === "VERSION_MISMATCH";
-
-function overtaken(error: ReplicationError | undefined): SqlError {
-  return new SqlError("40001", "could not serialize access due to concurrent update", {
-    ...(error && { detail: error.message }),
-    hint: "run the transaction again",
-  });
-}
-
-/** @throws SqlError `0A000` for what regions cannot have */
-function checkRegions(what: Extract<SqlAction, { readonly kind: "write" }>["what"]): void {
-  if (what === "notify" || what === "call")
-    throw new SqlError("0A000", "NOTIFY: not supported with several regions", {
-      hint: "follow /changes, which has what other regions write",
-    });
-  if (what !== "create-table" && what !== "create-schema") return;
-  throw new SqlError("0A000", "CREATE TABLE: not supported with several regions", {
+function tablesUnsupported(): SqlError {
+  return new SqlError("0A000", "CREATE TABLE: not supported with several regions", {
     detail:
-      "Regions merge what they write at the same time part by part, which can break a table's constraints.",
+      "Regions merge concurrent writes field by field, which can violate a table's constraints.",
     hint: "use another mode, or nodes of the graph, which are written with openCypher",
   });
 }

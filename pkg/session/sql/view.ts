@@ -15,16 +15,27 @@ import {
   UTF8,
 } from "../../sql/index.js";
 import { SqlReader } from "../../storage/index.js";
+import type { CallReplay } from "./call-replay.js";
 import type { Catalogs, KnownCatalog } from "./catalogs.js";
-import type { ChosenRows } from "./chosen-rows.js";
+import { type ChosenRows, rowLockFunctions } from "./chosen-rows.js";
+import { canceled } from "./errors.js";
 import type { Notices } from "./notices.js";
 import type { Numbers } from "./numbers.js";
-import { CANCEL, type SettingChange, type SqlEnvironment } from "./protocol.js";
+import type { SettingChange, SqlEnvironment } from "./protocol.js";
 
 export interface SqlHostParts {
   readonly path: string;
   readonly clock: Clock;
   readonly random: Random;
+  /** Called at each cancellation check. It may run other calls of the host before it returns. */
+  readonly checkpoint?: (() => void) | undefined;
+}
+
+/** The side effects of one execution of a statement that writes or locks. */
+export interface WriteEffects {
+  readonly numbers: Numbers;
+  readonly notices: Notices;
+  readonly chosen: ChosenRows;
 }
 
 /** `SqlEnvironment.settings`, parsed. */
@@ -37,42 +48,37 @@ interface SessionSettings {
 
 const MICROS = 1_000n;
 
-/** A connection with all that its functions know of the statement at hand. */
+/** A SQLite connection with its read snapshot, and the state of the statement that runs on it. */
 export class View {
   readonly reader: SqlReader;
   readonly context: FunctionContext;
   readonly #catalogs: Catalogs;
-  readonly #numbers: Numbers;
-  readonly #notices: Notices;
+  readonly #checkpoint: (() => void) | undefined;
   #known: KnownCatalog | undefined;
   #environment: SqlEnvironment | undefined;
   #cancel: Int32Array | undefined;
   #settings: SessionSettings | undefined;
   /** Calls of `set_config`; undefined while they cannot be passed on to the session. */
   #settingChanges: SettingChange[] | undefined;
-  /** The transaction, and statements whose rows are still read. */
+  /** Counts the transaction and the open cursors that use the snapshot. */
   users = 1;
+  /** The log index of the snapshot. */
+  snapshot = 0;
+  /** Defined while a statement that writes or locks is running. */
+  effects: WriteEffects | undefined;
+  /** Defined while the running statement can still be executed again. */
+  replay: CallReplay | undefined;
 
-  constructor(
-    { path, random }: SqlHostParts,
-    catalogs: Catalogs,
-    {
-      numbers,
-      notices,
-      chosen,
-    }: {
-      readonly numbers: Numbers;
-      readonly notices: Notices;
-      readonly chosen: Pick<ChosenRows, "functions">;
-    },
-  ) {
+  constructor({ path, random, checkpoint }: SqlHostParts, catalogs: Catalogs) {
     this.#catalogs = catalogs;
-    this.#numbers = numbers;
-    this.#notices = notices;
+    this.#checkpoint = checkpoint;
     this.context = this.#newContext(random);
     const tables = { ...TABLE_FUNCTIONS, catalog: this.#catalogTable() };
     this.reader = new SqlReader(path, {
-      functions: [...functionLibrary(this.context, propertyFunctions()), ...chosen.functions],
+      functions: [
+        ...functionLibrary(this.context, propertyFunctions()),
+        ...rowLockFunctions(() => this.effects?.chosen),
+      ],
       aggregates: AGGREGATE_FUNCTIONS,
       tables,
       watch: this.watch,
@@ -80,14 +86,41 @@ export class View {
   }
 
   readonly watch = (): void => {
-    const reason = this.#cancel === undefined ? 0 : Atomics.load(this.#cancel, 0);
-    if (reason !== 0) throw cancelled(reason);
+    this.#checkCanceled();
+    this.#checkpoint?.();
   };
+
+  #checkCanceled(): void {
+    const flag = this.#cancel === undefined ? 0 : Atomics.load(this.#cancel, 0);
+    if (flag !== 0) throw canceled(flag);
+  }
+
+  /** Opens the newest snapshot. The transaction's uncommitted rows stay visible. */
+  renew(): void {
+    this.reader.rest();
+    this.snapshot = this.reader.begin().index;
+  }
 
   enter(environment: SqlEnvironment, cancel: Int32Array): void {
     this.#environment = environment;
     this.#cancel = cancel;
-    this.watch();
+    this.effects = undefined;
+    this.replay = undefined;
+    this.#checkCanceled();
+  }
+
+  #effectsOf(name: string): WriteEffects {
+    if (this.effects !== undefined) return this.effects;
+    throw new SqlError("0A000", `${name} in a cursor, a view or COPY: not supported`, {
+      hint: "call it in a SELECT",
+    });
+  }
+
+  #replayOf(what: string): CallReplay {
+    if (this.replay !== undefined) return this.replay;
+    throw new SqlError("0A000", `${what} after the first rows were sent: not supported`, {
+      hint: "name it in a SELECT, outside any view or cursor",
+    });
   }
 
   /** As it is now. Functions inside of a statement use what it began with: the connection is busy then. */
@@ -188,9 +221,13 @@ export class View {
       objectDefinition: (oid, column) => view.#catalog.objectDefinition(oid, column),
       comment: (oid, column) => view.#catalog.comment(oid, column),
       sequenceOfColumn: (table, column) => view.#catalog.sequenceOfColumn(table, column),
-      setval: (name, from) => view.#numbers.goOn(view.#catalog.sequenceOf(name), from),
-      nextval: (name) => view.#numbers.draw(view.#catalog.sequenceOf(name)),
-      notify: (channel, payload) => view.#notices.add(channel, payload, view.#now().processId),
+      setval: (name, from) =>
+        view.#effectsOf("setval").numbers.restart(view.#catalog.sequenceOf(name), from),
+      nextval: (name) => view.#effectsOf("nextval").numbers.draw(view.#catalog.sequenceOf(name)),
+      notify: (channel, payload) =>
+        view.#effectsOf("pg_notify").notices.add(channel, payload, view.#now().processId),
+      callSession: (call) => view.#replayOf("an advisory lock or backend function").call(call),
+      activity: () => view.#replayOf("reading pg_stat_activity").activity(),
       random: () => random.below(2 ** 32) / 2 ** 32,
       uuid: () => uuidOf(random.bytes(16)),
     };
@@ -215,10 +252,4 @@ function uuidOf(bytes: Uint8Array): string {
   const hex = Buffer.from(bytes).toString("hex");
   const variant = "89ab"[(bytes[8] as number) & 3];
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-${variant}${hex.slice(17, 20)}-${hex.slice(20)}`;
-}
-
-function cancelled(reason: number): SqlError {
-  if (reason === CANCEL.timeout)
-    return new SqlError("57014", "canceling statement due to statement timeout");
-  return new SqlError("57014", "canceling statement due to user request");
 }

@@ -1,11 +1,16 @@
 import { Duplex } from "node:stream";
 import type { DatabaseError, ReadyForQueryMessage } from "pg-protocol/dist/messages.js";
+import type { NodeId } from "../../../pkg/base/index.js";
 import { PostgresConnection } from "../../../pkg/frontend/postgres/connection.js";
 import { POSTGRES_LIMITS, type PostgresLimits } from "../../../pkg/frontend/postgres/limits.js";
 import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { type AuthenticationPolicy, Authenticator } from "../../../pkg/service/index.js";
+import type { Sql } from "../../../pkg/session/index.js";
+import type { SqlSessionDeps } from "../../../pkg/session/sql/session-context.js";
 import type { SqlHost } from "../../../pkg/session/sql/sql-host.js";
 import { SqlSession } from "../../../pkg/session/sql/sql-session.js";
+import type { SqlPlace } from "../../../pkg/session/sql/sql-threads.js";
+import { StatementCache } from "../../../pkg/session/sql/statements.js";
 import { type DecodedMessage, ResponseDecoder } from "./response-decoder.js";
 import type { SqlFixture } from "./sql-fixture.js";
 
@@ -42,50 +47,53 @@ export const requests = {
 };
 
 let cursors = 1_000_000;
-let sessions = 1_000;
 
 /** The cursor id of the most recently started statement. */
 export const lastCursor = () => cursors;
 
 /** Creates SQL sessions whose worker calls run on the fixture in this thread. */
-function sqlOf(fixture: SqlFixture, waits: Set<() => void>, hasTables: boolean) {
+function sqlOf(
+  fixture: SqlFixture,
+  waits: Set<() => void>,
+  calls: string[],
+  { isLeader, hasTables }: { readonly isLeader: boolean; readonly hasTables: boolean },
+): Sql {
   const run = (method: string, args: readonly unknown[]) =>
     (fixture.host[method as keyof SqlHost] as (...given: readonly unknown[]) => unknown)(...args);
   const worker = {
     isLost: false,
     held: 0,
-    call: async <T>(method: string, ...args: readonly unknown[]) => run(method, args) as T,
+    call: async (method: string, ...args: readonly unknown[]) => {
+      calls.push(method);
+      return run(method, args);
+    },
     tell: (method: string, ...args: readonly unknown[]) => void run(method, args),
-    end: async () => {},
+  } as unknown as SqlPlace;
+  const deps: SqlSessionDeps = {
+    threads: { pick: () => worker },
+    transactions: fixture.transactions,
+    replicator: { isLeader: () => isLeader, leaderId: () => "leader" as NodeId },
+    readLevel: "LEADER",
+    clock: { monotonicMs: () => 0, wallMs: () => 0 },
+    timers: {
+      after: (_delayMs, run) => {
+        waits.add(run);
+        return () => void waits.delete(run);
+      },
+      soon: systemTimers.soon,
+    },
+    replicate: async (command, claim) => fixture.admit(claim, () => fixture.replicate(command)),
+    supply: { of: async (sequence, _, from) => fixture.numbersOf(sequence, from) },
+    parsed: new StatementCache(),
+    hasTables,
+    nextId: () => {
+      cursors += 1;
+      return cursors;
+    },
   };
   return {
     notices: fixture.notices,
-    openSession: () => {
-      sessions += 1;
-      return new SqlSession({
-        threads: { pick: () => worker },
-        clock: { monotonicMs: () => 0, wallMs: () => 0 },
-        timers: {
-          after: (_delayMs, run) => {
-            waits.add(run);
-            return () => void waits.delete(run);
-          },
-          soon: systemTimers.soon,
-        },
-        ready: async () => {},
-        replicate: async (command) => fixture.replicate(command),
-        locks: fixture.locks,
-        written: fixture.written,
-        supply: { of: async (sequence) => fixture.numbersOf(sequence) },
-        hasTables,
-        id: sessions,
-        onClose: () => {},
-        nextCursor: () => {
-          cursors += 1;
-          return cursors;
-        },
-      });
-    },
+    openSession: (client) => new SqlSession(deps, client, () => {}),
     close: async () => {},
   };
 }
@@ -100,7 +108,7 @@ export function openBareConnection(
   fixture: SqlFixture,
   limits: Partial<PostgresLimits> = {},
   policy: AuthenticationPolicy = { kind: "none" },
-  { isLeader = true, hasTables = true } = {},
+  { isLeader = true, hasTables = true, processId = 1 } = {},
 ) {
   const received: DecodedMessage[] = [];
   const loggedErrors: unknown[] = [];
@@ -116,8 +124,9 @@ export function openBareConnection(
     },
   });
   const waits = new Set<() => void>();
+  const workerCalls: string[] = [];
   const connection = new PostgresConnection(stream, {
-    sql: sqlOf(fixture, waits, hasTables),
+    sql: sqlOf(fixture, waits, workerCalls, { isLeader, hasTables }),
     authenticator: new Authenticator(policy, clock),
     isReplica: async () => !isLeader,
     isLeader: () => isLeader,
@@ -128,7 +137,7 @@ export function openBareConnection(
     logger: logger as never,
     limits: { ...POSTGRES_LIMITS, ...limits },
     startedMs: 0,
-    processId: 1,
+    processId,
     remote: "127.0.0.1",
     onAuthenticated: () => {},
   });
@@ -137,6 +146,8 @@ export function openBareConnection(
     stream,
     received,
     loggedErrors,
+    /** The methods of the worker calls that needed a response. */
+    workerCalls,
     clock,
     /** Fires all the session's timers, as if it had been idle for a long time. */
     idle: () => {

@@ -4,23 +4,23 @@ import { join } from "node:path";
 import { DataRowMessage } from "pg-protocol/dist/messages.js";
 import { Parser } from "pg-protocol/dist/parser.js";
 import { type Receipt, ReplicationError } from "../../../pkg/replication/index.js";
-import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
+import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { ChangeFeed } from "../../../pkg/service/change-feed.js";
 import { SERVICE_LIMITS } from "../../../pkg/service/limits.js";
-import { KeyLocks } from "../../../pkg/session/key-locks.js";
+import { fromFailure, unwrap } from "../../../pkg/session/sql/errors.js";
 import { NoticeFeed } from "../../../pkg/session/sql/notice-feed.js";
+import { reservation } from "../../../pkg/session/sql/numbers.js";
 import type {
+  OpenRequest,
   SharedNumbers,
-  SqlAnswer,
-  SqlBatch,
   SqlEnvironment,
   SqlStatement,
   SqlWriting,
+  WriteRequest,
 } from "../../../pkg/session/sql/protocol.js";
-import { type OpenRequest, SqlHost, type WriteRequest } from "../../../pkg/session/sql/sql-host.js";
-import { WrittenRows } from "../../../pkg/session/sql/written-rows.js";
-import { SqlError, typeInfo, typeOfOid } from "../../../pkg/sql/index.js";
+import { SqlHost } from "../../../pkg/session/sql/sql-host.js";
+import { typeInfo, typeOfOid } from "../../../pkg/sql/index.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import {
   encodeRows,
@@ -29,6 +29,7 @@ import {
   type RowCommand,
 } from "../../../pkg/storage/index.js";
 import { Entries } from "../../contract/entries.js";
+import { localTransactions } from "./local-transactions.js";
 
 /** 2024-05-06 07:08:09 */
 const NOW_MS = Date.UTC(2024, 4, 6, 7, 8, 9);
@@ -55,7 +56,12 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
   const folder = mkdtempSync(join(tmpdir(), "sql-"));
   const storage = await openSqliteStorage({ path: join(folder, "graph.db"), threads: "single" });
   const log = new Entries();
-  await storage.applyBatch([log.level(LEVEL_NEWEST)]);
+  const entries: Entry[] = [];
+  const append = (entry: Entry) => {
+    entries.push(entry);
+    return storage.applyBatch([entry]);
+  };
+  await append(log.level(LEVEL_NEWEST));
   const host = new SqlHost({ path: storage.path, clock: systemClock, random: systemRandom });
   storage.onRelease(async () => host.release());
   const feed = new ChangeFeed(storage, systemTimers, SERVICE_LIMITS);
@@ -63,7 +69,7 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
   let cursors = 0;
 
   const write = async (...more: readonly Operation[]) => {
-    const [result] = await storage.applyBatch([log.command(more)]);
+    const [result] = await append(log.command(more));
     if (result?.ok !== true) throw new Error(`not written: ${result?.message}`);
     await storage.committed(await storage.getWALPosition());
   };
@@ -72,7 +78,7 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
   /** Single-threaded storage applies and commits each batch synchronously. */
   const replicate = (command: RowCommand): Receipt => {
     const entry = log.plain(encodeRows(command));
-    const [result] = storage.applyBatch([entry]) as readonly ApplyResult[];
+    const [result] = append(entry) as readonly ApplyResult[];
     feed.notify(entry.index);
     if (result?.ok !== true)
       throw new ReplicationError(result?.code ?? "INVALID", `${result?.message}`);
@@ -83,22 +89,23 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
   const known = new Map<string, SharedNumbers>();
   /** Reserves 32 sequence values at a time. */
   const numbersOf = (sequence: string, from?: bigint): SharedNumbers => {
-    const shared = known.get(sequence) ?? new SharedArrayBuffer(16);
+    const shared = known.get(sequence) ?? new SharedArrayBuffer(24);
     known.set(sequence, shared);
-    const found = unwrapResponse(host.sequence(sequence));
-    const { next, version } = { ...found, next: from ?? found.next };
-    const data = JSON.stringify([String(next + 32n)]);
-    replicate({ rows: [{ space: "sequences", key: sequence, data, if: { version } }] });
-    new BigInt64Array(shared).set([next, next + 32n]);
+    const { command, values } = reservation(sequence, unwrap(host.sequence(sequence)), 32, from);
+    replicate(command);
+    new BigInt64Array(shared).set(values);
     return shared;
   };
 
   const writing = (statementRequest: OpenRequest): SqlWriting => {
     let drawing: Pick<WriteRequest, "drawn" | "numbers"> = { drawn: {}, numbers: {} };
     for (;;) {
-      const response = host.write({ ...statementRequest, ...drawing, isAgain: false, busy: [] });
-      if (!("missing" in response)) return unwrapResponse(response);
-      const { sequence, drawn, from } = response.missing;
+      const response = host.write({ ...statementRequest, ...drawing });
+      if (!("need" in response) || response.need.kind !== "sequence") return unwrap(response);
+      const {
+        need: { sequence, from },
+        drawn,
+      } = response;
       const again = from === undefined ? [] : [...(drawn[sequence] ?? []), from];
       drawing = {
         drawn: from === undefined ? drawn : { ...drawn, [sequence]: again },
@@ -107,7 +114,14 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
     }
   };
 
-  const parse = (text: string) => unwrapResponse(host.parse(text));
+  const commit = (request: OpenRequest): SqlWriting => {
+    const written = writing(request);
+    if (written.failure !== undefined) throw fromFailure(written.failure);
+    if (written.command !== null) replicate(written.command);
+    return written;
+  };
+
+  const parse = (text: string) => unwrap(host.parse(text));
 
   /** Runs the statements and returns the rows of the last one as strings. */
   const run = (text: string, ...given: readonly (string | null)[]): readonly TextRow[] => {
@@ -117,22 +131,19 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
       cursors += 1;
       const values = given.map((one) => (one === null ? null : Buffer.from(one)));
       const request = {
-        session: 1,
-        isInView: false,
-        isRenewed: false,
+        transaction: undefined,
         cursor: cursors,
         statement,
         environment: ENVIRONMENT,
         cancel,
       };
       const statementRequest = { ...request, given: { values, formats: [], resultFormats: [] } };
-      let whole: SqlBatch | undefined;
-      if (statement.action.kind === "write") {
-        const { command } = writing(statementRequest);
-        if (command !== null) replicate(command);
-      } else whole = unwrapResponse(host.open(statementRequest)).whole;
+      const { whole } =
+        statement.action.kind === "write"
+          ? commit(statementRequest)
+          : unwrap(host.open(statementRequest));
       for (let isLast = false; !isLast; ) {
-        const batch = whole ?? unwrapResponse(host.next(cursors, 0));
+        const batch = whole ?? unwrap(host.next(cursors, 0));
         rows.push(...readRows(Buffer.from(batch.bytes)));
         isLast = batch.isLast;
       }
@@ -155,17 +166,14 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
     write,
     replicate,
     numbersOf,
-    /** Shared by all sessions, as on a node. */
-    locks: new KeyLocks(systemTimers),
-    written: new WrittenRows(),
+    ...localTransactions(storage, entries),
     parse,
     run,
     /** The result columns of a single statement. */
     columns: (text: string) => {
       const [statement] = parse(text) as [SqlStatement];
-      const where = { session: 1, isInView: false, isRenewed: false, environment: ENVIRONMENT };
-      const request = { ...where, statement, cancel };
-      const { columns } = unwrapResponse(host.describe(request));
+      const request = { transaction: undefined, environment: ENVIRONMENT, statement, cancel };
+      const { columns } = unwrap(host.describe(request));
       return (columns ?? []).map(({ name, typeOid }) => {
         const type = typeOfOid(typeOid);
         return { name, type: type === undefined ? "?" : typeInfo(type).displayName };
@@ -186,14 +194,6 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
 }
 
 export type SqlFixture = Awaited<ReturnType<typeof openSqlFixture>>;
-
-export function unwrapResponse<T>(response: SqlAnswer<T>): T {
-  if ("value" in response) return response.value;
-  if ("missing" in response)
-    throw new Error(`no cached values for the sequence ${response.missing.sequence}`);
-  const { code, message, details } = response.failed;
-  throw new SqlError(code, message, details);
-}
 
 /** Decodes the fields of DataRow messages as strings. */
 export function readRows(bytes: Buffer): readonly TextRow[] {

@@ -1,0 +1,75 @@
+import { type JsonValue, NO_POSITION, toLogIndex } from "../../../pkg/base/index.js";
+import type { Receipt } from "../../../pkg/replication/index.js";
+import type { Entry } from "../../../pkg/replication/ports/index.js";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
+import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
+import type { SqliteStorage } from "../../../pkg/storage/index.js";
+import { Coordinator } from "../../../pkg/txn/coordinator/coordinator.js";
+import { verdictError } from "../../../pkg/txn/coordinator/leader-gate.js";
+import { WriteHistory } from "../../../pkg/txn/coordinator/write-history.js";
+import { STORAGE_COMMAND_RULES, TransactionManager } from "../../../pkg/txn/index.js";
+import type { CommitClaim, CoordinatorRequest } from "../../../pkg/txn/protocol.js";
+
+/**
+ * The transaction layer of a standalone node whose log is an array.
+ * @param log - the entries from index 1 on, each applied as it is appended
+ */
+export function localTransactions(storage: SqliteStorage, log: readonly Entry[]) {
+  const history = new WriteHistory(
+    {
+      firstIndex: toLogIndex(1),
+      get last() {
+        return log.at(-1) ?? NO_POSITION;
+      },
+      read: (from, to) => log.slice(from - 1, to),
+    },
+    STORAGE_COMMAND_RULES.footprint,
+  );
+  const coordinator = new Coordinator({
+    term: 1,
+    clock: systemClock,
+    floor: 0,
+    hasPredecessor: false,
+    log: {
+      lastIndex: () => log.length,
+      appliedIndex: () => log.length,
+      writesSince: (snapshot, keys) => history.since(snapshot, keys),
+      whenApplied: (_, run) => run(),
+    },
+  });
+  const transactions = new TransactionManager({
+    replicator: {
+      read: async () => storage.getWALPosition(),
+      order: (_, { request }) =>
+        new Promise((respond) =>
+          coordinator.handle(request as unknown as CoordinatorRequest, false, (response) =>
+            respond(response as unknown as JsonValue),
+          ),
+        ),
+      mode: () => "standalone",
+      isLeader: () => true,
+      onEvent: () => () => {},
+    },
+    storage,
+    nodeId: "local",
+    clock: systemClock,
+    timers: systemTimers,
+    random: systemRandom,
+    logger: silentLogger,
+    metrics: noMetrics,
+  });
+  /** Appends a commit if the coordinator admits its claim. */
+  const admit = (claim: JsonValue | undefined, append: () => Receipt): Receipt => {
+    const admission = coordinator.admit(claim as unknown as CommitClaim);
+    if (admission.verdict !== undefined) throw verdictError(admission.verdict);
+    try {
+      const receipt = append();
+      admission.finish(receipt);
+      return receipt;
+    } catch (error) {
+      admission.finish("refused");
+      throw error;
+    }
+  };
+  return { transactions, admit };
+}
