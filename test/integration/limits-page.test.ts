@@ -11,6 +11,7 @@ import { QUERY_LIMITS as query } from "../../pkg/session/limits.js";
 import { SQL_LIMITS as sql } from "../../pkg/session/sql/limits.js";
 import { REGION_LIMITS as region } from "../../pkg/storage/crdt/limits.js";
 import { STORAGE_LIMITS as storage } from "../../pkg/storage/limits.js";
+import { TXN_LIMITS } from "../../pkg/txn/index.js";
 
 const PAGE = new URL("../../docs/reference/limits.md", import.meta.url);
 const GENERATED = /(?<=<!-- limits: generated, do not edit -->\n)[\s\S]*(?=<!-- end of limits -->)/;
@@ -70,10 +71,8 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
   ],
   SQL: [
     ["rows and unique-index entries per transaction", count(storage.rowStepsMax), "`54000`"],
-    ["statements executing at once", count(sql.threadsMax), "the next one waits"],
     ["idle time of a REPEATABLE READ transaction", seconds(sql.idleViewMs), "`25P03`"],
-    ["lock wait", seconds(sql.lockWaitMs), "`55P03`"],
-    ["executions of a statement under write conflicts", count(sql.attemptsMax), "`40001`"],
+    ["executions of a statement under write conflicts", count(TXN_LIMITS.attemptsMax), "`40001`"],
     [
       "prepared statements, portals or savepoints per connection",
       count(postgres.statementsMax),
