@@ -1,5 +1,7 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import { type AddressInfo, connect, createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { createInterface } from "node:readline";
@@ -28,7 +30,8 @@ export class NetworkLab implements AsyncDisposable {
   readonly hosts: readonly LabHost[];
   readonly httpAddress = HTTP_ADDRESS;
   readonly #names: readonly string[];
-  readonly #relays: readonly ChildProcess[];
+  readonly #relays: ChildProcess[];
+  readonly #forwarders: Server[] = [];
   readonly #directory: string;
 
   private constructor(
@@ -39,7 +42,7 @@ export class NetworkLab implements AsyncDisposable {
   ) {
     this.#names = names;
     this.hosts = hosts;
-    this.#relays = relays;
+    this.#relays = [...relays];
     this.#directory = directory;
   }
 
@@ -58,10 +61,25 @@ export class NetworkLab implements AsyncDisposable {
       socketPath: path.join(directory, `${at}.sock`),
       wrapper: ["ip", "netns", "exec", own],
     }));
-    const relays = await Promise.all(hosts.map(startRelay));
+    const relays = await Promise.all(hosts.map((host) => startRelay(host, HTTP_ADDRESS)));
     const lab = new NetworkLab([hub, ...names], hosts, relays, directory);
     lab.healAll();
     return lab;
+  }
+
+  /** @returns a loopback port that reaches a loopback port of the node during any partition */
+  async forward(node: number, port: number): Promise<number> {
+    const socketPath = path.join(this.#directory, `${node}-${port}.sock`);
+    const host = { ...(this.hosts[node] as LabHost), socketPath };
+    this.#relays.push(await startRelay(host, `127.0.0.1:${port}`));
+    const server = createServer({ noDelay: true }, (near) => {
+      const far = connect(socketPath);
+      near.on("error", () => far.destroy()).pipe(far);
+      far.on("error", () => near.destroy()).pipe(near);
+    });
+    this.#forwarders.push(server);
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    return (server.address() as AddressInfo).port;
   }
 
   /** Drops all packets from node `from` to node `to`. */
@@ -99,6 +117,7 @@ export class NetworkLab implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    for (const server of this.#forwarders) server.close();
     for (const relay of this.#relays) relay.kill("SIGKILL");
     for (const name of this.#names) ip("netns", "delete", name);
     rmSync(this.#directory, { recursive: true, force: true });
@@ -115,8 +134,11 @@ function addNode(hub: string, own: string, at: number): void {
   ip("-n", own, "link", "set", "eth0", "up");
 }
 
-async function startRelay({ socketPath, wrapper }: LabHost): Promise<ChildProcess> {
-  const [program, ...args] = [...wrapper, process.execPath, RELAY, socketPath, HTTP_ADDRESS];
+async function startRelay(
+  { socketPath, wrapper }: LabHost,
+  address: string,
+): Promise<ChildProcess> {
+  const [program, ...args] = [...wrapper, process.execPath, RELAY, socketPath, address];
   const child = spawn(program as string, args, { stdio: ["pipe", "pipe", "inherit"] });
   for await (const _ of createInterface({ input: child.stdout })) return child;
   throw new Error("the relay exited before it was listening");
