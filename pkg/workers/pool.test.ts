@@ -98,6 +98,12 @@ describe("calls", () => {
     expect(await failed).toMatchObject({ code: "LAGGING", details: { retryAfterMs: 7 } });
   });
 
+  it("awaits the result of an asynchronous method", async () => {
+    const lease = openPool().lease("first");
+    expect(await lease.call("later", "a")).toBe("a");
+    await expect(lease.call("later", "")).rejects.toMatchObject({ code: "LAGGING" });
+  });
+
   it("fails only the call whose arguments cannot be cloned", async () => {
     const lease = await pinned(openPool());
     // @ts-expect-error The compiler checks the arguments.
@@ -207,7 +213,7 @@ describe("long calls", () => {
     expect((await third).depth).toBe(1);
   });
 
-  it("continues a call that runs in time slices at the checkpoints of another", async () => {
+  it("completes a call that runs in time slices at the checkpoints of another", async () => {
     const pool = openPool({ workersMax: 1 });
     const [a, b] = [await pinned(pool), await pinned(pool)];
     const sliced = spin(a, "slices");
@@ -216,7 +222,8 @@ describe("long calls", () => {
     await long.progress();
     await sliced.progress(10);
     await long.progress(10);
-    expect(await Promise.all([sliced.stop(), long.stop()])).toEqual(["stopped", "stopped"]);
+    expect(await sliced.stop()).toBe("stopped");
+    expect(await long.stop()).toBe("stopped");
   });
 
   it("ends surplus idle workers, but none that holds a transaction", async () => {

@@ -1,4 +1,5 @@
 import { receiveMessageOnPort } from "node:worker_threads";
+import { type Deferred, deferred } from "../base/index.js";
 import type { Cancel } from "../runtime/index.js";
 import { serializeError } from "../storage/index.js";
 import { CALL, type Call, COUNTER, ONE_WAY, type Reply, type WorkerData } from "./protocol.js";
@@ -41,6 +42,8 @@ export class Scheduler {
   readonly #queue: Task[] = [];
   /** Calls that have returned a promise that is still pending. */
   readonly #suspended = new Set<Call>();
+  /** The promises of `deferResult`, and the call that has returned each. */
+  readonly #deferredResults = new WeakMap<Promise<unknown>, Call | undefined>();
   #frame: Frame = newFrame(undefined, undefined);
   #sequence = 0;
   #received = 0;
@@ -76,6 +79,31 @@ export class Scheduler {
     return () => {
       const at = this.#queue.indexOf(task);
       if (at >= 0) this.#queue.splice(at, 1);
+    };
+  };
+
+  readonly deferResult = <T>(): Deferred<T> => {
+    const { promise, resolve, reject } = deferred<T>();
+    this.#deferredResults.set(promise, undefined);
+    const settle = (reply: (call: Call) => void, otherwise: () => void) => {
+      const call = this.#deferredResults.get(promise);
+      this.#deferredResults.delete(promise);
+      if (call === undefined) return otherwise();
+      this.#suspended.delete(call);
+      reply(call);
+    };
+    return {
+      promise,
+      resolve: (value) =>
+        settle(
+          (call) => this.#resolve(call, value),
+          () => resolve(value),
+        ),
+      reject: (error) =>
+        settle(
+          (call) => this.#reject(call, error),
+          () => reject(error),
+        ),
     };
   };
 
@@ -214,29 +242,37 @@ export class Scheduler {
     try {
       const engine = this.#engines.get(call.engine) as Engine;
       const result = (engine[call.method] as Engine[string])(...call.args);
-      if (result instanceof Promise) void this.#await(call, result);
+      if (result instanceof Promise) this.#suspend(call, result);
       else this.#resolve(call, result);
     } catch (error) {
       this.#reject(call, error);
     }
   }
 
-  async #await(call: Call, result: Promise<unknown>): Promise<void> {
+  #suspend(call: Call, result: Promise<unknown>): void {
     this.#suspended.add(call);
-    try {
-      this.#resolve(call, await result);
-    } catch (error) {
-      this.#reject(call, error);
-    } finally {
-      this.#suspended.delete(call);
+    if (this.#deferredResults.has(result)) {
+      this.#deferredResults.set(result, call);
+      return;
     }
+    void result
+      .then(
+        (value) => this.#resolve(call, value),
+        (error: unknown) => this.#reject(call, error),
+      )
+      .finally(() => this.#suspended.delete(call));
   }
 
   /** Replies are not batched: the next call may never reach a checkpoint to send them. */
-  #resolve({ id }: Call, value: unknown): void {
+  #resolve(call: Call, value: unknown): void {
+    const { id } = call;
     if (id === ONE_WAY) return;
     Atomics.store(this.#data.calls, id, CALL.free);
-    this.#post({ id, value });
+    try {
+      this.#post({ id, value });
+    } catch (error) {
+      this.#reject(call, error);
+    }
   }
 
   #reject({ id }: Call, error: unknown): void {

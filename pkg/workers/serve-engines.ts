@@ -1,4 +1,5 @@
 import { workerData } from "node:worker_threads";
+import type { Deferred } from "../base/index.js";
 import type { Timers } from "../runtime/index.js";
 import { systemTimers } from "../runtime/node/index.js";
 import type { WorkerData } from "./protocol.js";
@@ -11,9 +12,11 @@ export interface EngineContext<Settings> {
    * pool has abandoned the running call.
    *
    * Promises do not settle inside a checkpoint. A method that must not wait for a long call has to
-   * return its result synchronously.
+   * return its result synchronously, or use `deferResult`.
    */
   readonly checkpoint: () => void;
+  /** Creates a promise that, if a method returns it, is answered at once even inside a checkpoint. */
+  readonly deferResult: <T>() => Deferred<T>;
   /** Callbacks of `soon` also run at checkpoints, on behalf of the call that scheduled them. */
   readonly timers: Timers;
 }
@@ -29,6 +32,7 @@ export function serveEngines<Engines, Settings>(loaders: EngineLoaders<Engines, 
     loaders[name as keyof Engines]({
       settings: data.settings as Settings,
       checkpoint: scheduler.checkpoint,
+      deferResult: scheduler.deferResult,
       timers: { after: systemTimers.after, soon: scheduler.soon },
     }),
   );

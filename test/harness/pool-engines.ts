@@ -25,6 +25,12 @@ export class TestEngine {
     return this.#log;
   }
 
+  async later(word: string): Promise<string> {
+    await new Promise((resolve) => setTimeout(resolve, 1));
+    if (word === "") this.fail();
+    return word;
+  }
+
   fail(): never {
     throw new ReplicationError("LAGGING", "refused by the test engine", { retryAfterMs: 7 });
   }
@@ -54,14 +60,14 @@ export class TestEngine {
   /** Runs in time slices, and counts them. */
   slices(control: Int32Array): Promise<string> {
     Atomics.store(control, CONTROL.thread, threadId);
-    return new Promise((resolve) => {
-      const slice = () => {
-        Atomics.add(control, CONTROL.iterations, 1);
-        if (Atomics.wait(control, CONTROL.stop, 0, 1) !== "timed-out") resolve("stopped");
-        else this.#context.timers.soon(slice);
-      };
-      slice();
-    });
+    const { promise, resolve } = this.#context.deferResult<string>();
+    const slice = () => {
+      Atomics.add(control, CONTROL.iterations, 1);
+      if (Atomics.wait(control, CONTROL.stop, 0, 1) !== "timed-out") resolve("stopped");
+      else this.#context.timers.soon(slice);
+    };
+    slice();
+    return promise;
   }
 }
 
