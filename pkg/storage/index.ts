@@ -23,10 +23,12 @@ export {
 } from "./apply/format-level.js";
 export { KEY_REUSED } from "./apply/idempotency-cache.js";
 export { VERSION_GUARDS } from "./apply/version-guards.js";
+export { valueKey } from "./canonical.js";
 export {
   encodeRegionOperation,
   REGION_COMMAND,
   type RegionOperation,
+  readRegionOperation,
 } from "./crdt/codec/region-commands.js";
 export {
   type RegionSettings,

@@ -5,9 +5,12 @@ import {
   decodeRows,
   encodeQueryWrites,
   LEVEL_NEWEST,
+  REGION_COMMAND,
+  type RegionOperation,
   readCommand,
+  readRegionOperation,
 } from "../../storage/index.js";
-import { graphFootprint, operationLocks } from "./graph-footprint.js";
+import { graphFootprint, mergeFootprint, operationLocks } from "./graph-footprint.js";
 import type { CommandRules } from "./leader-gate.js";
 import { rowFootprint } from "./row-footprint.js";
 
@@ -35,14 +38,32 @@ export const STORAGE_COMMAND_RULES: CommandRules = {
 
 function footprint(payload: Uint8Array): readonly string[] | undefined {
   const envelope = decodeEnvelope(payload);
-  if (envelope.type !== CommandType.rows) {
+  if (envelope.type !== CommandType.rows && envelope.type !== REGION_COMMAND) {
     const { operations, refusal } = readCommand(envelope, LEVEL_NEWEST);
     return refusal === undefined ? graphFootprint(operations) : undefined;
   }
   try {
-    return rowFootprint(decodeRows(envelope.data));
+    return envelope.type === REGION_COMMAND
+      ? regionFootprint(readRegionOperation(envelope, LEVEL_NEWEST))
+      : rowFootprint(decodeRows(envelope.data));
   } catch (error) {
     if (error instanceof ReplicationError) return [];
     throw error;
+  }
+}
+
+function regionFootprint(operation: RegionOperation): readonly string[] | undefined {
+  switch (operation.op) {
+    case "receive":
+      return mergeFootprint(
+        operation.changes.flatMap(({ entities }) => entities.map(({ key }) => key)),
+      );
+    case "forget":
+    case "promote":
+    case "publish_schema":
+      return [];
+    default:
+      // An operator's command, which may change the outcome of any conflict.
+      return undefined;
   }
 }
