@@ -7,6 +7,7 @@ import {
   compileQuery,
   hasTransactions,
   isWriting,
+  listsTransactions,
 } from "./compile/queries.js";
 import { Frame, Scope } from "./compile/scope.js";
 import { CypherError } from "./errors.js";
@@ -92,6 +93,8 @@ export class PreparedQuery {
    * transaction.
    */
   readonly commitsItself: boolean;
+  /** Whether it needs `Catalog.transactions` or `Catalog.terminate`. */
+  readonly listsTransactions: boolean;
   /** Set for an index or constraint command, which the caller executes instead of the engine. */
   readonly command: SchemaCommand | undefined;
   readonly #compiled: CompiledQuery | undefined;
@@ -116,6 +119,7 @@ export class PreparedQuery {
     this.columns = this.#compiled?.columns.map(({ name }) => name) ?? [];
     this.writes = command !== undefined || (query !== undefined && isWriting(compiler, query));
     this.commitsItself = query?.parts.some(({ clauses }) => hasTransactions(clauses)) ?? false;
+    this.listsTransactions = query !== undefined && listsTransactions(query);
   }
 
   /** Creates an execution. No work is done before the first `advance`. */
@@ -126,7 +130,7 @@ export class PreparedQuery {
   }
 
   /** Returns warnings about likely mistakes in the query, given the graph it ran on. */
-  notices({ source, isClean }: WriteSet): readonly Notice[] {
+  notices({ source, isClean }: Pick<WriteSet, "source" | "isClean">): readonly Notice[] {
     this.#notices ??= this.#query === undefined ? [] : noticesOf(this.#query, this.text);
     if (this.#notices.length === 0) return this.#notices;
     const names = new NamesInUse(source);

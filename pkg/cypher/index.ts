@@ -23,6 +23,7 @@ export {
 } from "./errors.js";
 export { Execution, type Progress } from "./execution.js";
 export type { EdgeChange, NetChanges, NodeChange } from "./graph/changes.js";
+export type { EdgeEntry, Entries, NodeEntry } from "./graph/entries.js";
 export { type Page, type ReadSetEntry, WriteSet, type WriteSetOptions } from "./graph/write-set.js";
 export type { Notice } from "./notices.js";
 export type { SchemaCommand, TypeName } from "./parser/ast.js";

@@ -11,7 +11,12 @@ import type {
 
 /** A warning about a likely mistake in a query. The query still runs. */
 export interface Notice {
-  readonly kind: "UnknownLabel" | "UnknownType" | "UnknownProperty" | "CartesianProduct";
+  readonly kind:
+    | "UnknownLabel"
+    | "UnknownType"
+    | "UnknownProperty"
+    | "CartesianProduct"
+    | "NotSerializable";
   /**
    * What the warning is about: the unknown label, type or property, or the variables of the
    * patterns that form a Cartesian product.

@@ -50,6 +50,10 @@ export interface QueryOptions extends Omit<ReadOptions, "maxLagEntries"> {
   readonly readOnly?: boolean | undefined;
   /** Idempotency key: retries with the same id take effect only once. */
   readonly requestId?: string | undefined;
+  /** Runs under SERIALIZABLE instead of READ COMMITTED. */
+  readonly serializable?: boolean | undefined;
+  /** The statement or transaction is rolled back if it takes longer, in milliseconds. */
+  readonly timeoutMs?: number | undefined;
 }
 
 export type Parameters = { readonly [name: string]: unknown };
@@ -322,7 +326,7 @@ export class Graph implements AsyncDisposable {
         await open.commit();
         return result;
       } catch (error) {
-        open.rollback();
+        await open.rollback();
         const isTransient = error instanceof QueryError && error.isTransient;
         if (!isTransient || attempts === TRANSACTION_ATTEMPTS_MAX) throw error;
       }
@@ -346,7 +350,12 @@ export class Graph implements AsyncDisposable {
 
 function toTransactionOptions({ after, ...rest }: QueryOptions): TransactionOptions {
   const position = after === undefined ? undefined : parseBookmark(after);
-  return { ...rest, after: position, readOnly: isReadOnlyRequest(rest) };
+  return {
+    ...rest,
+    after: position,
+    readOnly: isReadOnlyRequest(rest),
+    openMsMax: rest.timeoutMs || undefined,
+  };
 }
 
 async function recordsOf<R>(

@@ -5,7 +5,7 @@
  */
 
 import { crc32 } from "node:zlib";
-import type { JsonObject, JsonValue, Position } from "../base/index.js";
+import type { JsonObject, JsonValue } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Batch, RowFormat, StatementType, Summary } from "./protocol.js";
 
@@ -40,12 +40,6 @@ interface StoredResult {
   readonly rows: string;
   readonly ends: readonly number[];
   readonly summary: Summary | undefined;
-}
-
-/** A committed transaction whose request is being retried. */
-export interface CachedTransaction {
-  readonly position: Position;
-  readonly results: readonly CachedResult[];
 }
 
 /** Longer results are not cached. */
@@ -98,6 +92,11 @@ export function decodeNote(note: string, fingerprint: number): readonly CachedRe
   const stored: StoredNote = JSON.parse(note);
   checkFingerprint(stored.asked, fingerprint);
   return stored.told?.map(decodeResult);
+}
+
+/** Whether the note belongs to a request with this first statement. */
+export function isNoteOf(note: string, fingerprint: number): boolean {
+  return (JSON.parse(note) as StoredNote).asked === fingerprint;
 }
 
 export function checkFingerprint(before: number | undefined, now: number): void {

@@ -2,11 +2,10 @@
  * Sessions and transactions for Cypher and SQL: the layer between the protocol front ends and the
  * query engines.
  *
- * Algorithm: optimistic concurrency control. A statement runs on the node that the client is
- * connected to, over a read snapshot, and buffers its writes. A commit proposes their net effect as
- * ordinary storage operations, each guarded by the version that the transaction read. Locks are
- * local to a node: they turn most conflicts into waits, but only the version checks guarantee
- * isolation.
+ * Algorithm: a statement runs on the node that the client is connected to, over a read snapshot, and
+ * buffers its writes. Its locks, and under SERIALIZABLE its read set, are derived at the storage
+ * interface and passed to `pkg/txn`, which decides whether the execution stands. A commit proposes
+ * the write set as ordinary storage operations, each guarded by the version that was read.
  *
  * Invariants:
  * - The log holds effects, never statements, so applying an entry runs no query engine.
@@ -36,6 +35,13 @@ export { openQueries } from "./open-queries.js";
 export type { Batch, RowFormat, Summary } from "./protocol.js";
 export { Queries } from "./queries.js";
 export { createQueryPool, type QueryPool } from "./query-pool.js";
+export type {
+  CommittedResult,
+  PlaceOptions,
+  QueryResult,
+  QueryTransaction,
+  TransactionOptions,
+} from "./query-transaction.js";
 export { SQL_LIMITS } from "./sql/limits.js";
 export type { NoticeListener, SqlNotice } from "./sql/notice-feed.js";
 export type { Rows as SqlRows } from "./sql/open-results.js";
@@ -48,14 +54,7 @@ export type {
   SqlColumn,
   SqlStatement,
 } from "./sql/protocol.js";
+
 export type { ParsedText, SqlWarning, StatementSettings } from "./sql/session-context.js";
 export type { SqlSession } from "./sql/sql-session.js";
-export { ThreadHost } from "./thread-host.js";
-export type {
-  CommittedResult,
-  PlaceOptions,
-  QueriesParts,
-  QueryResult,
-  QueryTransaction,
-  TransactionOptions,
-} from "./transaction.js";
+export type { QueriesParts } from "./transaction.js";

@@ -8,16 +8,16 @@ export const QUERY_LIMITS = {
   keptBytesMax: 64 * 1024 * 1024,
   /** Changed things in one transaction. */
   operationsMax: 100_000,
-  /** A refused commit is replayed so often before the client hears of it. */
-  replaysMax: 20,
-  /** Retries of one batch of `IN TRANSACTIONS` after write conflicts, before the batch fails. */
-  batchRetriesMax: 100,
-  /** Transactions that took effect, whose clients were asked to run them again to be told so. */
-  retoldMax: 1_000,
-  /** Longest that a transaction waits for a thing that another one has written, in milliseconds. */
+  /** Retries of an autocommit statement or a batch of `IN TRANSACTIONS` after deadlocks. */
+  deadlockRetriesMax: 20,
+  /** The lock timeout in milliseconds. */
   lockWaitMs: 30_000,
-  /** An open transaction that nothing is asked of ends after this long, in milliseconds. */
+  /** The default idle timeout of an open transaction, in milliseconds. */
   idleMs: 60_000,
+  /** The minimum idle timeout between two fetches of an open result, in milliseconds. */
+  openResultIdleMs: 600_000,
+  /** A serializable transaction that reads more keys conflicts with every write to the graph. */
+  readKeysMax: 20_000,
   /** Transactions open at once. */
   transactionsMax: 1_000,
   /** A record of a CSV file; a quote that nobody closes would else take the rest of it into memory. */

@@ -6,7 +6,7 @@ export interface Notification {
   readonly title: string;
   readonly description: string;
   readonly severity: "WARNING" | "INFORMATION";
-  readonly category: "UNRECOGNIZED" | "PERFORMANCE";
+  readonly category: "UNRECOGNIZED" | "PERFORMANCE" | "UNSUPPORTED";
   readonly position: Notice["place"];
   /** GQL's code for it, and what that one says. */
   readonly status: string;
@@ -38,6 +38,14 @@ const KINDS: Readonly<Record<Notice["kind"], Kind>> = {
     status: "03N90",
     condition: "cartesian product",
   },
+  NotSerializable: {
+    code: "Neo.ClientNotification.Transaction.SerializableUnavailable",
+    title: "The transaction runs under snapshot isolation.",
+    severity: "WARNING",
+    category: "UNSUPPORTED",
+    status: "01000",
+    condition: "serializable isolation is unavailable",
+  },
 };
 
 export function toNotification(notice: Notice): Notification {
@@ -51,6 +59,8 @@ export function toNotification(notice: Notice): Notification {
 function describe({ kind, subject, nearest }: Notice): string {
   if (kind === "CartesianProduct")
     return `The patterns of one MATCH have nothing in common, so that each row of one is joined with each row of the other: ${subject}`;
+  if (kind === "NotSerializable")
+    return "Reads are not validated below format level 4, so write skew is possible. Once all members are upgraded, run: nornicctl upgrade finish";
   const who = {
     UnknownLabel: "No node has the label",
     UnknownType: "No relationship has the type",

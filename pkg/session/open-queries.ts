@@ -16,12 +16,17 @@ import { needsSchemaRepair, repairSchema } from "./schema-repair.js";
 import { ThreadHost } from "./thread-host.js";
 
 export interface OpenQueriesParts {
-  readonly replicator: Pick<Replicator, "read">;
+  readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader">;
   readonly storage: SqliteStorage;
   readonly transactions: TransactionManager;
   readonly service: Pick<Service, "write" | "allows">;
   /** How fresh reads are that do not say it. */
   readonly readLevel: ReadLevel;
+  /**
+   * An open transaction is rolled back after this many milliseconds without a request; 0 for never.
+   * The default is 60 s. Between two fetches of an open result it is at least 10 minutes.
+   */
+  readonly idleTimeoutMs?: number | undefined;
   /** `single`: queries run in the caller's thread, in slices. */
   readonly threads: "worker" | "single";
   /** Required with `threads: "worker"`. */
@@ -44,9 +49,15 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
   });
   return new Queries({
     host,
-    read: async ({ level, ...options }) => {
+    transactions: parts.transactions,
+    readLevel,
+    idleTimeoutMs: parts.idleTimeoutMs,
+    isMultiRegion: replicator.mode() === "multi_region",
+    isLeader: () => replicator.isLeader(),
+    findRequest: (requestId) => storage.findRequest(requestId),
+    read: async (level, options) => {
       if (options.after !== undefined) await checkNotLost(storage, options.after);
-      const at = await replicator.read(level ?? readLevel, options);
+      const at = await replicator.read(level, options);
       await checkBookmark(storage, options.after, at);
       return at;
     },

@@ -1,6 +1,7 @@
-import type { JsonObject } from "../base/index.js";
+import type { Awaitable, JsonObject, Position } from "../base/index.js";
 import type { Counters, CypherError, Notice, PlanStep } from "../cypher/index.js";
 import type { Operation, SchemaDefinition } from "../storage/index.js";
+import type { ListedActivity, LockSet } from "../txn/index.js";
 import type { JsonFormat, PackStreamFormat } from "../values/index.js";
 
 /** How far a constraint is that is made ready as an index. */
@@ -21,9 +22,21 @@ export interface StatementText {
 }
 
 /** Fixed when a statement first runs, so that running it again gives the same. */
-export interface StatementWorld {
+export interface StatementContext {
   readonly nowMs: number;
   readonly seed: string;
+  /** Present once the node has the leader's state, which a statement that writes must see. */
+  readonly writeMode?: WriteMode | undefined;
+  /** For SHOW TRANSACTIONS and TERMINATE TRANSACTIONS: the sessions that the user may see. */
+  readonly activities?: readonly ListedActivity[] | undefined;
+}
+
+/** How far locks reach, which decides how MERGE chooses ids. */
+export interface WriteMode {
+  /** False below format level 4, where locks exclude only the transactions of this node. */
+  readonly hasClusterLocks: boolean;
+  /** Other regions write without these locks. */
+  readonly isMultiRegion: boolean;
 }
 
 export interface TransactionStart {
@@ -31,6 +44,8 @@ export interface TransactionStart {
   readonly readOnly: boolean;
   /** It is one statement, which may commit parts of its work by itself. */
   readonly isStatement: boolean;
+  /** `snapshot` stands in for `serializable` where the leader cannot validate reads. */
+  readonly isolation: "read committed" | "snapshot" | "serializable";
   readonly startedMs: number;
   /** One shared number; anything but 0 ends what runs. */
   readonly cancel: Int32Array;
@@ -38,18 +53,35 @@ export interface TransactionStart {
 
 export type StatementType = "r" | "rw" | "w" | "s";
 
-/** What is known of a statement when it has begun: one that writes has run to its end by then. */
-export interface Begun {
+export type Begun = Started | Deferred;
+
+/** The statement has not run. It must be sent again with this field. */
+export interface Deferred {
+  readonly needs: "writeMode" | "activities";
+}
+
+/** A statement that has started. One that writes has run to its end, or to its first batch. */
+export interface Started {
   readonly columns: readonly string[];
   readonly type: StatementType;
   /** Rows that were ready at once. */
   readonly first: Batch;
-  /** Of a transaction that is this statement alone. */
-  readonly changes?: Draftwork | undefined;
-  /** Keys (`n:` or `e:` and the id) of existing things that it wrote, and of merged ones. */
-  readonly written: readonly string[];
-  /** The statement waits until this part of its work is committed; then `proceed`. */
-  readonly part?: Part | undefined;
+  /** The statement's locks. In autocommit, a statement that writes also has its operations here. */
+  readonly intent: Intent | Changes;
+  /** True if `intent` is a batch of `IN TRANSACTIONS`. Commit it, then call `proceed`. */
+  readonly isBatch: boolean;
+  /** It wrote an entity that has changed since an earlier statement read it: replay. */
+  readonly isStale?: boolean | undefined;
+  /** The message of a unique constraint that it violates. */
+  readonly violation?: string | undefined;
+  /** The ids of the sessions that the caller must terminate. */
+  readonly terminated?: readonly string[] | undefined;
+}
+
+/** The locks that writes need, and the snapshot on which they were computed. */
+export interface Intent {
+  readonly snapshot: Position;
+  readonly locks: LockSet;
 }
 
 /** Rows one after the other. `ends` says where each one ends: in bytes, or in characters of JSON. */
@@ -89,19 +121,15 @@ export const NO_SUMMARY: Summary = {
   mode: "run",
 };
 
-/** What a transaction has changed, as one command for the log. */
-export interface Draftwork {
+/** A write set as one command for the log. */
+export interface Changes extends Intent {
   readonly operations: readonly Operation[];
-}
-
-/** The write set of one batch of `IN TRANSACTIONS`. */
-export interface Part extends Draftwork {
-  /** See `Begun.written`. */
-  readonly written: readonly string[];
+  /** The read set of a serializable transaction. */
+  readonly reads: readonly string[] | undefined;
 }
 
 /** Why a batch was not committed. With `retry` it runs again on a newer snapshot. */
-export type PartFailure =
+export type BatchFailure =
   | { readonly kind: "retry" }
   | { readonly kind: "constraint" | "conflict"; readonly message: string };
 
@@ -117,11 +145,10 @@ export interface FailedQuery {
 }
 
 export interface Replayed {
-  /** False: a client has seen rows that would now differ, and the transaction cannot go on. */
-  readonly same: boolean;
-  readonly written: readonly string[];
-  /** What it changes now. */
-  readonly changes?: Draftwork;
+  /** With all the transaction's locks. Undefined if the client has seen a result that now differs. */
+  readonly changes: Changes | undefined;
+  /** See `Started.violation`. */
+  readonly violation?: string | undefined;
 }
 
 export type Answer<T> = { readonly value: T } | { readonly failed: FailedQuery };
@@ -143,27 +170,27 @@ export interface QueryHost {
    */
   run(
     transaction: number,
-    statement: StatementText & StatementWorld,
+    statement: StatementText & StatementContext,
     start?: TransactionStart,
-  ): Promise<Answer<Begun>>;
+  ): Awaitable<Answer<Begun>>;
   /** The next rows of the statement with this number in the transaction, from 0. */
-  fetch(transaction: number, statement: number): Promise<Answer<Batch>>;
+  fetch(transaction: number, statement: number): Awaitable<Answer<Batch>>;
   /** Forgets rows that were not fetched. */
-  discard(transaction: number, statement: number): Promise<Answer<Batch>>;
+  discard(transaction: number, statement: number): Awaitable<Answer<Batch>>;
   /**
-   * Goes on with a statement that commits in parts.
-   * @param failure why the last part was not committed
-   * @returns the next part; undefined when the statement has come to its end
+   * Continues a statement that commits in batches.
+   * @param failure why the last batch was not committed
+   * @returns the next batch; undefined at the end of the statement
    */
-  proceed(transaction: number, failure?: PartFailure): Promise<Answer<Part | undefined>>;
-  changes(transaction: number): Promise<Answer<Draftwork>>;
+  proceed(transaction: number, failure?: BatchFailure): Awaitable<Answer<Changes | undefined>>;
+  changes(transaction: number): Awaitable<Answer<Changes>>;
   /**
-   * Runs all statements again over what is committed now: a rival was there first. Their next rows
-   * are those behind what was shown.
+   * Runs all statements again on a new snapshot. Their next rows are those after the ones shown.
+   * @param shown - one item for each statement that the client knows to have succeeded
    */
-  replay(transaction: number, shown: readonly Shown[]): Promise<Answer<Replayed>>;
+  replay(transaction: number, shown: readonly Shown[]): Awaitable<Answer<Replayed>>;
   /** See `ConstraintBuilds`; of no transaction. */
-  survey(constraint: SchemaDefinition): Promise<Answer<Survey>>;
+  survey(constraint: SchemaDefinition): Awaitable<Answer<Survey>>;
   /** Once it is said, nothing of the transaction is left. */
   end(transaction: number): void;
   close(): Promise<void>;

@@ -1,29 +1,21 @@
 import type { JsonObject } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
-import type { CachedTransaction } from "./cached-results.js";
-import { KeyLocks } from "./key-locks.js";
 import { QUERY_LIMITS } from "./limits.js";
 import type { RowFormat } from "./protocol.js";
-import {
-  type CommittedResult,
-  OpenTransaction,
-  type QueriesParts,
-  type QueryTransaction,
-  type TransactionOptions,
-} from "./transaction.js";
+import type { CommittedResult, QueryTransaction, TransactionOptions } from "./query-transaction.js";
+import { terminated } from "./refusals.js";
+import { OpenTransaction, type QueriesParts } from "./transaction.js";
 
-/** Runs openCypher for front ends: each statement once, its effect as one command of the log. */
+/** Runs openCypher for the front ends. A transaction's writes become one command of the log. */
 export class Queries {
   readonly #parts: QueriesParts;
-  readonly #locks: KeyLocks;
-  readonly #open = new Set<OpenTransaction>();
-  readonly #retold = new Map<string, CachedTransaction>();
+  readonly #open = new Map<number, OpenTransaction>();
+  readonly #locks = { isClusterWide: false };
   #opening = 0;
   #lastId = 0;
 
   constructor(parts: QueriesParts) {
     this.#parts = parts;
-    this.#locks = new KeyLocks(parts.timers);
   }
 
   /** `options.signal` ends the transaction, too. */
@@ -35,17 +27,22 @@ export class Queries {
     }
     this.#opening += 1;
     try {
-      const position = await this.#parts.read(options);
+      const { level = this.#parts.readLevel, after, timeoutMs, signal } = options;
+      const position = await this.#parts.read(level, { after, timeoutMs, signal });
+      if (signal?.aborted) throw terminated();
       this.#lastId += 1;
-      const own = { locks: this.#locks, open: this.#open, retold: this.#retold };
-      const parts = { ...this.#parts, ...own, id: this.#lastId, options };
-      return new OpenTransaction(parts, position);
+      const id = this.#lastId;
+      const onEnd = () => void this.#open.delete(id);
+      const deps = { ...this.#parts, id, options, locks: this.#locks, onEnd };
+      const transaction = new OpenTransaction(deps, position);
+      this.#open.set(id, transaction);
+      return transaction;
     } finally {
       this.#opening -= 1;
     }
   }
 
-  /** One statement as a transaction of its own, committed before its first record is handed out. */
+  /** Runs a statement in autocommit. It is committed before its first record is returned. */
   async run(
     text: string,
     parameters: JsonObject,
@@ -58,7 +55,7 @@ export class Queries {
 
   async close(): Promise<void> {
     this.#parts.onClose?.();
-    for (const transaction of [...this.#open]) transaction.rollback();
+    await Promise.all([...this.#open.values()].map((transaction) => transaction.rollback()));
     await this.#parts.host.close();
   }
 }

@@ -1,4 +1,4 @@
-import type { ReplicationError } from "../replication/index.js";
+import { TransactionError } from "../txn/index.js";
 import { QueryError, transient } from "./error.js";
 import { QUERY_LIMITS } from "./limits.js";
 
@@ -6,14 +6,30 @@ export const TERMINATED = "Neo.ClientError.Transaction.TransactionTerminated";
 /** Running it again would do its first parts twice. */
 export const PARTLY = "Neo.ClientError.Transaction.TransactionMarkedAsFailed";
 
-export function outdated(refusal: ReplicationError | undefined): QueryError {
+export function outdated(refusal: Error | undefined): QueryError {
   const why = refusal === undefined ? "" : `: ${refusal.message}`;
-  const message = `Others have changed what this transaction has read${why}; run it again`;
+  const message = `A concurrent transaction changed what this one has read${why}; run it again`;
+  return transient("Neo.TransientError.Transaction.Outdated", message);
+}
+
+/** Maps a failure of concurrency control to Neo4j's status code. Other errors are unchanged. */
+export function toQueryError(error: unknown): unknown {
+  if (!(error instanceof TransactionError)) return error;
+  if (error.kind === "canceled") return terminated();
+  if (error.kind === "deadlock") return deadlock();
+  if (error.kind === "lock_timeout") return lockTimeout();
+  if (error.kind !== "lock_lost") return outdated(error.cause);
+  const message = `The transaction was rolled back: ${error.message}; run it again`;
   return transient("Neo.TransientError.Transaction.Outdated", message);
 }
 
 export function terminated(): QueryError {
   return new QueryError(TERMINATED, "The transaction was ended before its commit");
+}
+
+export function terminatedByUser(): QueryError {
+  const message = "The transaction was terminated by a user or an administrator, and rolled back";
+  return new QueryError(TERMINATED, message);
 }
 
 export function tookTooLong(ms: number): QueryError {
@@ -22,9 +38,17 @@ export function tookTooLong(ms: number): QueryError {
   return new QueryError(code, message);
 }
 
-export function wasIdle(): QueryError {
-  const message = `The transaction was rolled back, since no request came for ${QUERY_LIMITS.idleMs / 1_000} s`;
-  return new QueryError(NOT_FOUND, message);
+export function statementTimedOut(): QueryError {
+  const message =
+    "The statement exceeded the server's statement timeout, and its transaction was rolled back";
+  return new QueryError("Neo.ClientError.Transaction.TransactionTimedOut", message);
+}
+
+export function wasIdle(ms: number, hasOpenResult: boolean): QueryError {
+  const message = `The transaction was rolled back, since no request came for ${ms / 1_000} s`;
+  const hint =
+    ". A result was still open: lower the driver's fetchSize, so that it fetches more often";
+  return new QueryError(NOT_FOUND, hasOpenResult ? message + hint : message);
 }
 
 export function hasEnded(): QueryError {
@@ -33,12 +57,12 @@ export function hasEnded(): QueryError {
 
 const NOT_FOUND = "Neo.ClientError.Transaction.TransactionNotFound";
 
-export function deadlock(): QueryError {
+function deadlock(): QueryError {
   const message = "Deadlock: two transactions wait for each other; run it again";
   return transient("Neo.TransientError.Transaction.DeadlockDetected", message);
 }
 
-export function lockTimeout(): QueryError {
+function lockTimeout(): QueryError {
   const message = `Another transaction has held what this one writes for ${QUERY_LIMITS.lockWaitMs / 1_000} s; run it again`;
   return transient("Neo.TransientError.Transaction.LockAcquisitionTimeout", message);
 }
@@ -50,13 +74,13 @@ export function tookEffect(): QueryError {
   return new QueryError("Neo.TransientError.Transaction.Outdated", message, undefined, "applied");
 }
 
-export function isUntold(): QueryError {
+export function resultNotCached(): QueryError {
   const message =
     "The transaction took effect before its answer was lost, and what it returned is not kept: read it";
   return new QueryError(PARTLY, message, undefined, "applied");
 }
 
-export function cannotBeNamed(): QueryError {
+export function batchesWithRequestId(): QueryError {
   const message =
     "A statement that commits in parts cannot take effect once under a request id: leave the id out, and make the parts repeatable, with MERGE for example";
   return new QueryError("Neo.ClientError.Statement.ArgumentError", message);

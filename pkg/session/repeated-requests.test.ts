@@ -30,9 +30,8 @@ it("QU-20 a repeated statement returns its cached result instead of running agai
   expect(await taken()).toEqual([[1], [2]]);
 });
 
-it("QU-20 a repeated transaction fails once, and its retry returns the cached result", async () => {
+it("QU-20 a repeated transaction returns its cached result", async () => {
   expect(await take("r")).toEqual([[1]]);
-  await expect(take("r")).rejects.toMatchObject({ isTransient: true });
   expect(await take("r")).toEqual([[1]]);
   expect(await taken()).toEqual([[1]]);
 });
@@ -65,10 +64,11 @@ it("QU-20 never returns a different result in place of one too large to cache", 
 });
 
 it("QU-20 accepts request ids in a cluster with members of an older version", async () => {
-  const older = await openQueryFixture({ level: 1 });
+  const older = await openQueryFixture({ overrides: { allowsNewer: async () => false } });
   await older.rows("CREATE (:Job {n: 1})", {}, { requestId: "a" });
   await older.rows("MATCH (j:Job {n: 2}) SET j.n = 3", {}, { requestId: "b" });
   await older.rows("MATCH (j:Job) SET j.lock = 1 REMOVE j.lock", {}, { requestId: "c" });
   expect(await older.rows("MATCH (j:Job) RETURN j.n")).toEqual([[1]]);
+  expect(older.entries.flat().map(({ op }) => op)).toEqual(["put_node", "patch_node"]);
   await older.close();
 });

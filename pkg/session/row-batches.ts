@@ -1,5 +1,5 @@
 import { crc32 } from "node:zlib";
-import type { Batch, Shown } from "./protocol.js";
+import type { Batch, Shown, Summary } from "./protocol.js";
 
 /** @returns so many rows, and the others if there are any; the summary stays with the last row */
 export function splitBatch(batch: Batch, rowsMax: number): readonly [Batch, Batch | undefined] {
@@ -63,6 +63,11 @@ export class ClientRows {
   async ready(): Promise<Batch> {
     this.#ready ??= await this.#next();
     return this.#ready;
+  }
+
+  /** The summary, if the remaining rows are all here. */
+  get readySummary(): Summary | undefined {
+    return this.#ready?.summary;
   }
 
   get shown(): Shown {

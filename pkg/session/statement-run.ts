@@ -1,42 +1,45 @@
 import {
   CypherError,
   type Execution,
+  type Notice,
   type PreparedQuery,
   type QueryContext,
 } from "../cypher/index.js";
-import { type Clock, delay, type Timers } from "../runtime/index.js";
-import type { GraphSnapshot, Operation } from "../storage/index.js";
+import type { Clock } from "../runtime/index.js";
+import type { Operation } from "../storage/index.js";
 import type { IndexWait } from "./index-wait.js";
 import { QUERY_LIMITS } from "./limits.js";
 import {
   type Batch,
+  type BatchFailure,
   NO_SUMMARY,
-  type PartFailure,
   type SchemaCounters,
   type Shown,
+  type StatementContext,
   type StatementText,
   type StatementType,
-  type StatementWorld,
   type Summary,
 } from "./protocol.js";
 import { NOTHING_SHOWN, showMore, splitBatch } from "./row-batches.js";
 import { type RowWriter, rowWriter } from "./row-writer.js";
 import { schemaCounters, schemaOperations } from "./schema-operations.js";
 import { schemaRules, withPending } from "./schema-rules.js";
+import type { Steps } from "./steps.js";
 
 /** How often a statement that waits for others looks again. */
 const WAIT_MS = 100;
 
-export type Statement = StatementText & StatementWorld;
+export type Statement = StatementText & StatementContext;
 
-interface RunParts {
+interface StatementRunDeps {
   readonly statement: Statement;
   readonly prepared: PreparedQuery;
   readonly context: QueryContext;
-  readonly snapshot: GraphSnapshot;
-  readonly cancel: Int32Array;
   readonly clock: Clock;
-  readonly timers: Timers;
+  /** False inside another statement's checkpoint, where a timer would not fire. */
+  mayYield(): boolean;
+  /** Called when the last row has been computed. Returns the statement's warnings. */
+  onFinish(): readonly Notice[];
   readonly wait: IndexWait;
   /** Schema changes of earlier statements in the transaction. */
   readonly pendingSchema: readonly Operation[];
@@ -45,30 +48,28 @@ interface RunParts {
 /** One statement under way. What writes runs to its end at once; what reads, as far as it is asked. */
 export class StatementRun {
   readonly statement: Statement;
-  readonly #parts: RunParts;
+  readonly #deps: StatementRunDeps;
   readonly #execution: Execution | undefined;
   readonly #writer: RowWriter;
-  /** Rows that are ready before somebody asks, in parts. */
+  /** Rows that are ready before somebody asks, in deps. */
   readonly #kept: Batch[] = [];
   #keptBytes = 0;
   /** What creates or drops the index or constraint that the statement asks for. */
   readonly schema: readonly Operation[] = [];
   readonly #schemaCounters: Partial<SchemaCounters> = {};
   #summary: Summary | undefined;
-  #snapshot: GraphSnapshot;
   /** It waits until what it has written so far is committed. */
-  isPart = false;
+  isBatch = false;
   #hasRow = false;
 
-  constructor(parts: RunParts) {
-    this.#parts = parts;
-    this.statement = parts.statement;
-    this.#snapshot = parts.snapshot;
-    this.#writer = rowWriter(parts.statement.format);
-    const { prepared, context } = parts;
+  constructor(deps: StatementRunDeps) {
+    this.#deps = deps;
+    this.statement = deps.statement;
+    this.#writer = rowWriter(deps.statement.format);
+    const { prepared, context } = deps;
     if (prepared.command === undefined) this.#execution = prepared.start(context);
     else {
-      const rules = withPending(schemaRules(parts.snapshot.source), parts.pendingSchema);
+      const rules = withPending(schemaRules(context.writeSet.source), deps.pendingSchema);
       this.schema = schemaOperations(prepared.command, rules);
       this.#schemaCounters = schemaCounters(this.schema, rules);
       this.#finish();
@@ -76,30 +77,30 @@ export class StatementRun {
   }
 
   get columns(): readonly string[] {
-    return this.#parts.prepared.columns;
+    return this.#deps.prepared.columns;
   }
 
   get type(): StatementType {
-    return typeOf(this.#parts.prepared);
+    return typeOf(this.#deps.prepared);
   }
 
-  async start(): Promise<void> {
-    if (this.#parts.prepared.writes) await this.keepRest();
+  /** A statement with effects runs to its end at once. */
+  *start(): Steps<void> {
+    const { writes, listsTransactions } = this.#deps.prepared;
+    if (writes || listsTransactions) yield* this.keepRest();
   }
 
-  /** After the commit of a part, or after its failure. */
-  async proceed(snapshot: GraphSnapshot, failure: PartFailure | undefined): Promise<void> {
-    this.#snapshot.close();
-    this.#snapshot = snapshot;
-    this.isPart = false;
-    if (failure !== undefined) this.#execution?.commitFailed(partFailed(failure));
-    await this.keepRest();
+  /** Continues after a batch has been committed, or has failed. */
+  *proceed(failure: BatchFailure | undefined): Steps<void> {
+    this.isBatch = false;
+    if (failure !== undefined) this.#execution?.commitFailed(batchFailed(failure));
+    yield* this.keepRest();
   }
 
-  /** Runs to the end and keeps the rows, since the next statement takes the draft over. */
-  async keepRest(): Promise<void> {
-    while (this.#summary === undefined && !this.isPart) {
-      await this.#advance();
+  /** Runs to the end and keeps the rows, since the next statement takes over the write set. */
+  *keepRest(): Steps<void> {
+    while (this.#summary === undefined && !this.isBatch) {
+      yield* this.#advance();
       this.#keptBytes += this.#writer.size;
       this.#kept.push(this.#writer.take());
       if (this.#keptBytes > QUERY_LIMITS.keptBytesMax) throw tooLarge();
@@ -107,13 +108,13 @@ export class StatementRun {
   }
 
   /** What is ready after one slice; later rows are waited for. */
-  async first(): Promise<Batch> {
-    if (this.#kept.length === 0) await this.#advance(true);
+  *first(): Steps<Batch> {
+    if (this.#kept.length === 0) yield* this.#advance(true);
     return this.#take();
   }
 
-  async next(): Promise<Batch> {
-    if (this.#kept.length === 0) await this.#advance();
+  *next(): Steps<Batch> {
+    if (this.#kept.length === 0) yield* this.#advance();
     return this.#take();
   }
 
@@ -124,10 +125,10 @@ export class StatementRun {
   }
 
   /** Passes over what a client has seen of an earlier run. @returns whether it is the same here */
-  async repeats(shown: Shown): Promise<boolean> {
+  *repeats(shown: Shown): Steps<boolean> {
     let same = NOTHING_SHOWN;
     while (same.rows < shown.rows || (shown.isWhole && !same.isWhole)) {
-      const [seen, rest] = splitBatch(await this.next(), shown.rows - same.rows);
+      const [seen, rest] = splitBatch(yield* this.next(), shown.rows - same.rows);
       same = showMore(same, seen);
       if (rest !== undefined) this.#kept.unshift(rest);
       if (rest !== undefined || same.isWhole) break;
@@ -141,7 +142,6 @@ export class StatementRun {
 
   end(): void {
     this.#execution?.close();
-    this.#snapshot.close();
   }
 
   #take(): Batch {
@@ -154,8 +154,8 @@ export class StatementRun {
    * one is known.
    * @param isBrief - for one slice at most
    */
-  async #advance(isBrief = false): Promise<void> {
-    const { clock, timers, cancel, wait } = this.#parts;
+  *#advance(isBrief = false): Steps<void> {
+    const { clock, context, wait, mayYield } = this.#deps;
     let sliceEndMs = clock.monotonicMs() + QUERY_LIMITS.sliceMs;
     while (this.#summary === undefined) {
       if (this.#hasRow) {
@@ -167,30 +167,31 @@ export class StatementRun {
       if (progress === "end") this.#finish();
       else if (progress === "row") this.#hasRow = true;
       else if (progress === "commit") {
-        this.isPart = true;
+        this.isBatch = true;
         return;
       } else {
-        const isWaiting = wait.isWaiting;
+        context.checkCancelled?.();
+        const { isWaiting } = wait;
         if (!isWaiting && clock.monotonicMs() < sliceEndMs) continue;
         if (isBrief) return;
-        await (isWaiting ? delay(timers, WAIT_MS) : new Promise<void>((go) => timers.soon(go)));
-        checkCancelled(cancel);
+        if (isWaiting || mayYield()) yield isWaiting ? WAIT_MS : 0;
+        context.checkCancelled?.();
         sliceEndMs = clock.monotonicMs() + QUERY_LIMITS.sliceMs;
       }
     }
   }
 
   #finish(): void {
-    const { prepared, context } = this.#parts;
-    const { mode } = prepared;
+    const { mode } = this.#deps.prepared;
+    // The plan reads the snapshot, which `onFinish` may close.
+    const plan = mode === "run" ? undefined : this.#execution?.plan;
     this.#summary = {
       counters: this.#execution?.counters ?? { ...NO_SUMMARY.counters, ...this.#schemaCounters },
-      notices: prepared.notices(context.writeSet),
-      plan: mode === "run" ? undefined : this.#execution?.plan,
+      notices: this.#deps.onFinish(),
+      plan,
       mode,
     };
     this.#execution?.close();
-    this.#snapshot.close();
   }
 }
 
@@ -200,16 +201,12 @@ function typeOf({ command, writes, columns }: PreparedQuery): StatementType {
   return columns.length === 0 ? "w" : "rw";
 }
 
-export function checkCancelled(cancel: Int32Array): void {
-  if (Atomics.load(cancel, 0) !== 0) throw terminated();
-}
-
 export function terminated(): CypherError {
   const message = "The transaction was ended";
   return new CypherError("Cancelled", "Terminated", message, { phase: "runtime" });
 }
 
-function partFailed(failure: PartFailure): CypherError | "retry" {
+function batchFailed(failure: BatchFailure): CypherError | "retry" {
   if (failure.kind === "retry") return "retry";
   return failure.kind === "constraint"
     ? new CypherError("ConstraintValidationFailed", "ConstraintViolated", failure.message, RUNTIME)

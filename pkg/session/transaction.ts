@@ -1,519 +1,541 @@
-import type { JsonObject, Position } from "../base/index.js";
+import type { JsonObject, JsonValue, LogIndex, Position } from "../base/index.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../replication/index.js";
-import type { Cancel, Clock, Random, Timers } from "../runtime/index.js";
+import type { Random, Timers } from "../runtime/index.js";
 import type { Operation } from "../storage/index.js";
+import type { Execution, Transaction, TransactionManager } from "../txn/index.js";
 import {
   type CachedResult,
-  type CachedTransaction,
-  checkFingerprint,
-  decodeNote,
   encodeNote,
-  findNote,
   statementFingerprint,
   toBatch,
   toCachedResult,
 } from "./cached-results.js";
 import { ConstraintBuilds } from "./constraint-builds.js";
 import { QueryError } from "./error.js";
-import type { KeyLocks, LockOutcome } from "./key-locks.js";
-import { QUERY_LIMITS } from "./limits.js";
-import { isNewer, withoutNewer } from "./operations-of-draft.js";
+import { execute, toBatchFailure } from "./execution.js";
+import { type FindRequest, IdempotentRequest, reconcileDuplicate } from "./idempotent-request.js";
 import { afterCommit } from "./outcome.js";
 import {
   type Batch,
-  type Begun,
-  type Draftwork,
+  type BatchFailure,
+  type Changes,
+  type Intent,
   NO_SUMMARY,
-  type Part,
-  type PartFailure,
   type QueryHost,
   type RowFormat,
+  type Started,
+  type StatementText,
   type Summary,
   type TransactionStart,
+  type WriteMode,
 } from "./protocol.js";
+import type {
+  CommittedResult,
+  PlaceOptions,
+  QueryResult,
+  QueryTransaction,
+  TransactionOptions,
+} from "./query-transaction.js";
 import {
-  cannotBeNamed,
-  deadlock,
+  batchesWithRequestId,
   hasEnded,
-  isUntold,
-  lockTimeout,
   outdated,
+  resultNotCached,
   TERMINATED,
   terminated,
-  tookEffect,
-  tookTooLong,
-  wasIdle,
+  toQueryError,
 } from "./refusals.js";
 import { ClientRows } from "./row-batches.js";
 import { newSeed } from "./seeded.js";
 import { settled } from "./settled.js";
+import { type LifetimeDeps, TransactionLifetime } from "./transaction-lifetime.js";
+import { isNewer, withoutNewer } from "./write-set-operations.js";
 
-export interface QueriesParts {
+export interface QueriesParts extends LifetimeDeps {
   readonly host: QueryHost;
-  /** Waits until this node may answer at that level, and says from where on. */
-  readonly read: (options: PlaceOptions) => Promise<Position>;
+  readonly transactions: Pick<TransactionManager, "openSession" | "isClusterWide" | "registry">;
+  /** The consistency level of transactions that name none. */
+  readonly readLevel: ReadLevel;
+  readonly isMultiRegion: boolean;
+  readonly isLeader: () => boolean;
+  /** The read barrier at BEGIN, which also checks the bookmark. */
+  readonly read: (level: ReadLevel, options: Omit<PlaceOptions, "level">) => Promise<Position>;
   /** Makes everything up to the position readable for the host. */
   readonly committed: (at: Position) => Promise<Position>;
-  /** Replicates the operations as one command, all or nothing. */
-  readonly write: (operations: readonly Operation[], options: CommitOptions) => Promise<Written>;
+  /** Replicates the operations as one atomic command. */
+  readonly write: (operations: readonly Operation[], options: CommitOptions) => Promise<Receipt>;
+  readonly findRequest: FindRequest;
   /** Whether every member knows the operations of format level 2. */
   readonly allowsNewer: () => Promise<boolean>;
   readonly onClose?: (() => void) | undefined;
-  readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
 }
 
-/** `replayed`: the request had taken effect before, with that result; nothing was done now. */
-export type Written = Position & Pick<Receipt, "replayed" | "result">;
-
-export interface PlaceOptions {
-  readonly level?: ReadLevel | undefined;
-  readonly after?: Position | undefined;
-  readonly timeoutMs?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
-}
-
-export interface CommitOptions {
-  readonly requestId: string | undefined;
-  readonly timeoutMs?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
-}
-
-export interface TransactionOptions extends PlaceOptions {
-  readonly readOnly?: boolean | undefined;
-  /** It is opened for `runAlone`: only there may a statement commit in parts. */
-  readonly isStatement?: boolean | undefined;
-  /** The transaction takes effect once under it, however often it is run. */
+interface CommitOptions extends Pick<PlaceOptions, "timeoutMs" | "signal"> {
   readonly requestId?: string | undefined;
-  /** Longest that it may be open. A commit under way has its own limit. */
-  readonly openMsMax?: number | undefined;
-  /** Told once, however it ends. */
-  readonly onEnd?: (() => void) | undefined;
+  readonly claim?: JsonValue | undefined;
 }
 
-/** Records of one statement, in parts. */
-export interface QueryResult {
-  readonly columns: readonly string[];
-  readonly type: Begun["type"];
-  /** @param rowsMax at most so many; -1: as they come, in parts. The last part has a summary. */
-  fetch(rowsMax: number): Promise<Batch>;
-  /** Ends the statement without its other records; what it writes happens all the same. */
-  discard(): Promise<Summary>;
-}
-
-/** Its bookmark says where the statement's effect is. */
-export interface CommittedResult extends QueryResult {
-  readonly bookmark: Position;
-  /** For an error that arises while the result is delivered: adds what was committed. */
-  withOutcome(error: unknown): unknown;
-}
-
-/** An open transaction. One call at a time; an error ends it, and nothing of it has happened. */
-export interface QueryTransaction {
-  /** When it ends if nothing is asked of it, in milliseconds since 1970. */
-  readonly expiresMs: number;
-  run(text: string, parameters: JsonObject, format: RowFormat): Promise<QueryResult>;
-  /** As its only statement, committed before the first record is handed out. */
-  runAlone(text: string, parameters: JsonObject, format: RowFormat): Promise<CommittedResult>;
-  /** @returns the bookmark: reads at or after it see the transaction */
-  commit(): Promise<Position>;
-  /** Ends whatever it is doing; safe at any time. */
-  rollback(): void;
-}
-
-/** Changed things from which on a commit that names no time limit is given more than a small one. */
-const LARGE_COMMIT = 1_000;
-const LARGE_COMMIT_MS = 60_000;
-
-interface OpenParts extends QueriesParts {
-  readonly locks: KeyLocks;
+export interface OpenTransactionDeps extends QueriesParts {
   readonly id: number;
   readonly options: TransactionOptions;
-  /** It is among them until it ends. */
-  readonly open: Set<OpenTransaction>;
-  /** By request id, the last one last. */
-  readonly retold: Map<string, CachedTransaction>;
+  /** True once locks are known to be cluster-wide, which is final. */
+  readonly locks: { isClusterWide: boolean };
+  onEnd(): void;
 }
 
 interface Statement extends Pick<CachedResult, "fingerprint" | "columns" | "type" | "format"> {
   readonly rows: ClientRows;
 }
 
-/** The attempts to commit one batch. */
-interface PartTries {
-  count: number;
-  /** A violated constraint is retried once: MERGE may then find the concurrent write. */
-  hasViolated: boolean;
-}
-
-/** Shown rows that are kept to be told again, in characters or bytes, of one statement. */
+/** A commit with more operations gets a longer default timeout. */
+const LARGE_COMMIT = 1_000;
+const LARGE_COMMIT_MS = 60_000;
+/** Characters or bytes of one statement's rows that are kept for the idempotency cache. */
 const KEPT_MAX = 32_768;
 
-/** Its client's side: what is known, what is held, and how it ends. The statements run in the host. */
+/**
+ * The client's half of a Cypher transaction. Statements run in the host; this half passes their locks
+ * and write sets to the transaction layer. After a conflict it replays all statements, and fails only
+ * if records that the client has received would differ.
+ */
 export class OpenTransaction implements QueryTransaction {
-  readonly #parts: OpenParts;
-  readonly #cancel = new Int32Array(new SharedArrayBuffer(4));
-  readonly #start: TransactionStart;
-  #isInHost = false;
-  /** What its reads have seen at least. */
-  #position: Position;
+  readonly #deps: OpenTransactionDeps;
+  readonly #lifetime: TransactionLifetime;
+  readonly #startedMs: number;
+  readonly #request: IdempotentRequest | undefined;
   readonly #statements: Statement[] = [];
-  /** It took effect already: the client, which did not hear it, is told what it was told then. */
-  readonly #retold: CachedTransaction | undefined;
+  readonly #openResults = new Set<Statement>();
+  #transaction: Transaction;
+  #isInHost = false;
+  /** The bookmark: a position that covers its reads and commits. */
+  #position: Position;
+  /** Whether the latest read barrier covered the leader's state. */
+  #hasLeaderState: boolean;
+  #writeMode: WriteMode | undefined;
   #hasWrites = false;
-  /** What it changes, if that is known already. */
-  #changes: Draftwork | undefined;
-  /** Parts of a statement that it has committed by itself. */
-  #partsWritten = 0;
-  #isCommitting = false;
-  /** It was one statement, whose records may still be read. */
+  #batchesCommitted = 0;
+  /** True from a commit's proposal until its outcome has been recorded. */
+  #isProposing = false;
   #isCommitted = false;
-  #hasEnded = false;
-  /** Why it has ended, if its client did not ask for it. */
-  #why: QueryError | undefined;
-  #cancelIdle: Cancel = () => {};
-  #expiresMs = 0;
-  readonly #cancelLimit: Cancel;
-  readonly #abort = () => this.#stop(terminated());
+  /** Set when the transaction ends; resolves when its locks are free. */
+  #closing: Promise<void> | undefined;
+  /** Why it was stopped, if not by its client. */
+  #stopped: QueryError | undefined;
+  /** Fails the call in progress, without waiting for the host. */
+  #interrupt: ((error: QueryError) => void) | undefined;
 
-  /** @param position - what it reads at least */
-  constructor(parts: OpenParts, position: Position) {
-    this.#parts = parts;
+  /** @param position - that of the read barrier at BEGIN */
+  constructor(deps: OpenTransactionDeps, position: Position) {
+    const { options, clock, findRequest } = deps;
+    this.#deps = deps;
     this.#position = position;
-    parts.open.add(this);
-    this.#retold = parts.retold.get(parts.options.requestId ?? "");
-    const { signal, openMsMax, readOnly = false, isStatement = false } = parts.options;
-    const startedMs = parts.clock.wallMs();
-    this.#start = { readOnly, isStatement, startedMs, cancel: this.#cancel };
-    const late = () => this.#stop(tookTooLong(openMsMax ?? 0));
-    this.#cancelLimit = openMsMax === undefined ? () => {} : parts.timers.after(openMsMax, late);
-    this.#awaitUse();
-    signal?.addEventListener("abort", this.#abort, { once: true });
-    if (signal?.aborted) this.#abort();
+    this.#hasLeaderState = this.#coversLeader(options.level ?? deps.readLevel);
+    this.#startedMs = clock.wallMs();
+    if (options.requestId !== undefined)
+      this.#request = new IdempotentRequest(options.requestId, findRequest);
+    this.#lifetime = new TransactionLifetime(deps, options, (why) => this.#stop(why));
+    this.#transaction = this.#lifetime.session.begin();
+    this.#lifetime.idle(false);
   }
 
   get expiresMs(): number {
-    return this.#expiresMs;
+    return this.#lifetime.expiresMs;
   }
 
   run(text: string, parameters: JsonObject, format: RowFormat): Promise<QueryResult> {
-    return this.#used(() => this.#run(text, parameters, format));
+    return this.#call(() => this.#run({ text, parameters, format }, false));
   }
 
   runAlone(text: string, parameters: JsonObject, format: RowFormat): Promise<CommittedResult> {
-    return this.#used(async () => {
-      const result = await this.#run(text, parameters, format);
-      if (result.type !== "r") await this.#write(true);
-      this.#isCommitted = result.type !== "r";
+    return this.#call(async () => {
+      const result = await this.#run({ text, parameters, format }, true);
       const withOutcome = (error: unknown) => this.#withOutcome(error);
-      return { ...this.#endingWith(result), bookmark: this.#position, withOutcome };
+      return { ...result, bookmark: this.#position, withOutcome };
     });
   }
 
   commit(): Promise<Position> {
-    return this.#used(async () => {
-      await this.#write(false);
-      this.rollback();
+    return this.#call(async () => {
+      const { host, id } = this.#deps;
+      const request = this.#request;
+      if (!request?.isCached && (this.#hasWrites || request?.appliedAt !== undefined)) {
+        this.#lifetime.startStatement("COMMIT");
+        await this.#commit(settled(await host.changes(id)), false);
+      }
+      this.#lifetime.session.endStatement(false);
+      this.#interrupt = undefined;
+      await this.rollback();
       return this.#position;
     });
   }
 
-  rollback(): void {
-    if (this.#hasEnded) return;
-    this.#hasEnded = true;
-    const { host, locks, id, open, options } = this.#parts;
-    this.#cancelIdle();
-    this.#cancelLimit();
-    options.signal?.removeEventListener("abort", this.#abort);
-    Atomics.store(this.#cancel, 0, 1);
-    locks.release(id);
-    open.delete(this);
+  rollback(): Promise<void> {
+    if (this.#closing !== undefined) return this.#closing;
+    const { host, id, options, onEnd } = this.#deps;
+    // Closing the session cancels it, which must find the transaction ended.
+    this.#closing = Promise.resolve();
+    this.#closing = this.#lifetime.close();
     if (this.#isInHost) host.end(id);
+    if (!this.#isProposing) this.#interrupt?.(terminated());
+    onEnd();
     options.onEnd?.();
+    return this.#closing;
   }
 
-  async #run(text: string, parameters: JsonObject, format: RowFormat): Promise<QueryResult> {
-    const { host, clock, random, id, options } = this.#parts;
-    const isNamed = options.requestId !== undefined;
-    const fingerprint = isNamed
-      ? statementFingerprint(text, parameters, this.#statements.at(-1)?.fingerprint ?? 0)
-      : 0;
-    if (this.#retold !== undefined) return this.#runAgain(this.#retold, fingerprint, format);
-    // An autocommit statement follows the barrier of its BEGIN directly.
-    if (options.isStatement) await this.#parts.committed(this.#position);
-    else await this.#catchUp(options.level);
-    const world = { nowMs: clock.wallMs(), seed: newSeed(random) };
-    const statement = this.#statements.length;
-    if (this.#hasEnded) throw terminated();
-    const start = this.#isInHost ? undefined : this.#start;
-    this.#isInHost = true;
-    const begun = settled(await host.run(id, { text, parameters, format, ...world }, start));
-    const next = async () => settled(await host.fetch(id, statement));
-    const { columns, type } = begun;
-    const rows = new ClientRows(begun.first, next, isNamed ? KEPT_MAX : 0);
-    this.#statements.push({ fingerprint, columns, type, format, rows });
-    this.#hasWrites ||= begun.type !== "r";
-    this.#changes = begun.changes;
-    if (begun.part !== undefined) await this.#writeParts(begun.part);
-    await this.#lock(begun.written);
-    return {
-      columns,
-      type,
-      fetch: (rowsMax) => this.#used(() => rows.fetch(rowsMax)),
-      discard: () =>
-        this.#used(async () => settled(await host.discard(id, statement)).summary as Summary),
-    };
+  /** A commit in flight cannot be stopped, and must report its true outcome. */
+  #stop(why: QueryError): void {
+    if (this.#closing !== undefined) return;
+    this.#stopped ??= why;
+    if (!this.#isProposing) void this.rollback();
   }
 
-  /** @throws ReplicationError `KEY_REUSED` for another statement than it was then */
-  #runAgain({ results }: CachedTransaction, fingerprint: number, format: RowFormat): QueryResult {
-    const before = results[this.#statements.length];
-    checkFingerprint(before?.fingerprint, fingerprint);
-    if (before === undefined || JSON.stringify(before.format) !== JSON.stringify(format))
-      throw isUntold();
-    const { columns, type, summary } = before;
-    const end: Batch = { rows: "", ends: [], summary: summary ?? NO_SUMMARY };
-    const rows = new ClientRows(toBatch(before), async () => end, 0);
-    this.#statements.push({ fingerprint, columns, type, format, rows });
-    return {
-      columns,
-      type,
-      fetch: (rowsMax) => this.#used(() => rows.fetch(rowsMax)),
-      discard: () => this.#used(async () => end.summary as Summary),
-    };
-  }
-
-  /** The same result, which ends the transaction with its last record. */
-  #endingWith(result: QueryResult): QueryResult {
-    return {
-      ...result,
-      fetch: async (rowsMax) => {
-        const batch = await result.fetch(rowsMax);
-        if (batch.summary !== undefined) this.rollback();
-        return batch;
-      },
-      discard: async () => {
-        const summary = await result.discard();
-        this.rollback();
-        return summary;
-      },
-    };
-  }
-
-  /** Whatever fails ends the transaction, so that its locks are free. */
-  async #used<T>(use: () => Promise<T>): Promise<T> {
-    if (this.#hasEnded) throw this.#withOutcome(this.#why ?? hasEnded());
-    this.#cancelIdle();
+  /** Runs a request of the client. A failure is reported only when the locks are free. */
+  async #call<T>(call: () => Promise<T>): Promise<T> {
+    if (this.#closing !== undefined) throw this.#withOutcome(this.#stopped ?? hasEnded());
+    this.#lifetime.session.resume();
     try {
-      return await use();
-    } catch (error) {
-      this.rollback();
+      return await new Promise<T>((resolve, reject) => {
+        this.#interrupt = reject;
+        call().then(resolve, reject);
+      });
+    } catch (thrown) {
+      await this.rollback();
+      const error = toQueryError(thrown);
       const isStopped = error instanceof QueryError && error.code === TERMINATED;
-      throw this.#withOutcome((isStopped && this.#why) || error);
+      throw this.#withOutcome((isStopped && this.#stopped) || error);
     } finally {
-      if (!this.#hasEnded) this.#awaitUse();
+      this.#interrupt = undefined;
+      this.#isProposing = false;
+      this.#lifetime.idle(this.#openResults.size > 0);
     }
   }
 
   #withOutcome(error: unknown): unknown {
     if (this.#isCommitted) return afterCommit(error, "applied", "What it wrote");
-    if (this.#partsWritten === 0) return error;
-    return afterCommit(error, "partial", `What its first ${this.#partsWritten} parts wrote`);
+    if (this.#batchesCommitted > 0)
+      return afterCommit(error, "partial", `What its first ${this.#batchesCommitted} parts wrote`);
+    // The failure of a repeated request says nothing about its first execution.
+    const isRepeated = this.#request?.appliedAt !== undefined && !this.#request.isCached;
+    const isMisleading = isRepeated && error instanceof QueryError && !error.hasWritten;
+    return isMisleading ? resultNotCached() : error;
   }
 
-  #awaitUse(): void {
-    const { timers, clock, options } = this.#parts;
-    const { idleMs } = QUERY_LIMITS;
-    const startedMs = this.#start.startedMs;
-    this.#expiresMs = Math.min(
-      clock.wallMs() + idleMs,
-      startedMs + (options.openMsMax ?? Infinity),
-    );
-    this.#cancelIdle = timers.after(idleMs, () => this.#stop(wasIdle()));
+  #checkOpen(): void {
+    if (this.#closing !== undefined || this.#stopped !== undefined) throw terminated();
   }
 
-  #stop(why: QueryError): void {
-    if (this.#isCommitting || this.#hasEnded) return;
-    this.#why = why;
-    this.rollback();
+  async #run(given: StatementText, isAutocommit: boolean): Promise<QueryResult> {
+    const { host, id } = this.#deps;
+    const number = this.#statements.length;
+    const before = this.#statements.at(-1)?.fingerprint ?? 0;
+    const fingerprint = this.#request
+      ? statementFingerprint(given.text, given.parameters, before)
+      : 0;
+    this.#lifetime.startStatement(given.text);
+    await this.#passBarrier();
+    const started = await this.#start(given, fingerprint);
+    if (started === undefined) return this.#cachedResult(given.format, fingerprint, isAutocommit);
+    const { columns, type, first } = started;
+    const next = async () => settled(await host.fetch(id, number));
+    const rows = new ClientRows(first, next, this.#request ? KEPT_MAX : 0);
+    const statement = { fingerprint, columns, type, format: given.format, rows };
+    this.#statements.push(statement);
+    this.#hasWrites ||= type !== "r";
+    if (type !== "r") await (isAutocommit ? this.#autocommit(started) : this.#lock(started));
+    if (type !== "r" || first.summary !== undefined) this.#lifetime.session.endStatement(false);
+    this.#terminateOthers(started.terminated ?? []);
+    const discard = async () => settled(await host.discard(id, number)).summary as Summary;
+    return this.#resultOf(statement, discard, isAutocommit);
   }
 
-  /** Puts what it changed into the log; its records can be fetched still. */
-  async #write(isAlone: boolean): Promise<void> {
-    const { host, locks, id } = this.#parts;
-    if (this.#retold !== undefined) {
-      this.#position = this.#retold.position;
-      return;
-    }
-    this.#isCommitting = true;
-    const builds = this.#constraintBuilds();
-    try {
-      for (let attempt = 0; this.#hasWrites; attempt += 1) {
-        const changes = this.#changes ?? settled(await host.changes(id));
-        const operations = await builds.build(changes.operations);
-        const note = await this.#note(isAlone);
-        const all =
-          note === undefined ? operations : [...operations, { op: "note", text: note } as const];
-        if (all.length === 0) return;
-        try {
-          const written = await this.#replicate(all);
-          this.#position = { index: written.index, term: written.term };
-          if (written.replayed && note !== undefined) this.#compare(written, note, isAlone);
-          return;
-        } catch (error) {
-          if (!mayPassAgain(error, attempt)) throw error;
-          if (attempt >= QUERY_LIMITS.replaysMax || this.#partsWritten > 0) throw outdated(error);
-          await this.#replay(error);
-        }
-      }
-    } catch (error) {
-      await builds.undo();
-      throw error;
-    } finally {
-      this.#isCommitting = false;
-      locks.release(id);
-    }
+  /** The read barrier of a statement. In autocommit it is that of BEGIN, which came just before. */
+  async #passBarrier(): Promise<void> {
+    const { options, readLevel, committed } = this.#deps;
+    const { isStatement, serializable, readOnly, level = readLevel } = options;
+    if (isStatement) await committed(this.#position);
+    else if (serializable && this.#isInHost) return;
+    else await this.#barrier(level);
+    // A later write can change neither a fixed snapshot nor the result of the request's lookup.
+    const isDecisive = serializable || this.#request !== undefined;
+    if (isDecisive && !isStatement && !readOnly && !this.#isInHost) await this.#seeLeaderState();
   }
 
-  #constraintBuilds(): ConstraintBuilds {
-    const { timeoutMs } = this.#parts.options;
-    const write = (operations: readonly Operation[]) =>
-      this.#parts.write(operations, { requestId: undefined, timeoutMs });
-    return new ConstraintBuilds({ ...this.#parts, write });
+  async #barrier(level: ReadLevel): Promise<void> {
+    this.#advanceTo(await this.#lifetime.session.snapshot(level));
+    this.#hasLeaderState = this.#coversLeader(level);
   }
 
-  /** Of a transaction with a request id: what its client was, or is about to be, told. */
-  async #note(isAlone: boolean): Promise<string | undefined> {
-    if (this.#parts.options.requestId === undefined) return undefined;
-    const results: CachedResult[] = [];
-    for (const { rows, ...statement } of this.#statements) {
-      const batch = isAlone ? await rows.ready() : rows.kept;
-      const isKnown = batch !== undefined && (!isAlone || batch.summary !== undefined);
-      if (isKnown) results.push(toCachedResult(statement, batch));
-    }
-    const isWhole = results.length === this.#statements.length;
-    return encodeNote(this.#statements[0]?.fingerprint ?? 0, isWhole ? results : undefined);
+  #coversLeader(level: ReadLevel): boolean {
+    return (level !== "ONE" && level !== "LOCAL_ONE") || this.#deps.isLeader();
+  }
+
+  async #seeLeaderState(): Promise<void> {
+    if (!this.#hasLeaderState) await this.#barrier("LEADER");
+  }
+
+  #advanceTo({ index, term }: Position): void {
+    if (index >= this.#position.index) this.#position = { index, term };
   }
 
   /**
-   * The request had taken effect, and its answer was lost. What this run has found is not what happened:
-   * the client is told what was found then, at once or when it runs the transaction again.
+   * Sends a statement to the host, again if it asks for something that only this thread can get.
+   * @returns undefined if the idempotency cache has the result
    */
-  #compare({ index, term, result }: Written, note: string, isAlone: boolean): void {
-    const before = findNote(result);
-    const [first] = this.#statements;
-    if (before === note || first === undefined) return;
-    const results = before && decodeNote(before, first.fingerprint);
-    if (this.#statements.every(({ columns }) => columns.length === 0)) return;
-    if (!results) throw isUntold();
-    if (isAlone && results[0] !== undefined) {
-      first.rows.replaceBy(toBatch(results[0]));
-      return;
-    }
-    const { retold, options } = this.#parts;
-    const [oldest] = retold.keys();
-    if (retold.size >= QUERY_LIMITS.retoldMax && oldest !== undefined) retold.delete(oldest);
-    retold.set(options.requestId ?? "", { position: { index, term }, results });
-    throw tookEffect();
-  }
-
-  /** Commits the batches of `IN TRANSACTIONS`. Each stays, whatever happens to the later ones. */
-  async #writeParts(first: Part): Promise<void> {
-    const { host, id, locks, options } = this.#parts;
-    if (options.requestId !== undefined) throw cannotBeNamed();
-    let tries: PartTries = { count: 0, hasViolated: false };
-    for (let part: Part | undefined = first; part !== undefined; ) {
-      const failure = await this.#writePart(part, tries);
-      if (failure?.kind === "retry") await this.#catchUp("LEADER");
+  async #start(given: StatementText, fingerprint: number): Promise<Started | undefined> {
+    const { host, id, clock, random, transactions, locks } = this.#deps;
+    const statement = { ...given, nowMs: clock.wallMs(), seed: newSeed(random) };
+    if (locks.isClusterWide) this.#writeMode ??= this.#modeOf(true);
+    for (let activities: Parameters<QueryHost["run"]>[1]["activities"]; ; ) {
+      if (this.#statements.length === 0) await this.#request?.lookUp(fingerprint);
+      if (this.#request?.isCached) return undefined;
+      const start = this.#isInHost ? undefined : await this.#describeStart();
+      this.#checkOpen();
+      this.#isInHost = true;
+      const writeMode = this.#hasLeaderState ? this.#writeMode : undefined;
+      const begun = settled(await host.run(id, { ...statement, writeMode, activities }, start));
+      if (!("needs" in begun)) return begun;
+      if (begun.needs === "activities")
+        activities = await transactions.registry.list(this.#lifetime.client);
       else {
-        locks.release(id);
-        tries = { count: 0, hasViolated: false };
-        await this.#parts.committed(this.#position);
+        await this.#seeLeaderState();
+        this.#writeMode ??= this.#modeOf(await this.#isClusterWide());
       }
-      part = settled(await host.proceed(id, failure));
     }
   }
 
-  /** A batch keeps its locks while it is retried, so that a steady writer cannot starve it. */
-  async #writePart(part: Part, tries: PartTries): Promise<PartFailure | undefined> {
-    if (part.operations.length === 0) return undefined;
-    tries.count += 1;
-    const conflict = (message: string): PartFailure =>
-      tries.count > QUERY_LIMITS.batchRetriesMax
-        ? { kind: "conflict", message }
-        : { kind: "retry" };
-    const outcome = await this.#acquire(part.written);
-    if (outcome === "timeout") return { kind: "conflict", message: lockTimeout().message };
-    if (outcome === "deadlock") this.#parts.locks.release(this.#parts.id);
-    if (outcome !== "free") return conflict(outdated(undefined).message);
+  #modeOf(hasClusterLocks: boolean): WriteMode {
+    return { hasClusterLocks, isMultiRegion: this.#deps.isMultiRegion };
+  }
+
+  async #isClusterWide(): Promise<boolean> {
+    const { locks, transactions } = this.#deps;
+    if (!locks.isClusterWide && (await transactions.isClusterWide())) locks.isClusterWide = true;
+    return locks.isClusterWide;
+  }
+
+  async #describeStart(): Promise<TransactionStart> {
+    const { readOnly = false, isStatement = false, serializable } = this.#deps.options;
+    const { cancelFlag: cancel } = this.#lifetime.session;
+    const start = { readOnly, isStatement, startedMs: this.#startedMs, cancel };
+    if (!serializable) return { ...start, isolation: "read committed" };
+    return { ...start, isolation: (await this.#isClusterWide()) ? "serializable" : "snapshot" };
+  }
+
+  #terminateOthers(ids: readonly string[]): void {
+    const { registry } = this.#deps.transactions;
+    for (const id of ids) registry.signal(id, "terminate", this.#lifetime.client);
+  }
+
+  #cachedResult(format: RowFormat, fingerprint: number, isAutocommit: boolean): QueryResult {
+    const request = this.#request as IdempotentRequest;
+    const cached = request.cachedResult(this.#statements.length, fingerprint, format);
+    const summary = cached.summary ?? NO_SUMMARY;
+    const rows = new ClientRows(toBatch(cached), async () => ({ rows: "", ends: [], summary }), 0);
+    const statement = { fingerprint, columns: cached.columns, type: cached.type, format, rows };
+    this.#statements.push(statement);
+    this.#advanceTo({ ...this.#position, index: request.appliedAt as LogIndex });
+    this.#isCommitted = isAutocommit;
+    this.#lifetime.session.endStatement(false);
+    return this.#resultOf(statement, async () => summary, isAutocommit);
+  }
+
+  /** In autocommit the transaction ends with the last record. */
+  #resultOf(
+    statement: Statement,
+    discard: () => Promise<Summary>,
+    isAutocommit: boolean,
+  ): QueryResult {
+    const { columns, type, rows } = statement;
+    const onLastRow = (): void => {
+      this.#openResults.delete(statement);
+      if (statement === this.#statements.at(-1)) this.#lifetime.session.endStatement(false);
+      this.#interrupt = undefined;
+      if (isAutocommit) void this.rollback();
+    };
+    this.#openResults.add(statement);
+    return {
+      columns,
+      type,
+      fetch: (rowsMax) =>
+        this.#call(async (): Promise<Batch> => {
+          const batch = await rows.fetch(rowsMax);
+          if (batch.summary !== undefined) onLastRow();
+          return batch;
+        }),
+      discard: () =>
+        this.#call(async () => {
+          const summary = rows.readySummary ?? (await discard());
+          onLastRow();
+          return summary;
+        }),
+    };
+  }
+
+  /** Takes the locks of a statement in an explicit transaction. */
+  #lock({ intent, isStale, violation }: Started): Promise<void> {
+    if (violation !== undefined && !isStale) throw violated(violation);
+    return execute(
+      this.#transaction,
+      async ({ isRetry, cause }) =>
+        toExecution(isRetry || isStale ? await this.#replay(false, cause) : intent),
+      false,
+    );
+  }
+
+  async #autocommit({ intent, isBatch }: Started): Promise<void> {
+    const { host, id } = this.#deps;
+    if (isBatch) await this.#commitBatches(intent as Changes);
+    await this.#commit(isBatch ? settled(await host.changes(id)) : (intent as Changes), true);
+    this.#isCommitted = true;
+    this.#lifetime.clearDeadline();
+  }
+
+  /** Each batch of `IN TRANSACTIONS` is a transaction, and stays whatever happens to later ones. */
+  async #commitBatches(first: Changes): Promise<void> {
+    const { host, id, committed } = this.#deps;
+    if (this.#request !== undefined) throw batchesWithRequestId();
+    let batch: Changes | undefined = first;
+    const run = async ({ isRetry }: { readonly isRetry: boolean }): Promise<Execution> => {
+      if (isRetry) batch = settled(await host.proceed(id, { kind: "retry" }));
+      const operations = await this.#supported(batch?.operations ?? []);
+      return this.#committing(batch ?? { ...first, locks: {} }, operations, () => {
+        this.#batchesCommitted += 1;
+      });
+    };
+    while (batch !== undefined) {
+      let failure: BatchFailure | undefined;
+      await execute(this.#transaction, run, true).catch((error: unknown) => {
+        failure = toBatchFailure(error);
+      });
+      this.#isProposing = false;
+      await this.#transaction.rollback();
+      this.#checkOpen();
+      this.#transaction = this.#lifetime.session.begin();
+      await committed(this.#position);
+      if (batch !== undefined) batch = settled(await host.proceed(id, failure));
+    }
+  }
+
+  /** Commits the write set. Its records can still be fetched afterwards. */
+  async #commit(first: Changes, isAutocommit: boolean): Promise<void> {
+    const builds = this.#constraintBuilds();
+    let duplicate: (() => void) | undefined;
+    const run: Parameters<typeof execute>[1] = async ({ isRetry, cause }) => {
+      if (isRetry && (await this.#isDuplicate(isAutocommit)))
+        return this.#committing({ ...first, locks: {} }, []);
+      const changes = isRetry ? await this.#replay(!isAutocommit, cause) : first;
+      const built = await builds.build(changes.operations);
+      const note = await this.#note(isAutocommit);
+      const all = note === undefined ? built : [...built, { op: "note", text: note } as const];
+      return this.#committing(changes, await this.#supported(all), ({ replayed, result }) => {
+        if (replayed && note !== undefined)
+          duplicate = () => this.#reconcile(result, note, isAutocommit);
+      });
+    };
     try {
-      this.#position = await this.#replicate(part.operations);
-      this.#partsWritten += 1;
-      return undefined;
+      await execute(this.#transaction, run, isAutocommit);
     } catch (error) {
-      if (!mayPassAgain(error, 0)) throw error;
-      if (error.code !== "CONSTRAINT_VIOLATED") return conflict(outdated(error).message);
-      if (tries.hasViolated) return { kind: "constraint", message: error.message };
-      tries.hasViolated = true;
-      return { kind: "retry" };
+      await builds.undo();
+      throw error;
     }
+    duplicate?.();
   }
 
-  async #replicate(operations: readonly Operation[]): Promise<Written> {
-    const { requestId, signal } = this.#parts.options;
-    const large = operations.length > LARGE_COMMIT ? LARGE_COMMIT_MS : undefined;
-    const timeoutMs = this.#parts.options.timeoutMs ?? large;
-    const needsOther = operations.some(isNewer) && !(await this.#parts.allowsNewer());
-    const understood = needsOther ? withoutNewer(operations) : operations;
-    if (understood.length === 0) return { ...this.#position, replayed: false, result: [] };
-    return this.#parts.write(understood, { requestId, timeoutMs, signal });
+  /** Whether a concurrent execution of the same request has committed, whose result then counts. */
+  async #isDuplicate(isAutocommit: boolean): Promise<boolean> {
+    const found = await this.#request?.findCommit();
+    if (found === undefined) return false;
+    this.#advanceTo({ ...this.#position, index: found.index as LogIndex });
+    this.#reconcile(found.value, (await this.#note(isAutocommit)) as string, isAutocommit);
+    return true;
   }
 
-  /** Waits for others that write the same things; if there were any, looks again at what they left. */
-  async #lock(keys: readonly string[]): Promise<void> {
-    for (let wanted = keys; wanted.length > 0; ) {
-      const outcome = await this.#acquire(wanted);
-      if (outcome === "free") return;
-      if (outcome === "deadlock") throw deadlock();
-      if (outcome === "timeout") throw lockTimeout();
-      wanted = await this.#replay();
+  #reconcile(result: JsonValue, note: string, isAutocommit: boolean): void {
+    const statements = this.#statements;
+    const cached = reconcileDuplicate(result, { note, statements }, isAutocommit);
+    if (cached !== undefined) statements[0]?.rows.replaceBy(toBatch(cached));
+  }
+
+  /** An execution that commits these operations under the locks and the read set of `changes`. */
+  #committing(
+    changes: Changes,
+    operations: readonly Operation[],
+    onCommit?: (receipt: Receipt) => void,
+  ): Execution {
+    if (operations.length === 0) return { ...toExecution(changes), commit: { propose: undefined } };
+    const { signal, timeoutMs = operations.length > LARGE_COMMIT ? LARGE_COMMIT_MS : undefined } =
+      this.#deps.options;
+    const propose = async (claim: JsonValue | undefined): Promise<Receipt> => {
+      this.#checkOpen();
+      this.#isProposing = true;
+      const options = { requestId: this.#request?.key, timeoutMs, signal, claim };
+      const receipt = await this.#deps.write(operations, options).catch((error: unknown) => {
+        this.#isProposing = false;
+        if (this.#stopped !== undefined) this.#lifetime.session.cancel("closing");
+        throw error;
+      });
+      this.#position = { index: receipt.index, term: receipt.term };
+      onCommit?.(receipt);
+      return receipt;
+    };
+    const reads = changes.reads && { keys: changes.reads, snapshot: changes.snapshot.index };
+    return { ...toExecution(changes), commit: { propose, reads } };
+  }
+
+  async #supported(operations: readonly Operation[]): Promise<readonly Operation[]> {
+    const isTooNew = operations.some(isNewer) && !(await this.#deps.allowsNewer());
+    return isTooNew ? withoutNewer(operations) : operations;
+  }
+
+  #constraintBuilds(): ConstraintBuilds {
+    const { host, write, committed, timers, options } = this.#deps;
+    return new ConstraintBuilds({
+      host: {
+        survey: (constraint) => {
+          this.#checkOpen();
+          return host.survey(constraint);
+        },
+      },
+      write: (operations) => write(operations, { timeoutMs: options.timeoutMs }),
+      committed,
+      timers,
+    });
+  }
+
+  /** The results that the client has received or will receive, for the idempotency cache. */
+  async #note(isAutocommit: boolean): Promise<string | undefined> {
+    if (this.#request === undefined) return undefined;
+    const results: CachedResult[] = [];
+    for (const { rows, ...statement } of this.#statements) {
+      const batch = isAutocommit ? await rows.ready() : rows.kept;
+      const isKnown = batch !== undefined && (!isAutocommit || batch.summary !== undefined);
+      if (isKnown) results.push(toCachedResult(statement, batch));
     }
+    const isComplete = results.length === this.#statements.length;
+    return encodeNote(this.#statements[0]?.fingerprint ?? 0, isComplete ? results : undefined);
   }
 
-  async #acquire(keys: readonly string[]): Promise<LockOutcome> {
-    const { locks, id } = this.#parts;
-    const outcome = await locks.acquire(id, keys, QUERY_LIMITS.lockWaitMs);
-    if (!this.#hasEnded) return outcome;
-    locks.release(id);
-    throw terminated();
-  }
-
-  /** A read barrier: the next snapshot has every write that a read at this level must see. */
-  async #catchUp(level: ReadLevel | undefined): Promise<void> {
-    const { timeoutMs, signal } = this.#parts.options;
-    this.#position = await this.#parts.read({ level, timeoutMs, signal });
-    await this.#parts.committed(this.#position);
-  }
-
-  async #replay(refusal?: ReplicationError): Promise<readonly string[]> {
-    const { host, id } = this.#parts;
-    await this.#catchUp("LEADER");
+  /** @param isAcknowledged - whether the client knows that the latest statement succeeded */
+  async #replay(isAcknowledged: boolean, cause: Error | undefined): Promise<Changes> {
+    const { host, id } = this.#deps;
+    if (this.#batchesCommitted > 0) throw outdated(undefined);
     const shown = this.#statements.map(({ rows }) => rows.shown);
-    const { same, written, changes } = settled(await host.replay(id, shown));
+    const replayed = settled(await host.replay(id, isAcknowledged ? shown : shown.slice(0, -1)));
+    const { changes, violation } = replayed;
     for (const { rows } of this.#statements) rows.forget();
-    this.#changes = changes;
-    if (!same) throw outdated(refusal);
-    return written;
+    if (changes === undefined) throw toQueryError(cause) ?? outdated(undefined);
+    if (violation !== undefined) throw violated(violation);
+    this.#advanceTo(changes.snapshot);
+    return changes;
   }
 }
 
-/**
- * What a rival's write leads to: the guards of the command did not hold. A constraint that does not
- * hold may be one, too: MERGE finds what the rival has made when it looks again.
- */
-function mayPassAgain(error: unknown, attempt: number): error is ReplicationError {
-  if (!(error instanceof ReplicationError)) return false;
-  if (error.code === "CONSTRAINT_VIOLATED") return attempt === 0;
-  return ["VERSION_MISMATCH", "NOT_FOUND", "CONFLICT"].includes(error.code);
-}
+const toExecution = ({ snapshot, locks }: Intent): Execution => ({
+  snapshot: snapshot.index,
+  locks,
+});
+
+const violated = (message: string): ReplicationError =>
+  new ReplicationError("CONSTRAINT_VIOLATED", message);

@@ -1,12 +1,9 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { readdirSync } from "node:fs";
+import { dirname } from "node:path";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { allRows, openQueryFixture, type QueryFixture } from "../../test/support/query-fixture.js";
 import { silentLogger } from "../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../runtime/node/index.js";
-import { createTestService } from "../service/testing.js";
-import { openSqliteStorage } from "../storage/index.js";
 import { openQueries } from "./index.js";
 
 let room: QueryFixture;
@@ -16,7 +13,6 @@ beforeEach(async () => {
 afterEach(() => room.close());
 
 const JSON_ROWS = { kind: "json", jsonFormat: "readable" } as const;
-const WORLD = { clock: systemClock, timers: systemTimers };
 const TERMINATED = { code: "Neo.ClientError.Transaction.TransactionTerminated" };
 
 describe("indexes and constraints in a transaction", () => {
@@ -128,47 +124,29 @@ it("QU-18 batches committed before a failure persist, and the error reports them
   expect(await room.rows("MATCH (t:Thing) RETURN count(t)")).toEqual([[2]]);
 });
 
+const DEPS = {
+  threads: "single",
+  importDir: null,
+  random: systemRandom,
+  logger: silentLogger,
+  clock: systemClock,
+  timers: systemTimers,
+} as const;
+
 it("closing the query engine releases the database file and leaves no auxiliary files", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "ended-"));
-  const storage = await openSqliteStorage({ path: join(folder, "graph.db"), threads: "single" });
-  const queries = await openQueries({
-    replicator: { read: async () => storage.getWALPosition() },
-    storage,
-    service: createTestService(WORLD).service,
-    readLevel: "ONE",
-    threads: "single",
-    importDir: null,
-    random: systemRandom,
-    logger: silentLogger,
-    ...WORLD,
-  });
+  const queries = await openQueries({ ...room, ...DEPS, readLevel: "ONE" });
   await allRows(await queries.run("MATCH (n) RETURN n", {}, JSON_ROWS));
   await queries.close();
-  await storage.close();
-  expect(readdirSync(folder).filter((name) => name.startsWith("graph.db-"))).toEqual([]);
-  rmSync(folder, { recursive: true });
+  await room.replicator.shutdown();
+  const names = readdirSync(dirname(room.storage.path));
+  expect(names.filter((name) => name.startsWith("graph.db-"))).toEqual([]);
 });
 
 it("reads without a consistency level use the node's default", async () => {
-  const levels: string[] = [];
-  const read = async (level: string) => {
-    levels.push(level);
-    return room.storage.getWALPosition();
-  };
-  const { service } = createTestService(WORLD);
-  const queries = await openQueries({
-    replicator: { read },
-    storage: room.storage,
-    service,
-    readLevel: "LEADER",
-    threads: "single",
-    importDir: null,
-    random: systemRandom,
-    logger: silentLogger,
-    ...WORLD,
-  });
+  const read = vi.spyOn(room.replicator, "read");
+  const queries = await openQueries({ ...room, ...DEPS, readLevel: "LEADER" });
   await allRows(await queries.run("RETURN 1", {}, JSON_ROWS));
   await allRows(await queries.run("RETURN 1", {}, JSON_ROWS, { level: "ONE" }));
   await queries.close();
-  expect(levels).toEqual(["LEADER", "ONE"]);
+  expect(read.mock.calls.map(([level]) => level)).toEqual(["LEADER", "ONE"]);
 });

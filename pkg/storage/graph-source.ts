@@ -46,6 +46,11 @@ export interface GraphSource {
   orderedIndexes(): readonly OrderedIndex[];
   /** Range scan, ordered by index key and then by node id. */
   nodesByRange(seek: RangeSeek, page: RangePageRequest): RangePage;
+  /**
+   * Whether a multi-region store has metadata for this id, such as a tombstone or a hidden
+   * relationship. A new entity with the id would inherit from it. Only for a multi-region store.
+   */
+  hasRegionHistory?(kind: "node" | "edge", id: string): boolean;
 }
 
 export interface SourceNode {

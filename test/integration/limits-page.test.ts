@@ -63,7 +63,7 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ["open transactions per node", count(query.transactionsMax), "`OVERLOADED`"],
     ["idle time of a transaction", seconds(query.idleMs), "rollback"],
     ["lock wait", seconds(query.lockWaitMs), "transient error"],
-    ["retries after write conflicts", count(query.replaysMax), "transient error"],
+    ["retries after write conflicts", count(TXN_LIMITS.attemptsMax), "transient error"],
     ["nesting depth of a statement", count(cypher.syntaxDepthMax), "`SyntaxError`"],
     ["elements of `range()`", count(cypher.listItemsMax), "`ArgumentError`"],
     ["one regular expression match, tried twice", seconds(cypher.matchMs), "`ArgumentError`"],

@@ -1,90 +1,112 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { JsonValue } from "../../pkg/base/index.js";
+import { loadConfig } from "../../pkg/config/index.js";
 import type { Procedure } from "../../pkg/cypher/index.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
-import type { Timers } from "../../pkg/runtime/index.js";
+import { noMetrics, silentLogger, type Timers } from "../../pkg/runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";
-import { Queries, type RowFormat, type TransactionOptions } from "../../pkg/session/index.js";
-import { LocalHost } from "../../pkg/session/local-host.js";
-import { isFeatureEnabled, LEVEL_NEWEST } from "../../pkg/storage/apply/format-level.js";
+import { createService } from "../../pkg/service/index.js";
 import {
-  encodeQueryWrites,
-  GraphSnapshots,
-  type Operation,
-  openSqliteStorage,
-} from "../../pkg/storage/index.js";
-import { Entries } from "../contract/entries.js";
+  Queries,
+  type QueriesParts,
+  type RowFormat,
+  type TransactionOptions,
+} from "../../pkg/session/index.js";
+import { LocalHost } from "../../pkg/session/local-host.js";
+import { GraphSnapshots, type Operation, openSqliteStorage } from "../../pkg/storage/index.js";
+import { TransactionManager } from "../../pkg/txn/index.js";
+import { createReplicator } from "../../pkg/wiring/create-replicator.js";
 
 const JSON_ROWS: RowFormat = { kind: "json", jsonFormat: "readable" };
+const PORTS = {
+  clock: systemClock,
+  timers: systemTimers,
+  random: systemRandom,
+  logger: silentLogger,
+  metrics: noMetrics,
+};
 
-/**
- * Runs Cypher queries on a real store, with an array in place of the log. Each commit is one entry.
- */
+/** A standalone node that runs in this thread. */
+async function startNode(folder: string, timers: Timers | undefined) {
+  const env = { NORNICDB_DATA_DIR: folder, NORNICDB_CLUSTER_THREADS: "single" };
+  const path = join(folder, "graph.db");
+  const storage = await openSqliteStorage({ path, threads: "single", timers });
+  const replicator = createReplicator(loadConfig({ env }).config, storage);
+  await replicator.start();
+  const transactions = new TransactionManager({ replicator, storage, nodeId: "n1", ...PORTS });
+  const service = createService({
+    ...PORTS,
+    replicator,
+    storage,
+    transactions,
+    authentication: { kind: "none" },
+    adminActions: { "upgrade status": (args) => replicator.order("upgrade status", args, {}) },
+  });
+  return { storage, replicator, transactions, service };
+}
+
+/** Runs Cypher queries on a real standalone node, and lets a test observe and disturb its commits. */
 export async function openQueryFixture({
-  level = LEVEL_NEWEST,
   importDir = null,
   timers,
   procedures,
+  checkpoint,
+  overrides,
 }: {
-  level?: number;
   importDir?: string | null;
   /** Enables the store's deferred background work, as on a real node. */
   timers?: Timers;
   procedures?: readonly Procedure[];
+  checkpoint?: () => void;
+  overrides?: Partial<QueriesParts>;
 } = {}) {
   const folder = mkdtempSync(join(tmpdir(), "query-"));
-  const path = join(folder, "graph.db");
-  const storage = await openSqliteStorage({ path, threads: "single", timers });
+  const node = await startNode(folder, timers);
+  const { storage, replicator, transactions, service } = node;
   const snapshots = new GraphSnapshots(storage.path);
   storage.onRelease(() => snapshots.release());
-  const log = new Entries();
-  await storage.applyBatch([log.level(level)]);
   const entries: (readonly Operation[])[] = [];
   let dropsResponse = false;
   let refuse = (_operations: readonly Operation[]): boolean => false;
 
-  const write = async (operations: readonly Operation[], requestId?: string) => {
+  const write = async (
+    operations: readonly Operation[],
+    options: { requestId?: string | undefined; claim?: JsonValue | undefined } = {},
+  ) => {
     if (refuse(operations)) throw new ReplicationError("VERSION_MISMATCH", "refused by the test");
-    const entry =
-      requestId === undefined
-        ? log.command(operations)
-        : log.plain(encodeQueryWrites(operations), { RequestID: requestId });
-    const [result] = await storage.applyBatch([entry]);
-    if (result === undefined || !result.ok) {
-      throw new ReplicationError(result?.code ?? "CONFLICT", result?.message ?? "no result");
-    }
+    const { receipt } = await service.write(operations, { ...options, isQuery: true });
     entries.push(operations);
-    if (dropsResponse) {
-      dropsResponse = false;
-      throw new ReplicationError("COMMIT_UNKNOWN", "response dropped by the test");
-    }
-    const { replayed, value } = result;
-    return { ...(await storage.getWALPosition()), replayed, result: value };
+    if (!dropsResponse) return receipt;
+    dropsResponse = false;
+    throw new ReplicationError("COMMIT_UNKNOWN", "response dropped by the test");
   };
 
+  const host = new LocalHost({ ...PORTS, snapshots, importDir, procedures, checkpoint });
   const queries = new Queries({
-    host: new LocalHost({
-      snapshots,
-      clock: systemClock,
-      timers: systemTimers,
-      importDir,
-      procedures,
-    }),
-    read: async () => storage.getWALPosition(),
+    ...PORTS,
+    host,
+    transactions,
+    readLevel: "ONE",
+    isMultiRegion: false,
+    isLeader: () => true,
+    read: (level, options) => replicator.read(level, options),
     committed: (at) => storage.committed(at),
-    write: (operations, { requestId }) => write(operations, requestId),
-    allowsNewer: async () => isFeatureEnabled("note", level),
-    clock: systemClock,
-    timers: systemTimers,
-    random: systemRandom,
+    findRequest: (requestId) => storage.findRequest(requestId),
+    write,
+    allowsNewer: () => service.allows("note"),
+    ...overrides,
   });
 
   return {
+    ...node,
+    host,
     queries,
-    storage,
+    /** The operations of each command that took effect. */
     entries,
-    write,
+    /** Writes without taking or awaiting locks, as another region does. */
+    write: (operations: readonly Operation[]) => write(operations),
     /** Makes the next commit take effect but fail with `COMMIT_UNKNOWN`. */
     dropNextResponse: () => {
       dropsResponse = true;
@@ -98,8 +120,9 @@ export async function openQueryFixture({
       allRows(await queries.run(text, parameters, JSON_ROWS, options)),
     async close() {
       await queries.close();
-      snapshots.release();
-      await storage.close();
+      transactions.close();
+      await service.close();
+      await replicator.shutdown();
       rmSync(folder, { recursive: true });
     },
   };

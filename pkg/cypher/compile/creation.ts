@@ -88,7 +88,9 @@ export class Creation {
     this.#creates.push((row, run, isMerge) => {
       const [names, map] = [namesOf(row, run), evaluate(row, run)];
       const id = isMerge ? mergedId("node", run, () => [names, map]) : undefined;
-      row[slot] = createNode(names, map, run, id);
+      const node = createNode(names, map, run, id);
+      if (isMerge) run.context.onMerge?.(node);
+      row[slot] = node;
     });
     return slot;
   }
@@ -113,7 +115,9 @@ export class Creation {
       const [type, map] = [typeOf(row, run), evaluate(row, run)];
       const parts = () => [type, start.id, end.id, map];
       const id = isMerge ? mergedId("edge", run, parts) : undefined;
-      row[slot] = createEdge(type, start, end, map, run, id);
+      const edge = createEdge(type, start, end, map, run, id);
+      if (isMerge) run.context.onMerge?.(edge);
+      row[slot] = edge;
     });
     return slot;
   }
@@ -151,8 +155,8 @@ function mergedId(
   if (make === undefined) return undefined;
   const description = describeMerged(parts());
   for (let salt = 0; ; salt += 1) {
-    const id = make.call(run.context, kind, description, salt);
-    if (!run.writeSet.isTaken(kind, id)) return id;
+    const id = make(kind, description, salt);
+    if (id !== undefined && !run.writeSet.isTaken(kind, id)) return id;
   }
 }
 

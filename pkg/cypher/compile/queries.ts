@@ -61,6 +61,15 @@ function isWritingClause(c: Compiler, clause: Clause): boolean {
   return WRITING_MODES.includes(c.procedures.get(clause.name.toLowerCase())?.mode);
 }
 
+/** Whether the query has a SHOW TRANSACTIONS or a TERMINATE TRANSACTIONS, at any depth. */
+export function listsTransactions({ parts }: Query): boolean {
+  const isListing = (clause: Clause): boolean =>
+    clause.kind === "show"
+      ? clause.show.target === "TRANSACTIONS" || clause.show.target === "TERMINATIONS"
+      : clause.kind === "subquery-call" && listsTransactions(clause.query);
+  return parts.some(({ clauses }) => clauses.some(isListing));
+}
+
 /** Whether a `CALL { … } IN TRANSACTIONS` is among the clauses, at any depth. */
 export function hasTransactions(clauses: readonly Clause[]): boolean {
   return clauses.some(

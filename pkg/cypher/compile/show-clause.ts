@@ -1,10 +1,11 @@
-import type { Value } from "../../values/index.js";
+import { isList, type Value } from "../../values/index.js";
 import type { ShowCommand, ShowTarget } from "../parser/ast.js";
 import type { CatalogRow } from "../run/context.js";
 import { filterRows, operator } from "../run/row-operators.js";
-import type { Running } from "../run/running.js";
+import type { Row, Running } from "../run/running.js";
 import type { Compiler, FunctionDefinition } from "./compiler.js";
 import { describeExpression } from "./describe.js";
+import { wrongType } from "./failures.js";
 import { compileProjection, type Projected } from "./projection.js";
 import { Scope } from "./scope.js";
 import { ANY } from "./types.js";
@@ -70,17 +71,31 @@ const COLUMNS: Readonly<Record<ShowTarget, readonly string[]>> = {
     "status",
     "elapsedTime",
   ],
-  SETTINGS: ["name", "value", "isDynamic", "defaultValue", "description"],
-  USERS: ["user", "roles", "passwordChangeRequired", "suspended", "home"],
+  TERMINATIONS: ["transactionId", "username", "message"],
 };
+
+/** Further columns of SHOW TRANSACTIONS, which need YIELD. */
+const TRANSACTION_DETAILS = [
+  "protocol",
+  "metaData",
+  "currentQueryStartTime",
+  "currentQueryStatus",
+  "currentQueryElapsedTime",
+  "statusDetails",
+  "resourceInformation",
+  "idleTime",
+];
 
 export function compileShow(c: Compiler, show: ShowCommand, scope: Scope): Projected {
   const own = new Scope(scope.frame);
-  const columns = COLUMNS[show.target].map((name) => ({ name, slot: own.declare(name, ANY).slot }));
+  const details = show.target === "TRANSACTIONS" && show.yield ? TRANSACTION_DETAILS : [];
+  const names = [...COLUMNS[show.target], ...details];
+  const columns = names.map((name) => ({ name, slot: own.declare(name, ANY).slot }));
+  const idsOf = compileIds(c, show, scope);
   const list = operator(`Show${show.target}`, "", function* (input, run) {
     for (const row of input) {
       if (row === null) continue;
-      for (const found of rowsOf(c, show.target, run)) {
+      for (const found of rowsOf(c, show.target, idsOf(row, run), run)) {
         const next = row.slice();
         for (const { name, slot } of columns) next[slot] = found[name] ?? null;
         yield next;
@@ -96,7 +111,29 @@ export function compileShow(c: Compiler, show: ShowCommand, scope: Scope): Proje
   return { operators: filter ? [list, filter] : [list], scope: own, columns };
 }
 
-function rowsOf(c: Compiler, target: ShowTarget, run: Running): readonly CatalogRow[] {
+function compileIds(
+  c: Compiler,
+  { ids, at }: ShowCommand,
+  scope: Scope,
+): (row: Row, run: Running) => ReadonlySet<string> | undefined {
+  const compiled = ids?.map((id) => c.expression(id, scope));
+  return (row, run) => {
+    const values = compiled?.flatMap(({ evaluate }) => {
+      const value = evaluate(row, run);
+      return isList(value) ? value : [value];
+    });
+    const wrong = values?.find((value) => typeof value !== "string");
+    if (wrong !== undefined) throw wrongType("String or List<String> as transaction id", wrong, at);
+    return values && new Set(values as string[]);
+  };
+}
+
+function rowsOf(
+  c: Compiler,
+  target: ShowTarget,
+  ids: ReadonlySet<string> | undefined,
+  run: Running,
+): readonly CatalogRow[] {
   const { catalog } = run.context;
   switch (target) {
     case "FUNCTIONS":
@@ -107,16 +144,16 @@ function rowsOf(c: Compiler, target: ShowTarget, run: Running): readonly Catalog
       return procedureRows(c);
     case "INDEXES":
       return catalog?.indexes?.() ?? indexRows(run);
-    default: {
-      const read = {
-        CONSTRAINTS: catalog?.constraints,
-        DATABASES: catalog?.databases,
-        TRANSACTIONS: catalog?.transactions,
-        SETTINGS: catalog?.settings,
-        USERS: catalog?.users,
-      }[target];
-      return read?.() ?? [];
+    case "CONSTRAINTS":
+      return catalog?.constraints?.() ?? [];
+    case "DATABASES":
+      return catalog?.databases?.() ?? [];
+    case "TRANSACTIONS": {
+      const rows = catalog?.transactions?.() ?? [];
+      return rows.filter(({ transactionId }) => ids?.has(transactionId as string) ?? true);
     }
+    case "TERMINATIONS":
+      return catalog?.terminate === undefined ? [] : [...(ids ?? [])].map(catalog.terminate);
   }
 }
 

@@ -13,11 +13,13 @@ import {
   deleteNode,
   patchThing,
   replaceProperties,
+  tryIncrement,
 } from "../run/writes.js";
 import type { Compiler, Operator } from "./compiler.js";
 import { Creation } from "./creation.js";
 import { describeExpression } from "./describe.js";
 import { expectKinds, wrongType } from "./failures.js";
+import { isIncrement } from "./increments.js";
 import { givenLabels } from "./labels.js";
 import { namesIn, patternVariables } from "./names.js";
 import { alreadyBound, compilePatterns } from "./patterns.js";
@@ -98,12 +100,14 @@ function compileSetProperty(
   expectKinds(target, THINGS, at);
   const value = c.expression(item.value, scope);
   const key = keyOf(c, item, scope);
+  const isSum = item.kind === "property" && isIncrement(item);
   return (row, run) => {
     const goal = target.evaluate(row, run);
     if (goal === null) return;
     const name = key(row, run);
     const checked = checkProperty(value.evaluate(row, run), name, at);
-    patchThing(goal, new Map([[name, checked]]), at, run);
+    if (!isSum || !tryIncrement(goal, name, checked, run))
+      patchThing(goal, new Map([[name, checked]]), at, run);
   };
 }
 

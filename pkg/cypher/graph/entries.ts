@@ -9,6 +9,8 @@ export interface NodeEntry {
   readonly patch: ValueMap;
   /** Written labels: true if added, false if removed. */
   readonly labels: ReadonlyMap<string, boolean>;
+  /** The written properties that were only ever incremented. */
+  readonly incremented?: ReadonlySet<string> | undefined;
   readonly deleted: boolean;
 }
 
@@ -17,5 +19,12 @@ export interface EdgeEntry {
   readonly base: SourceEdge | undefined;
   readonly value: EdgeValue;
   readonly patch: ValueMap;
+  readonly incremented?: ReadonlySet<string> | undefined;
   readonly deleted: boolean;
+}
+
+/** Entries by entity id. */
+export interface Entries {
+  readonly nodes: ReadonlyMap<string, NodeEntry>;
+  readonly edges: ReadonlyMap<string, EdgeEntry>;
 }

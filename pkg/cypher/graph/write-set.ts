@@ -20,7 +20,7 @@ import {
 } from "../../values/index.js";
 import { CYPHER_LIMITS } from "../limits.js";
 import { type NetChanges, netChanges } from "./changes.js";
-import type { EdgeEntry, NodeEntry } from "./entries.js";
+import type { EdgeEntry, Entries, NodeEntry } from "./entries.js";
 import { IdSet } from "./id-set.js";
 
 /** One page of a scan. `after` is the cursor of the next page, or undefined at the end. */
@@ -116,6 +116,22 @@ export class WriteSet {
   /** Returns the net changes against the snapshot. Only these are written to the log at commit. */
   changes(): NetChanges {
     return netChanges(this.#nodes, this.#edges);
+  }
+
+  /** Every written entity, including those that ended up unchanged or were deleted again. */
+  get entries(): Entries {
+    return { nodes: this.#nodes, edges: this.#edges };
+  }
+
+  /** The entities written since the last `rebase`, that is, by the latest statement. */
+  latestEntries(): Entries {
+    const nodes = new Map<string, NodeEntry>();
+    const edges = new Map<string, EdgeEntry>();
+    for (const undo of this.#undoLog) {
+      if ("node" in undo) nodes.set(undo.node, this.#nodes.get(undo.node) as NodeEntry);
+      else edges.set(undo.edge, this.#edges.get(undo.edge) as EdgeEntry);
+    }
+    return { nodes, edges };
   }
 
   /** Rebases the writes onto a newer snapshot, for the transaction's next statement. */
@@ -389,6 +405,7 @@ export class WriteSet {
       ...entry,
       value,
       patch: new Map([...entry.patch, ...patch]),
+      incremented: withoutKeys(entry.incremented, patch),
       labels: labels.size === 0 ? entry.labels : new Map([...entry.labels, ...labels]),
     });
   }
@@ -398,7 +415,22 @@ export class WriteSet {
     if (entry.deleted) return;
     const { id, type, from, to } = entry.value;
     const value = new EdgeValue(id, type, from, to, patched(entry.value.properties, patch));
-    this.#writeEdge(id, { ...entry, value, patch: new Map([...entry.patch, ...patch]) });
+    const incremented = withoutKeys(entry.incremented, patch);
+    const merged = new Map([...entry.patch, ...patch]);
+    this.#writeEdge(id, { ...entry, value, patch: merged, incremented });
+  }
+
+  /** Like a patch of one property, for a value that is the old one plus a delta. */
+  increment(entity: NodeValue | EdgeValue, key: string, value: Value): void {
+    const isNode = entity instanceof NodeValue;
+    const entries: Map<string, NodeEntry | EdgeEntry> = isNode ? this.#nodes : this.#edges;
+    const before = entries.get(entity.id);
+    if (isNode) this.patchNode(entity, new Map([[key, value]]));
+    else this.patchEdge(entity, new Map([[key, value]]));
+    const after = entries.get(entity.id);
+    const wasAssigned = before?.patch.has(key) && !before.incremented?.has(key);
+    if (after?.base === undefined || wasAssigned) return;
+    entries.set(entity.id, { ...after, incremented: new Set(after.incremented).add(key) });
   }
 
   /** Does not delete the node's relationships. The caller must ensure that none remain. */
@@ -543,7 +575,9 @@ export class WriteSet {
   #recordAccess(key: string, version: number, read: boolean, isWritten = false): void {
     const known = this.#readSet.get(key);
     const isFull = this.#readSet.size >= CYPHER_LIMITS.readSetMax;
-    if (known !== undefined) known.read ||= read;
+    // A blind write does not depend on the version at which the id was first seen.
+    if (known?.read === false && isWritten) this.#readSet.set(key, { version, read });
+    else if (known !== undefined) known.read ||= read;
     else if (!isFull || isWritten) this.#readSet.set(key, { version, read: read || isFull });
     else this.#readSetOverflow = true;
   }
@@ -552,6 +586,13 @@ export class WriteSet {
     const known = this.#readSet.get(key);
     if (known !== undefined) known.read = true;
   }
+}
+
+function withoutKeys(
+  keys: ReadonlySet<string> | undefined,
+  patch: ValueMap,
+): ReadonlySet<string> | undefined {
+  return keys && new Set([...keys].filter((key) => !patch.has(key)));
 }
 
 function updateIndex<K>(sets: Map<K, IdSet>, key: K, id: string, isPresent: boolean): void {

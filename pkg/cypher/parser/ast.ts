@@ -366,11 +366,13 @@ export type ShowTarget =
   | "PROCEDURES"
   | "DATABASES"
   | "TRANSACTIONS"
-  | "SETTINGS"
-  | "USERS";
+  /** `TERMINATE TRANSACTIONS`, which returns rows as SHOW does. */
+  | "TERMINATIONS";
 
 export interface ShowCommand extends Located {
   readonly target: ShowTarget;
+  /** Transaction ids: each expression is a string or a list of strings. */
+  readonly ids?: readonly Expression[] | undefined;
   readonly yield?: Projection | undefined;
   readonly where?: Expression | undefined;
 }

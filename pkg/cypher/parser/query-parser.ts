@@ -39,6 +39,7 @@ const CLAUSES = [
   "LOAD CSV",
   "FINISH",
   "SHOW",
+  "TERMINATE",
   "UNION",
   "ORDER BY",
   "WHERE",
@@ -152,6 +153,7 @@ export class QueryParser extends ExpressionParser {
       case "LOAD":
         return this.loadCsv(at);
       case "SHOW":
+      case "TERMINATE":
         return { kind: "show", show: this.show(), at };
       default:
         throw this.unknownClause();
@@ -473,13 +475,19 @@ export class QueryParser extends ExpressionParser {
   }
 
   private show(): ShowCommand {
-    const at = this.next().start;
-    const target = this.showTarget();
-    if (this.acceptWords("YIELD")) {
-      const projection = this.projection(true);
-      return { target, yield: projection, at };
-    }
-    return { target, where: this.acceptWords("WHERE") ? this.expression() : undefined, at };
+    const { start: at, upper } = this.next();
+    const target = upper === "SHOW" ? this.showTarget() : this.terminateTarget();
+    const isEnd = this.isQueryEnd() || ["YIELD", "WHERE"].some((word) => this.isWord(word));
+    const hasIds = target === "TERMINATIONS" || (target === "TRANSACTIONS" && !isEnd);
+    const ids = hasIds ? [this.expression()] : undefined;
+    while (ids !== undefined && this.acceptSymbol(",")) ids.push(this.expression());
+    if (this.acceptWords("YIELD")) return { target, ids, yield: this.projection(true), at };
+    return { target, ids, where: this.acceptWords("WHERE") ? this.expression() : undefined, at };
+  }
+
+  private terminateTarget(): ShowTarget {
+    if (this.acceptWords("TRANSACTIONS") || this.acceptWords("TRANSACTION")) return "TERMINATIONS";
+    throw this.unexpected("TRANSACTIONS");
   }
 
   /**
@@ -494,10 +502,14 @@ export class QueryParser extends ExpressionParser {
         if (target === "FUNCTIONS" || target === "PROCEDURES") this.acceptWords("EXECUTABLE");
         return target;
       }
+      const { upper, start } = this.token;
+      const instead = UNSUPPORTED_SHOW_TARGETS[upper];
+      if (instead !== undefined)
+        throw syntaxError("UnexpectedSyntax", `SHOW ${upper} is not supported: ${instead}`, start);
       if (!SHOW_ADJECTIVES.has(this.token.upper)) break;
       this.next();
     }
-    throw this.unexpected("INDEXES, CONSTRAINTS, FUNCTIONS, PROCEDURES or DATABASES");
+    throw this.unexpected("INDEXES, CONSTRAINTS, FUNCTIONS, PROCEDURES, DATABASES or TRANSACTIONS");
   }
 }
 
@@ -520,9 +532,12 @@ const SHOW_TARGETS: Readonly<Record<string, ShowTarget>> = {
   DATABASES: "DATABASES",
   TRANSACTION: "TRANSACTIONS",
   TRANSACTIONS: "TRANSACTIONS",
-  SETTING: "SETTINGS",
-  SETTINGS: "SETTINGS",
-  USERS: "USERS",
+};
+/** What Neo4j can list and this server cannot, with the alternative to suggest. */
+const UNSUPPORTED_SHOW_TARGETS: Readonly<Record<string, string>> = {
+  SETTING: "run nornicctl config show on the server",
+  SETTINGS: "run nornicctl config show on the server",
+  USERS: "users are the names of the tokens in the server's auth settings",
 };
 
 /**

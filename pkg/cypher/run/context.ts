@@ -1,4 +1,4 @@
-import type { Value, ValueMap } from "../../values/index.js";
+import type { EdgeValue, NodeValue, Value, ValueMap } from "../../values/index.js";
 import type { WriteSet } from "../graph/write-set.js";
 
 /** Everything a statement cannot know by itself. The same context and graph give the same result. */
@@ -11,10 +11,17 @@ export interface QueryContext {
   /** An id that nothing has had; decimal ones below 2^52 are also what `id()` gives. */
   newId(kind: "node" | "edge"): string;
   /**
-   * The id of what MERGE creates: always the same for the same description and salt, so that two who
-   * merge the same at once make one thing. Absent: `newId`.
+   * A candidate id for an entity that MERGE creates. It depends only on its arguments, so that
+   * concurrent MERGEs without a common lock create the same entity. If it is undefined or in use, the
+   * next salt is tried. Absent: `newId`.
    */
-  mergedId?(kind: "node" | "edge", description: string, salt: number): string;
+  readonly mergedId?:
+    | ((kind: "node" | "edge", description: string, salt: number) => string | undefined)
+    | undefined;
+  /** Called with each entity that MERGE creates, so that its pattern can be locked. */
+  readonly onMerge?: (entity: NodeValue | EdgeValue) => void;
+  /** Requests a lock that keeps other transactions from writing the entity. */
+  readonly lockShared?: (entity: NodeValue | EdgeValue) => void;
   readonly procedures?: ReadonlyMap<string, Procedure>;
   /** Rows of a CSV file. Absent: LOAD CSV is refused. */
   readonly readCsv?: (url: string, options: CsvOptions) => Iterable<Value>;
@@ -68,9 +75,10 @@ export interface Catalog {
   readonly indexes?: () => readonly CatalogRow[];
   readonly constraints?: () => readonly CatalogRow[];
   readonly databases?: () => readonly CatalogRow[];
+  /** The transactions that the user may see. */
   readonly transactions?: () => readonly CatalogRow[];
-  readonly settings?: () => readonly CatalogRow[];
-  readonly users?: () => readonly CatalogRow[];
+  /** Terminates a transaction, and returns its row of `TERMINATE TRANSACTIONS`. */
+  readonly terminate?: (id: string) => CatalogRow;
 }
 
 export interface ProcedureField {

@@ -91,6 +91,22 @@ export function patchThing(thing: Value, patch: ValueMap, at: number, run: Runni
   else run.writeSet.patchEdge(thing, patch);
 }
 
+/**
+ * Writes the result of `SET n.x = n.x + k` as an increment.
+ * @returns false, having written nothing, unless the old value and the result are safe integers
+ */
+export function tryIncrement(entity: Value, key: string, result: Value, run: Running): boolean {
+  if (!(entity instanceof NodeValue || entity instanceof EdgeValue)) return false;
+  const { writeSet, counters } = run;
+  const current =
+    entity instanceof NodeValue ? writeSet.peekNode(entity) : writeSet.peekEdge(entity);
+  if (current === undefined) return false;
+  if (![current.properties.get(key) ?? 0, result].every(Number.isSafeInteger)) return false;
+  counters.propertiesSet += 1;
+  writeSet.increment(entity, key, result);
+  return true;
+}
+
 /** `SET n = map`: what the map does not have goes. */
 export function replaceProperties(thing: Value, map: ValueMap, at: number, run: Running): void {
   if (thing === null) return;

@@ -227,6 +227,7 @@ export class BoltProtocol {
       principal,
       agent: this.#agent,
       remote,
+      connectionId: this.#deps.connectionId,
       isRouted: this.#isRouted,
       format: this.#format,
     });

@@ -121,8 +121,9 @@ class Session implements QuerySession {
   }
 
   async rollback(): Promise<void> {
-    this.#transaction?.rollback();
+    const transaction = this.#transaction;
     this.#transaction = undefined;
+    await transaction?.rollback();
   }
 
   reset(): Promise<void> {
@@ -146,12 +147,27 @@ class Session implements QuerySession {
     const given = metadata.get("requestId");
     const requestId = typeof given === "string" ? given : undefined;
     this.#hasRequestId = requestId !== undefined;
+    const { principal, remote, connectionId } = this.#client;
+    const serializable = metadata.get("serializable") ?? false;
+    if (typeof serializable !== "boolean") {
+      const message = "serializable in the transaction metadata must be true or false";
+      throw new BoltError("Neo.ClientError.Statement.ArgumentError", message);
+    }
     return queries.begin({
+      client: {
+        protocol: "bolt",
+        user: principal.name,
+        isAdmin: principal.role === "admin",
+        address: remote,
+        connectionId,
+      },
+      metadata: metadata.size === 0 ? undefined : toStoredMap(metadata),
+      serializable,
       after: latestBookmark(options.bookmarks),
       timeoutMs: timeoutMs && Math.min(timeoutMs, SERVICE_LIMITS.timeoutMsMax),
       openMsMax: timeoutMs,
       requestId,
-      readOnly: mode === "read" || this.#client.principal.role === "read",
+      readOnly: mode === "read" || principal.role === "read",
       isStatement,
       signal: this.#abortController.signal,
     });

@@ -19,6 +19,7 @@ export interface SessionClient {
   /** The client's user agent and remote address, for logs and query listings. */
   readonly agent: string;
   readonly remote: string;
+  readonly connectionId: string;
   /** True for a routing driver (a `neo4j:` URI), which can follow a redirect to the leader. */
   readonly isRouted: boolean;
   /**
@@ -75,7 +76,10 @@ export interface TransactionOptions {
   readonly bookmarks: readonly string[];
   /** Undefined selects the server's default. */
   readonly timeoutMs: number | undefined;
-  /** Transaction metadata from the application. Its `requestId` makes retries idempotent. */
+  /**
+   * Transaction metadata from the application. Its `requestId` makes retries idempotent, and
+   * `serializable: true` selects SERIALIZABLE.
+   */
   readonly metadata: ValueMap;
 }
 

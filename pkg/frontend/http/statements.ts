@@ -75,9 +75,17 @@ export function transactionOptions(
     .map((text) => parseBookmark(text))
     .sort((a, b) => a.term - b.term || a.index - b.index)
     .at(-1);
-  const readOnly = parsed.readOnly || principalOf(request)?.role === "read";
+  const principal = principalOf(request);
+  const readOnly = parsed.readOnly || principal?.role === "read";
+  const { remoteAddress, remotePort } = request.raw.socket;
+  const client = {
+    protocol: "http",
+    user: principal?.name ?? "",
+    isAdmin: principal?.role === "admin",
+    address: remoteAddress && `${remoteAddress}:${remotePort}`,
+  } as const;
   const openMsMax = parsed.openMsMax ?? timeoutMs;
-  return { level, timeoutMs, openMsMax, signal, after: latest, requestId, readOnly };
+  return { level, timeoutMs, openMsMax, signal, after: latest, requestId, readOnly, client };
 }
 
 /** Suspends the socket's inactivity timeout while a query runs, since a query may take longer. */

@@ -80,6 +80,9 @@ export type Outcome =
   | { readonly ok: true; readonly value: JsonValue }
   | ({ readonly ok: false } & Refusal);
 
+/** The cached outcome of a request, and the log index of its command. */
+export type CachedRequest = Outcome & { readonly index: number };
+
 type StoredOutcome = Outcome & {
   /** Checksum of the request, to detect a different request under the same id. */
   readonly request?: number;
@@ -427,6 +430,12 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     if (requestId !== "") this.#requests.add(requestId, index);
     if (outcome.ok) return { index, replayed: false, ok: true, value: outcome.value };
     return { index, replayed: false, ok: false, code: outcome.code, message: outcome.message };
+  }
+
+  /** Looks a request id up in the idempotency cache, as the next log entry would. */
+  findRequest(requestId: string): CachedRequest | undefined {
+    const index = this.#requests.find(requestId, this.position.index + 1);
+    return index === undefined ? undefined : { ...this.#cachedOutcome(index), index };
   }
 
   #cachedOutcome(index: number): StoredOutcome {

@@ -2,7 +2,7 @@ import type { Awaitable, LogIndex, Position } from "../../base/index.js";
 import type { ComparableContent, Digest, Entry, RegionLog } from "../../replication/ports/index.js";
 import type { FileLock } from "../../runtime/index.js";
 import { OfflineWrites, toOperationResult } from "../apply/offline-writes.js";
-import type { Counts, Prepared, StateRules } from "../apply/state-engine.js";
+import type { CachedRequest, Counts, Prepared, StateRules } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { Change, EdgeQuery, GraphCounts, NodeQuery } from "../graph/graph.js";
 import type { SqliteReader } from "./graph/sqlite-reader.js";
@@ -129,6 +129,10 @@ export class SingleThreadStorage<
 
   async committed(atLeast: Position) {
     return this.#machine.committed(atLeast);
+  }
+
+  async findRequest(requestId: string): Promise<CachedRequest | undefined> {
+    return this.#machine.findRequest(requestId);
   }
 
   onRelease(release: () => Awaitable<void>) {

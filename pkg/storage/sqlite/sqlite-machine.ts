@@ -13,7 +13,7 @@ import type {
   StateMachine,
 } from "../../replication/ports/index.js";
 import type { FileLock } from "../../runtime/index.js";
-import type { Outcome, Prepared, StateRules } from "../apply/state-engine.js";
+import type { CachedRequest, Outcome, Prepared, StateRules } from "../apply/state-engine.js";
 import type { Change } from "../graph/graph.js";
 import { checkApplied, toLaggingError } from "../graph/queries.js";
 import { ignoreCorruption } from "../integrity/corruption.js";
@@ -124,6 +124,11 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
 
   format(): FormatInfo | undefined {
     return this.#writer.format;
+  }
+
+  findRequest(requestId: string): CachedRequest | undefined {
+    this.#assertOpen();
+    return this.#writer.findRequest(requestId);
   }
 
   durablePosition(): Position {

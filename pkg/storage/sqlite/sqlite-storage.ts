@@ -1,6 +1,7 @@
 import type { Awaitable, Position } from "../../base/index.js";
 import type { Digest } from "../../replication/ports/index.js";
 import type { Logger, Timers } from "../../runtime/index.js";
+import type { CachedRequest } from "../apply/state-engine.js";
 import type { Storage } from "../storage.js";
 
 /** Graph storage in one SQLite file. */
@@ -13,6 +14,8 @@ export interface SqliteStorage extends Storage {
    * @throws ReplicationError `LAGGING` if `atLeast` is not applied yet
    */
   committed(atLeast: Position): Promise<Position>;
+  /** Looks a request id up in the idempotency cache, which covers the entries applied here. */
+  findRequest(requestId: string): Promise<CachedRequest | undefined>;
   /**
    * Registers a callback that must close the caller's own connections before a restore replaces the
    * file. The caller may reconnect once `committed` resolves.

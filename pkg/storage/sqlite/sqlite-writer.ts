@@ -17,6 +17,7 @@ import { freeBytes, syncDirectoryNow, syncFileNow } from "../../runtime/node/ind
 import { drivenByLogError } from "../apply/offline-writes.js";
 import type { Slices } from "../apply/slices.js";
 import {
+  type CachedRequest,
   type EngineState,
   type Outcome,
   type Prepared,
@@ -201,6 +202,11 @@ export class SqliteWriter<Rules extends StateRules> {
 
   get format(): FormatInfo | undefined {
     return this.#engine.format;
+  }
+
+  findRequest(requestId: string): CachedRequest | undefined {
+    this.#throwFailure();
+    return this.#engine.findRequest(requestId);
   }
 
   get committed(): Position {

@@ -11,6 +11,7 @@ import type {
 import type { Logger } from "../../runtime/index.js";
 import { systemTimers } from "../../runtime/node/index.js";
 import { toOperationResult } from "../apply/offline-writes.js";
+import type { CachedRequest } from "../apply/state-engine.js";
 import { RegionalRules } from "../crdt/apply/regional-rules.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
@@ -44,6 +45,7 @@ export interface StorageWriter {
   commit(): Awaitable<Position>;
   write(command: DecodedCommand): Awaitable<OperationResult>;
   conflictNews(after: number): Awaitable<unknown>;
+  findRequest(requestId: string): Awaitable<CachedRequest | undefined>;
   setPosition(position: Position): Awaitable<void>;
   close(): Awaitable<void>;
 }
@@ -171,6 +173,10 @@ export class LocalWriter implements StorageWriter {
     const { rules } = this.#opened();
     invariant(rules instanceof RegionalRules, "only region storage has conflicts");
     return rules.conflictNews(after);
+  }
+
+  findRequest(requestId: string): CachedRequest | undefined {
+    return this.#opened().findRequest(requestId);
   }
 
   setPosition(position: Position): void {

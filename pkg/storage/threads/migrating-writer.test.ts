@@ -84,6 +84,7 @@ function writerIn(thread: string) {
       throw new Error("not in these tests");
     },
     conflictNews: () => undefined,
+    findRequest: () => undefined,
     setPosition: () => {},
     close: () => {},
   };

@@ -7,6 +7,7 @@ import {
 } from "../../replication/ports/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import type { Slices } from "../apply/slices.js";
+import type { CachedRequest } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import type { BackgroundReader, StorageWriter } from "./local-writer.js";
@@ -103,6 +104,10 @@ export class MigratingWriter implements StorageWriter {
 
   conflictNews(after: number): Awaitable<unknown> {
     return this.#run((writer) => writer.conflictNews(after));
+  }
+
+  findRequest(requestId: string): Awaitable<CachedRequest | undefined> {
+    return this.#run((writer) => writer.findRequest(requestId));
   }
 
   setPosition(position: Position): Awaitable<void> {

@@ -34,6 +34,7 @@ export function serveWriter(
     commit: () => writer.commit(),
     write: (command: DecodedCommand) => writer.write(command),
     conflictNews: (after: number) => writer.conflictNews(after),
+    findRequest: (requestId: string) => writer.findRequest(requestId),
     setPosition: (position: Position) => writer.setPosition(position),
     close: () => writer.close(),
     ...extraHandlers,

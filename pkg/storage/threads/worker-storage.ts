@@ -25,6 +25,7 @@ import {
   threadProgram,
 } from "../../runtime/node/index.js";
 import { OfflineWrites } from "../apply/offline-writes.js";
+import type { CachedRequest } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type {
   Change,
@@ -198,6 +199,10 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
 
   async format() {
     return this.live().format?.();
+  }
+
+  findRequest(requestId: string): Promise<CachedRequest | undefined> {
+    return this.callWriter("findRequest", requestId);
   }
 
   durablePosition() {

@@ -2,6 +2,7 @@ import { MessageChannel, type Worker } from "node:worker_threads";
 import type { Position } from "../../base/index.js";
 import { type StateMachine, StateMachineError } from "../../replication/ports/index.js";
 import { startThread, THREAD_LIMITS, threadProgram } from "../../runtime/node/index.js";
+import type { CachedRequest } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import type { StorageWriter, WriterDeps } from "./local-writer.js";
@@ -63,6 +64,10 @@ export class WorkerWriter implements StorageWriter {
 
   conflictNews(after: number): Promise<unknown> {
     return this.#control.call("conflictNews", [after]);
+  }
+
+  findRequest(requestId: string): Promise<CachedRequest | undefined> {
+    return this.#control.call("findRequest", [requestId]);
   }
 
   setPosition(position: Position): Promise<void> {

@@ -98,7 +98,7 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
   );
   add("DELETE", "/tx/:id", "Roll back the transaction", (call) =>
     transactions.use(call, async (transaction) => {
-      transaction.rollback();
+      await transaction.rollback();
       return {};
     }),
   );

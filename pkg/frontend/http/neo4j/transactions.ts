@@ -1,10 +1,5 @@
 import type { Principal } from "../../../service/index.js";
-import {
-  QUERY_LIMITS,
-  type Queries,
-  QueryError,
-  type QueryTransaction,
-} from "../../../session/index.js";
+import { type Queries, QueryError, type QueryTransaction } from "../../../session/index.js";
 import type { HttpContext } from "../context.js";
 import { principalOf } from "../principal.js";
 import { singleHeader } from "../request-options.js";
@@ -93,7 +88,7 @@ export class ExplicitTransactions {
     } catch (error) {
       // An error response has no `transaction` field, so the client considers the transaction
       // ended. Roll it back on the server too.
-      transaction.rollback();
+      await transaction.rollback();
       throw error;
     } finally {
       entry.isBusy = false;
@@ -107,7 +102,7 @@ export class ExplicitTransactions {
     const address = holder === service.nodeId ? undefined : httpOf(holder);
     const reason =
       address === undefined
-        ? `It has ended, for example after ${QUERY_LIMITS.idleMs / 1_000} s without a request, or another node holds it: send its requests to the node that began it`
+        ? "It has ended, for example by its idle timeout, or another node holds it: send its requests to the node that began it"
         : `Node ${holder} holds it: send its requests to ${address}`;
     const message = `Transaction ${JSON.stringify(id)} is not on node ${service.nodeId}. ${reason}`;
     return new QueryError("Neo.ClientError.Request.Invalid", message);

@@ -1,6 +1,7 @@
 import { isUnescaped, plainName, storedName } from "../../../values/index.js";
 import type { EngineState } from "../../apply/state-engine.js";
 import { valueKeyOfText } from "../../canonical.js";
+import { edgeKey, nodeKey } from "../../graph/command-keys.js";
 import { type EdgeRecord, type NodeRecord, verifyEdge, verifyNode } from "../../graph/records.js";
 import type {
   BackfillProgress,
@@ -233,6 +234,13 @@ export class SqliteSource implements GraphSource {
       nodes: rows.map((row) => this.#toNode(row)),
       last: last && { key: last.key, id: last.id },
     };
+  }
+
+  hasRegionHistory(kind: "node" | "edge", id: string): boolean {
+    const exists = (sql: string, value: string) => this.#prepared(sql).get(value) !== undefined;
+    const key = kind === "node" ? nodeKey(id) : edgeKey(id);
+    if (exists("SELECT 1 FROM region_things WHERE key = ?", key)) return true;
+    return kind === "node" && exists("SELECT 1 FROM region_ends WHERE node_id = ?", id);
   }
 
   unnamedIndexes(): readonly SourceIndex[] {
