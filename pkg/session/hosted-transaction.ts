@@ -50,7 +50,6 @@ export interface HostedTransactionDeps {
   readonly clock: Clock;
   readonly importDir: string | null;
   checkpoint(): void;
-  mayYield(): boolean;
 }
 
 /** The state of one execution of the transaction. A replay starts with a new one. */
@@ -190,7 +189,7 @@ export class HostedTransaction {
     prepared: PreparedQuery,
     terminated: string[],
   ): Steps<StatementRun> {
-    const { snapshots, clock, mayYield } = this.#deps;
+    const { snapshots, clock } = this.#deps;
     const { readOnly, isStatement, isolation } = this.#start;
     const attempt = this.#attempt;
     const source = this.#openSnapshot();
@@ -208,7 +207,7 @@ export class HostedTransaction {
       if (!prepared.writes) this.#releaseSnapshot();
       return isolation === "snapshot" ? [...notices, NOT_SERIALIZABLE] : notices;
     };
-    const deps = { statement, prepared, context, clock, wait, pendingSchema, mayYield, onFinish };
+    const deps = { statement, prepared, context, clock, wait, pendingSchema, onFinish };
     const run = new StatementRun(deps);
     attempt.statements.push(run);
     yield* run.start();

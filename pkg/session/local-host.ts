@@ -1,4 +1,4 @@
-import type { Awaitable } from "../base/index.js";
+import { type Awaitable, type Deferred, deferred } from "../base/index.js";
 import { CypherEngine, CypherError, type Procedure } from "../cypher/index.js";
 import type { Clock, Timers } from "../runtime/index.js";
 import type { GraphSnapshots, SchemaDefinition } from "../storage/index.js";
@@ -33,6 +33,8 @@ export interface LocalHostParts {
   readonly procedures?: readonly Procedure[] | undefined;
   /** Called regularly by a running statement. It may call this host for other transactions. */
   readonly checkpoint?: (() => void) | undefined;
+  /** Creates the result of a call that needs further time slices. */
+  readonly deferResult?: (<T>() => Deferred<T>) | undefined;
 }
 
 /**
@@ -45,7 +47,6 @@ export class LocalHost implements QueryHost {
   readonly #transactions = new Map<number, HostedTransaction>();
   /** The transactions with a call in progress. One that is ended meanwhile is freed afterwards. */
   readonly #busy = new Set<HostedTransaction>();
-  #checkpoints = 0;
 
   constructor(parts: LocalHostParts) {
     const procedures = [...PROCEDURES, ...APOC, ...LOCK_PROCEDURES, ...(parts.procedures ?? [])];
@@ -53,8 +54,7 @@ export class LocalHost implements QueryHost {
     this.#deps = {
       ...parts,
       engine: new CypherEngine({ procedures }),
-      checkpoint: () => this.#checkpoint(),
-      mayYield: () => this.#checkpoints === 0,
+      checkpoint: parts.checkpoint ?? (() => {}),
     };
   }
 
@@ -107,17 +107,9 @@ export class LocalHost implements QueryHost {
     this.#parts.snapshots.release();
   }
 
-  #checkpoint(): void {
-    this.#checkpoints += 1;
-    try {
-      this.#parts.checkpoint?.();
-    } finally {
-      this.#checkpoints -= 1;
-    }
-  }
-
   #call<T>(id: number, call: (transaction: HostedTransaction) => Steps<T>): Awaitable<Answer<T>> {
-    return runSteps(this.#answer(id, call), this.#parts.timers);
+    const { timers, deferResult = deferred } = this.#parts;
+    return runSteps(this.#answer(id, call), timers, deferResult<Answer<T>>);
   }
 
   *#answer<T>(id: number, call: (transaction: HostedTransaction) => Steps<T>): Steps<Answer<T>> {

@@ -5,22 +5,14 @@ import type { QueryEngines, QueryWorkerSettings } from "./query-pool.js";
 
 // The entry point of a query worker. Each engine is imported when the worker first needs it.
 serveEngines<QueryEngines, QueryWorkerSettings>({
-  async cypher({ settings: { path, importDir }, checkpoint, timers }) {
+  async cypher({ settings: { path, importDir }, ...scheduling }) {
     const { LocalHost } = await import("./local-host.js");
     const snapshots = new GraphSnapshots(path);
-    const parts = {
-      snapshots,
-      importDir,
-      clock: systemClock,
-      random: systemRandom,
-      timers,
-      checkpoint,
-    };
-    return Object.assign(new LocalHost(parts), { release: () => snapshots.release() });
+    const host = new LocalHost({ snapshots, importDir, clock: systemClock, ...scheduling });
+    return Object.assign(host, { release: () => snapshots.release() });
   },
-  async sql({ settings: { path }, checkpoint, timers }) {
+  async sql({ settings: { path }, checkpoint }) {
     const { SqlHost } = await import("./sql/sql-host.js");
-    const parts = { path, clock: systemClock, random: systemRandom, timers, checkpoint };
-    return new SqlHost(parts);
+    return new SqlHost({ path, clock: systemClock, random: systemRandom, checkpoint });
   },
 });

@@ -36,8 +36,6 @@ interface StatementRunDeps {
   readonly prepared: PreparedQuery;
   readonly context: QueryContext;
   readonly clock: Clock;
-  /** False inside another statement's checkpoint, where a timer would not fire. */
-  mayYield(): boolean;
   /** Called when the last row has been computed. Returns the statement's warnings. */
   onFinish(): readonly Notice[];
   readonly wait: IndexWait;
@@ -155,7 +153,7 @@ export class StatementRun {
    * @param isBrief - for one slice at most
    */
   *#advance(isBrief = false): Steps<void> {
-    const { clock, context, wait, mayYield } = this.#deps;
+    const { clock, context, wait } = this.#deps;
     let sliceEndMs = clock.monotonicMs() + QUERY_LIMITS.sliceMs;
     while (this.#summary === undefined) {
       if (this.#hasRow) {
@@ -174,7 +172,7 @@ export class StatementRun {
         const { isWaiting } = wait;
         if (!isWaiting && clock.monotonicMs() < sliceEndMs) continue;
         if (isBrief) return;
-        if (isWaiting || mayYield()) yield isWaiting ? WAIT_MS : 0;
+        yield isWaiting ? WAIT_MS : 0;
         context.checkCancelled?.();
         sliceEndMs = clock.monotonicMs() + QUERY_LIMITS.sliceMs;
       }
