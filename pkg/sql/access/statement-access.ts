@@ -1,10 +1,14 @@
 import type { Relation } from "../compile/relations.js";
+import type { Table } from "../compile/scope.js";
 import type { TableDefinition } from "../tables/definition.js";
+import { alternativesOf, type ColumnValues, type Filter } from "./key-predicates.js";
 import type { TableLock } from "./table-locks.js";
 
 /** One occurrence of a table in a FROM clause. */
 export interface TableAccess {
   readonly table: TableDefinition;
+  /** See `alternativesOf`. Computed at first use, since only SERIALIZABLE needs it. */
+  alternatives(): readonly ColumnValues[];
 }
 
 /** The relations that a prepared statement reaches, through subqueries and views too. */
@@ -29,10 +33,25 @@ export class AccessRecorder {
   readonly #accesses: TableAccess[] = [];
   #readsGraph = false;
 
-  read({ definition, table, isGraph }: Relation): void {
+  /** Records a view, a catalog or a table. A table must be passed to `occurrence` as well. */
+  read({ definition, isGraph }: Relation): void {
     if (definition !== undefined) this.#tablesRead.add(definition.name);
-    if (table !== undefined) this.#accesses.push({ table });
     this.#readsGraph ||= isGraph === true;
+  }
+
+  /**
+   * Records an occurrence of a table.
+   * @returns the list to which the caller adds the conditions that restrict its rows
+   */
+  occurrence(table: TableDefinition, bound: Table): Filter[] {
+    const filters: Filter[] = [];
+    let known: readonly ColumnValues[] | undefined;
+    const alternatives = () => {
+      known ??= alternativesOf(bound, filters);
+      return known;
+    };
+    this.#accesses.push({ table, alternatives });
+    return filters;
   }
 
   lock(table: string, mode: TableLock["mode"]): void {

@@ -5,6 +5,7 @@ import { SqlError } from "../errors.js";
 import type { Name } from "../parser/ast.js";
 import { type TableDefinition, unqualifiedName } from "../tables/definition.js";
 import { type SqlType, typeInfo, typeNamed, typeOfOid } from "../types/types.js";
+import { ACTIVITY_SQL, ACTIVITY_TABLE } from "./activity.js";
 import { CATALOG_OIDS } from "./oids.js";
 import { CATALOG_ROWS } from "./rows.js";
 import { quoteName } from "./search-path.js";
@@ -110,6 +111,11 @@ export class Catalog implements Relations {
     );
     if (found !== undefined) return found;
     const full = path.map(({ text }) => text).join(".");
+    if (name.text === "pg_locks" && (schema ?? "pg_catalog") === "pg_catalog")
+      throw new SqlError("0A000", "pg_locks: not supported", {
+        position,
+        hint: "find lock waits with pg_stat_activity and pg_blocking_pids(pid)",
+      });
     const isCatalog = schema === "pg_catalog" || schema === "information_schema";
     if (isCatalog) throw new SqlError("0A000", `${full}: not supported`, { position });
     throw new SqlError("42P01", `relation "${full}" does not exist`, {
@@ -319,7 +325,10 @@ function catalogRelation(schema: string, name: string): Relation | undefined {
   const table = catalogTable(schema, name);
   if (table === undefined) return undefined;
   const list = table.columns.map((_, at) => `c${at + 1}`).join(", ");
-  const sql = `SELECT ${list} FROM _catalog(${quoteText(`${schema}.${name}`)})`;
+  const sql =
+    table === ACTIVITY_TABLE
+      ? ACTIVITY_SQL
+      : `SELECT ${list} FROM _catalog(${quoteText(`${schema}.${name}`)})`;
   const oid = CATALOG_OIDS.get(name);
   const catalogSchema = schema === "pg_catalog" ? undefined : schema;
   return { name, columns: table.columns, sql, keys: [], isWatched: false, oid, catalogSchema };

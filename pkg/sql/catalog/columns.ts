@@ -322,9 +322,6 @@ pg_catalog.pg_language: oid oid, lanname name, lanowner oid, lanispl bool, lanpl
   lanplcallfoid oid, laninline oid, lanvalidator oid, lanacl text[]
 pg_catalog.pg_largeobject: loid oid, pageno int4, data bytea
 pg_catalog.pg_largeobject_metadata: oid oid, lomowner oid, lomacl text[]
-pg_catalog.pg_locks: locktype text, database oid, relation oid, page int4, tuple int2,
-  virtualxid text, transactionid int8, classid oid, objid oid, objsubid int2, virtualtransaction
-  text, pid int4, mode text, granted bool, fastpath bool, waitstart timestamptz
 pg_catalog.pg_matviews: schemaname name, matviewname name, matviewowner name, tablespace name,
   hasindexes bool, ispopulated bool, definition text
 pg_catalog.pg_namespace: oid oid, nspname name, nspowner oid, nspacl text[]

@@ -22,3 +22,7 @@ export const CATALOG_OIDS: ReadonlyMap<string, number> = new Map(
 `.matchAll(/(\w+)\s+(\d+)/g),
   ].map(([, name, oid]) => [name as string, Number(oid)]),
 );
+
+export const DATABASE_OID = 16_383;
+/** The current user, who is the only role in `pg_roles`. */
+export const USER_OID = 10;

@@ -4,7 +4,7 @@ import { FUNCTION_NAMES } from "../functions/signatures.js";
 import { type TableColumn, type TableDefinition, unqualifiedName } from "../tables/definition.js";
 import { typeModifier } from "../types/modifiers.js";
 import { BASE_TYPES, elementOf, isArray, type SqlType, typeInfo } from "../types/types.js";
-import { CATALOG_OIDS } from "./oids.js";
+import { CATALOG_OIDS, DATABASE_OID, USER_OID } from "./oids.js";
 import type { CatalogSource } from "./source.js";
 import {
   checks,
@@ -26,8 +26,6 @@ import {
 import type { Row } from "./tables.js";
 
 const PG_CATALOG = 11;
-const DATABASE_OID = 16_383;
-const USER_OID = 10;
 /** The OID of the "C" collation, which orders by code point. */
 const COLLATION = 950;
 const HEAP = 2;

@@ -356,8 +356,8 @@ export abstract class ExpressionCompiler {
       const given = this.#arguments(call, scope);
       return (SPECIAL[name] as Special)({ given, compiler: this, context: this.context, position });
     }
-    if (AGGREGATES.has(name) || call.isStar || call.over !== null)
-      return this.#aggregate(call, scope);
+    if (call.over !== null) return this.#windowCall(call, call.over, scope);
+    if (AGGREGATES.has(name) || call.isStar) return this.#aggregate(call, scope);
     const uses = scope.uses.length;
     const given = call.arguments.map((one) => this.compile(one, scope));
     const { kind, ...value } = resolveCall(name, given, this.context, position);
@@ -366,7 +366,7 @@ export abstract class ExpressionCompiler {
     if (kind === "scalar") {
       const more = call.isDistinct || call.order.length > 0 || call.filter !== null;
       if (more) throw new SqlError("42809", `${name} is not an aggregate function`, { position });
-      return perRow(name, value, scope.rowTables);
+      return perRow(value, scope.rowTables);
     }
     scope.uses.length = uses;
     return this.#aggregate(call, scope);
@@ -383,6 +383,13 @@ export abstract class ExpressionCompiler {
       const isThere = fields.map(({ sql }) => `${sql} IS NOT NULL`).join(" OR ");
       return { sql: `iif(${isThere}, json_object(${parts.join(", ")}), NULL)`, type: "json" };
     });
+  }
+
+  /** An explicit frame can cost a pass over the partition for each row, so it is watched. */
+  #windowCall(call: FunctionCall, over: Window | Name, scope: Scope): Typed {
+    const value = this.#aggregate(call, scope);
+    const { frame } = "text" in over ? this.windowNamed(over, scope) : over;
+    return frame === "" ? value : { ...value, sql: `CASE WHEN _watch() THEN ${value.sql} END` };
   }
 
   #aggregate(call: FunctionCall, scope: Scope): Typed {

@@ -3,6 +3,7 @@ import type { CastContext } from "./casts.js";
 import { comparable, operate } from "./operators.js";
 import type { Typed } from "./typed.js";
 import { checkFitsSubquery, evaluatedOnce, isVolatile } from "./volatile.js";
+import { watchOf } from "./watch.js";
 
 /** `left operator ANY (items)` or `left operator ALL (items)`. */
 export interface Quantified {
@@ -55,5 +56,5 @@ function elementwise(quantified: Quantified, context: CastContext): string {
     throw new SqlError("42809", "op ANY/ALL requires operator to yield boolean", { position });
   checkFitsSubquery(left, `before ${operator} ANY or ALL`, position);
   const from = once === undefined ? items : `${once.from} CROSS JOIN ${items}`;
-  return `(${isAll ? "0 NOT IN" : "1 IN"} (SELECT ${sql} FROM ${from}))`;
+  return `(${isAll ? "0 NOT IN" : "1 IN"} (SELECT ${sql} FROM ${from} WHERE ${watchOf({ anchor: item.sql })}))`;
 }

@@ -26,6 +26,8 @@ export interface Field extends Column {
 export interface Table {
   readonly name: string;
   readonly fields: readonly Field[];
+  /** An SQLite column that ties an expression to the loop over this table. */
+  readonly anchor: string;
   /** See `Relation`. */
   readonly keys?: readonly number[] | undefined;
   /** Places of the columns of its primary key, from 0. */

@@ -19,17 +19,31 @@ import { type CastContext, cast } from "./casts.js";
 import { direction, ExpressionCompiler, type Query } from "./expressions.js";
 import { lockedRows, withKeyed } from "./locked-rows.js";
 import { checkSortable, commonType, sortable } from "./operators.js";
+import { postponeVolatile } from "./postponed-outputs.js";
 import { inStoredView, type Relations } from "./relations.js";
 import { Scope } from "./scope.js";
-import { compileFrom, type KnownQuery, readOnce } from "./sources.js";
+import { compileFrom, type From, type KnownQuery, readOnce, restrict } from "./sources.js";
 import { givesRows } from "./table-functions.js";
 import { type Column, columnOf, quoteText, type Typed } from "./typed.js";
-import { isVolatile } from "./volatile.js";
+import { isVolatile, unflattened } from "./volatile.js";
+import { watchedConjuncts } from "./watch.js";
 
 type Known = ReadonlyMap<string, KnownQuery>;
 
 interface Output extends Typed {
   readonly name: string;
+  /** The expression of the select list; absent for a column of `*`. */
+  readonly source?: Expression;
+}
+
+/** A compiled common table expression. */
+interface NamedQuery {
+  readonly name: string;
+  readonly sqlName: string;
+  readonly columnList: string;
+  readonly sql: string;
+  readonly materialized: boolean | null;
+  readonly isVolatile: boolean;
 }
 
 /** Says selects in SQLite. */
@@ -57,7 +71,7 @@ export class SelectCompiler extends ExpressionCompiler {
     this.#known = before;
     const words = select.isRecursive ? "WITH RECURSIVE" : "WITH";
     if (named.length === 0) return query;
-    return { ...query, sql: `${words} ${named.join(", ")} ${query.sql}` };
+    return { ...query, sql: `${words} ${definitionsOf(named, body, query.sql)} ${query.sql}` };
   }
 
   /** The condition outside sees the rows that come out, and no others. */
@@ -98,7 +112,7 @@ export class SelectCompiler extends ExpressionCompiler {
   #named(
     { alias, select, materialized, position }: CommonTableExpression,
     isRecursive: boolean,
-  ): string {
+  ): NamedQuery {
     const sqlName = this.#nextName("q");
     const add = (columns: readonly Column[]) => {
       const named = columns.map((column, at) => ({
@@ -122,10 +136,9 @@ export class SelectCompiler extends ExpressionCompiler {
         position,
       });
     if (!isOfItself) add(columns);
-    const list = columns.map((_, at) => `c${at + 1}`).join(", ");
-    const isStored = !isOfItself && isVolatile(sql) ? true : materialized;
-    const how = isStored === null ? "" : isStored ? "MATERIALIZED " : "NOT MATERIALIZED ";
-    return `${sqlName}(${list}) AS ${how}(${sql})`;
+    const columnList = columns.map((_, at) => `c${at + 1}`).join(", ");
+    const named = { name: alias.name, sqlName, columnList, sql, materialized };
+    return { ...named, isVolatile: !isOfItself && isVolatile(sql) };
   }
 
   #limits({ limit, offset }: Select, outer: Scope | undefined): string {
@@ -194,7 +207,10 @@ export class SelectCompiler extends ExpressionCompiler {
       });
     });
     const isOpen = (select: Select) =>
-      select.with.length === 0 && select.order.length === 0 && select.limit === null;
+      select.with.length === 0 &&
+      select.order.length === 0 &&
+      select.limit === null &&
+      select.offset === null;
     const sides = [
       this.#side(a, columns, isOpen(left) && left.body.kind !== "values"),
       this.#side(b, columns, isOpen(right) && right.body.kind === "core"),
@@ -233,7 +249,7 @@ export class SelectCompiler extends ExpressionCompiler {
         ),
       nextName: () => this.#nextName("r"),
     });
-    const where = this.#where(core, scope, from.isWatched);
+    const where = this.#where(core, scope, from);
     scope.uses.length = 0;
     const group = core.group.map((by) => this.#group(by, core.targets, scope));
     scope.uses.length = 0;
@@ -250,6 +266,19 @@ export class SelectCompiler extends ExpressionCompiler {
       end: this.#limits(select, outer),
     };
     const columns = outputs.map(({ name, ...value }) => columnOf(name, value));
+    const postponed =
+      core.distinct === "all" && (order.length > 0 || select.offset !== null)
+        ? postponeVolatile({
+            outputs,
+            keys: [...group, ...order],
+            scope,
+            compiler: this,
+            limits: { sql: parts.end, hasOffset: select.offset !== null },
+            nextName: () => this.#nextName("r"),
+            selectSql: (list, end) => plainSql(false, list, { ...parts, end }),
+          })
+        : undefined;
+    if (postponed !== undefined) return { sql: postponed, columns };
     if (core.distinct === "all" || core.distinct === "distinct")
       return { sql: plainSql(core.distinct === "distinct", outputs, parts), columns };
     const on = core.distinct.map((by) => {
@@ -259,13 +288,15 @@ export class SelectCompiler extends ExpressionCompiler {
     return { sql: firstOfEach(on, outputs, parts), columns };
   }
 
-  #where(core: SelectCore, scope: Scope, isWatched: boolean): string {
-    scope.place = "WHERE";
-    const conditions: string[] = [];
-    if (core.where !== null) conditions.push(this.condition(core.where, scope, "WHERE"));
-    scope.place = null;
-    const first = scope.tables.flatMap(({ fields }) => fields.slice(0, 1).map(({ sql }) => sql));
-    if (!isWatched && first.length > 0) conditions.push(`_watch(${first.join(", ")})`);
+  #where({ where }: SelectCore, scope: Scope, from: From): string {
+    const conditions = from.isWatched ? [] : [...from.watches];
+    if (where !== null) {
+      scope.place = "WHERE";
+      if (from.isWatched) conditions.push(this.condition(where, scope, "WHERE"));
+      else conditions.push(...watchedConjuncts(where, scope, "WHERE", this));
+      scope.place = null;
+      restrict(from, { condition: where, tables: scope.tables, compiler: this });
+    }
     return conditions.length === 0 ? "" : ` WHERE ${conditions.join(" AND ")}`;
   }
 
@@ -290,7 +321,7 @@ export class SelectCompiler extends ExpressionCompiler {
 
   #target({ value, alias }: Target, scope: Scope): readonly Output[] {
     if (value.kind !== "all")
-      return [{ ...this.compile(value, scope), name: alias ?? labelOf(value) }];
+      return [{ ...this.compile(value, scope), name: alias ?? labelOf(value), source: value }];
     if (scope.tables.length === 0)
       throw new SqlError("42601", "SELECT * with no tables specified is not valid", {
         position: value.position,
@@ -321,6 +352,24 @@ export class SelectCompiler extends ExpressionCompiler {
   }
 }
 
+/**
+ * A volatile query is evaluated once, and only as far as it is read. SQLite's materialization is
+ * eager, so the query is inlined instead if the main query's FROM clause is its only use.
+ */
+function definitionsOf(named: readonly NamedQuery[], body: Select["body"], main: string): string {
+  const [source, ...others] = body.kind === "core" ? body.from : [];
+  const onlyName = source?.kind === "relation" && others.length === 0 ? source.path[0]?.text : null;
+  const isUsedOnce = ({ sqlName }: NamedQuery) =>
+    [main, ...named.map(({ sql }) => sql)].join().split(`${sqlName} AS r`).length === 2;
+  const definitions = named.map((one) => {
+    const isInlined = one.isVolatile && one.name === onlyName && isUsedOnce(one);
+    const isStored = one.isVolatile ? !isInlined : one.materialized;
+    const how = isStored === null ? "" : isStored ? "MATERIALIZED " : "NOT MATERIALIZED ";
+    return `${one.sqlName}(${one.columnList}) AS ${how}(${isInlined ? unflattened(one.sql) : one.sql})`;
+  });
+  return definitions.join(", ");
+}
+
 function checkGrouped(scope: Scope, hasGroups: boolean): void {
   const [use] = scope.uses;
   if (use === undefined || (!hasGroups && scope.aggregates === 0)) return;
@@ -335,10 +384,16 @@ interface CoreSql {
   readonly end: string;
 }
 
-const listOf = (outputs: readonly Output[]) =>
-  outputs.length === 0 ? "NULL" : outputs.map(({ sql }, at) => `${sql} AS c${at + 1}`).join(", ");
+const listOf = (outputs: readonly Pick<Typed, "sql">[]) =>
+  outputs.length === 0
+    ? "NULL AS c1"
+    : outputs.map(({ sql }, at) => `${sql} AS c${at + 1}`).join(", ");
 
-function plainSql(isDistinct: boolean, outputs: readonly Output[], parts: CoreSql): string {
+function plainSql(
+  isDistinct: boolean,
+  outputs: readonly Pick<Typed, "sql">[],
+  parts: CoreSql,
+): string {
   const by = parts.order.length === 0 ? "" : ` ORDER BY ${parts.order.join(", ")}`;
   const list = `${isDistinct ? "DISTINCT " : ""}${listOf(outputs)}`;
   return `SELECT ${list}${parts.from}${parts.rest}${by}${parts.end}`;

@@ -1,3 +1,4 @@
+import type { Filter } from "../access/key-predicates.js";
 import type { AccessRecorder } from "../access/statement-access.js";
 import { SqlError, unsupported } from "../errors.js";
 import type { Alias, Expression, Name, Select, Source } from "../parser/ast.js";
@@ -8,14 +9,32 @@ import type { Relation, Relations } from "./relations.js";
 import { type Field, oneNamed, type Scope, type Table } from "./scope.js";
 import { givesRows, type Rows, rowsOf } from "./table-functions.js";
 import { type Column, columnOf, type Typed } from "./typed.js";
-import { unflattened } from "./volatile.js";
+import { evaluatedOnce, isVolatile, unflattened } from "./volatile.js";
+import { unpropagated, watchedConjuncts, watchOf } from "./watch.js";
 
 /** Part of a FROM clause in SQLite, and what can be named in it. */
 export interface From {
   readonly sql: string;
   readonly tables: readonly Table[];
-  /** Each table of it can be ended while it is read. */
+  /** It is a single relation that has its own cancellation point. */
   readonly isWatched: boolean;
+  /** The cancellation points that must lead the WHERE clause, unless `isWatched` is set. */
+  readonly watches: readonly string[];
+  /** For each stored table, the conditions that restrict its rows. */
+  readonly filters: readonly Filter[][];
+}
+
+const single = (sql: string, table: Table): From => ({
+  sql,
+  tables: [table],
+  isWatched: false,
+  watches: [watchOf(table)],
+  filters: [],
+});
+
+/** Records that only the rows of `from` that meet the condition contribute to the result. */
+export function restrict(from: From, filter: Filter): void {
+  for (const filters of from.filters) filters.push(filter);
 }
 
 /** A select that a WITH names. */
@@ -38,15 +57,17 @@ export interface SourceParts {
 
 /** Says a FROM clause in SQLite. The scope gets the tables one after the other, for functions. */
 export function compileFrom(sources: readonly Source[], scope: Scope, parts: SourceParts): From {
-  let all: From = { sql: "", tables: [], isWatched: true };
+  let all: From = { sql: "", tables: [], isWatched: true, watches: [], filters: [] };
   for (const source of sources) {
-    const next = compileSource(source, scope, parts);
+    const next = compileSource(source, scope, parts, false);
     const isOuter = source.kind === "join" && hasOuterRight(source);
     const sql = isOuter && all.sql !== "" ? `(${next.sql})` : next.sql;
     all = {
       sql: all.sql === "" ? sql : `${all.sql}, ${sql}`,
       tables: [...all.tables, ...next.tables],
       isWatched: all.sql === "" && next.isWatched,
+      watches: [...all.watches, ...next.watches],
+      filters: [...all.filters, ...next.filters],
     };
     scope.tables = all.tables;
   }
@@ -78,8 +99,15 @@ const hasOuterRight = (source: Source): boolean =>
   source.kind === "join" &&
   (source.join === "right" || source.join === "full" || hasOuterRight(source.left));
 
-function compileSource(source: Source, scope: Scope, parts: SourceParts): From {
-  if (source.kind === "join") return compileJoin(source, scope, parts);
+/** @param isEnclosed - SQLite may finish this join before it evaluates the WHERE clause */
+function compileSource(
+  source: Source,
+  scope: Scope,
+  parts: SourceParts,
+  isEnclosed: boolean,
+): From {
+  if (source.kind === "join")
+    return compileJoin(source, scope, parts, isEnclosed || hasOuterRight(source));
   if (source.kind === "call") return compileCall(source, scope, parts);
   if (source.kind === "beside") return compileBeside(source, scope, parts);
   const alias = parts.nextName();
@@ -87,13 +115,13 @@ function compileSource(source: Source, scope: Scope, parts: SourceParts): From {
     if (source.isLateral) return compileLateral(source, scope, parts);
     const { sql, columns } = parts.subquery(source.select, scope.outer);
     const table = tableOf(source.alias, "", columns, alias, source.position);
-    return { sql: `(${unflattened(sql)}) AS ${alias}`, tables: [table], isWatched: false };
+    return single(`(${unflattened(sql)}) AS ${alias}`, table);
   }
   const name = source.path.at(-1) as Name;
   const known = source.path.length === 1 ? parts.named.get(name.text) : undefined;
   if (known !== undefined) {
     const table = tableOf(source.alias, name.text, known.columns, alias, source.position);
-    return { sql: `${known.sql} AS ${alias}`, tables: [table], isWatched: false };
+    return single(`${known.sql} AS ${alias}`, table);
   }
   const relation = parts.relations.find(source.path, source.position);
   parts.recorder.read(relation);
@@ -106,13 +134,14 @@ function compileSource(source: Source, scope: Scope, parts: SourceParts): From {
       source.position,
     );
     const sql = viewSql(relation.view, parts.view(relation.view.select));
-    return { sql: `(${unflattened(sql)}) AS ${alias}`, tables: [table], isWatched: false };
+    return single(`(${unflattened(sql)}) AS ${alias}`, table);
   }
   const { keys, isWatched, columns, sql } = relation;
   const own = tableOf(source.alias, unqualifiedName(relation), columns, alias, source.position);
   const fields = [...own.fields, ...systemFields(relation, alias)];
   const table = { ...own, fields, keys, primary: relation.table?.primary?.columns };
-  return { sql: `(${sql}) AS ${alias}`, tables: [table], isWatched };
+  const filters = relation.table ? [parts.recorder.occurrence(relation.table, table)] : [];
+  return { ...single(`(${sql}) AS ${alias}`, table), isWatched, filters };
 }
 
 function systemFields({ oid, xmax, columns }: Relation, alias: string): readonly Field[] {
@@ -146,9 +175,9 @@ function compileLateral(
     const item = `json_extract(${sqlName}.value, '$[${at}]')`;
     return { ...field, sql: field.type === "bytea" ? `unhex(${item})` : item };
   });
-  const list = `(SELECT json_group_array(json_array(${items.join(", ")})) FROM (${sql}))`;
+  const list = `(SELECT json_group_array(json_array(${items.join(", ")})) FROM (${unflattened(sql)}))`;
   const rows = `json_each(${list}) AS ${sqlName}`;
-  return { sql: rows, tables: [{ ...table, fields }], isWatched: false };
+  return single(rows, { ...table, fields, anchor: `${sqlName}.value` });
 }
 
 /** Numbers stay what they are. */
@@ -183,7 +212,7 @@ function tableOf(
     type: column.type === "unknown" ? ("text" as const) : column.type,
     sql: `${sqlName}.c${at + 1}`,
   }));
-  return { name: alias?.name ?? name, fields };
+  return { name: alias?.name ?? name, fields, anchor: `${sqlName}.c1` };
 }
 
 function compileCall(
@@ -214,16 +243,19 @@ function compileCall(
     const name = names[columns.length] ?? "ordinality";
     fields.push({ name, type: "int8", sql: `(${sqlName}.${ordinality})` });
   }
-  const table = { name: alias?.name ?? call.name, fields };
-  return { sql: `${sql} AS ${sqlName}`, tables: [table], isWatched: false };
+  const table = { name: alias?.name ?? call.name, fields, anchor: `${sqlName}.value` };
+  return single(`${sql} AS ${sqlName}`, table);
 }
 
 /** `FROM current_schema()`: a function that gives a value gives one row. */
-function oneRow(name: string, { sql, type }: Typed): Rows {
+function oneRow(name: string, value: Typed): Rows {
+  const { sql, type } = value;
   if (type === "bytea") throw unsupported(`${name} in FROM`);
   // Else a list would be taken apart.
   const columns = [{ name, type, read: "value" }];
-  return { sql: `json_each(json_array(${textOf(sql)}))`, columns, ordinality: "1" };
+  const { from, column } = evaluatedOnce(value);
+  const item = isVolatile(sql) ? `(SELECT ${textOf(column.sql)} FROM ${from})` : textOf(sql);
+  return { sql: `json_each(json_array(${item}))`, columns, ordinality: "1" };
 }
 
 /** `unnest` of several lists, each a column. */
@@ -268,7 +300,7 @@ function compileBeside(
     sql: `${sqlName}.c${at + 1}`,
   }));
   const sql = `_beside(json_array(${lists.map(({ list }) => `json(${list})`).join(", ")}))`;
-  return { sql: `${sql} AS ${sqlName}`, tables: [{ name, fields }], isWatched: false };
+  return single(`${sql} AS ${sqlName}`, { name, fields, anchor: `${sqlName}.c1` });
 }
 
 const WORDS = {
@@ -283,30 +315,55 @@ function compileJoin(
   join: Extract<Source, { readonly kind: "join" }>,
   scope: Scope,
   parts: SourceParts,
+  isEnclosed: boolean,
 ): From {
   const before = scope.tables;
-  const left = compileSource(join.left, scope, parts);
+  const left = compileSource(join.left, scope, parts, isEnclosed);
   scope.tables = [...before, ...left.tables];
-  const right = compileSource(join.right, scope, parts);
-  const rightSql = join.right.kind === "join" ? `(${right.sql})` : right.sql;
-  const sql = `${left.sql} ${WORDS[join.join]} ${rightSql}`;
-  const tables = [...left.tables, ...right.tables];
-  scope.tables = [...before, ...tables];
-  if (join.using !== null) return { ...joinUsing(join, left, right, sql), isWatched: false };
-  scope.rowTables = tables;
-  const on = join.on === null ? "" : ` ON ${onSql(join.on, scope, parts)}`;
+  const right = compileSource(join.right, scope, parts, true);
+  const joined = [...left.tables, ...right.tables];
+  scope.tables = [...before, ...joined];
+  scope.rowTables = joined;
+  const { tables, conditions } =
+    join.using === null
+      ? { tables: joined, conditions: onConditions(join.on, scope, parts) }
+      : joinUsing(join, left, right);
   scope.rowTables = [];
-  return { sql: sql + on, tables, isWatched: false };
+  if (join.on !== null) {
+    // An outer join keeps the rows of its preserved side whether or not they meet the condition.
+    const filter = { condition: join.on, tables: scope.tables, compiler: parts.compiler };
+    if (join.join === "inner" || join.join === "right") restrict(left, filter);
+    if (join.join === "inner" || join.join === "left") restrict(right, filter);
+  }
+  // An outer join tests ON before WHERE, so its cancellation points belong in ON. The first table
+  // has no ON clause; a function, which can be endless, gets one from a join with a single row.
+  const on = [...(isEnclosed || join.join === "left" ? right.watches : []), ...conditions];
+  const first =
+    isEnclosed && join.left.kind === "call" ? ` JOIN (SELECT 1) ON ${left.watches[0]}` : "";
+  const rightSql = join.right.kind === "join" ? `(${right.sql})` : right.sql;
+  const sql = `${left.sql}${first} ${WORDS[join.join]} ${rightSql}`;
+  return {
+    sql: on.length === 0 ? sql : `${sql} ON ${on.join(" AND ")}`,
+    tables,
+    isWatched: false,
+    watches: join.join === "left" ? left.watches : [...left.watches, ...right.watches],
+    filters: [...left.filters, ...right.filters],
+  };
 }
 
-function onSql(on: Expression, scope: Scope, { compiler }: SourceParts): string {
+function onConditions(
+  on: Expression | null,
+  scope: Scope,
+  { compiler }: SourceParts,
+): readonly string[] {
+  if (on === null) return [];
   const uses = scope.uses.length;
   const place = scope.place;
   scope.place = "JOIN conditions";
-  const sql = compiler.condition(on, scope, "JOIN/ON");
+  const conditions = watchedConjuncts(on, scope, "JOIN/ON", compiler);
   scope.place = place;
   scope.uses.length = uses;
-  return sql;
+  return conditions;
 }
 
 /** Columns that both sides have are shown once. */
@@ -314,8 +371,7 @@ function joinUsing(
   { using, join, position }: Extract<Source, { readonly kind: "join" }>,
   left: From,
   right: From,
-  sql: string,
-): Omit<From, "isWatched"> {
+): { readonly tables: readonly Table[]; readonly conditions: readonly string[] } {
   const shown = (from: From) =>
     from.tables.flatMap(({ fields }) =>
       fields.filter(({ isHidden, isSystem }) => !isHidden && !isSystem),
@@ -340,6 +396,5 @@ function joinUsing(
     ...table,
     fields: fields.map((field) => (hidden.has(field) ? { ...field, isHidden: true } : field)),
   }));
-  const on = pairs.map(([a, b]) => `${a.sql} = ${b.sql}`).join(" AND ");
-  return { sql: on === "" ? sql : `${sql} ON ${on}`, tables };
+  return { tables, conditions: pairs.map(([a, b]) => unpropagated(`${a.sql} = ${b.sql}`)) };
 }

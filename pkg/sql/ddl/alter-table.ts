@@ -33,6 +33,7 @@ import { withQualifiedSequences } from "./qualified-names.js";
 import { checkUnreferenced, registerReferences, unregisterReferences } from "./references.js";
 import { renamedExpression } from "./rename-in-expression.js";
 import { type RewrittenColumn, rewriteRows } from "./rewrite-rows.js";
+import { guardRows } from "./table-locks.js";
 import { checkExpressions, validateExistingRows } from "./validate-rows.js";
 
 type Of<K extends AlterAction["kind"]> = Extract<AlterAction, { readonly kind: K }>;
@@ -62,7 +63,10 @@ export function alterTable(
   putTable(table, after, ddl.changes);
   unregisterReferences(table, new Set(), ddl);
   registerReferences(after, ddl);
-  if (after.name !== table.name) renameParent(table, after, ddl);
+  if (after.name !== table.name) {
+    renameParent(table, after, ddl);
+    guardRows(table, ddl);
+  }
   const rewritten = steps.flatMap((step) => columnsToRewrite(step, table, after));
   if (rewritten.length > 0) rewriteRows(table, after, rewritten, ddl);
   else validateExistingRows(table, after, ddl);

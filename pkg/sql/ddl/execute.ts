@@ -34,6 +34,7 @@ import {
 import { putTable } from "./put-table.js";
 import { withQualifiedSequences } from "./qualified-names.js";
 import { checkUnreferenced, registerReferences, unregisterReferences } from "./references.js";
+import { guardRows, lockChangedDefinitions, lockModeOf } from "./table-locks.js";
 import { truncateTables } from "./truncate.js";
 import { checkExpressions, validateExistingRows } from "./validate-rows.js";
 import { newView } from "./views.js";
@@ -45,6 +46,17 @@ type Of<K extends DdlCommand["kind"]> = Extract<DdlCommand, { readonly kind: K }
  * @returns the command tag
  */
 export function executeDdl(command: DdlCommand, ddl: DdlContext): string {
+  const tag = dispatch(command, ddl);
+  lockChangedDefinitions(command, ddl);
+  return tag;
+}
+
+function dispatch(command: DdlCommand, ddl: DdlContext): string {
+  // Named tables are locked first, so that an error carries the locks on which it depends.
+  const locked = (tables: readonly VersionedTable[]) => {
+    for (const { name } of tables) ddl.changes.lockTable(name, lockModeOf(command));
+    return tables;
+  };
   switch (command.kind) {
     case "create-table":
       createTable(command, ddl);
@@ -72,7 +84,7 @@ export function executeDdl(command: DdlCommand, ddl: DdlContext): string {
       renameIndex(command, ddl);
       return "ALTER INDEX";
     case "maintain":
-      findTables({ ...command, ifExists: false }, ddl);
+      locked(findTables({ ...command, ifExists: false }, ddl));
       return command.tag;
     case "create-extension":
       return "CREATE EXTENSION";
@@ -80,11 +92,11 @@ export function executeDdl(command: DdlCommand, ddl: DdlContext): string {
       comment(command, ddl);
       return "COMMENT";
     case "alter-table":
-      for (const table of findTables({ ...command, paths: [command.path] }, ddl))
+      for (const table of locked(findTables({ ...command, paths: [command.path] }, ddl)))
         alterTable(table, command.steps, ddl);
       return "ALTER TABLE";
     default:
-      truncateTables(findTables({ ...command, ifExists: false }, ddl), command, ddl);
+      truncateTables(locked(findTables({ ...command, ifExists: false }, ddl)), command, ddl);
       return "TRUNCATE TABLE";
   }
 }
@@ -236,6 +248,7 @@ function createTable(command: Of<"create-table">, ddl: DdlContext): void {
 function createIndex(command: Of<"create-index">, ddl: DdlContext): void {
   const { path, position, isUnique, ifNotExists } = command;
   const table = resolveWritable(ddl.relations, { path, position }).table as VersionedTable;
+  ddl.changes.lockTable(table.name, lockModeOf(command));
   const names = command.columns.map(({ text }) => text);
   const columns = columnOrdinals(table, names, position);
   const name =
@@ -287,6 +300,7 @@ function createView(command: CreateView, ddl: DdlContext): void {
   for (const used of after.view?.dependencies ?? []) {
     const table = ddl.tables.find((one) => one.name === used);
     if (table !== undefined) ddl.changes.guardVersion(TABLES, used, table.version);
+    ddl.changes.lockTable(used, "access share");
   }
 }
 
@@ -309,6 +323,7 @@ function dependentViews(
 
 function dropTables(command: DropCommand, ddl: DdlContext): void {
   const named = findTables(command, ddl, command.kind === "drop-view");
+  for (const { name } of named) ddl.changes.lockTable(name, lockModeOf(command));
   const views = dependentViews(new Set(named.map(({ name }) => name)), ddl);
   if (views.length > 0 && !command.isCascade) {
     const message = `cannot drop ${named[0]?.name} because other objects depend on it`;
@@ -318,9 +333,7 @@ function dropTables(command: DropCommand, ddl: DdlContext): void {
   }
   // Fail the commit if any table or view definition changes concurrently: the change could add an
   // object that depends on one being dropped.
-  const { changes, source } = ddl;
-  if (named.length > 0)
-    changes.rangeGuards.push({ space: TABLES, prefix: "", ...source.many(TABLES, "") });
+  if (named.length > 0) ddl.changes.guardRange(TABLES, "");
   const tables = [...named, ...views];
   const dropped = new Set(tables.map(({ name }) => name));
   const shape = constraintContext(ddl);
@@ -339,6 +352,7 @@ function dropTables(command: DropCommand, ddl: DdlContext): void {
     }
   }
   for (const table of tables) {
+    guardRows(table, ddl);
     unregisterReferences(table, dropped, ddl);
     putTable(table, undefined, ddl.changes);
   }

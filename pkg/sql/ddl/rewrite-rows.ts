@@ -49,11 +49,7 @@ export function rewriteRows(
   for (const { sequence } of after.columns.slice(before.columns.length))
     if (sequence !== undefined)
       changes.set(SEQUENCES, sequence, JSON.stringify([String(count + 1)]));
-  changes.rangeGuards.push({
-    space: before.keyspace,
-    prefix: "",
-    ...source.many(before.keyspace, ""),
-  });
+  changes.guardRange(before.keyspace, "");
 }
 
 /** Turns an assignment cast error into PostgreSQL's ALTER TABLE error, which suggests USING. */

@@ -2,6 +2,7 @@ import { SqlError } from "../errors.js";
 import type { TableDefinition, TableIndex, VersionedTable } from "../tables/definition.js";
 import type { DdlContext } from "./context.js";
 import { putTable } from "./put-table.js";
+import { guardRows } from "./table-locks.js";
 
 /**
  * TRUNCATE.
@@ -27,6 +28,7 @@ export function truncateTables(
       }
       tables.set(name, child);
     }
+  for (const table of tables.values()) guardRows(table, ddl);
   const keyspaces = new Map<string, string>();
   const next = [...tables.values()].map((table) => truncated(table, isRestarted, ddl, keyspaces));
   for (const table of next) {

@@ -48,10 +48,12 @@ export function validateExistingRows(
     column.isNotNull && before.columns[ordinal]?.isNotNull !== true ? [ordinal] : [],
   );
   if (unique.length + foreign.length + checks.length + required.length === 0) return;
+  for (const { parent } of foreign) changes.lockTable(parent, "share row exclusive");
   let [count, newest] = [0, 0];
   const sql = checks.length === 0 ? null : checkExpressions({ ...after, checks }, ddl).checks;
   for (const [key, data, version] of source.rows(before.keyspace)) {
     const row = withMissingValues(after, splitRow(data));
+    changes.step();
     count += 1;
     newest = Math.max(newest, version);
     const missing = required.find((ordinal) => row[ordinal] === ENCODED_NULL);

@@ -93,6 +93,8 @@ export interface RangeGuard {
   readonly version: number;
 }
 
+const STEPS_PER_WATCH = 128;
+
 /**
  * Collects one statement's writes and its commit preconditions (guards). Reads through the builder
  * see the statement's earlier writes. After a statement has failed, `result` still returns the
@@ -113,11 +115,20 @@ export class WriteSetBuilder {
   readonly #insertedRanges = new Map<string, Pick<RangeGuard, "space" | "prefix">>();
   readonly drop = new Set<string>();
 
+  #steps = 0;
+
   constructor(source: RowSource) {
     this.#source = source;
   }
 
+  /** Counts one step of work outside SQLite, and regularly passes through a cancellation point. */
+  step(): void {
+    this.#steps += 1;
+    if (this.#steps % STEPS_PER_WATCH === 0) Array.from(this.#source.query("SELECT _watch()", {}));
+  }
+
   get(space: string, key: string): string | null {
+    this.step();
     const id = `${space}\0${key}`;
     const known = this.#rows.get(id) ?? this.#reads.get(id);
     if (known !== undefined) return known.data;
@@ -128,6 +139,7 @@ export class WriteSetBuilder {
 
   /** Changes an index entry or a definition. Setting the data that it already has is no write. */
   set(space: string, key: string, data: string | null): void {
+    this.step();
     this.#rows.set(`${space}\0${key}`, { ...this.#currentRow(space, key), data });
   }
 

@@ -100,9 +100,11 @@ export interface FunctionContext extends TextContext {
    * argument. A SELECT that names one parses as `call`; DML, COPY, cursors and views can contain
    * them too. Whatever it throws passes through the statement unchanged.
    */
-  callSession?(call: SessionCall): Cell;
+  callSession(call: SessionCall): Cell;
   /** The rows of `pg_stat_activity`. One statement may call it several times. */
-  activity?(): readonly ActivityRow[];
+  activity(): readonly ActivityRow[];
+  /** A cancellation point, like `_watch`, for functions that can run long. */
+  watch(): void;
   random(): number;
   uuid(): string;
 }

@@ -1,22 +1,17 @@
+import { activityJson } from "../catalog/activity.js";
 import type { Cell } from "../types/arrays.js";
 import { checkWellFormed } from "../types/encodings.js";
 import { TIME_FUNCTIONS } from "./datetime.js";
 import type { FunctionContext, SqlFunction } from "./function.js";
 import { JSON_UPDATE_FUNCTIONS } from "./json-updates.js";
 import { NUMBER_FUNCTIONS } from "./numbers.js";
+import { patternFunctions } from "./patterns.js";
+import { sessionFunctions, VOLATILE_FUNCTIONS } from "./session-calls.js";
 import { TEXT_FUNCTIONS } from "./strings.js";
 import { systemFunctions } from "./system.js";
 
-/** Volatile functions, which can return different results for the same arguments. */
-const VOLATILE = new Set([
-  "random",
-  "gen_random_uuid",
-  "nextval",
-  "setval",
-  "set_config",
-  "pg_notify",
-  "listening_channels",
-]);
+/** Functions that can return different results for the same arguments. */
+const VOLATILE = new Set([...VOLATILE_FUNCTIONS, "listening_channels", "stat_activity"]);
 
 export interface LibraryFunction {
   readonly name: string;
@@ -36,6 +31,9 @@ export function functionLibrary(
     ...NUMBER_FUNCTIONS,
     ...JSON_UPDATE_FUNCTIONS,
     ...systemFunctions(context),
+    ...sessionFunctions(context),
+    ...patternFunctions(() => context.watch()),
+    stat_activity: () => activityJson(context),
     ...own,
   };
   return Object.entries(all).map(([name, run]) => {

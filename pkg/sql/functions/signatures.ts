@@ -257,7 +257,30 @@ pg_total_relation_size(regclass) int8 = NULL
 pg_database_size(name) int8 = NULL
 pg_database_size(oid) int8 = NULL
 pg_size_pretty(int8) text
-pg_advisory_unlock_all() void = ''
+pg_advisory_lock(int4, int4) void
+pg_advisory_lock(int8) void
+pg_advisory_lock_shared(int4, int4) void
+pg_advisory_lock_shared(int8) void
+pg_advisory_unlock(int4, int4) bool
+pg_advisory_unlock(int8) bool
+pg_advisory_unlock_shared(int4, int4) bool
+pg_advisory_unlock_shared(int8) bool
+pg_advisory_xact_lock(int4, int4) void
+pg_advisory_xact_lock(int8) void
+pg_advisory_xact_lock_shared(int4, int4) void
+pg_advisory_xact_lock_shared(int8) void
+pg_try_advisory_lock(int4, int4) bool
+pg_try_advisory_lock(int8) bool
+pg_try_advisory_lock_shared(int4, int4) bool
+pg_try_advisory_lock_shared(int8) bool
+pg_try_advisory_xact_lock(int4, int4) bool
+pg_try_advisory_xact_lock(int8) bool
+pg_try_advisory_xact_lock_shared(int4, int4) bool
+pg_try_advisory_xact_lock_shared(int8) bool
+pg_advisory_unlock_all() void
+pg_cancel_backend(int4) bool
+pg_terminate_backend(int4) bool
+pg_blocking_pids(int4) int4[]
 `;
 
 /**

@@ -1,4 +1,5 @@
 import { unsupported } from "../errors.js";
+import { SIDE_EFFECT_FUNCTIONS } from "../functions/session-calls.js";
 import type { Expression, FunctionCall, Ordering, Select, TypeRef, Window } from "./ast.js";
 import { TokenCursor } from "./token-cursor.js";
 
@@ -56,7 +57,7 @@ const MULTI_WORD_TYPES: readonly (readonly [words: readonly string[], name: stri
 
 /** Parses expressions by precedence climbing. The subclass parses subqueries. */
 export abstract class ExpressionParser extends TokenCursor {
-  /** The current statement calls a function with side effects or locks rows. */
+  /** The current statement locks rows, has side effects or needs the session. */
   protected hasEffects = false;
   /**
    * The current statement changes a sequence or locks rows, which a read-only transaction forbids.
@@ -520,7 +521,7 @@ export abstract class ExpressionParser extends TokenCursor {
   }
 
   functionCall(name: string, position: number): FunctionCall {
-    this.hasEffects ||= SIDE_EFFECT_FUNCTIONS.has(name);
+    this.hasEffects ||= SIDE_EFFECT_FUNCTIONS.includes(name);
     this.needsWriteAccess ||= name === "nextval" || name === "setval";
     this.expectSymbol("(");
     const isStar = this.takeSymbol("*");
@@ -584,8 +585,6 @@ export abstract class ExpressionParser extends TokenCursor {
 /**
  * Functions with side effects. A SELECT that calls one is executed like a data-modifying statement.
  */
-const SIDE_EFFECT_FUNCTIONS = new Set(["nextval", "setval", "pg_notify"]);
-
 const FRAME_WORDS = new Set(
   `rows range groups between and unbounded preceding following current row exclude no others ties group`.split(
     " ",

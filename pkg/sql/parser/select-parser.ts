@@ -135,7 +135,7 @@ export class SelectParser extends ExpressionParser {
     }
     if (this.takeWord("table")) {
       const path = this.path();
-      const from: Source = { kind: "relation", path, alias: null, position };
+      const from: Source = this.#relation(path, null, position);
       const all: Target = { value: { kind: "all", of: [], position }, alias: null };
       return { ...EMPTY, targets: [all], from: [from], position };
     }
@@ -248,6 +248,11 @@ export class SelectParser extends ExpressionParser {
     this.takeSymbol("*");
     const alias = this.#alias();
     if (this.isWord("tablesample")) throw unsupported("TABLESAMPLE", this.token.position);
+    return this.#relation(path, alias, position);
+  }
+
+  #relation(path: readonly Name[], alias: Alias | null, position: number): Source {
+    this.hasEffects ||= path.at(-1)?.text === "pg_stat_activity";
     return { kind: "relation", path, alias, position };
   }
 

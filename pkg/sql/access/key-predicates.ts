@@ -1,0 +1,142 @@
+import { decide } from "../compile/casts.js";
+import type { ExpressionCompiler } from "../compile/expressions.js";
+import { comparable } from "../compile/operators.js";
+import { Scope, type Table } from "../compile/scope.js";
+import type { Typed } from "../compile/typed.js";
+import { conjunctsOf } from "../compile/watch.js";
+import { SqlError } from "../errors.js";
+import type { Expression } from "../parser/ast.js";
+import { elementOf, isArray } from "../types/types.js";
+
+/** A condition that each row of a table must meet to contribute to the result. */
+export interface Filter {
+  readonly condition: Expression;
+  /** The tables that the condition can name. */
+  readonly tables: readonly Table[];
+  readonly compiler: ExpressionCompiler;
+}
+
+/**
+ * For each column position, an SQLite query over constants and parameters. The column equals one
+ * of the values that it returns.
+ */
+export type ColumnValues = ReadonlyMap<number, string>;
+
+/** Limit on the disjunctive normal form; beyond it a conjunct is ignored. */
+const ALTERNATIVES_MAX = 500;
+const UNRESTRICTED: readonly ColumnValues[] = [new Map()];
+
+/**
+ * Finds the equalities that restrict a table. Every row that passes the filters satisfies at least
+ * one of the returned alternatives. Ignoring a condition is always safe: it admits more rows.
+ */
+export function alternativesOf(table: Table, filters: readonly Filter[]): readonly ColumnValues[] {
+  return allOf(filters.map((filter) => new FilterAnalyzer(table, filter).of(filter.condition)));
+}
+
+function allOf(conjuncts: readonly (readonly ColumnValues[])[]): readonly ColumnValues[] {
+  return conjuncts.reduce((left, right) => {
+    if (left.length * right.length > ALTERNATIVES_MAX) return left;
+    return left.flatMap((a) => right.map((b) => new Map([...b, ...a])));
+  }, UNRESTRICTED);
+}
+
+function anyOf(disjuncts: readonly (readonly ColumnValues[])[]): readonly ColumnValues[] {
+  const all = disjuncts.flat();
+  return all.some(({ size }) => size === 0) ? UNRESTRICTED : all;
+}
+
+function isConstant(value: Expression): boolean {
+  if (value.kind === "cast") return isConstant(value.of);
+  if (value.kind === "array") return value.items.every(isConstant);
+  if (value.kind === "operator") return value.left === null && isConstant(value.right);
+  return ["text", "number", "boolean", "null", "parameter"].includes(value.kind);
+}
+
+class FilterAnalyzer {
+  readonly #table: Table;
+  readonly #compiler: ExpressionCompiler;
+  readonly #scope = new Scope(undefined);
+
+  constructor(table: Table, { tables, compiler }: Filter) {
+    this.#table = table;
+    this.#compiler = compiler;
+    this.#scope.tables = tables;
+  }
+
+  of(condition: Expression): readonly ColumnValues[] {
+    switch (condition.kind) {
+      case "and":
+        return allOf(conjunctsOf(condition).map((one) => this.of(one)));
+      case "or":
+        return anyOf(condition.parts.map((one) => this.of(one)));
+      case "operator": {
+        const { operator, left, right } = condition;
+        return operator === "=" && left !== null ? this.#equality(left, right) : UNRESTRICTED;
+      }
+      case "in": {
+        const { of, items, isNot } = condition;
+        if (isNot || "body" in items) return UNRESTRICTED;
+        if (of.kind === "row") return anyOf(items.map((item) => this.#equality(of, item)));
+        return this.#list(of, items);
+      }
+      case "each": {
+        const { operator, left, right, isAll } = condition;
+        const isMembership = operator === "=" && !isAll && !("body" in right);
+        return isMembership ? this.#array(left, right) : UNRESTRICTED;
+      }
+      default:
+        return UNRESTRICTED;
+    }
+  }
+
+  #equality(left: Expression, right: Expression): readonly ColumnValues[] {
+    if (left.kind === "row" && right.kind === "row")
+      return allOf(left.items.map((one, at) => this.#equality(one, right.items[at] as Expression)));
+    return left.kind === "column" ? this.#list(left, [right]) : this.#list(right, [left]);
+  }
+
+  #list(operand: Expression, items: readonly Expression[]): readonly ColumnValues[] {
+    if (!items.every(isConstant)) return UNRESTRICTED;
+    return this.#restrict(operand, (column) => {
+      const values = items.map((item) =>
+        this.#comparand(column, this.#compiler.compile(item, this.#scope)),
+      );
+      return values.includes(undefined) ? undefined : `VALUES (${values.join("), (")})`;
+    });
+  }
+
+  #array(operand: Expression, array: Expression): readonly ColumnValues[] {
+    if (!isConstant(array)) return UNRESTRICTED;
+    return this.#restrict(operand, (column) => {
+      const given = this.#compiler.compile(array, this.#scope);
+      const list = decide(given, `${elementOf(column.type)}[]`, this.#compiler.castContext);
+      if (!isArray(list.type)) return undefined;
+      const value = this.#comparand(column, { sql: "value", type: elementOf(list.type) });
+      return value && `SELECT ${value} FROM json_each(${list.sql})`;
+    });
+  }
+
+  /** The value as the statement compares it; undefined if the comparison converts the column. */
+  #comparand(column: Typed, value: Typed): string | undefined {
+    const [left, right] = comparable("=", column, value, this.#compiler.castContext, 1);
+    return left === column.sql ? right : undefined;
+  }
+
+  #restrict(
+    operand: Expression,
+    valuesOf: (column: Typed) => string | undefined,
+  ): readonly ColumnValues[] {
+    if (operand.kind !== "column") return UNRESTRICTED;
+    try {
+      const column = this.#scope.find(operand.path, operand.position);
+      const ordinal = this.#table.fields.findIndex(({ sql }) => sql === column.sql);
+      const values = ordinal < 0 ? undefined : valuesOf(column);
+      return values === undefined ? UNRESTRICTED : [new Map([[ordinal, values]])];
+    } catch (error) {
+      // A column of an outer query, or an item that is valid only in the common type of its list.
+      if (error instanceof SqlError) return UNRESTRICTED;
+      throw error;
+    }
+  }
+}

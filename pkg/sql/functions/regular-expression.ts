@@ -1,0 +1,171 @@
+/**
+ * Regular expression matching in bounded time. JavaScript's engine backtracks and cannot be
+ * interrupted, so it runs unguarded only where the pattern and the string's length bound its work.
+ * Other matches use RE2, which takes linear time. RE2 lacks back references and lookaround; those
+ * patterns run on JavaScript's engine under a timeout.
+ */
+import vm from "node:vm";
+import { RE2JS, RE2JSException } from "re2js";
+import { SqlError } from "../errors.js";
+
+export interface Match {
+  readonly start: number;
+  readonly end: number;
+  /** The whole match, then each capture group; null for a group that did not participate. */
+  readonly groups: readonly (string | null)[];
+}
+
+/** Worst-case steps up to which backtracking runs unguarded: a few milliseconds. */
+const STEPS_MAX = 2_000_000;
+/** RE2 is guarded too if a program of more than `PROGRAM_LARGE` instructions can exceed this. */
+const LINEAR_STEPS_MAX = 20_000_000;
+const PROGRAM_LARGE = 100;
+const TIMEOUT_MS = 250;
+
+export class RegularExpression {
+  readonly #native: RegExp;
+  readonly #cost: Cost;
+  /** Compiled at first use; null if RE2 cannot express the pattern. */
+  #linear: RE2JS | null | undefined;
+
+  /** @param native - with the flags `gsu`, and optionally `i` */
+  constructor(native: RegExp) {
+    this.#native = native;
+    this.#cost = costOf(native.source);
+  }
+
+  test(text: string): boolean {
+    const backtrack = () => {
+      this.#native.lastIndex = 0;
+      return this.#native.test(text);
+    };
+    return this.#run(text, backtrack, (linear) => linear.test(text));
+  }
+
+  /**
+   * Finds non-overlapping matches from left to right.
+   * @param watch - a cancellation point
+   */
+  matches(text: string, countMax: number, watch: () => void): readonly Match[] {
+    return this.#run(
+      text,
+      () => nativeMatches(this.#native, text, countMax),
+      // `watch` may serve other statements, which a timeout must not interrupt.
+      (linear, isTimed) => linearMatches(linear, text, countMax, isTimed ? undefined : watch),
+    );
+  }
+
+  #run<T>(text: string, backtrack: () => T, scan: (linear: RE2JS, isTimed: boolean) => T): T {
+    const { factor, degree } = this.#cost;
+    if (factor * (text.length + 2) ** degree <= STEPS_MAX) return backtrack();
+    if (this.#linear === undefined) this.#linear = toLinear(this.#native);
+    const linear = this.#linear;
+    if (linear === null) return withTimeout(backtrack, text);
+    const size = linear.programSize();
+    if (size <= PROGRAM_LARGE || size * text.length <= LINEAR_STEPS_MAX) return scan(linear, false);
+    // A timeout can leave RE2's caches inconsistent, so each attempt compiles its own program.
+    return withTimeout(() => scan(toLinear(this.#native) as RE2JS, true), text);
+  }
+}
+
+function nativeMatches(native: RegExp, text: string, countMax: number): readonly Match[] {
+  const matches: Match[] = [];
+  native.lastIndex = 0;
+  while (matches.length < countMax) {
+    const found = native.exec(text);
+    if (found === null) break;
+    const { index: start } = found;
+    const end = native.lastIndex;
+    matches.push({ start, end, groups: found.map((group) => group ?? null) });
+    if (start === end) native.lastIndex += (text.codePointAt(end) ?? 0) > 0xffff ? 2 : 1;
+  }
+  return matches;
+}
+
+function linearMatches(
+  linear: RE2JS,
+  text: string,
+  countMax: number,
+  watch: (() => void) | undefined,
+): readonly Match[] {
+  const matches: Match[] = [];
+  const matcher = linear.matcher(text);
+  while (matches.length < countMax && matcher.find()) {
+    const groups = Array.from({ length: matcher.groupCount() + 1 }, (_, at) => matcher.group(at));
+    matches.push({ start: matcher.start(), end: matcher.end(), groups });
+    watch?.();
+  }
+  return matches;
+}
+
+/** Backtracking takes at most `factor * length ** degree` steps. */
+interface Cost {
+  readonly factor: number;
+  readonly degree: number;
+}
+
+/** An escape, a character class, the opening of a group, a bound, or any other character. */
+const TOKEN = /\\[pPu]\{[^}]*\}|\\.|\[(?:\\.|[^\]\\])*\]|\(\??|\{[\d,]+\}|./gs;
+
+function costOf(source: string): Cost {
+  // Degree 1 is the search for the start of the match.
+  let [factor, degree] = [source.length, 1];
+  let previous = "";
+  for (const [token] of source.matchAll(TOKEN)) {
+    const isRepetition = /^[*+{]/.test(token);
+    if ((isRepetition && previous === ")") || /^\\[1-9k]/.test(token))
+      return { factor: Number.POSITIVE_INFINITY, degree };
+    if (isRepetition) degree += 1;
+    else if (token === "|" || token === "?") factor *= 2;
+    previous = token;
+  }
+  return { factor, degree };
+}
+
+/** JavaScript's `\s`. RE2's covers only ASCII. */
+const SPACES =
+  "\\t-\\r \\x{a0}\\x{1680}\\x{2000}-\\x{200a}\\x{2028}\\x{2029}\\x{202f}\\x{205f}\\x{3000}\\x{feff}";
+
+/** @returns null if RE2 would reject the pattern or read it differently */
+function toLinear({ source, ignoreCase }: RegExp): RE2JS | null {
+  let translated = "";
+  for (const [token] of source.matchAll(TOKEN)) {
+    const items: readonly string[] | undefined = token.startsWith("[")
+      ? (token.slice(1).match(/\\.|./gs) ?? [])
+      : undefined;
+    if (/^(\\[1-9k]|\[\^?\]$)/.test(token) || items?.includes("\\S")) return null;
+    if (items !== undefined)
+      translated += `[${items.map((one) => (one === "\\s" ? SPACES : one === "[" ? "\\[" : one)).join("")}`;
+    else translated += token === "\\s" ? `[${SPACES}]` : token === "\\S" ? `[^${SPACES}]` : token;
+  }
+  try {
+    const flags = RE2JS.DOTALL | (ignoreCase ? RE2JS.CASE_INSENSITIVE : 0);
+    return RE2JS.compile(RE2JS.translateRegExp(translated), flags);
+  } catch (error) {
+    if (error instanceof RE2JSException) return null;
+    throw error;
+  }
+}
+
+const sandbox: { run: (() => unknown) | undefined } = { run: undefined };
+let script: vm.Script | undefined;
+
+/** A pause of the whole process counts as time too, so only a second timeout is an error. */
+function withTimeout<T>(run: () => T, text: string): T {
+  if (script === undefined) vm.createContext(sandbox);
+  script ??= new vm.Script("run()");
+  for (let attempt = 0; attempt < 2; attempt += 1) {
+    sandbox.run = run;
+    try {
+      return script.runInContext(sandbox, { timeout: TIMEOUT_MS }) as T;
+    } catch (error) {
+      if (Object(error).code !== "ERR_SCRIPT_EXECUTION_TIMEOUT") throw error;
+    } finally {
+      sandbox.run = undefined;
+    }
+  }
+  const message = `regular expression takes more than ${TIMEOUT_MS} ms for a string of ${text.length} characters`;
+  throw new SqlError("54000", message, {
+    hint: "shorten the pattern, or remove its back references and lookaround",
+  });
+}
