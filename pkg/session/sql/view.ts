@@ -226,6 +226,7 @@ export class View {
       nextval: (name) => view.#effectsOf("nextval").numbers.draw(view.#catalog.sequenceOf(name)),
       notify: (channel, payload) =>
         view.#effectsOf("pg_notify").notices.add(channel, payload, view.#now().processId),
+      watch: () => view.watch(),
       callSession: (call) => view.#replayOf("an advisory lock or backend function").call(call),
       activity: () => view.#replayOf("reading pg_stat_activity").activity(),
       random: () => random.below(2 ** 32) / 2 ** 32,
