@@ -1,0 +1,197 @@
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import neo4j, { type Driver } from "neo4j-driver";
+import type pg from "pg";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { httpRequest } from "../harness/http-request.js";
+import { requires } from "../harness/prerequisites.js";
+import {
+  connectBolt,
+  connectSql,
+  isRetryable,
+  QUERY_LISTENERS,
+  queryPortsOf,
+  runCypher,
+} from "../harness/query-clients.js";
+import { RaftCluster } from "../harness/raft-cluster.js";
+import { buildReleased } from "../harness/released.js";
+import { until } from "../harness/until.js";
+import { seededRandom } from "../support/index.js";
+
+const IDS = ["released", "current1", "current2"];
+const ROUNDS = 12;
+const ACCOUNTS = [0, 1, 2, 3];
+const ATTEMPTS_MAX = 200;
+
+interface Client {
+  readonly bolt: Driver;
+  readonly sql: pg.Client;
+}
+
+let cluster: RaftCluster;
+/** Two for each node, so that transactions conflict within a node as well as between nodes. */
+let clients: readonly Client[] = [];
+
+async function retry(attempt: () => Promise<unknown>): Promise<void> {
+  for (let attempts = 1; ; attempts += 1) {
+    try {
+      await attempt();
+      return;
+    } catch (error) {
+      if (!isRetryable(error) || attempts === ATTEMPTS_MAX) throw error;
+      await sleep(Math.random() * 20 * Math.min(attempts, 10));
+    }
+  }
+}
+
+async function catchUp(): Promise<void> {
+  for (const id of IDS) {
+    await until(`${id} has caught up`, () => cluster.isOk(id, "/counts?consistency=QUORUM"));
+  }
+}
+
+async function makeLeader(target: string): Promise<void> {
+  await until(`${target} is the leader`, async () => {
+    const leader = await cluster.leader();
+    const route = `${cluster.node(leader).url}/admin/cluster/transfer-leadership`;
+    if (leader !== target) await httpRequest(route, "POST", { target });
+    return leader === target;
+  });
+  await catchUp();
+}
+
+/** Makes random transfers from all clients at once. Returns the balances that must result. */
+async function transferConcurrently(
+  transfer: (client: Client, changes: readonly (readonly [number, number])[]) => Promise<void>,
+): Promise<readonly number[]> {
+  const random = seededRandom(1);
+  const balances = ACCOUNTS.map(() => 0);
+  const run = async (client: Client) => {
+    for (let round = 0; round < ROUNDS; round += 1) {
+      const from = random.below(ACCOUNTS.length);
+      const to = (from + 1 + random.below(ACCOUNTS.length - 1)) % ACCOUNTS.length;
+      const amount = 1 + random.below(1_000);
+      const changes = [[from, -amount] as const, [to, amount] as const];
+      await retry(() => transfer(client, changes));
+      for (const [id, change] of changes) balances[id] = (balances[id] as number) + change;
+    }
+  };
+  await Promise.all(clients.map(run));
+  await catchUp();
+  return balances;
+}
+
+describe("a cluster with a member on 12f5ee3", requires("history"), () => {
+  beforeAll(async () => {
+    const folder = mkdtempSync(path.join(tmpdir(), "mixed-transactions-"));
+    // The long timeout keeps a loaded machine from changing the leader.
+    const environment = { ...QUERY_LISTENERS, NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "3s" };
+    cluster = await RaftCluster.make(folder, IDS, environment);
+    const released = await buildReleased(path.join(folder, "release"), "12f5ee3");
+    for (const id of IDS) cluster.programs.set(id, released);
+    await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
+    // Lets the released version choose the format level, as in any cluster that is being upgraded.
+    await until("a write succeeds", async () => {
+      const { url } = cluster.node(await cluster.leader());
+      return (await httpRequest(`${url}/nodes/first`, "PUT", {})).status < 300;
+    });
+    for (const id of IDS.slice(1)) {
+      await cluster.kill(id, "SIGTERM");
+      cluster.programs.delete(id);
+      await cluster.start(id, IDS);
+    }
+    clients = await Promise.all(
+      [...IDS, ...IDS].map(async (id) => {
+        const ports = queryPortsOf(cluster.node(id));
+        return { bolt: connectBolt(ports), sql: await connectSql(ports) };
+      }),
+    );
+  });
+
+  afterAll(async () => {
+    await Promise.all(clients.flatMap(({ bolt, sql }) => [bolt.close(), sql.end()]));
+    await cluster?.destroy();
+  });
+
+  describe.each(["released", "current1"])("with %s as the leader", (leader) => {
+    beforeAll(() => makeLeader(leader));
+
+    it("concurrent MERGEs create each node and relationship once", async () => {
+      const merge = `MERGE (t:Tag_${leader} {key: $key}) ON CREATE SET t.uses = 1
+        ON MATCH SET t.uses = t.uses + 1
+        MERGE (g:Group_${leader} {key: $key}) MERGE (t)-[:IN]->(g)`;
+      const keys = Array.from({ length: ROUNDS }, (_, key) => key);
+      for (const key of keys) {
+        const parameters = { key: neo4j.int(key) };
+        await Promise.all(
+          clients.map(({ bolt }) => retry(() => runCypher(bolt, merge, parameters))),
+        );
+      }
+      await catchUp();
+      for (const { bolt } of clients) {
+        const tags = `MATCH (t:Tag_${leader}) OPTIONAL MATCH (t)-[:IN]->(g)
+          RETURN t.key, t.uses, g.key ORDER BY t.key`;
+        expect(await runCypher(bolt, tags)).toEqual(keys.map((key) => [key, clients.length, key]));
+        const groups = `MATCH (g:Group_${leader}) RETURN count(g)`;
+        expect(await runCypher(bolt, groups)).toEqual([[ROUNDS]]);
+      }
+      expect(await cluster.leader()).toBe(leader);
+    });
+
+    it("every Cypher transfer takes effect exactly once", async () => {
+      const label = `Account_${leader}`;
+      const create = `UNWIND [${ACCOUNTS}] AS id CREATE (:${label} {id: id, balance: 0})`;
+      await runCypher((clients[0] as Client).bolt, create);
+      await catchUp();
+      const balances = await transferConcurrently(async ({ bolt }, changes) => {
+        const session = bolt.session();
+        try {
+          const transaction = await session.beginTransaction();
+          for (const [id, change] of changes) {
+            await transaction.run(
+              `MATCH (a:${label} {id: $id}) SET a.balance = a.balance + $change`,
+              { id: neo4j.int(id), change: neo4j.int(change) },
+            );
+          }
+          await transaction.commit();
+        } finally {
+          await session.close();
+        }
+      });
+      for (const { bolt } of clients) {
+        const rows = await runCypher(bolt, `MATCH (a:${label}) RETURN a.balance ORDER BY a.id`);
+        expect(rows.flat()).toEqual(balances);
+      }
+      expect(await cluster.leader()).toBe(leader);
+    });
+
+    it("every SQL transfer takes effect exactly once", async () => {
+      const table = `accounts_${leader}`;
+      const { sql: first } = clients[0] as Client;
+      await first.query(`CREATE TABLE ${table} (id integer PRIMARY KEY, balance integer)`);
+      await first.query(`INSERT INTO ${table} VALUES ${ACCOUNTS.map((id) => `(${id}, 0)`)}`);
+      await catchUp();
+      const balances = await transferConcurrently(async ({ sql }, changes) => {
+        try {
+          await sql.query("BEGIN");
+          for (const change of changes) {
+            await sql.query(`UPDATE ${table} SET balance = balance + $2 WHERE id = $1`, [
+              ...change,
+            ]);
+          }
+          await sql.query("COMMIT");
+        } catch (error) {
+          await sql.query("ROLLBACK");
+          throw error;
+        }
+      });
+      for (const { sql } of clients) {
+        const { rows } = await sql.query(`SELECT balance FROM ${table} ORDER BY id`);
+        expect(rows.map(({ balance }) => balance)).toEqual(balances);
+      }
+      expect(await cluster.leader()).toBe(leader);
+    });
+  });
+});
