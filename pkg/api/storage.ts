@@ -157,11 +157,10 @@ export {
 } from "../storage/tables/row-store.js";
 export { serveSharedWriter } from "../storage/threads/serve-shared-writer.js";
 export {
-  connectStateMachine,
   type OptionalMembers,
   optionalMembersOf,
-  serveStateMachine,
   type WriterPortSource,
 } from "../storage/threads/state-machine-port.js";
 export { CallClient, serveCalls } from "../storage/threads/thread-calls.js";
 export type { WriterWorkerData } from "../storage/threads/worker-messages.js";
+export { connectStateMachine, serveStateMachine } from "./remote-state-machine.js";
