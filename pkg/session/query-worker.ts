@@ -3,7 +3,7 @@ import { GraphSnapshots } from "../storage/index.js";
 import { serveEngines } from "../workers/index.js";
 import type { QueryEngines, QueryWorkerSettings } from "./query-pool.js";
 
-// The entry point of a query worker. Each engine is imported when the worker first needs it.
+// The entry point of a query worker. Each engine is imported when the pool first needs it.
 serveEngines<QueryEngines, QueryWorkerSettings>({
   async cypher({ settings: { path, importDir }, ...scheduling }) {
     const { LocalHost } = await import("./local-host.js");

@@ -9,6 +9,7 @@ import {
   CALL,
   type Call,
   COUNTER,
+  type Message,
   ONE_WAY,
   type Reply,
   type SharedState,
@@ -116,6 +117,12 @@ export class PoolThread {
   /** How long it has had pending calls without a checkpoint or an event loop turn. */
   silentMs(nowMs: number): number {
     return nowMs - (this.#heartbeatMs ?? nowMs);
+  }
+
+  /** Must precede the engine's first call, unless it was preloaded. */
+  load(engine: string): void {
+    this.engines.add(engine);
+    this.#post({ load: engine });
   }
 
   send(request: Request, mayNest: boolean): void {
@@ -236,7 +243,6 @@ export class PoolThread {
 
   #enqueue(call: Call): void {
     this.wasUsed = true;
-    this.engines.add(call.engine);
     if (this.#outbox.push(call) === 1) this.#deps.timers.soon(() => this.#flush());
   }
 
@@ -258,8 +264,8 @@ export class PoolThread {
     }
   }
 
-  #post(calls: readonly Call[]): void {
-    this.#port.postMessage(calls);
+  #post(message: Message): void {
+    this.#port.postMessage(message);
     Atomics.add(this.#shared.counters, COUNTER.sent, 1);
   }
 

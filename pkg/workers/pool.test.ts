@@ -201,6 +201,13 @@ describe("long calls", () => {
     expect(pool.size).toBe(2);
   });
 
+  it("serves an engine that the occupied worker cannot load on a new one", async () => {
+    const pool = openPool();
+    const long = spin(pool.lease("first"));
+    await long.progress();
+    expect((await pool.lease("second").call("locate")).thread).not.toBe(long.read("thread"));
+  });
+
   it("bounds the nesting", async () => {
     const pool = openPool({ workersMax: 1, nestingMax: 2 });
     const [a, b, c] = [await pinned(pool), await pinned(pool), await pinned(pool)];

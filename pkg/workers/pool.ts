@@ -21,7 +21,7 @@ export class WorkerPool<Engines, Settings> {
   readonly #limits: PoolLimits;
   /** Oldest first. A terminated worker stays until it exits, since it may still use a core. */
   #threads: readonly PoolThread[] = [];
-  /** The engines in use. A new worker loads them at once, since a busy one cannot. */
+  /** The engines in use. Every worker loads them in advance, since an occupied one cannot. */
   readonly #engines = new Set<string>();
   readonly #owners = new WeakMap<Int32Array, number>();
   #lastOwner = 0;
@@ -120,7 +120,10 @@ export class WorkerPool<Engines, Settings> {
   /** If all workers are occupied, the call is queued on any of them and `#rebalance` moves it. */
   readonly #chooseThread = (engine: string): PoolThread => {
     if (this.#isClosed) throw closed();
-    this.#engines.add(engine);
+    if (!this.#engines.has(engine)) {
+      this.#engines.add(engine);
+      for (const thread of this.#live()) thread.load(engine);
+    }
     const thread = this.#threads.find((one) => this.#isFree(one)) ?? this.#live()[0];
     if (thread !== undefined) return thread;
     if (this.#threads.length < this.#limits.workersMax) return this.#startThread();
@@ -163,20 +166,20 @@ export class WorkerPool<Engines, Settings> {
   #rebalance(nowMs: number): void {
     const { longCallMs, workersMax } = this.#limits;
     const live = this.#live();
-    let hasWaitingCalls = false;
-    for (const thread of live) {
-      for (const call of [...thread.pending.values()]) {
-        const { lease } = call.request;
-        if (call.queuedMs === undefined || call.startedMs !== undefined) continue;
-        if (this.#isFree(thread) && thread.loaded.has(lease.engine)) continue;
-        if (!lease.isMovable) continue;
-        hasWaitingCalls = true;
-        this.#relocate(call, thread, nowMs);
-      }
+    const waiting = live.flatMap((from) =>
+      [...from.pending.values()]
+        .filter((call) => this.#isWaiting(call, from))
+        .map((call) => ({ call, from })),
+    );
+    for (const { call, from } of waiting) {
+      const to = this.#destination(call, from, nowMs);
+      if (to === undefined || !from.withdraw(call)) continue;
+      call.request.lease.moveTo(to);
+      to.send(call.request, !this.#isFree(to));
     }
     if (live.length === 0 || live.some((thread) => this.#isFree(thread))) return;
     if (this.#threads.length >= workersMax || nowMs < this.#growAfterMs) return;
-    if (!hasWaitingCalls && live.some(({ busyMs }) => busyMs < longCallMs)) return;
+    if (waiting.length === 0 && live.some(({ busyMs }) => busyMs < longCallMs)) return;
     try {
       this.#startThread();
     } catch (error) {
@@ -186,26 +189,32 @@ export class WorkerPool<Engines, Settings> {
     }
   }
 
-  #relocate(call: PendingCall, from: PoolThread, nowMs: number): void {
-    const { request, queuedMs = nowMs } = call;
-    const { engine, owner } = request.lease;
+  /** Whether the call could run anywhere, and its worker is occupied or still starting. */
+  #isWaiting({ request, queuedMs, startedMs }: PendingCall, thread: PoolThread): boolean {
+    const { isMovable, engine } = request.lease;
+    if (!isMovable || queuedMs === undefined || startedMs !== undefined) return false;
+    return !this.#isFree(thread) || !thread.loaded.has(engine);
+  }
+
+  /** @returns a better worker for a waiting call, or its own if it may now nest there */
+  #destination(
+    { request: { lease }, mayNest }: PendingCall,
+    from: PoolThread,
+    nowMs: number,
+  ): PoolThread | undefined {
     const { longCallMs, nestingMax } = this.#limits;
-    const ready = this.#live().filter(({ loaded }) => loaded.has(engine));
-    const free = ready.find((thread) => this.#isFree(thread));
-    let to = free;
-    if (to === undefined && (!call.mayNest || nowMs - queuedMs >= longCallMs)) {
-      const canNest = (thread: PoolThread) =>
-        thread.busyMs >= longCallMs &&
-        thread.silentMs(nowMs) < longCallMs &&
-        runningCalls(thread).length < nestingMax &&
-        runningCalls(thread).every((running) => running.request.lease.owner !== owner);
-      [to] = ready.filter(canNest).sort((a, b) => a.pending.size - b.pending.size);
-    }
-    // A worker that is still starting is better than one that cannot load the engine.
-    if (!this.#isFree(from) && !call.mayNest) to ??= this.#live().find((one) => this.#isFree(one));
-    if (to === undefined || !from.withdraw(call)) return;
-    request.lease.moveTo(to);
-    to.send(request, !this.#isFree(to));
+    const canNest = (thread: PoolThread) =>
+      thread.busyMs >= longCallMs &&
+      thread.silentMs(nowMs) < longCallMs &&
+      runningCalls(thread).length < nestingMax &&
+      runningCalls(thread).every(({ request }) => request.lease.owner !== lease.owner);
+    const ready = this.#live().filter(({ loaded }) => loaded.has(lease.engine));
+    const free = ready.filter((thread) => this.#isFree(thread));
+    // These calls are being served where they are. Moved together, they would wait for each other.
+    if (mayNest && canNest(from)) return free.find(({ pending }) => pending.size === 0);
+    const [shortestQueue] = ready.filter(canNest).sort((a, b) => a.pending.size - b.pending.size);
+    const starting = this.#isFree(from) ? undefined : this.#live().find((one) => this.#isFree(one));
+    return free[0] ?? shortestQueue ?? starting;
   }
 
   #scheduleShrink(): void {

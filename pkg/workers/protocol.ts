@@ -25,7 +25,6 @@ export type Result<Engine, Name extends keyof Engine> = Engine[Name] extends (
 /** The id of a call that gets no reply. */
 export const ONE_WAY = 0;
 
-/** The pool sends arrays of calls. An empty array only asks for a heartbeat. */
 export interface Call {
   /** The index of the call's state in `SharedState.calls`, or `ONE_WAY`. */
   readonly id: number;
@@ -37,6 +36,9 @@ export interface Call {
   /** Whether it may run at a checkpoint of another call. */
   readonly mayNest: boolean;
 }
+
+/** What the pool sends. An empty array only asks for a heartbeat. */
+export type Message = readonly Call[] | { readonly load: string };
 
 export type Reply =
   | { readonly id: number; readonly value: unknown }
@@ -66,7 +68,7 @@ export interface SharedState {
 
 export interface WorkerData extends SharedState {
   readonly port: MessagePort;
-  /** Engines to load before their first call. */
+  /** The engines to load at the start. */
   readonly preload: readonly string[];
   readonly limits: PoolLimits;
   /** Passed to the engines. */

@@ -2,50 +2,61 @@ import { receiveMessageOnPort } from "node:worker_threads";
 import { type Deferred, deferred } from "../base/index.js";
 import type { Cancel } from "../runtime/index.js";
 import { serializeError } from "../storage/index.js";
-import { CALL, type Call, COUNTER, ONE_WAY, type Reply, type WorkerData } from "./protocol.js";
+import {
+  CALL,
+  type Call,
+  COUNTER,
+  type Message,
+  ONE_WAY,
+  type Reply,
+  type WorkerData,
+} from "./protocol.js";
 
 type Engine = Readonly<Record<string, (...args: readonly unknown[]) => unknown>>;
 
-/** A call that has not started, or a callback of `soon`. */
-type Task = { readonly sequence: number } & (
-  | { readonly call: Call; readonly resume?: undefined }
-  | { readonly call: Call | undefined; readonly resume: () => void }
-);
+/** A callback of `soon`, and the call that scheduled it. */
+interface Continuation {
+  readonly call: Call | undefined;
+  readonly resume: () => void;
+}
 
-/** A task on the stack. */
+/** A call or a continuation on the stack. */
 interface Frame {
   /** Undefined for code that has resumed from `await`. */
   readonly call: Call | undefined;
   readonly parent: Frame | undefined;
   readonly depth: number;
-  /** Checkpoints that it has passed while other tasks waited. */
+  /** Checkpoints that it has passed while other work waited. */
   checkpoints: number;
-  /** When it must let them run. */
-  preemptAtMs: number | undefined;
+  /** The time of the first of them. */
+  waitedSinceMs: number | undefined;
+  /** The end of its time slice, once it has been preempted. */
+  sliceEndMs: number | undefined;
 }
 
 /**
  * A preempted call resumes only when the nested ones have returned, which may be never. Elapsed time
- * alone would expose a short statement to that whenever the system deschedules its thread.
+ * alone would expose a short statement to that whenever the system deschedules its thread. After
+ * `longCallMs`, the time suffices.
  */
 const CHECKPOINTS_BEFORE_PREEMPTION = 16;
 
-/** The share of a preempted call between two rounds of nested tasks. */
+/** The share of a preempted call between two rounds of nested work. */
 const SLICE_MS = 2;
 
 /** Runs the calls of one worker: from the event loop, or nested in a checkpoint of a long call. */
 export class Scheduler {
   readonly #data: WorkerData;
   readonly #load: (engine: string) => Promise<unknown>;
-  /** Undefined while the engine is loading. */
-  readonly #engines = new Map<string, Engine | undefined>();
-  readonly #queue: Task[] = [];
+  readonly #engines = new Map<string, Engine>();
+  /** Calls that have not started. */
+  readonly #queue: Call[] = [];
+  readonly #continuations = new Set<Continuation>();
   /** Calls that have returned a promise that is still pending. */
   readonly #suspended = new Set<Call>();
   /** The promises of `deferResult`, and the call that has returned each. */
   readonly #deferredResults = new WeakMap<Promise<unknown>, Call | undefined>();
   #frame: Frame = newFrame(undefined, undefined);
-  #sequence = 0;
   #received = 0;
   #heartbeat = 0;
   #isTurnScheduled = false;
@@ -56,30 +67,24 @@ export class Scheduler {
   }
 
   start(): void {
-    for (const engine of this.#data.preload) this.#require(engine);
-    this.#data.port.on("message", (calls: readonly Call[]) => {
-      this.#receive(calls);
+    this.#require(this.#data.preload);
+    this.#data.port.on("message", (message: Message) => {
+      this.#receive(message);
       this.#turn();
     });
   }
 
   readonly checkpoint = (): void => {
-    const { counters } = this.#data;
     this.#beat();
     this.#throwIfAbandoned();
-    if (this.#queue.length > 0 || Atomics.load(counters, COUNTER.sent) !== this.#received) {
-      this.#preempt();
-    }
+    if (this.#hasWork() || this.#hasMessages()) this.#preempt();
   };
 
   readonly soon = (resume: () => void): Cancel => {
-    const task: Task = { sequence: ++this.#sequence, call: this.#frame.call, resume };
-    this.#queue.push(task);
+    const continuation: Continuation = { call: this.#frame.call, resume };
+    this.#continuations.add(continuation);
     this.#scheduleTurn();
-    return () => {
-      const at = this.#queue.indexOf(task);
-      if (at >= 0) this.#queue.splice(at, 1);
-    };
+    return () => void this.#continuations.delete(continuation);
   };
 
   readonly deferResult = <T>(): Deferred<T> => {
@@ -120,22 +125,31 @@ export class Scheduler {
     }
   }
 
+  #hasWork(): boolean {
+    return this.#queue.length > 0 || this.#continuations.size > 0;
+  }
+
+  #hasMessages(): boolean {
+    return Atomics.load(this.#data.counters, COUNTER.sent) !== this.#received;
+  }
+
   #preempt(): void {
     const frame = this.#frame;
-    const { port, limits } = this.#data;
-    if (frame.depth >= limits.nestingMax) return;
-    const nowMs = performance.now();
-    frame.preemptAtMs ??= nowMs + limits.preemptMs;
-    frame.checkpoints += 1;
-    if (nowMs < frame.preemptAtMs || frame.checkpoints < CHECKPOINTS_BEFORE_PREEMPTION) return;
-    for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) {
-      this.#receive(next.message as readonly Call[]);
-    }
+    if (frame.depth >= this.#data.limits.nestingMax || !this.#isDue(frame)) return;
     this.#runRound(this.#ownersOnStack());
-    // The port emits no event for the messages taken above, and some of their calls may be left.
-    if (this.#queue.length > 0) this.#scheduleTurn();
-    frame.preemptAtMs = performance.now() + SLICE_MS;
+    frame.sliceEndMs = performance.now() + SLICE_MS;
     this.#throwIfAbandoned();
+  }
+
+  #isDue(frame: Frame): boolean {
+    const { preemptMs, longCallMs } = this.#data.limits;
+    const nowMs = performance.now();
+    if (frame.sliceEndMs !== undefined) return nowMs >= frame.sliceEndMs;
+    frame.waitedSinceMs ??= nowMs;
+    frame.checkpoints += 1;
+    const waitedMs = nowMs - frame.waitedSinceMs;
+    if (waitedMs < preemptMs) return false;
+    return frame.checkpoints >= CHECKPOINTS_BEFORE_PREEMPTION || waitedMs >= longCallMs;
   }
 
   #ownersOnStack(): ReadonlySet<number> {
@@ -150,21 +164,22 @@ export class Scheduler {
     return owners;
   }
 
-  #receive(calls: readonly Call[]): void {
+  #receive(message: Message): void {
     this.#received = (this.#received + 1) | 0;
-    for (const call of calls) {
-      this.#require(call.engine);
-      this.#queue.push({ sequence: ++this.#sequence, call });
-    }
+    if ("load" in message) this.#require([message.load]);
+    else for (const call of message) this.#queue.push(call);
   }
 
-  /** A failure to load is an unhandled rejection, which ends the worker and fails its calls. */
-  #require(name: string): void {
-    if (this.#engines.has(name)) return;
-    this.#engines.set(name, undefined);
-    void this.#load(name).then((engine) => {
-      this.#engines.set(name, engine as Engine);
-      this.#post({ loaded: name });
+  /**
+   * The engines become available together, since a long call of one would keep the others from
+   * loading. A failure is an unhandled rejection, which ends the worker and fails its calls.
+   */
+  #require(names: readonly string[]): void {
+    void Promise.all(names.map((name) => this.#load(name))).then((engines) => {
+      for (const [at, name] of names.entries()) {
+        this.#engines.set(name, engines[at] as Engine);
+        this.#post({ loaded: name });
+      }
       this.#scheduleTurn();
     });
   }
@@ -185,42 +200,59 @@ export class Scheduler {
   }
 
   /**
-   * Runs the tasks that are queued now. Those that they schedule wait for the next round.
+   * Runs the waiting calls, and each continuation that is scheduled now. New calls go ahead of
+   * continuations, which belong to statements that have already used a time slice.
    * @param busyOwners - the owners of the calls on the stack; undefined if the stack is empty
    */
   #runRound(busyOwners: ReadonlySet<number> | undefined): void {
-    const last = this.#sequence;
-    for (let task = this.#take(last, busyOwners); task; task = this.#take(last, busyOwners)) {
-      const { counters } = this.#data;
-      const parent = this.#frame;
-      this.#frame = newFrame(task.call, parent);
-      Atomics.store(counters, COUNTER.current, task.call?.id ?? 0);
-      this.#beat();
-      if (task.resume === undefined) this.#invoke(task.call);
-      else task.resume();
-      this.#frame = parent;
-      this.#beat();
-      Atomics.store(counters, COUNTER.current, parent.call?.id ?? 0);
+    const continuations = [...this.#continuations];
+    this.#runCalls(busyOwners);
+    for (const continuation of continuations) {
+      const { call, resume } = continuation;
+      if (call !== undefined && busyOwners?.has(call.owner)) continue;
+      // A nested round may have run it already.
+      if (!this.#continuations.delete(continuation)) continue;
+      this.#runInFrame(call, resume);
+      this.#runCalls(busyOwners);
+    }
+    // The port emits no event for the messages that `#runCalls` took, and their calls may be left.
+    if (busyOwners !== undefined && this.#hasWork()) this.#scheduleTurn();
+  }
+
+  #runCalls(busyOwners: ReadonlySet<number> | undefined): void {
+    while (this.#hasMessages()) {
+      const next = receiveMessageOnPort(this.#data.port);
+      if (next === undefined) break;
+      this.#receive(next.message as Message);
+    }
+    for (;;) {
+      const call = this.#take(busyOwners);
+      if (call === undefined) return;
+      this.#runInFrame(call, () => this.#invoke(call));
     }
   }
 
-  /** Removes the first task that can run now from the queue, and marks its call as running. */
-  #take(last: number, busyOwners: ReadonlySet<number> | undefined): Task | undefined {
+  #runInFrame(call: Call | undefined, run: () => void): void {
+    const { counters } = this.#data;
+    const parent = this.#frame;
+    this.#frame = newFrame(call, parent);
+    Atomics.store(counters, COUNTER.current, call?.id ?? 0);
+    this.#beat();
+    run();
+    this.#frame = parent;
+    this.#beat();
+    Atomics.store(counters, COUNTER.current, parent.call?.id ?? 0);
+  }
+
+  /** Removes the first call that can start now from the queue, and marks it as running. */
+  #take(busyOwners: ReadonlySet<number> | undefined): Call | undefined {
     const { calls } = this.#data;
     let skippedOwners: Set<number> | undefined;
     for (let at = 0; at < this.#queue.length; ) {
-      const task = this.#queue[at] as Task;
-      if (task.sequence > last) break;
-      if (task.resume !== undefined) {
-        if (task.call === undefined || !busyOwners?.has(task.call.owner)) {
-          return this.#queue.splice(at, 1)[0];
-        }
-        at += 1;
-        continue;
-      }
-      const { id, owner, engine, mayNest } = task.call;
+      const call = this.#queue[at] as Call;
+      const { id, owner, engine, mayNest } = call;
       const mustWait =
-        this.#engines.get(engine) === undefined ||
+        !this.#engines.has(engine) ||
         skippedOwners?.has(owner) ||
         (busyOwners !== undefined && (!mayNest || busyOwners.has(owner)));
       if (mustWait && Atomics.load(calls, id) !== CALL.withdrawn) {
@@ -230,9 +262,9 @@ export class Scheduler {
         continue;
       }
       this.#queue.splice(at, 1);
-      if (id === ONE_WAY) return task;
+      if (id === ONE_WAY) return call;
       if (Atomics.compareExchange(calls, id, CALL.queued, CALL.running) === CALL.queued)
-        return task;
+        return call;
       Atomics.store(calls, id, CALL.free);
     }
     return undefined;
@@ -287,5 +319,5 @@ export class Scheduler {
 
 function newFrame(call: Call | undefined, parent: Frame | undefined): Frame {
   const depth = parent === undefined ? 0 : parent.depth + 1;
-  return { call, parent, depth, checkpoints: 0, preemptAtMs: undefined };
+  return { call, parent, depth, checkpoints: 0, waitedSinceMs: undefined, sliceEndMs: undefined };
 }
