@@ -17,7 +17,7 @@
  * - No SQL runs when a log entry is applied. The package reads no clock and no disk itself.
  */
 
-export { type ReadSet, readSetOf } from "./access/read-set.js";
+export { readSetOf } from "./access/read-set.js";
 export { resolveLockTable, type TableLock } from "./access/table-locks.js";
 export { Catalog } from "./catalog/catalog.js";
 export { parseSearchPath } from "./catalog/search-path.js";

@@ -1,13 +1,18 @@
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { commandOf, EngineFixture } from "../../../test/support/sql/engine-fixture.js";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { PostgresProcess } from "../../harness/peers/postgres-process.js";
+import { requires } from "../../harness/prerequisites.js";
+import { connectSql } from "../../harness/query-clients.js";
+import { commandOf, EngineFixture } from "../../support/sql/engine-fixture.js";
+
+const SETUP = [
+  "CREATE TABLE t (id int PRIMARY KEY, v int)",
+  "INSERT INTO t VALUES (1, 30), (2, 20), (3, 10)",
+];
 
 let engine: EngineFixture;
 beforeAll(async () => {
   engine = await EngineFixture.open();
-  engine.run(
-    "CREATE TABLE t (id int PRIMARY KEY, v int)",
-    "INSERT INTO t VALUES (1, 30), (2, 20), (3, 10)",
-  );
+  engine.run(...SETUP);
 });
 afterAll(() => engine.close());
 
@@ -15,6 +20,34 @@ function run(text: string) {
   engine.calls.length = 0;
   return { rows: engine.run(text), calls: [...engine.calls] };
 }
+
+/** Statements, each with the arguments with which it calls `lock`, in order. */
+const EVALUATIONS = [
+  ["SELECT lock(9) FROM t", "9 9 9"],
+  ["SELECT lock(9) FROM t a, t b WHERE a.id < 3 AND b.id < 3", "9 9 9 9"],
+  ["SELECT lock(9) WHERE false", ""],
+  ["SELECT * FROM lock(9)", "9"],
+  ["SELECT (SELECT lock(9)) FROM t", "9"],
+  ["SELECT id FROM t WHERE v < 30 AND lock(id) LIMIT 1", "2"],
+  ["SELECT lock(id) FROM t ORDER BY v", "3 2 1"],
+  ["SELECT id, lock(id) FROM t ORDER BY v LIMIT 1", "3"],
+  ["SELECT lock(id) FROM t ORDER BY v LIMIT 1 OFFSET 1", "3 2"],
+  ["SELECT lock(id), sum(v) FROM t GROUP BY id ORDER BY 2 LIMIT 1", "3"],
+  ["SELECT lock(max(id)) FROM t ORDER BY count(*)", "3"],
+  ["SELECT lock(id) AS l FROM t ORDER BY l LIMIT 1", "1 2 3"],
+  ["SELECT DISTINCT lock(id) FROM t", "1 2 3"],
+  ["SELECT count(*) FROM (SELECT lock(id) FROM t) s", "1 2 3"],
+  ["SELECT count(*) FROM (SELECT id, lock(id) FROM t) s", "1 2 3"],
+  ["SELECT l, l FROM (SELECT lock(id) AS l FROM t) s WHERE l LIMIT 1", "1"],
+  ["WITH x AS (SELECT lock(id) FROM t) SELECT 1 FROM x LIMIT 2", "1 2"],
+  ["WITH x AS (SELECT lock(9)) SELECT 1 FROM t, x a, x b", "9"],
+  ["WITH x AS (SELECT lock(9)) SELECT 1", ""],
+  ["SELECT l FROM t, LATERAL (SELECT lock(id) AS l) s", "1 2 3"],
+  ["SELECT CASE WHEN id = 2 THEN lock(id) END FROM t", "2"],
+  ["SELECT CASE lock(9) WHEN false THEN 0 WHEN true THEN 1 END", "9"],
+  ["SELECT to_json(lock(8)), concat(lock(9))", "8 9"],
+  ["UPDATE t SET v = v WHERE lock(id)", "1 2 3"],
+] as const;
 
 describe("session calls", () => {
   it.each([
@@ -49,34 +82,26 @@ describe("session calls", () => {
     });
   });
 
-  it.each([
-    ["SELECT lock(9) FROM t", "9 9 9"],
-    ["SELECT lock(9) FROM t a, t b WHERE a.id < 3 AND b.id < 3", "9 9 9 9"],
-    ["SELECT lock(9) WHERE false", ""],
-    ["SELECT * FROM lock(9)", "9"],
-    ["SELECT (SELECT lock(9)) FROM t", "9"],
-    ["SELECT id FROM t WHERE v < 30 AND lock(id) LIMIT 1", "2"],
-    ["SELECT lock(id) FROM t ORDER BY v", "3 2 1"],
-    ["SELECT id, lock(id) FROM t ORDER BY v LIMIT 1", "3"],
-    ["SELECT lock(id) FROM t ORDER BY v LIMIT 1 OFFSET 1", "3 2"],
-    ["SELECT lock(id), sum(v) FROM t GROUP BY id ORDER BY 2 LIMIT 1", "3"],
-    ["SELECT lock(max(id)) FROM t ORDER BY count(*)", "3"],
-    ["SELECT lock(id) AS l FROM t ORDER BY l LIMIT 1", "1 2 3"],
-    ["SELECT DISTINCT lock(id) FROM t", "1 2 3"],
-    ["SELECT count(*) FROM (SELECT lock(id) FROM t) s", "1 2 3"],
-    ["SELECT count(*) FROM (SELECT id, lock(id) FROM t) s", "1 2 3"],
-    ["SELECT l, l FROM (SELECT lock(id) AS l FROM t) s WHERE l LIMIT 1", "1"],
-    ["WITH x AS (SELECT lock(id) FROM t) SELECT 1 FROM x LIMIT 2", "1 2"],
-    ["WITH x AS (SELECT lock(9)) SELECT 1 FROM t, x a, x b", "9"],
-    ["WITH x AS (SELECT lock(9)) SELECT 1", ""],
-    ["SELECT l FROM t, LATERAL (SELECT lock(id) AS l) s", "1 2 3"],
-    ["SELECT CASE WHEN id = 2 THEN lock(id) END FROM t", "2"],
-    ["SELECT CASE lock(9) WHEN false THEN 0 WHEN true THEN 1 END", "9"],
-    ["SELECT to_json(lock(8)), concat(lock(9))", "8 9"],
-    ["UPDATE t SET v = v WHERE lock(id)", "1 2 3"],
-  ])("evaluates %s as often as PostgreSQL does", (text, keys) => {
+  it.each(EVALUATIONS)("evaluates %s as often as PostgreSQL does", (text, keys) => {
     const { calls } = run(text.replaceAll("lock(", "pg_try_advisory_lock("));
     expect(calls.map((call) => Object(call).key).join(" ")).toBe(keys);
+  });
+
+  it("expects the evaluations that PostgreSQL makes", requires("postgres"), async () => {
+    const server = await PostgresProcess.start();
+    onTestFinished(() => server.stop());
+    const client = await connectSql({ sql: server.port, bolt: 0 });
+    await client.query(`${SETUP.join(";")};
+      CREATE FUNCTION lock(key bigint) RETURNS boolean VOLATILE COST 1 LANGUAGE plpgsql
+      AS 'BEGIN RAISE NOTICE ''%'', key; RETURN true; END'`);
+    const keys: unknown[] = [];
+    client.on("notice", ({ message }) => keys.push(message));
+    const actual: string[][] = [];
+    for (const [text] of EVALUATIONS) {
+      await client.query(text);
+      actual.push([text, keys.splice(0).join(" ")]);
+    }
+    expect(actual).toEqual(EVALUATIONS);
   });
 
   it("keeps the other outputs with their rows when a call is postponed", () => {
