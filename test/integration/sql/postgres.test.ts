@@ -121,10 +121,10 @@ describe("pg", () => {
     const endless = "select count(*) from generate_series(1, 1000000000000) n";
     const client = await connected({ ...account(), statement_timeout: 200 });
     await expect(client.query(endless)).rejects.toMatchObject({ code: "57014" });
-    // This regular expression can be interrupted only by terminating its thread.
-    const pattern = "select repeat('a', 40) || '!' ~ '^(a+)+$'";
-    await expect(client.query(pattern)).rejects.toMatchObject({ code: "57014" });
     await client.query("set statement_timeout = 0");
+    // A backtracking engine would never finish this match.
+    const pattern = "select repeat('a', 40) || '!' ~ '^(a+)+$' as found";
+    expect((await client.query(pattern)).rows).toEqual([{ found: false }]);
     const { processID, secretKey } = client as unknown as Record<string, number>;
     const waiting = expect(client.query(endless)).rejects.toMatchObject({ code: "57014" });
     await cancel(processID as number, (secretKey as number) ^ 1);
