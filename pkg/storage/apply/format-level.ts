@@ -47,6 +47,8 @@ export const FEATURE_LEVELS = {
   wholeLabels: 3,
   /** Every member runs a transaction coordinator when it leads, and takes its locks at the leader. */
   clusterLocks: 4,
+  /** Concurrent read-modify-writes of a property in two regions conflict, even with equal results. */
+  guardedWrites: 4,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

@@ -134,6 +134,13 @@ export class QueriesSimulation {
     set(false);
   }
 
+  /** Cuts or restores all links between regions. */
+  setRegionsCut(cut: boolean): void {
+    for (const { machines } of this.clusters)
+      for (const other of this.#machines.filter((machine) => !machines.includes(machine)))
+        for (const { name } of machines) this.#network.setLink(name, other.name, { cut });
+  }
+
   stopFaults(): void {
     this.#faultsStopped = true;
   }

@@ -1,4 +1,5 @@
 import type { JsonObject } from "../../../base/index.js";
+import type { Operation } from "../../graph/graph.js";
 import type { EdgeRecord, NodeRecord } from "../../graph/records.js";
 import type { WriteSet } from "../../graph/write-set.js";
 import type { Image } from "../conflicts/conflict-resolver.js";
@@ -36,6 +37,22 @@ export function toEntityWrites(writeSet: WriteSet, session: Session): EntityWrit
   }
   for (const key of hidden) writes.push({ key, existence: false });
   return writes;
+}
+
+/** Marks the assignments that a command made under a version precondition as read-modify-writes. */
+export function markGuarded(
+  writes: readonly EntityWrite[],
+  operations: readonly Operation[],
+): EntityWrite[] {
+  const guarded = new Set<string>();
+  for (const operation of operations) {
+    if (!("if" in operation) || operation.if === undefined) continue;
+    if (!("version" in operation.if) || operation.if.version === 0) continue;
+    guarded.add(`${operation.op.endsWith("_node") ? "n" : "e"}:${operation.id}`);
+  }
+  return writes.map((write) =>
+    write.properties?.size && guarded.has(write.key) ? { ...write, guarded: true } : write,
+  );
 }
 
 /**

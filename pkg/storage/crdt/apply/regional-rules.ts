@@ -37,7 +37,7 @@ import {
 } from "../store/region-store.js";
 import { type CommandResult, type EncodedChange, encodeLocalChange } from "./command-result.js";
 import type { GcRange } from "./entity-write-set.js";
-import { toEntityWrites } from "./entity-writes.js";
+import { markGuarded, toEntityWrites } from "./entity-writes.js";
 import { materialize, type Session } from "./materialize.js";
 import { openSession, type RegionalOptions, regionOfNotes } from "./open-session.js";
 import { runRegionOperation } from "./region-operations.js";
@@ -189,7 +189,9 @@ export class RegionalRules implements StateRules {
     return this.#orRefused(() => {
       const session = this.#open(region);
       const published = this.#publishSchema(session, command.timestampMs);
-      const writes = toEntityWrites(writeSet, session);
+      const plain = toEntityWrites(writeSet, session);
+      const isMarked = isFeatureEnabled("guardedWrites", this.level);
+      const writes = isMarked ? markGuarded(plain, command.operations) : plain;
       if (isFeatureEnabled("regionSchema", this.level)) writes.push(...schemaWrites(writeSet));
       const changes = [...published];
       if (writes.length > 0)

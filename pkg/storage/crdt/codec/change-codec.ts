@@ -26,11 +26,13 @@ export function encodeChange(change: Change): string {
   });
 }
 
-function entityData({ key, existence, fresh, shape, labels, properties, runs }: EntityChange) {
+function entityData(change: EntityChange) {
+  const { key, existence, fresh, guarded, shape, labels, properties, runs } = change;
   return {
     key,
     life: existence,
     fresh,
+    guarded,
     shape,
     labels: labels.length === 0 ? undefined : labels,
     put: nonEmpty(properties.filter(({ value }) => value !== undefined).map(propertyData)),
@@ -74,16 +76,17 @@ export function parseChange(data: unknown, level: number = LEVEL_NEWEST): Change
     ms,
     counter,
     seen: toVector(fields.seen),
-    entities: toList(fields.things, "things").map((entity) => toEntityChange(entity, keys)),
+    entities: toList(fields.things, "things").map((entity) => toEntityChange(entity, keys, level)),
     closed: toList(fields.closed, "closed").map((closed) => toClosed(closed, keys)),
   };
 }
 
-function toEntityChange(data: unknown, keys: RegExp): EntityChange {
+function toEntityChange(data: unknown, keys: RegExp, level: number): EntityChange {
   const {
     key,
     life: existence,
     fresh,
+    guarded,
     shape,
     labels,
     put,
@@ -100,6 +103,7 @@ function toEntityChange(data: unknown, keys: RegExp): EntityChange {
     key,
     existence,
     fresh: fresh === true ? fresh : undefined,
+    guarded: guarded === true && isFeatureEnabled("guardedWrites", level) ? guarded : undefined,
     shape: shape as JsonValue | undefined,
     labels: addAll([], labels, "labels", toLabel),
     properties: addAll(addAll([], put, "put", toPut), gone, "gone", toRemoval),

@@ -21,7 +21,9 @@ type VersionData =
   | readonly [write: number, value: JsonValue]
   | readonly [write: number, value: JsonValue, contains: readonly RunData[]]
   | readonly [write: number, value: null, contains: readonly RunData[], gone: 0];
-type RegisterData = readonly [versions: readonly VersionData[], runs?: readonly RunData[]];
+/** A guarded version, from format level 4 on. */
+type GuardedData = { readonly guarded: VersionData };
+type RegisterData = readonly [versions: readonly (VersionData | GuardedData)[], runs?: readonly RunData[]];
 type NamedData = readonly (readonly [name: string, register: RegisterData])[];
 type EntityData = readonly [
   writes: readonly WriteData[],
@@ -87,6 +89,11 @@ class EntityEncoder {
   }
 
   #version(version: Version): string {
+    const text = this.#plainVersion(version);
+    return version.guarded ? `{"guarded":${text}}` : text;
+  }
+
+  #plainVersion(version: Version): string {
     const write = this.#write(version);
     const { value, contains } = version;
     const shown = valueText(value ?? null);
@@ -127,7 +134,8 @@ function toNamed(data: NamedData, writes: WriteList): ReadonlyMap<string, Regist
   return named;
 }
 
-function toVersion(data: VersionData, writes: WriteList): Version {
+function toVersion(data: VersionData | GuardedData, writes: WriteList): Version {
+  if ("guarded" in data) return { ...toVersion(data.guarded, writes), guarded: true };
   const [write, shown, contains] = data;
   const [origin, seq, ms, counter] = writes[write] as WriteData;
   const isTombstone = data.length === 1 || data.length === 4;

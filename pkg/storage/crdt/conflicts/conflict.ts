@@ -6,6 +6,7 @@ import {
   disagrees,
   effectiveValue,
   effectiveValueKey,
+  isConflicted,
   missingRuns,
   type Register,
   type Version,
@@ -100,7 +101,7 @@ export function hasConflicts(entity: Entity, conflictResolver: ConflictResolver)
   if (!conflictResolver.isAlive(entity)) return false;
   if (disagrees(entity.shape)) return true;
   for (const register of entity.properties.values()) {
-    if (disagrees(register) || lostIncrements(register, conflictResolver).length > 0) return true;
+    if (isConflicted(register) || lostIncrements(register, conflictResolver).length > 0) return true;
   }
   return false;
 }
@@ -157,9 +158,11 @@ function valueConflict(
   register: Register,
   conflictResolver: ConflictResolver,
 ): Conflict | undefined {
-  if (!disagrees(register)) return undefined;
+  if (!isConflicted(register)) return undefined;
   const [winner, ...others] = conflictResolver.ranked(register) as readonly [Version, ...Version[]];
   const shown = effectiveValueKey(register, winner);
+  const guarded = register.versions.filter((version) => version.guarded);
+  const isLost = (version: Version): boolean => guarded.length > 1 && guarded.includes(version);
   return {
     id: idOf(key, field, register.versions),
     key,
@@ -167,7 +170,7 @@ function valueConflict(
     kind: "value",
     winner: toConflictVersion(winner, effectiveValue(register, winner)),
     losers: others
-      .filter((version) => effectiveValueKey(register, version) !== shown)
+      .filter((version) => isLost(version) || effectiveValueKey(register, version) !== shown)
       .map((version) => toConflictVersion(version, effectiveValue(register, version))),
   };
 }

@@ -27,6 +27,8 @@ export interface EntityChange {
    * dropped if the writer had observed them.
    */
   readonly fresh?: boolean | undefined;
+  /** True if the write depended on the entity's previous version: a read-modify-write. */
+  readonly guarded?: true | undefined;
   readonly shape?: JsonValue | undefined;
   readonly labels: readonly (readonly [label: string, present: boolean])[];
   readonly properties: readonly PropertyWrite[];

@@ -50,8 +50,9 @@ function mergeProperties(
 ) {
   if (written.properties.length === 0 && written.runs.length === 0) return before;
   const properties = copyOf(before);
+  const { guarded } = written;
   for (const { name, value, contains } of written.properties) {
-    properties.set(name, assign(properties.get(name), change, rules, value, contains));
+    properties.set(name, assign(properties.get(name), change, rules, value, { contains, guarded }));
   }
   for (const [name, run] of written.runs) {
     properties.set(name, setRun(properties.get(name) ?? EMPTY_REGISTER, run));
@@ -64,10 +65,11 @@ function assign(
   { origin, seq, ms, counter, seen }: Change,
   rules: RegionRules,
   value: Version["value"],
-  contains?: Version["contains"],
+  { contains, guarded }: Pick<Version, "contains" | "guarded"> = {},
 ): Register {
   const plain = { origin, seq, ms, counter, value };
-  const version = contains === undefined ? plain : { ...plain, contains };
+  const counted = contains === undefined ? plain : { ...plain, contains };
+  const version = guarded ? { ...counted, guarded } : counted;
   return addVersion(register ?? EMPTY_REGISTER, version, seen, rules);
 }
 

@@ -15,6 +15,8 @@ export interface Version extends Dot, ClockReading {
    * already includes, so that it is not added again.
    */
   readonly contains?: readonly CounterRun[] | undefined;
+  /** For a property: the value was computed from an earlier version of the entity. */
+  readonly guarded?: true | undefined;
 }
 
 /**
@@ -129,6 +131,15 @@ export function disagrees(register: Register): boolean {
   if (versions.length < 2) return false;
   const text = effectiveValueKey(register, versions[0] as Version);
   return versions.some((version, at) => at > 0 && effectiveValueKey(register, version) !== text);
+}
+
+/**
+ * Whether a property's concurrent versions conflict. Two read-modify-writes do even if their results
+ * are equal, because neither has seen the other.
+ */
+export function isConflicted(register: Register): boolean {
+  if (register.versions.length < 2) return false;
+  return disagrees(register) || register.versions.filter(({ guarded }) => guarded).length > 1;
 }
 
 /** Returns a canonical encoding of the result of `effectiveValue`, for equality tests. */

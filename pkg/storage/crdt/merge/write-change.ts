@@ -15,6 +15,8 @@ export interface EntityWrite {
   readonly existence: boolean;
   /** Restores a deleted entity with its previous fields, instead of recreating it empty. */
   readonly revive?: boolean | undefined;
+  /** See `EntityChange.guarded`. */
+  readonly guarded?: true | undefined;
   readonly shape?: JsonValue | undefined;
   readonly labels?: ReadonlyMap<string, boolean> | undefined;
   /** The new property values by name. A value of undefined removes the property. */
@@ -108,6 +110,7 @@ function toEntityChange(write: EntityWrite, entity: Entity, context: WriteContex
     key,
     existence,
     ...(fresh ? { fresh } : {}),
+    ...(write.guarded ? { guarded: write.guarded } : {}),
     ...(write.shape === undefined ? {} : { shape: write.shape }),
     labels: [...(write.labels ?? [])],
     properties,
