@@ -21,7 +21,7 @@ import {
   type SimNetwork,
   type VirtualTime,
 } from "../../support/index.js";
-import { type PlantedBug, withPlantedBug } from "./planted-bugs.js";
+import { hasLocalLocks, type PlantedBug, withPlantedBug } from "./planted-bugs.js";
 
 interface MachineContext {
   readonly time: VirtualTime;
@@ -136,6 +136,7 @@ export class Machine {
     const readLevel = config.cluster.readConsistency;
     const parts = { ...context, replicator, storage, metrics: noMetrics };
     const transactions = new TransactionManager({ ...parts, nodeId: this.name });
+    if (hasLocalLocks(bug)) transactions.isClusterWide = async () => false;
     const service: Service = createService({
       ...parts,
       transactions,

@@ -14,7 +14,13 @@ export const PLANTED_BUGS = [
   "cached results dropped",
   "request ids dropped",
 ] as const;
-export type PlantedBug = (typeof PLANTED_BUGS)[number];
+/** `local locks` is no bug: it is how a cluster runs below format level 4. */
+export type PlantedBug = (typeof PLANTED_BUGS)[number] | "local locks";
+
+/** Cluster-wide locks would hide a broken version check, so those bugs run with node-local locks. */
+export function hasLocalLocks(bug: PlantedBug | undefined): boolean {
+  return bug !== undefined && bug !== "cached results dropped" && bug !== "request ids dropped";
+}
 
 type Writer = Pick<Service, "write" | "allows">;
 
@@ -23,7 +29,7 @@ export function withPlantedBug(
   storage: SqliteStorage,
   bug: PlantedBug | undefined,
 ): Writer {
-  if (bug === undefined) return service;
+  if (bug === undefined || bug === "local locks") return service;
   return {
     allows: (feature) => service.allows(feature),
     write: async (operations, options) => {
@@ -39,7 +45,7 @@ export function withPlantedBug(
 async function applyBug(
   operations: readonly Operation[],
   storage: SqliteStorage,
-  bug: Exclude<PlantedBug, "request ids dropped">,
+  bug: Exclude<PlantedBug, "request ids dropped" | "local locks">,
 ): Promise<readonly Operation[]> {
   switch (bug) {
     case "touches dropped":

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import { MODES } from "../../../pkg/simulation/topology.js";
 import { runsOf, someOf } from "../../support/lane-sampling.js";
-import { PLANTED_BUGS, type PlantedBug } from "./planted-bugs.js";
+import { PLANTED_BUGS } from "./planted-bugs.js";
 import { runSeed } from "./run.js";
 
 /** `SIM_SEED` sets the first seed, and `SIM_COUNT` the number of runs. */
@@ -35,6 +35,10 @@ describe("concurrent transactions under crashes and partitions", () => {
     36_000_000,
   );
 
+  it.each(MODES)("%s: version checks alone suffice, as below format level 4", async (mode) => {
+    expect((await runSeed(mode, FIRST, "local locks")).problems).toEqual([]);
+  });
+
   it("the same seed gives the same run, and another seed a different one", async () => {
     const { trace } = await runSeed("raft", 1);
     expect((await runSeed("raft", 1)).trace).toBe(trace);
@@ -43,13 +47,13 @@ describe("concurrent transactions under crashes and partitions", () => {
 });
 
 /** By mode, the first seed to try: one that has exposed the bug before. */
-const PLANTED: Readonly<Record<PlantedBug, readonly [number | null, number, number, number]>> = {
-  "versions not validated": [1, 1, 1, 1],
-  "versions read at commit": [6, 5, 5, 4],
-  // On a standalone node, the read barrier and the lock make this variant correct.
+const PLANTED: Readonly<Record<(typeof PLANTED_BUGS)[number], readonly (number | null)[]>> = {
+  // On a standalone node, locks alone exclude every writer of this simulation.
+  "versions not validated": [null, 1, 1, 1],
+  "versions read at commit": [null, 5, 5, 4],
   "patch overwrites the node": [null, 6, 2, 1],
   "patch overwrites from a stale read": [1, 1, 1, 1],
-  "touches dropped": [6, 5, 5, 2],
+  "touches dropped": [null, 5, 5, 2],
   "cached results dropped": [22, 28, 3, 2],
   "request ids dropped": [22, 2, 9, 6],
 };

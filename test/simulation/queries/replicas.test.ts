@@ -82,7 +82,9 @@ describe("concurrent statements in two regions", () => {
     const setup = `CREATE (a:Account {k: 0, balance: 100}) WITH a UNWIND [1, 2] AS k
       CREATE (a)-[:PAYS {moved: 0}]->(:Account {k: k, balance: 100})`;
     return diverge(setup, [transfer(1), transfer(2)], async (machine, conflicts) => {
-      expect(await rows(machine, "MATCH (a:Account) RETURN a.balance, a.uses ORDER BY a.k")).toEqual([
+      expect(
+        await rows(machine, "MATCH (a:Account) RETURN a.balance, a.uses ORDER BY a.k"),
+      ).toEqual([
         [80, 2],
         [110, null],
         [110, null],

@@ -23,7 +23,10 @@ type VersionData =
   | readonly [write: number, value: null, contains: readonly RunData[], gone: 0];
 /** A guarded version, from format level 4 on. */
 type GuardedData = { readonly guarded: VersionData };
-type RegisterData = readonly [versions: readonly (VersionData | GuardedData)[], runs?: readonly RunData[]];
+type RegisterData = readonly [
+  versions: readonly (VersionData | GuardedData)[],
+  runs?: readonly RunData[],
+];
 type NamedData = readonly (readonly [name: string, register: RegisterData])[];
 type EntityData = readonly [
   writes: readonly WriteData[],

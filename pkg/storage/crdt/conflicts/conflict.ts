@@ -101,7 +101,8 @@ export function hasConflicts(entity: Entity, conflictResolver: ConflictResolver)
   if (!conflictResolver.isAlive(entity)) return false;
   if (disagrees(entity.shape)) return true;
   for (const register of entity.properties.values()) {
-    if (isConflicted(register) || lostIncrements(register, conflictResolver).length > 0) return true;
+    if (isConflicted(register) || lostIncrements(register, conflictResolver).length > 0)
+      return true;
   }
   return false;
 }

@@ -1,0 +1,37 @@
+import { setTimeout } from "node:timers/promises";
+import type { JsonObject } from "../../pkg/base/index.js";
+import type { TransactionOptions } from "../../pkg/session/index.js";
+import { allRows, type QueryFixture } from "./query-fixture.js";
+
+/** Begins an explicit transaction whose statements return all their rows. */
+export async function begin({ queries }: QueryFixture, options: TransactionOptions = {}) {
+  const transaction = await queries.begin(options);
+  const format = { kind: "json", jsonFormat: "readable" } as const;
+  return {
+    rows: async (text: string, parameters: JsonObject = {}) =>
+      allRows(await transaction.run(text, parameters, format)),
+    commit: () => transaction.commit(),
+    rollback: () => transaction.rollback(),
+  };
+}
+
+/**
+ * Resolves once a session waits for a lock.
+ * @throws Error if `call` completes first
+ */
+export async function untilBlocked(
+  { transactions }: QueryFixture,
+  call: Promise<unknown>,
+): Promise<void> {
+  let isDone = false;
+  const done = () => {
+    isDone = true;
+  };
+  call.then(done, done);
+  for (;;) {
+    const sessions = await transactions.registry.list({ user: "", isAdmin: true });
+    if (isDone) throw new Error("the call did not wait for a lock");
+    if (sessions.some(({ isWaiting }) => isWaiting)) return;
+    await setTimeout(2);
+  }
+}
