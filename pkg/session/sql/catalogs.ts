@@ -30,7 +30,11 @@ export class Catalogs {
   readonly columns: ColumnsOfGraph;
   readonly #known = new Map<string, KnownCatalog>();
 
-  constructor(clock: Clock) {
+  readonly #hasLabels: boolean;
+
+  /** @param hasLabels - false omits the views of labels, and so never samples the graph */
+  constructor(clock: Clock, hasLabels: boolean) {
+    this.#hasLabels = hasLabels;
     this.columns = new ColumnsOfGraph(clock);
   }
 
@@ -40,8 +44,8 @@ export class Catalogs {
 
   of(reader: SqlReader): KnownCatalog {
     const { rows } = reader;
-    const shapes = this.columns.shapes(reader);
-    const changed = [...rows.spaces].sort().join();
+    const shapes = this.#hasLabels ? this.columns.shapes(reader) : [];
+    const changed = rows.spaces.size === 0 ? "" : [...rows.spaces].sort().join();
     const stamp = `${this.columns.generation} ${rows.stampOf(TABLES)} ${changed}`;
     const known = this.#known.get(stamp);
     if (known !== undefined) return known;

@@ -1,10 +1,13 @@
+import { NO_POSITION } from "../../base/index.js";
 import type { ReadLevel, Replicator } from "../../replication/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
+import { systemRandom } from "../../runtime/node/index.js";
 import type { Service } from "../../service/index.js";
 import type { SqliteStorage } from "../../storage/index.js";
 import type { TransactionManager } from "../../txn/index.js";
 import type { QueryPool } from "../query-pool.js";
 import { unwrap } from "./errors.js";
+import { InlineHost } from "./inline-host.js";
 import { NoticeFeed, type NoticeSource } from "./notice-feed.js";
 import { NumberSupply } from "./numbers.js";
 import type { SqlClient, SqlSessionDeps } from "./session-context.js";
@@ -35,6 +38,7 @@ export interface Sql {
 export function openSql(parts: OpenSqlParts): Sql {
   const { replicator, service, storage } = parts;
   const threads = new SqlThreads(parts.workers);
+  const inline = new InlineHost({ path: storage.path, clock: parts.clock, random: systemRandom });
   const sessions = new Set<SqlSession>();
   const supply = new NumberSupply({
     read: async (sequence) => {
@@ -44,9 +48,15 @@ export function openSql(parts: OpenSqlParts): Sql {
     replicate: (command) => service.writeRows(command),
   });
   storage.onRelease(async () => {
+    inline.suspend();
     for (const session of sessions) session.onRestore();
     await threads.release();
     supply.forget();
+    // This resolves once the new file is in place. After a failure, workers report the error.
+    storage.committed(NO_POSITION).then(
+      () => inline.resume(),
+      () => {},
+    );
   });
   const unsubscribe = replicator.onEvent(({ kind }) => {
     if (kind === "leader") supply.forget();
@@ -55,6 +65,7 @@ export function openSql(parts: OpenSqlParts): Sql {
   const deps: SqlSessionDeps = {
     ...parts,
     threads,
+    inline,
     supply,
     parsed: new StatementCache(),
     hasTables: replicator.mode() !== "multi_region",
@@ -73,6 +84,7 @@ export function openSql(parts: OpenSqlParts): Sql {
     },
     close: async () => {
       unsubscribe();
+      inline.suspend();
       for (const session of [...sessions]) session.close();
     },
   };

@@ -17,7 +17,9 @@ import {
   typeOfOid,
   UnknownColumn,
 } from "../../sql/index.js";
+import { isBoundedPlan } from "./bounded-plans.js";
 import type { Catalogs } from "./catalogs.js";
+import { ExecutionInterrupted } from "./errors.js";
 import type { SqlArguments, SqlColumn, SqlStatement } from "./protocol.js";
 import { tableKey } from "./statement-locks.js";
 import { isDml, parseCommands, StatementCache } from "./statements.js";
@@ -35,12 +37,15 @@ export interface Plan {
 /** Parses and compiles the statements of one worker, and caches both results. */
 export class PlanCache {
   readonly #catalogs: Catalogs;
+  readonly #isInline: boolean;
   readonly #commands = new StatementCache<readonly Command[]>();
   readonly #plans = new StatementCache<Plan>();
   /** A query string that is too long to cache usually has many statements, which run in a row. */
   #last: { readonly text: string; readonly commands: readonly Command[] } | undefined;
 
-  constructor(catalogs: Catalogs) {
+  /** @param isInline - interrupt every execution whose plan is not bounded */
+  constructor(catalogs: Catalogs, isInline: boolean) {
+    this.#isInline = isInline;
     this.#catalogs = catalogs;
   }
 
@@ -72,9 +77,13 @@ export class PlanCache {
       if (prepared === undefined) return undefined;
       const columns = prepared.columns?.map(toColumn) ?? null;
       const plan = { command, prepared, columns, tablesRead: prepared.tablesRead.map(tableKey) };
+      if (this.#isInline && !isBoundedPlan(plan))
+        throw new ExecutionInterrupted({ kind: "worker" });
       this.#plans.set(key, plan);
       return plan;
     } catch (error) {
+      // The name may be that of a graph label, and a worker's error can mention it.
+      if (this.#isInline) throw new ExecutionInterrupted({ kind: "worker" });
       if (!this.#findInGraph(error, view)) throw error;
       return this.planOf(view, statement);
     }

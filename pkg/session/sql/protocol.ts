@@ -193,7 +193,9 @@ export type SqlNeed =
   | { readonly kind: "sequence"; readonly sequence: string; readonly from?: bigint | undefined }
   /** @property unused - the number of recorded results that the execution has not asked for again */
   | { readonly kind: "call"; readonly call: SessionCall; readonly unused: number }
-  | { readonly kind: "activity" };
+  | { readonly kind: "activity" }
+  /** The statement is too expensive for the calling thread. */
+  | { readonly kind: "worker" };
 
 export type SqlAnswer<T> =
   | { readonly value: T }

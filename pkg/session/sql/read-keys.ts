@@ -1,14 +1,14 @@
 import { readSetOf } from "../../sql/index.js";
-import { keyspaceKey, rowKey } from "../../txn/index.js";
+import { GRAPH_PREDICATES, keyspaceKey, rowKey } from "../../txn/index.js";
 import type { Bound, Plan } from "./plan-cache.js";
 import { sourceOf } from "./run-writing.js";
 import type { View } from "./view.js";
 
 /** The validation keys of what a plan's queries read with these parameters. */
 export function readKeysOf(view: View, { prepared }: Plan, { parameters }: Bound): string[] {
-  const { reads } = readSetOf(prepared, parameters, sourceOf(view.reader));
+  const { reads, readsGraph } = readSetOf(prepared, parameters, sourceOf(view));
   const keys = reads.map(({ space, key }) =>
     key === undefined ? keyspaceKey(space) : rowKey(space, key),
   );
-  return keys;
+  return readsGraph ? [...keys, GRAPH_PREDICATES.any] : keys;
 }

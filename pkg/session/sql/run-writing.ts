@@ -15,7 +15,6 @@ import {
   type WriteSet,
   WriteSetBuilder,
 } from "../../sql/index.js";
-import type { SqlReader } from "../../storage/index.js";
 import type { View } from "./view.js";
 
 /** What a statement comes to, before anything of it has happened. */
@@ -53,7 +52,7 @@ export function runWriting(
   given: Given,
   newName: NewName,
 ): Writing {
-  const source = sourceOf(view.reader);
+  const source = sourceOf(view);
   const changes = new WriteSetBuilder(source);
   const { tables } = view.look();
   const newKey = () => newName("");
@@ -92,13 +91,13 @@ export function runCopying(
 
 /** Reads all rows, for what the functions in them do. */
 export function runCalling(view: View, { sql }: PreparedQuery, given: Given): Writing {
-  const rows = [...sourceOf(view.reader).query(sql, given)];
+  const rows = [...sourceOf(view).query(sql, given)];
   return { tag: `SELECT ${rows.length}`, changes: NO_CHANGES, rows };
 }
 
 export function runDefining(view: View, command: DdlCommand, newKeyspace: NewName): Writing {
   const { catalog: relations, tables, schemas } = view.look();
-  const source = sourceOf(view.reader);
+  const source = sourceOf(view);
   const changes = new WriteSetBuilder(source);
   const { context } = parameterTypes({ text: view.context, types: [] });
   const world = { relations, tables, schemas, context, source, changes, newKeyspace };
@@ -106,7 +105,7 @@ export function runDefining(view: View, command: DdlCommand, newKeyspace: NewNam
   return { tag, changes: changes.result(), rows: [] };
 }
 
-export const sourceOf = (reader: SqlReader) => ({
+export const sourceOf = ({ reader, watch }: View) => ({
   *query(sql: string, given: Given): Iterable<readonly Cell[]> {
     const rows = reader.query(sql, given);
     try {
@@ -115,7 +114,11 @@ export const sourceOf = (reader: SqlReader) => ({
       rows.close();
     }
   },
-  row: (space: string, key: string) => reader.rows.row(space, key),
+  row: (space: string, key: string) => {
+    const row = reader.rows.row(space, key);
+    watch(row.data?.length);
+    return row;
+  },
   rows: (space: string) => reader.rows.rows(space),
   under: (space: string, prefix: string) => reader.rows.under(space, prefix),
   many: (space: string, prefix: string) => reader.rows.many(space, prefix),

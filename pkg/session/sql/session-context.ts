@@ -8,6 +8,7 @@ import type {
   TransactionManager,
   Viewer,
 } from "../../txn/index.js";
+import type { InlineHost } from "./inline-host.js";
 import type { NumberSupply } from "./numbers.js";
 import type { OpenResults } from "./open-results.js";
 import type { SqlEnvironment, SqlStatement } from "./protocol.js";
@@ -19,11 +20,14 @@ export interface ParsedText {
   readonly statements: readonly SqlStatement[];
   /** It was described without an error at least once. */
   wasDescribed: boolean;
+  /** For each statement: whether to try it on the calling thread. Cleared if it needed a worker. */
+  readonly runsInline: boolean[];
 }
 
 /** What the SQL sessions of a node share. */
 export interface SqlSessionDeps {
   readonly threads: Pick<SqlThreads, "pick">;
+  readonly inline: Pick<InlineHost, "accepts" | "open" | "write">;
   readonly transactions: Pick<TransactionManager, "openSession" | "registry" | "isClusterWide">;
   readonly replicator: Pick<Replicator, "isLeader" | "leaderId">;
   /** The configured read consistency level. */

@@ -60,8 +60,8 @@ export class SqlHost {
 
   constructor(parts: SqlHostParts) {
     this.#parts = parts;
-    this.#catalogs = new Catalogs(parts.clock);
-    this.#plans = new PlanCache(this.#catalogs);
+    this.#catalogs = new Catalogs(parts.clock, !parts.isInline);
+    this.#plans = new PlanCache(this.#catalogs, parts.isInline ?? false);
     this.#snapshots = new Snapshots(parts, this.#catalogs);
   }
 

@@ -9,6 +9,7 @@ import {
   type Session,
   TransactionError,
 } from "../../txn/index.js";
+import { isSimpleCommand } from "./bounded-plans.js";
 import { dataRestored, toSqlError, unwrap } from "./errors.js";
 import { SQL_LIMITS } from "./limits.js";
 import { OpenResults } from "./open-results.js";
@@ -111,16 +112,21 @@ export class SqlSession {
   /** @throws SqlError for a syntax error or an unsupported statement */
   parse(text: string): ParsedText | Promise<ParsedText> {
     const { parsed, threads } = this.#deps;
-    const remember = (statements: readonly SqlStatement[]): ParsedText => {
-      const entry = { statements, wasDescribed: false };
+    const remember = (
+      statements: readonly SqlStatement[],
+      runsInline: boolean[] = [],
+    ): ParsedText => {
+      const entry = { statements, wasDescribed: false, runsInline };
       parsed.set(text, entry);
       return entry;
     };
     const known = parsed.get(text);
     if (known !== undefined) return known;
     try {
-      if (text.length <= SQL_LIMITS.inlineParseCharsMax)
-        return remember(toStatements(parseCommands(text), text));
+      if (text.length <= SQL_LIMITS.inlineParseCharsMax) {
+        const commands = parseCommands(text);
+        return remember(toStatements(commands, text), commands.map(isSimpleCommand));
+      }
     } catch (error) {
       // A worker has a larger stack for deeply nested expressions.
       if (!(error instanceof RangeError)) throw error;

@@ -26,7 +26,7 @@ import type {
   WriteRequest,
 } from "./protocol.js";
 import { SessionCalls } from "./session-calls.js";
-import type { SessionContext, StatementSettings } from "./session-context.js";
+import type { SessionContext, SqlSessionDeps, StatementSettings } from "./session-context.js";
 import type { SqlPlace } from "./sql-threads.js";
 import { tableKey } from "./statement-locks.js";
 import type { TransactionBlock } from "./transaction-block.js";
@@ -39,6 +39,25 @@ export interface Executed<T> {
 }
 
 type Locking<T> = Execution & { readonly executed: Executed<T> };
+
+/** A method of `SqlHost`, on a worker and on the calling thread. */
+interface Method<T> {
+  readonly isWrite: boolean;
+  call(worker: SqlPlace, request: WriteRequest): Promise<SqlAnswer<T>>;
+  inline(host: SqlSessionDeps["inline"], request: WriteRequest): SqlAnswer<T>;
+}
+
+const QUERY: Method<SqlBegun> = {
+  isWrite: false,
+  call: (worker, request) => worker.call("open", request),
+  inline: (host, request) => host.open(request),
+};
+
+const WRITE: Method<SqlWriting> = {
+  isWrite: true,
+  call: (worker, request) => worker.call("write", request),
+  inline: (host, request) => host.write(request),
+};
 
 const discard = ({ executed }: Locking<unknown>): void => executed.rows.close();
 
@@ -161,9 +180,7 @@ export class StatementRun {
     given: SqlArguments,
     retry: Statement<Execution>["retry"],
   ): Promise<Locking<SqlWriting>> {
-    const executed = await this.#execute(given, true, (worker, request) =>
-      worker.call("write", request),
-    );
+    const executed = await this.#execute(given, WRITE);
     const { snapshot, noWait, conflicts, failure, drawn, hasNotices } = executed.result;
     this.#drawn = drawn;
     const keepsLocks = this.#block !== undefined && failure === undefined;
@@ -256,33 +273,44 @@ export class StatementRun {
   }
 
   #open(given: SqlArguments): Promise<Executed<SqlBegun>> {
-    return this.#execute(given, false, (worker, request) => worker.call("open", request));
+    return this.#execute(given, QUERY);
   }
 
-  /** Calls the worker, and again after each need that interrupts the execution. */
+  /** Executes the statement, and again after each need that interrupts it. */
   async #execute<T extends SqlExecuted>(
     given: SqlArguments,
-    isWrite: boolean,
-    call: (worker: SqlPlace, request: WriteRequest) => Promise<SqlAnswer<T>>,
+    method: Method<T>,
   ): Promise<Executed<T>> {
     const { deps, results } = this.#context;
+    const { text, place } = this.#statement;
+    const runsInline = deps.parsed.get(text)?.runsInline ?? [];
     for (;;) {
-      const { worker, request } = this.#route(isWrite);
+      const { worker, request: base } = this.#route(method.isWrite);
       const cursor = deps.nextId();
-      const response = await call(worker, {
-        ...request,
+      const request: WriteRequest = {
+        transaction: base.transaction,
+        statement: base.statement,
+        environment: base.environment,
+        cancel: base.cancel,
         cursor,
         given,
-        ...(this.#block?.fixed?.isSerializable && { tracksReads: true }),
-        ...(this.#calls && { recorded: this.#calls.recorded }),
-        ...(isWrite && { busy: this.#busy, drawn: this.#drawn, numbers: this.#numbers }),
-      });
+        tracksReads: this.#block?.fixed?.isSerializable,
+        recorded: this.#calls?.recorded,
+        busy: this.#busy,
+        drawn: this.#drawn,
+        numbers: this.#numbers,
+      };
+      const isInline = runsInline[place] === true && deps.inline.accepts(request);
+      const response = isInline
+        ? method.inline(deps.inline, request)
+        : await method.call(worker, request);
       if (!("need" in response)) {
         const result = unwrap(response);
         return { result, cursor, rows: results.rowsOf(worker, cursor, result.whole) };
       }
       this.#drawn = response.drawn;
-      await this.#meet(response.need, response.drawn);
+      if (response.need.kind === "worker") runsInline[place] = false;
+      else await this.#meet(response.need, response.drawn);
     }
   }
 

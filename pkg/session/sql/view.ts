@@ -27,8 +27,13 @@ export interface SqlHostParts {
   readonly path: string;
   readonly clock: Clock;
   readonly random: Random;
-  /** Called at each cancellation check. It may run other calls of the host before it returns. */
-  readonly checkpoint?: (() => void) | undefined;
+  /**
+   * Called at each cancellation check. It may run other calls of the host before it returns.
+   * @param chars - the size of the table row that was read, if any
+   */
+  readonly checkpoint?: ((chars?: number) => void) | undefined;
+  /** The host runs on the calling thread: it knows no graph labels, and takes only bounded plans. */
+  readonly isInline?: boolean | undefined;
 }
 
 /** The side effects of one execution of a statement that writes or locks. */
@@ -53,8 +58,12 @@ export class View {
   readonly reader: SqlReader;
   readonly context: FunctionContext;
   readonly #catalogs: Catalogs;
-  readonly #checkpoint: (() => void) | undefined;
+  readonly #checkpoint: SqlHostParts["checkpoint"];
   #known: KnownCatalog | undefined;
+  /** What `#known` was derived from. */
+  #lastLook:
+    | { readonly known: KnownCatalog; readonly settings: SessionSettings; readonly user: string }
+    | undefined;
   #environment: SqlEnvironment | undefined;
   #cancel: Int32Array | undefined;
   #settings: SessionSettings | undefined;
@@ -85,9 +94,9 @@ export class View {
     });
   }
 
-  readonly watch = (): void => {
+  readonly watch = (chars?: number): void => {
     this.#checkCanceled();
-    this.#checkpoint?.();
+    this.#checkpoint?.(chars);
   };
 
   #checkCanceled(): void {
@@ -127,7 +136,12 @@ export class View {
   look(): KnownCatalog {
     const known = this.#catalogs.of(this.reader);
     const { user } = this.#now();
-    const names = this.#settingsNow().searchPath.map((name) => (name === "$user" ? user : name));
+    const settings = this.#settingsNow();
+    const last = this.#lastLook;
+    if (last?.known === known && last.settings === settings && last.user === user)
+      return this.#known as KnownCatalog;
+    this.#lastLook = { known, settings, user };
+    const names = settings.searchPath.map((name) => (name === "$user" ? user : name));
     const catalog = known.catalog.withSearchPath(names);
     const stamp = `${known.stamp} ${JSON.stringify(catalog.searchPath)}`;
     this.#known = { ...known, catalog, stamp };

@@ -71,6 +71,7 @@ function sqlOf(
   } as unknown as SqlPlace;
   const deps: SqlSessionDeps = {
     threads: { pick: () => worker },
+    inline: fixture.inline,
     transactions: fixture.transactions,
     replicator: { isLeader: () => isLeader, leaderId: () => "leader" as NodeId },
     readLevel: "LEADER",

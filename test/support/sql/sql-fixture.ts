@@ -9,6 +9,7 @@ import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/no
 import { ChangeFeed } from "../../../pkg/service/change-feed.js";
 import { SERVICE_LIMITS } from "../../../pkg/service/limits.js";
 import { fromFailure, unwrap } from "../../../pkg/session/sql/errors.js";
+import { InlineHost } from "../../../pkg/session/sql/inline-host.js";
 import { NoticeFeed } from "../../../pkg/session/sql/notice-feed.js";
 import { reservation } from "../../../pkg/session/sql/numbers.js";
 import type {
@@ -63,6 +64,7 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
   };
   await append(log.level(LEVEL_NEWEST));
   const host = new SqlHost({ path: storage.path, clock: systemClock, random: systemRandom });
+  const inline = new InlineHost({ path: storage.path, clock: systemClock, random: systemRandom });
   storage.onRelease(async () => host.release());
   const feed = new ChangeFeed(storage, systemTimers, SERVICE_LIMITS);
   const cancel = new Int32Array(new SharedArrayBuffer(4));
@@ -153,6 +155,7 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
 
   return {
     host,
+    inline,
     notices: new NoticeFeed({
       changes: (request) => feed.open(request),
       health: async () => ({ appliedIndex: (await storage.getWALPosition()).index, lagEntries: 0 }),
@@ -186,6 +189,7 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
         .join("\n"),
     close: async () => {
       host.release();
+      inline.suspend();
       feed.close();
       await storage.close();
       rmSync(folder, { recursive: true });

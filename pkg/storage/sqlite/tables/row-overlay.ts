@@ -66,7 +66,9 @@ const STATEMENTS_MAX = 500;
 export class RowOverlay {
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
+  /** The keyspaces of the snapshot, which change only with its schema version. */
   #state: ReadonlySet<string> | undefined;
+  #schemaVersion: number | undefined;
   /**
    * Cached fingerprint (row count and highest row version) of each keyspace in the current
    * snapshot.
@@ -108,7 +110,9 @@ export class RowOverlay {
 
   /** Resets cached state after a switch to another read snapshot. Uncommitted rows are kept. */
   begin(): void {
-    this.#state = undefined;
+    const schemaVersion = this.#prepared("PRAGMA main.schema_version").pluck().get() as number;
+    if (schemaVersion !== this.#schemaVersion) this.#state = undefined;
+    this.#schemaVersion = schemaVersion;
     this.#fingerprints.clear();
     for (const space of this.#missing)
       if (this.#exists(space)) this.#write(() => this.#dropPlaceholder(space));

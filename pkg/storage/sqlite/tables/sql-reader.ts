@@ -38,7 +38,7 @@ export interface SqlExtensions {
     >
   >;
   /** A cancellation check, called for each scanned row. Throwing cancels the statement. */
-  readonly watch: () => void;
+  readonly watch: (tableRowChars?: number) => void;
 }
 
 /** A cursor over the rows of a statement. */
@@ -201,11 +201,11 @@ export class SqlReader {
     this.#defineVerifiers(watch);
   }
 
-  #defineVerifiers(watch: () => void): void {
+  #defineVerifiers(watch: SqlExtensions["watch"]): void {
     const texts = (args: readonly unknown[]) => args as readonly string[];
     this.#connection.function("_sound_row", { varargs: true }, (...row: readonly unknown[]) => {
-      watch();
       const [space, key, data] = texts(row) as [string, string, string];
+      watch(data?.length);
       const [version, hash] = row.slice(3) as [number, number];
       if (rowHash({ space, key, data, version }) === hash) return 1;
       throw corruptionError(`table row "${space}.${key}"`);
