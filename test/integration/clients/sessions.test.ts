@@ -77,8 +77,7 @@ async function play(scenario: string, address: string): Promise<string> {
     const [, command, rest = ""] = COMMAND.exec(line) ?? [];
     if (command === undefined) continue;
     const [text = "", ...values] = rest.split(" <<< ");
-    // PostgreSQL has no reason to warn of SERIALIZABLE.
-    transcript.push(line, `  ${(await run(command, text, values)).replace("WARNING 01000; ", "")}`);
+    transcript.push(line, `  ${await run(command, text, values)}`);
   }
   a.close();
   b.close();
@@ -101,17 +100,11 @@ describe("as in PostgreSQL", () => {
 describe("with one row in a table", () => {
   beforeEach(() => query(url, `${RESET}; update t set n = 0`));
 
-  it("SERIALIZABLE warns that it is snapshot isolation", async () => {
-    for (const text of [
-      "begin isolation level serializable",
-      "begin; set transaction isolation level serializable",
-      "set default_transaction_isolation = serializable",
-    ])
-      expect(await query(url, text)).toContain("WARNING 01000");
+  it("SERIALIZABLE runs without a warning", async () => {
     const client = await WireClient.connect(url, ["default_transaction_isolation", "serializable"]);
+    const response = await client.query("select n from t");
     client.close();
-    expect(client.greeting).toBe("WARNING 01000; idle");
-    expect(await query(url, "begin isolation level repeatable read")).not.toContain("WARNING");
+    expect([client.greeting, response]).toEqual(["idle", "(n); 0; SELECT 1; idle"]);
   });
 
   /** Four clients increment a counter ten times each, by reading it and writing it back. */
