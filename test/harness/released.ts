@@ -10,10 +10,15 @@ type Release = "cd62eb7" | "12f5ee3";
 /**
  * Builds a release from the git history, against the packages installed in this checkout.
  * Callers declare `requires("history")`.
+ * @param root - the checkout, for a caller that runs from `dist`
  * @returns the path of its `nornicd` entry point
  */
-export async function buildReleased(folder: string, release: Release = "cd62eb7"): Promise<string> {
-  const args = ["-C", ROOT, "archive", release, "pkg", "cmd", "package.json"];
+export async function buildReleased(
+  folder: string,
+  release: Release = "cd62eb7",
+  root: string = ROOT,
+): Promise<string> {
+  const args = ["-C", root, "archive", release, "pkg", "cmd", "package.json"];
   const archive = spawnSync("git", args, { maxBuffer: 256 * 1024 * 1024 });
   if (archive.status !== 0) throw new Error(`git archive: ${archive.stderr}`);
   mkdirSync(folder, { recursive: true });
@@ -25,6 +30,6 @@ export async function buildReleased(folder: string, release: Release = "cd62eb7"
   const [outdir, outbase] = [path.join(folder, "dist"), folder];
   await build({ entryPoints: sources, outdir, outbase, format: "esm", target: "node20.19" });
   copyFileSync(path.join(folder, "package.json"), path.join(outdir, "package.json"));
-  symlinkSync(path.join(ROOT, "node_modules"), path.join(folder, "node_modules"));
+  symlinkSync(path.join(root, "node_modules"), path.join(folder, "node_modules"));
   return path.join(outdir, "cmd/nornicd/main.js");
 }

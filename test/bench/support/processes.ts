@@ -19,8 +19,13 @@ const NORNICD = {
 } as const;
 const QUIET = { NORNICDB_LOG_LEVEL: "error" };
 
-export function startStandalone(dataDir: string): Promise<Server> {
-  return spawnServer({ ...NORNICD, environment: { ...QUIET, NORNICDB_DATA_DIR: dataDir } }).ready;
+export function startStandalone(
+  dataDir: string,
+  settings: Environment = {},
+  program: string = NORNICD.program,
+): Promise<Server> {
+  const environment = { ...QUIET, ...settings, NORNICDB_DATA_DIR: dataDir };
+  return spawnServer({ ...NORNICD, program, environment }).ready;
 }
 
 /** Starts no node, so that the benchmark can run one of them as a library in its own process. */

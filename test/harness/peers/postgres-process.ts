@@ -24,7 +24,7 @@ function unprivilegedUser(): { uid: number; gid: number } | undefined {
   return { uid: id("-u"), gid: id("-g") };
 }
 
-/** A temporary PostgreSQL server on loopback, without durability. `postgres` needs no password. */
+/** A temporary PostgreSQL server on loopback, by default without durability. `postgres` needs no password. */
 export class PostgresProcess {
   private constructor(
     readonly port: number,
@@ -33,24 +33,28 @@ export class PostgresProcess {
     private readonly exited: Promise<unknown>,
   ) {}
 
-  static async start(): Promise<PostgresProcess> {
+  static async start({ isDurable = false } = {}): Promise<PostgresProcess> {
     const folder = mkdtempSync(path.join(tmpdir(), "postgres-"));
     try {
-      return await PostgresProcess.#startIn(folder);
+      return await PostgresProcess.#startIn(folder, isDurable);
     } catch (error) {
       rmSync(folder, { recursive: true, force: true });
       throw error;
     }
   }
 
-  static async #startIn(folder: string): Promise<PostgresProcess> {
+  static async #startIn(folder: string, isDurable: boolean): Promise<PostgresProcess> {
     const user = unprivilegedUser();
     if (user !== undefined) chownSync(folder, user.uid, user.gid);
     const options = { ...user, cwd: folder };
     const init = ["-D", folder, "-U", "postgres", "-A", "trust", "--no-sync", "--no-locale"];
     await promisify(execFile)(postgresProgram("initdb"), init, options);
     const [port] = (await freePorts(1)) as [number];
-    const settings = ["listen_addresses=127.0.0.1", "unix_socket_directories=", "fsync=off"];
+    const settings = [
+      "listen_addresses=127.0.0.1",
+      "unix_socket_directories=",
+      `fsync=${isDurable ? "on" : "off"}`,
+    ];
     const args = ["-D", folder, "-p", String(port), ...settings.flatMap((one) => ["-c", one])];
     const child = spawn(postgresProgram("postgres"), args, {
       ...options,

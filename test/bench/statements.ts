@@ -1,0 +1,196 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { fileURLToPath } from "node:url";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
+import { PostgresProcess } from "../harness/peers/postgres-process.js";
+import { buildReleased } from "../harness/released.js";
+import {
+  benchCluster,
+  cpuSeconds,
+  type Server,
+  startStandalone,
+  waitFor,
+} from "./support/processes.js";
+import { median } from "./support/report.js";
+import {
+  boltWorkload,
+  CLIENTS,
+  httpWorkload,
+  KEYS,
+  loadGraph,
+  loadTable,
+  sqlWorkload,
+  type Workload,
+} from "./support/statement-workloads.js";
+
+const BASELINE = "12f5ee3";
+const ROUNDS = 3;
+const IDS = ["n1", "n2", "n3"];
+/** Benchmarks run from `dist/bench/test/bench`. */
+const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
+/** A count instead of a duration, so that a busy machine changes neither the work nor the warm-up. */
+const STATEMENTS = CLIENTS * Math.ceil(Number(process.env.BENCH_STATEMENTS ?? 8_000) / CLIENTS);
+/** Selects cases by name. */
+const FILTER = new RegExp(process.env.BENCH_CASES ?? "");
+
+/** A workload, and the processes that serve it. */
+interface Subject {
+  readonly workload: Workload;
+  readonly servers: readonly Server[];
+}
+
+interface Cost {
+  readonly cpuMicros: number;
+  readonly perSecond: number;
+}
+
+interface Case {
+  readonly name: string;
+  /** The highest permitted ratio of this build's CPU time to the baseline's. */
+  readonly limit: number;
+  /** This build, the baseline, and PostgreSQL if it can run the workload. */
+  readonly subjects: readonly Subject[];
+}
+
+async function measure({ workload, servers }: Subject): Promise<Cost> {
+  const used = (): number => servers.reduce((sum, server) => sum + cpuSeconds(server.process), 0);
+  const [cpu, startMs] = [used(), performance.now()];
+  await workload(STATEMENTS);
+  const seconds = (performance.now() - startMs) / 1000;
+  return { cpuMicros: ((used() - cpu) * 1e6) / STATEMENTS, perSecond: STATEMENTS / seconds };
+}
+
+const COLUMN_WIDTHS = [22, 9, 9, 7, 7, 8, 9, 9, 12, 7];
+
+function print(cells: readonly string[]): void {
+  const padded = cells.map((cell, at) =>
+    cell[at === 0 ? "padEnd" : "padStart"](COLUMN_WIDTHS[at] ?? 0),
+  );
+  process.stdout.write(`${padded.join("")}\n`);
+}
+
+/** Alternates the subjects, so that noise affects all alike, and prints their medians. */
+async function compare({ name, limit, subjects }: Case): Promise<void> {
+  if (!FILTER.test(name)) return;
+  for (const { workload } of subjects) await workload(STATEMENTS);
+  const costs: Cost[][] = subjects.map(() => []);
+  for (let round = 0; round < ROUNDS; round += 1)
+    for (const [at, subject] of subjects.entries()) costs[at]?.push(await measure(subject));
+  const medians = (field: keyof Cost): number[] =>
+    costs.map((own) => median(own.map((cost) => cost[field])));
+  const [cpu = 0, baselineCpu = 0] = medians("cpuMicros");
+  const rates = medians("perSecond");
+  const [rate = 0, , postgresRate] = rates;
+  const ratio = cpu / baselineCpu;
+  print([
+    name,
+    ...[cpu, baselineCpu].map((micros) => micros.toFixed(0)),
+    ratio.toFixed(2),
+    limit.toFixed(2),
+    ratio <= limit ? "met" : "MISSED",
+    ...rates.map((perSecond) => perSecond.toFixed(0)),
+    ...(postgresRate === undefined ? [] : [(rate / postgresRate).toFixed(2)]),
+  ]);
+}
+
+async function startNode(
+  dataDir: string,
+  program: string | undefined,
+): Promise<{ readonly server: Server; readonly port: number }> {
+  const [port] = (await freePorts(1)) as [number];
+  const environment = {
+    NORNICDB_SQL_ENABLED: "true",
+    NORNICDB_SQL_ADDR: `127.0.0.1:${port}`,
+    NORNICDB_BOLT_ENABLED: "true",
+    NORNICDB_BOLT_ADDR: "127.0.0.1:0",
+  };
+  return { server: await startStandalone(dataDir, environment, program), port };
+}
+
+type Programs = readonly (string | undefined)[];
+type Cleanups = (() => Promise<unknown>)[];
+
+async function compareOneNode(
+  directory: string,
+  programs: Programs,
+  cleanups: Cleanups,
+): Promise<void> {
+  const nodes: Awaited<ReturnType<typeof startNode>>[] = [];
+  for (const [at, program] of programs.entries()) {
+    const node = await startNode(path.join(directory, `node-${at}`), program);
+    cleanups.push(() => node.server.kill("SIGTERM"));
+    nodes.push(node);
+  }
+  const postgres = await PostgresProcess.start({ isDurable: true });
+  cleanups.push(() => postgres.stop());
+  const databases = [
+    ...nodes.map(({ server, port }) => ({ servers: [server], port })),
+    { servers: [], port: postgres.port },
+  ];
+  for (const { port } of databases) await loadTable(port);
+  for (const kind of ["reads", "upserts"] as const)
+    for (const protocol of ["extended", "prepared"] as const) {
+      const subjects = databases.map(({ servers, port }) => ({
+        servers,
+        workload: sqlWorkload(directory, port, kind, protocol),
+      }));
+      await compare({ name: `SQL ${kind}, ${protocol}`, limit: 0.5, subjects });
+    }
+  if (!FILTER.test("Bolt reads") && !FILTER.test("Bolt writes")) return;
+  for (const { server } of nodes) await loadGraph(server.listening.bolt as string);
+  for (const kind of ["reads", "writes"] as const) {
+    const subjects = nodes.map(({ server }) => ({
+      servers: [server],
+      workload: boltWorkload(server.listening.bolt as string, kind),
+    }));
+    await compare({ name: `Bolt ${kind}`, limit: 1, subjects });
+  }
+}
+
+async function compareRaft(
+  directory: string,
+  programs: Programs,
+  cleanups: Cleanups,
+): Promise<void> {
+  const name = "HTTP writes on raft";
+  if (!FILTER.test(name)) return;
+  const subjects: Subject[] = [];
+  for (const [at, program] of programs.entries()) {
+    const cluster = await benchCluster(path.join(directory, `raft-${at}`), IDS, {
+      mode: "raft",
+      voters: IDS,
+    });
+    cleanups.push(() => cluster.destroy("SIGTERM"));
+    if (program !== undefined) for (const id of IDS) cluster.programs.set(id, program);
+    const servers = await Promise.all(IDS.map((id) => cluster.launch(id)));
+    const leaderUrl = async (): Promise<string> =>
+      cluster.node(await waitFor("a leader", () => cluster.findLeader())).url;
+    subjects.push({ servers, workload: httpWorkload(leaderUrl) });
+  }
+  await compare({ name, limit: 1.1, subjects });
+}
+
+/** Compares the server CPU time per short statement with a released version's, and the throughput with PostgreSQL's. */
+export async function run(): Promise<void> {
+  const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
+  const cleanups: Cleanups = [];
+  try {
+    const programs = [
+      undefined,
+      await buildReleased(path.join(directory, BASELINE), BASELINE, ROOT),
+    ];
+    process.stdout.write(
+      `\nShort statements: ${CLIENTS} clients, ${KEYS} keys, values of 256 bytes, median of ${ROUNDS} runs of ${STATEMENTS} statements\n` +
+        "Server CPU time per statement, then statements per second. Every server syncs its log before it acknowledges a write.\n",
+    );
+    print(["", "CPU µs", BASELINE, "ratio", "limit", "", "per s", BASELINE, "PostgreSQL", "ratio"]);
+    for (const compareAll of [compareOneNode, compareRaft]) {
+      await compareAll(directory, programs, cleanups);
+      await Promise.all(cleanups.splice(0).map((cleanup) => cleanup()));
+    }
+  } finally {
+    await Promise.all(cleanups.map((cleanup) => cleanup()));
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
