@@ -115,6 +115,7 @@ class FastifyHttpServer implements HttpServer {
     this.#deps = deps;
     this.#context = {
       service,
+      registry: deps.registry,
       timers,
       random,
       logger,
