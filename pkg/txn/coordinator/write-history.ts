@@ -1,5 +1,5 @@
 import type { LogIndex } from "../../base/index.js";
-import type { Entry, LogStore } from "../../replication/ports/index.js";
+import { decodeLevel, type Entry, type LogStore } from "../../replication/ports/index.js";
 import { TXN_LIMITS } from "../limits.js";
 
 export type HistoryLog = Pick<LogStore, "firstIndex" | "last" | "read">;
@@ -74,8 +74,11 @@ export class WriteHistory {
     return reached;
   }
 
-  #add({ index, kind, payload }: Entry): void {
-    if (kind !== "command") return;
+  #add({ index, kind, payload: bytes }: Entry): void {
+    // An entry that raises the format level may carry a command.
+    const carried = kind === "level" ? decodeLevel(bytes)?.command : undefined;
+    const payload = kind === "command" ? bytes : carried;
+    if (payload === undefined) return;
     const isLarge = payload.byteLength > TXN_LIMITS.decodedEntryBytesMax;
     const keys = isLarge ? undefined : this.#footprint(payload);
     if (keys === undefined) this.#lastOpaque = Math.max(this.#lastOpaque, index);
