@@ -12,7 +12,6 @@ import { type Database, type Schedule, TOPOLOGIES } from "../../support/schedule
 
 /** The families that are correct under any timing. `npm run schedules` runs all families. */
 const SQL_FAMILIES = ["counters", "queue", "table-swap"];
-const CYPHER_FAMILIES = ["counters"];
 
 let postgres: Promise<{ server: PostgresProcess; database: Database }> | undefined;
 
@@ -48,7 +47,7 @@ describe.each(MODES)("generated schedules on %s", (mode) => {
   });
 
   it.each(TOPOLOGIES)("Cypher on %s has the lock model's outcomes", async (topology) => {
-    const selection = { seed: 1, count: 2, families: CYPHER_FAMILIES };
+    const selection = { seed: 1, count: 16 };
     await expectCorrect(selectSchedules("cypher", topology, selection), new LockModel());
   });
 });
