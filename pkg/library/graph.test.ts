@@ -174,3 +174,25 @@ it("Neo4j drivers see the same graph and need the configured password", async ()
   await served.close();
   expect(graph.boltUrl).toBeNull();
 });
+
+it("timeoutMs ends a running query", async () => {
+  const endless = "UNWIND range(1, 99999) AS a UNWIND range(1, 99999) AS b RETURN count(a + b)";
+  await expect(graph.query(endless, {}, { timeoutMs: 50 })).rejects.toMatchObject({
+    code: "Neo.ClientError.Transaction.TransactionTimedOutClientConfiguration",
+  });
+});
+
+it("serializable transactions are retried instead of committing write skew", async () => {
+  await graph.query("UNWIND [1, 2] AS k CREATE (:Doctor {k: k, onCall: true})");
+  const onCall = "MATCH (d:Doctor {onCall: true}) RETURN d.k";
+  const leave = (k: number) =>
+    graph.transaction(
+      async ({ query }) => {
+        if ((await query(onCall)).length === 2)
+          await query("MATCH (d:Doctor {k: $k}) SET d.onCall = false", { k });
+      },
+      { serializable: true },
+    );
+  await Promise.all([leave(1), leave(2)]);
+  expect((await graph.query(onCall)).records).toHaveLength(1);
+});

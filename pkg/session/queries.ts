@@ -55,7 +55,8 @@ export class Queries {
 
   async close(): Promise<void> {
     this.#parts.onClose?.();
-    await Promise.all([...this.#open.values()].map((transaction) => transaction.rollback()));
+    // Closing must not depend on the leader, which may be unreachable. Leases free the locks then.
+    for (const transaction of [...this.#open.values()]) void transaction.rollback();
     await this.#parts.host.close();
   }
 }

@@ -108,6 +108,13 @@ describe("the host", () => {
     expect(answers).toMatchObject([{ value: { first: { rows: "[1]" } } }]);
   });
 
+  it("reaches a checkpoint after each step that builds a long list", async () => {
+    const checkpoint = vi.fn();
+    const db = await open({ checkpoint });
+    await db.rows("RETURN reduce(s = 0, a IN range(1, 5) | s + size(range(a, 500000)))");
+    expect(checkpoint.mock.calls.length).toBeGreaterThanOrEqual(4);
+  });
+
   it("is called once for an autocommit statement whose result fits one batch", async () => {
     const db = await open();
     await db.rows("CREATE (:Item {x: 0})");

@@ -398,7 +398,8 @@ export class OpenTransaction implements QueryTransaction {
     if (this.#request !== undefined) throw batchesWithRequestId();
     let batch: Changes | undefined = first;
     const run = async ({ isRetry }: { readonly isRetry: boolean }): Promise<Execution> => {
-      if (isRetry) batch = settled(await host.proceed(id, { kind: "retry" }));
+      if (isRetry && batch !== undefined)
+        batch = settled(await host.proceed(id, { kind: "retry" }));
       const operations = await this.#supported(batch?.operations ?? []);
       return this.#committing(batch ?? { ...first, locks: {} }, operations, () => {
         this.#batchesCommitted += 1;

@@ -63,10 +63,10 @@ function evaluateCall(
       if (allowed !== undefined && value !== null && !allows(allowed, value)) {
         throw wrongArgument(definition, allowed, value, at);
       }
-      values.push(value);
+      values.push(run.countWork(value));
     }
     try {
-      return definition.call(values, run);
+      return run.countWork(definition.call(values, run));
     } catch (error) {
       throw located(error, at);
     }

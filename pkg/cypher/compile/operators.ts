@@ -109,7 +109,7 @@ function combined(left: Compiled, right: Compiled, combine: Combine, at: number)
     const a = one(row, run);
     const b = other(row, run);
     try {
-      return combine(a, b);
+      return run.countWork(combine(a, b));
     } catch (error) {
       throw located(error, at);
     }
@@ -189,7 +189,7 @@ function compileTest(
   }
   if (operator === "=~") return regularExpression(one, right, at);
   const test = TESTS[operator] as Combine;
-  return (row, run) => test(one(row, run), other(row, run));
+  return (row, run) => test(one(row, run), run.countWork(other(row, run)));
 }
 
 const ordered =

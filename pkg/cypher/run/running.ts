@@ -12,6 +12,8 @@ export type Rows = Generator<Row | null, void, void>;
 /** `retry`: the batch had a write conflict and runs again. An error fails the batch. */
 export type CommitFailure = "retry" | Error;
 
+const ITEMS_PER_STEP_LOG2 = 8;
+
 /** One execution of a statement. */
 export class Running {
   readonly writeSet: WriteSet;
@@ -70,6 +72,13 @@ export class Running {
     if (this.#steps < CYPHER_LIMITS.stepsPerPause) return false;
     this.#steps = 0;
     return true;
+  }
+
+  /** Counts work in proportion to a list or string, so that the next pause comes sooner. */
+  countWork<T extends Value>(value: T): T {
+    if (typeof value === "string" || Array.isArray(value))
+      this.#steps += value.length >>> ITEMS_PER_STEP_LOG2;
+    return value;
   }
 
   /** Counts a step where nothing can be yielded; a cancelled statement ends here. */

@@ -100,6 +100,26 @@ describe("Bolt over real transactions", () => {
     expect((plan || undefined)?.operatorType.length).toBeGreaterThan(0);
   });
 
+  it("metadata selects SERIALIZABLE, and is listed with the user and the connection", async () => {
+    const driver = (await serve()).connect();
+    const metadata = { serializable: true };
+    const tx = driver.session().beginTransaction({ metadata });
+    await tx.run("MATCH (n:Doctor) RETURN count(n)");
+    await tx.run("CREATE (:Doctor)");
+    const { records } = await driver.executeQuery("SHOW TRANSACTIONS YIELD *");
+    expect(records[0]?.toObject()).toMatchObject({
+      protocol: "bolt",
+      username: "ada",
+      metaData: metadata,
+      clientAddress: expect.stringContaining("127.0.0.1"),
+      connectionId: expect.stringMatching(/./),
+    });
+    await driver.executeQuery("CREATE (:Doctor)");
+    await expect(tx.commit()).rejects.toMatchObject({ retryable: true });
+    const invalid = driver.session().run("RETURN 1", {}, { metadata: { serializable: "yes" } });
+    await expect(invalid).rejects.toThrow("must be true or false");
+  });
+
   it("concurrent increments add up despite write conflicts", async () => {
     const { fixture, connect } = await serve();
     const driver = connect();
