@@ -21,8 +21,6 @@ export interface Lease<Engine> {
   ): Promise<Result<Engine, Name>>;
   /** A call without a reply. Its failure is logged. */
   tell<Name extends Method<Engine>>(method: Name, ...args: Arguments<Engine, Name>): void;
-  /** Terminates the worker, which fails all its leases. */
-  end(): Promise<void>;
 }
 
 export interface LeaseOptions {
@@ -80,10 +78,6 @@ export class PoolLease implements Caller {
 
   tell(method: string, ...args: readonly unknown[]): void {
     this.#bind().sendOneWay(this, method, args);
-  }
-
-  async end(): Promise<void> {
-    await this.#thread?.terminate();
   }
 
   moveTo(thread: PoolThread): void {
