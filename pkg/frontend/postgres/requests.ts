@@ -77,7 +77,9 @@ export class FieldReader {
   }
 
   list<T>(read: () => T): readonly T[] {
-    return Array.from({ length: this.int16() }, read);
+    const items: T[] = [];
+    for (let left = this.int16(); left > 0; left -= 1) items.push(read());
+    return items;
   }
 
   end(): void {

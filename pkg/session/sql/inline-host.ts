@@ -1,4 +1,4 @@
-import type { Clock, Random } from "../../runtime/index.js";
+import type { Clock, Random, Timers } from "../../runtime/index.js";
 import { ExecutionInterrupted } from "./errors.js";
 import { SQL_LIMITS } from "./limits.js";
 import type { OpenRequest, SqlAnswer, SqlBegun, SqlWriting, WriteRequest } from "./protocol.js";
@@ -8,6 +8,7 @@ export interface InlineHostDeps {
   readonly path: string;
   readonly clock: Clock;
   readonly random: Random;
+  readonly timers: Pick<Timers, "soon">;
 }
 
 /**
@@ -16,11 +17,16 @@ export interface InlineHostDeps {
  */
 export class InlineHost {
   readonly #host: SqlHost;
+  readonly #timers: InlineHostDeps["timers"];
+  /** The snapshot that the queries of this event loop turn share, with its log index once known. */
+  #shared: { readonly id: number; index: number | undefined } | undefined;
+  #lastId = 0;
   #rows = 0;
   #chars = 0;
   #isSuspended = false;
 
-  constructor({ path, clock, random }: InlineHostDeps) {
+  constructor({ path, clock, random, timers }: InlineHostDeps) {
+    this.#timers = timers;
     this.#host = new SqlHost({ path, clock, random, isInline: true, checkpoint: this.#charge });
   }
 
@@ -39,9 +45,31 @@ export class InlineHost {
     return bytes <= SQL_LIMITS.inlineDataCharsMax;
   }
 
-  open(request: OpenRequest): SqlAnswer<SqlBegun> {
+  /**
+   * Opening a snapshot takes several system calls, so the queries of one event loop turn share one.
+   * @param minIndex - the log index that the snapshot must include; Infinity for the newest snapshot
+   */
+  open(request: OpenRequest, minIndex: number): SqlAnswer<SqlBegun> {
     [this.#rows, this.#chars] = [0, 0];
-    return this.#whole(request, this.#host.open(request));
+    const isNew = (this.#shared?.index ?? -1) < minIndex;
+    const shared = isNew || this.#shared === undefined ? this.#share() : this.#shared;
+    const transaction = { id: shared.id, accepted: 0, savepoints: isNew ? [] : undefined };
+    const response = this.#host.open({ ...request, transaction });
+    if ("value" in response) shared.index = response.value.snapshot;
+    return this.#whole(request, response);
+  }
+
+  #share(): { readonly id: number; index: number | undefined } {
+    if (this.#shared === undefined) this.#timers.soon(() => this.#unshare());
+    else this.#host.end(this.#shared.id);
+    this.#lastId += 1;
+    this.#shared = { id: this.#lastId, index: undefined };
+    return this.#shared;
+  }
+
+  #unshare(): void {
+    if (this.#shared !== undefined) this.#host.end(this.#shared.id);
+    this.#shared = undefined;
   }
 
   write(request: WriteRequest): SqlAnswer<SqlWriting> {
@@ -52,6 +80,7 @@ export class InlineHost {
   /** Closes the database file, and accepts no statement until `resume`. */
   suspend(): void {
     this.#isSuspended = true;
+    this.#unshare();
     this.#host.release();
   }
 

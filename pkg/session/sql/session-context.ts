@@ -1,3 +1,4 @@
+import type { Position } from "../../base/index.js";
 import type { ReadLevel, Receipt, Replicator } from "../../replication/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
 import type { RowCommand } from "../../storage/index.js";
@@ -85,7 +86,7 @@ export interface SessionContext {
   readonly session: Session;
   readonly results: OpenResults;
   /** A read barrier that a cancel request interrupts. */
-  barrier(level: ReadLevel): Promise<unknown>;
+  barrier(level: ReadLevel): Promise<Position>;
   warn(warning: SqlWarning): void;
   /** Warns, once per session, if the guarantee holds only among this node's transactions. */
   warnIfNodeLocal(guarantee: Guarantee): Promise<void>;

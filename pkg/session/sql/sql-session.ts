@@ -300,7 +300,7 @@ export class SqlSession {
     });
   }
 
-  #barrier(level: ReadLevel): Promise<unknown> {
+  #barrier(level: ReadLevel): Promise<Position> {
     return new Promise((resolve, reject) => {
       this.#interruptBarrier = reject;
       this.#session.snapshot(level).then(resolve, reject);

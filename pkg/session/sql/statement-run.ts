@@ -1,3 +1,4 @@
+import type { Position } from "../../base/index.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
 import { SqlError } from "../../sql/index.js";
 import {
@@ -44,13 +45,13 @@ type Locking<T> = Execution & { readonly executed: Executed<T> };
 interface Method<T> {
   readonly isWrite: boolean;
   call(worker: SqlPlace, request: WriteRequest): Promise<SqlAnswer<T>>;
-  inline(host: SqlSessionDeps["inline"], request: WriteRequest): SqlAnswer<T>;
+  inline(host: SqlSessionDeps["inline"], request: WriteRequest, minIndex: number): SqlAnswer<T>;
 }
 
 const QUERY: Method<SqlBegun> = {
   isWrite: false,
   call: (worker, request) => worker.call("open", request),
-  inline: (host, request) => host.open(request),
+  inline: (host, request, minIndex) => host.open(request, minIndex),
 };
 
 const WRITE: Method<SqlWriting> = {
@@ -70,6 +71,8 @@ export class StatementRun {
   readonly #nowMs: number;
   /** Outside a block, begun only when the statement needs a lock or a commit. */
   #autocommit: Transaction | undefined;
+  /** The oldest snapshot that the statement may read; Infinity if it needs the newest. */
+  #minIndex = Infinity;
   #calls: SessionCalls | undefined;
   #drawn: Drawn | undefined;
   #numbers: Record<string, SharedNumbers> | undefined;
@@ -95,8 +98,10 @@ export class StatementRun {
   }
 
   async query(given: SqlArguments): Promise<Executed<SqlBegun>> {
-    await this.#barrier();
+    const position = await this.#barrier();
     const block = this.#block;
+    // In a block, a lock wait can make the statement repeat on a newer snapshot.
+    if (block === undefined && position !== undefined) this.#minIndex = position.index;
     try {
       const isLocking = block !== undefined && this.#locksTablesRead();
       const executed = await (isLocking ? this.#queryLocking(block, given) : this.#open(given));
@@ -302,7 +307,7 @@ export class StatementRun {
       };
       const isInline = runsInline[place] === true && deps.inline.accepts(request);
       const response = isInline
-        ? method.inline(deps.inline, request)
+        ? method.inline(deps.inline, request, this.#minIndex)
         : await method.call(worker, request);
       if (!("need" in response)) {
         const result = unwrap(response);
@@ -376,7 +381,7 @@ export class StatementRun {
     };
   }
 
-  #barrier(): Promise<unknown> | undefined {
+  #barrier(): Promise<Position> | undefined {
     if (this.#block?.takesSnapshot === false) return undefined;
     return this.#context.barrier(this.#level());
   }
