@@ -38,7 +38,12 @@ export interface Sql {
 export function openSql(parts: OpenSqlParts): Sql {
   const { replicator, service, storage } = parts;
   const threads = new SqlThreads(parts.workers);
-  const inline = new InlineHost({ path: storage.path, clock: parts.clock, timers: parts.timers, random: systemRandom });
+  const inline = new InlineHost({
+    path: storage.path,
+    clock: parts.clock,
+    timers: parts.timers,
+    random: systemRandom,
+  });
   const sessions = new Set<SqlSession>();
   const supply = new NumberSupply({
     read: async (sequence) => {

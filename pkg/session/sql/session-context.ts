@@ -13,6 +13,7 @@ import type { InlineHost } from "./inline-host.js";
 import type { NumberSupply } from "./numbers.js";
 import type { OpenResults } from "./open-results.js";
 import type { SqlEnvironment, SqlStatement } from "./protocol.js";
+import type { Speculation } from "./speculation.js";
 import type { SqlThreads } from "./sql-threads.js";
 import type { StatementCache } from "./statements.js";
 
@@ -23,6 +24,8 @@ export interface ParsedText {
   wasDescribed: boolean;
   /** For each statement: whether to try it on the calling thread. Cleared if it needed a worker. */
   readonly runsInline: boolean[];
+  /** Used only if the string is a single statement. */
+  readonly speculation: Speculation;
 }
 
 /** What the SQL sessions of a node share. */

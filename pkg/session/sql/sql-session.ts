@@ -23,6 +23,7 @@ import type {
   SqlWarning,
   StatementSettings,
 } from "./session-context.js";
+import { Speculation } from "./speculation.js";
 import { type Executed, StatementRun } from "./statement-run.js";
 import { parseCommands, toStatements } from "./statements.js";
 import { type FixedSnapshot, TransactionBlock } from "./transaction-block.js";
@@ -116,7 +117,7 @@ export class SqlSession {
       statements: readonly SqlStatement[],
       runsInline: boolean[] = [],
     ): ParsedText => {
-      const entry = { statements, wasDescribed: false, runsInline };
+      const entry = { statements, wasDescribed: false, runsInline, speculation: new Speculation() };
       parsed.set(text, entry);
       return entry;
     };

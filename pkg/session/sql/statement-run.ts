@@ -1,9 +1,10 @@
 import type { Position } from "../../base/index.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
-import { SqlError } from "../../sql/index.js";
+import { SqlError, TABLES } from "../../sql/index.js";
 import {
   type Attempt,
   type Execution,
+  keyspaceKey,
   type LockSet,
   NO_SNAPSHOT,
   type Statement,
@@ -19,6 +20,7 @@ import type {
   SharedNumbers,
   SqlAnswer,
   SqlArguments,
+  SqlBatch,
   SqlBegun,
   SqlExecuted,
   SqlNeed,
@@ -26,8 +28,10 @@ import type {
   SqlWriting,
   WriteRequest,
 } from "./protocol.js";
+import { readyRows } from "./ready-rows.js";
 import { SessionCalls } from "./session-calls.js";
 import type { SessionContext, SqlSessionDeps, StatementSettings } from "./session-context.js";
+import type { Speculation } from "./speculation.js";
 import type { SqlPlace } from "./sql-threads.js";
 import { tableKey } from "./statement-locks.js";
 import type { TransactionBlock } from "./transaction-block.js";
@@ -40,6 +44,15 @@ export interface Executed<T> {
 }
 
 type Locking<T> = Execution & { readonly executed: Executed<T> };
+
+interface Written {
+  readonly execution: Locking<SqlWriting>;
+  readonly receipt: Receipt | undefined;
+}
+
+/** Whether an execution ends in a commit, and depends on nothing but the rows that it read. */
+const isSelfContained = ({ command, failure, drawn }: SqlWriting): boolean =>
+  command !== null && failure === undefined && Object.keys(drawn).length === 0;
 
 /** A method of `SqlHost`, on a worker and on the calling thread. */
 interface Method<T> {
@@ -136,7 +149,9 @@ export class StatementRun {
   async write(given: SqlArguments): Promise<Executed<SqlWriting>> {
     const block = this.#block;
     try {
-      const { execution, receipt } = await this.#writeLocking(given);
+      const { execution, receipt } = await (block
+        ? this.#writeLocking(given)
+        : this.#writeAutocommit(given));
       const { result, cursor, rows } = execution.executed;
       block?.acceptReads(result);
       if (result.failure !== undefined) {
@@ -153,21 +168,75 @@ export class StatementRun {
     }
   }
 
-  /** Starts again after losing locks that protected nothing that the client has seen. */
-  async #writeLocking(
-    given: SqlArguments,
-  ): Promise<{ readonly execution: Locking<SqlWriting>; readonly receipt: Receipt | undefined }> {
+  /** Skips the read barrier if `Speculation` expects that to succeed. */
+  async #writeAutocommit(given: SqlArguments): Promise<Written> {
+    const speculation = this.#speculation(given);
+    const isSpeculative =
+      speculation?.isWorthwhile && (await this.#context.deps.transactions.isClusterWide());
+    const first = isSpeculative ? this.#speculate(given) : undefined;
+    if (isSpeculative && first === undefined) speculation.onOutcome(false);
+    const written = await this.#writeLocking(given, first);
+    if (first !== undefined) speculation?.onOutcome(written.execution === first);
+    else if (isSelfContained(written.execution.executed.result)) speculation?.onSuitable();
+    return written;
+  }
+
+  #speculation(given: SqlArguments): Speculation | undefined {
+    const { parsed, replicator, inline } = this.#context.deps;
+    const { statements, runsInline, speculation } = parsed.get(this.#statement.text) ?? {};
+    const isInline =
+      statements?.length === 1 &&
+      runsInline?.[0] &&
+      inline.accepts({ transaction: undefined, given });
+    return isInline && replicator.isLeader() ? speculation : undefined;
+  }
+
+  /**
+   * Executes on the last committed snapshot. The keys that were read become ACCESS SHARE locks,
+   * which exclude no writer of a row but make the leader check that they are unchanged.
+   * @returns undefined if the outcome is not a commit, so that the leader would not check it
+   */
+  #speculate(given: SqlArguments): Locking<SqlWriting> | undefined {
+    const { deps } = this.#context;
+    const cursor = deps.nextId();
+    const response = deps.inline.write({
+      ...this.#route(true).request,
+      cursor,
+      given,
+      tracksReads: true,
+    });
+    if (!("value" in response) || !isSelfContained(response.value)) return undefined;
+    const result = response.value;
+    const own = this.#locksOf(result, result.conflicts);
+    const reads = (result.reads ?? []).filter((key) => !own.exclusive?.includes(key));
+    const locks = {
+      ...own,
+      "access share": [...(own["access share"] ?? []), ...reads, keyspaceKey(TABLES)],
+    };
+    const executed = { result, cursor, rows: readyRows(result.whole as SqlBatch) };
+    return { executed, snapshot: result.snapshot, locks, commit: this.#commitOf(result) };
+  }
+
+  /**
+   * Starts again after losing locks that protected nothing that the client has seen.
+   * @param first - a speculative execution, which is tried first
+   */
+  async #writeLocking(given: SqlArguments, first?: Locking<SqlWriting>): Promise<Written> {
+    let speculative = first;
     const block = this.#block;
     const inBlock = block?.canRepeatStatement ? "statement" : "none";
     const retry = block === undefined ? "transaction" : inBlock;
     const run = (attempt: Attempt): Promise<Locking<SqlWriting>> => {
+      const prepared = speculative;
+      speculative = undefined;
+      if (prepared !== undefined) return Promise.resolve(prepared);
       if (attempt.busy.length > 0) this.#busy = attempt.busy;
       if (attempt.cause?.kind === "lock_lost") this.#calls?.forgetTransactionLocks();
       if (attempt.number > 0 && retry === "statement") block?.renewSnapshot();
       return this.#executeWrite(given, retry);
     };
     for (let restarts = 0; ; restarts += 1) {
-      await this.#barrier();
+      if (speculative === undefined) await this.#barrier();
       try {
         return await this.#transaction().execute(this.#toStatement(retry, run));
       } catch (error) {
