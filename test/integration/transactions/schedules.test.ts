@@ -10,9 +10,6 @@ import { PostgresDatabase } from "../../support/schedules/postgres-database.js";
 import { describeHistory } from "../../support/schedules/report.js";
 import { type Database, type Schedule, TOPOLOGIES } from "../../support/schedules/schedule.js";
 
-/** The families that are correct under any timing. `npm run schedules` runs all families. */
-const SQL_FAMILIES = ["counters", "queue", "table-swap"];
-
 let postgres: Promise<{ server: PostgresProcess; database: Database }> | undefined;
 
 async function sqlReference(): Promise<Database> {
@@ -41,10 +38,14 @@ describe.each(MODES)("generated schedules on %s", (mode) => {
     }
   }
 
-  it("SQL on one-node has PostgreSQL's outcomes", requires("postgres"), async () => {
-    const selection = { seed: 1, count: 6, families: SQL_FAMILIES };
-    await expectCorrect(selectSchedules("sql", "one-node", selection), await sqlReference());
-  });
+  it.for(TOPOLOGIES)(
+    "SQL on %s has PostgreSQL's outcomes",
+    requires("postgres"),
+    async (topology) => {
+      const selection = { seed: 1, count: 12 };
+      await expectCorrect(selectSchedules("sql", topology, selection), await sqlReference());
+    },
+  );
 
   it.each(TOPOLOGIES)("Cypher on %s has the lock model's outcomes", async (topology) => {
     const selection = { seed: 1, count: 16 };

@@ -64,7 +64,12 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
   };
   await append(log.level(LEVEL_NEWEST));
   const host = new SqlHost({ path: storage.path, clock: systemClock, random: systemRandom });
-  const inline = new InlineHost({ path: storage.path, timers: systemTimers, clock: systemClock, random: systemRandom });
+  const inline = new InlineHost({
+    path: storage.path,
+    timers: systemTimers,
+    clock: systemClock,
+    random: systemRandom,
+  });
   storage.onRelease(async () => host.release());
   const feed = new ChangeFeed(storage, systemTimers, SERVICE_LIMITS);
   const cancel = new Int32Array(new SharedArrayBuffer(4));
