@@ -1,4 +1,14 @@
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  onTestFinished,
+  vi,
+} from "vitest";
 import { until } from "../../../test/harness/until.js";
 import { requests } from "../../../test/support/sql/bare-connection.js";
 import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.js";
@@ -102,6 +112,38 @@ describe("running work", () => {
     expect(await one.read()).toBe("E57P01");
     expect(await other.run(terminate, `${UPDATE} and n = 10 returning n`)).toBe("N(f)C(12)C");
   });
+});
+
+describe("read barriers", () => {
+  const FORWARD = "set default_transaction_read_only = off";
+  const SNAPSHOT = "begin isolation level repeatable read";
+  const QUERY = "select n from acc";
+
+  it.each([
+    ["a query at the leader uses the configured level", true, [QUERY], ["LEADER"]],
+    ["a query at a follower stays local", false, [FORWARD, QUERY], ["ONE"]],
+    ["a read-only snapshot at a follower stays local", false, [SNAPSHOT, QUERY, QUERY], ["ONE"]],
+    ["a writable snapshot is the leader's state", false, [FORWARD, SNAPSHOT, QUERY], ["LEADER"]],
+    [
+      "a write that changes nothing asks the leader",
+      false,
+      [FORWARD, `${UPDATE} and false`],
+      ["LEADER"],
+    ],
+  ])("%s", async (_, isLeader, statements, levels) => {
+    const client = await openClient(fixture, { isLeader });
+    fixture.barriers.length = 0;
+    await client.run(...statements);
+    client.connection.close();
+    expect(fixture.barriers).toEqual(levels);
+  });
+});
+
+it("below format level 4, a session is warned once of SERIALIZABLE and once of locks", async () => {
+  const level = vi.spyOn(fixture.transactions, "isClusterWide").mockResolvedValue(false);
+  onTestFinished(() => level.mockRestore());
+  const work = ["begin isolation level serializable", "select 1", "lock table acc", "rollback"];
+  expect([await one.run(...work), await one.run(...work)]).toEqual(["CN(1)CNCC", "C(1)CCC"]);
 });
 
 describe("calls to the worker", () => {

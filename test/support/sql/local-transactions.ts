@@ -1,5 +1,5 @@
 import { type JsonValue, NO_POSITION, toLogIndex } from "../../../pkg/base/index.js";
-import type { Receipt } from "../../../pkg/replication/index.js";
+import type { ReadLevel, Receipt } from "../../../pkg/replication/index.js";
 import type { Entry } from "../../../pkg/replication/ports/index.js";
 import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
@@ -37,9 +37,14 @@ export function localTransactions(storage: SqliteStorage, log: readonly Entry[])
       whenApplied: (_, run) => run(),
     },
   });
+  /** The levels of the read barriers so far. */
+  const barriers: ReadLevel[] = [];
   const transactions = new TransactionManager({
     replicator: {
-      read: async () => storage.getWALPosition(),
+      read: async (level) => {
+        barriers.push(level);
+        return storage.getWALPosition();
+      },
       order: (_, { request }) =>
         new Promise((respond) =>
           coordinator.handle(request as unknown as CoordinatorRequest, false, (response) =>
@@ -71,5 +76,5 @@ export function localTransactions(storage: SqliteStorage, log: readonly Entry[])
       throw error;
     }
   };
-  return { transactions, admit };
+  return { transactions, admit, barriers };
 }
