@@ -30,7 +30,7 @@ const IDS = ["n1", "n2", "n3"];
 /** Benchmarks run from `dist/bench/test/bench`. */
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 /** A count instead of a duration, so that a busy machine changes neither the work nor the warm-up. */
-const STATEMENTS = CLIENTS * Math.ceil(Number(process.env.BENCH_STATEMENTS ?? 8_000) / CLIENTS);
+const STATEMENTS = CLIENTS * Math.ceil(Number(process.env.BENCH_STATEMENTS ?? 16_000) / CLIENTS);
 /** Selects cases by name. */
 const FILTER = new RegExp(process.env.BENCH_CASES ?? "");
 

@@ -68,9 +68,9 @@ export function sqlWorkload(
 export async function loadGraph(url: string): Promise<void> {
   const driver = neo4j.driver(url);
   await driver.executeQuery("CREATE INDEX FOR (n:Item) ON (n.k)");
-  await driver.executeQuery(`UNWIND range(1, ${KEYS}) AS k CREATE (:Item {k: k, v: $v})`, {
-    v: VALUE,
-  });
+  const create = "UNWIND range($from, $from + 999) AS k CREATE (:Item {k: k, v: $v})";
+  for (let from = 1; from <= KEYS; from += 1_000)
+    await driver.executeQuery(create, { from: neo4j.int(from), v: VALUE });
   await driver.close();
 }
 
