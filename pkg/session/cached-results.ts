@@ -96,7 +96,8 @@ export function decodeNote(note: string, fingerprint: number): readonly CachedRe
 
 /** Whether the note belongs to a request with this first statement. */
 export function isNoteOf(note: string, fingerprint: number): boolean {
-  return (JSON.parse(note) as StoredNote).asked === fingerprint;
+  // Not parsed, because a batch of operations can store any text as a note.
+  return /^\{"asked":(\d+)[,}]/.exec(note)?.[1] === String(fingerprint);
 }
 
 export function checkFingerprint(before: number | undefined, now: number): void {
