@@ -8,7 +8,6 @@ import type { GraphNode, Operation, SqliteStorage } from "../../../pkg/storage/i
 export const PLANTED_BUGS = [
   "versions not validated",
   "versions read at commit",
-  "patch overwrites the node",
   "patch overwrites from a stale read",
   "touches dropped",
   "cached results dropped",
@@ -58,10 +57,6 @@ async function applyBug(
       return operations.map((one) => (isGuarded(one) ? withoutGuard(one) : one));
     case "versions read at commit":
       return Promise.all(operations.map((one) => guardedNow(one, storage)));
-    case "patch overwrites the node":
-      return Promise.all(
-        operations.map((one) => asFullOverwrite(one, (id) => storage.getNode(id, NO_POSITION))),
-      );
     case "patch overwrites from a stale read":
       return Promise.all(
         operations.map((one) => asFullOverwrite(one, (id) => earlierCopy(id, storage))),

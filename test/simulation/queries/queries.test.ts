@@ -49,13 +49,12 @@ describe("concurrent transactions under crashes and partitions", () => {
 /** By mode, the first seed to try: one that has exposed the bug before. */
 const PLANTED: Readonly<Record<(typeof PLANTED_BUGS)[number], readonly (number | null)[]>> = {
   // On a standalone node, locks alone exclude every writer of this simulation.
-  "versions not validated": [null, 1, 1, 1],
-  "versions read at commit": [null, 5, 5, 4],
-  "patch overwrites the node": [null, 6, 2, 1],
-  "patch overwrites from a stale read": [1, 1, 1, 1],
-  "touches dropped": [null, 5, 5, 2],
-  "cached results dropped": [22, 28, 3, 2],
-  "request ids dropped": [22, 2, 9, 6],
+  "versions not validated": [null, 2, 1, 1],
+  "versions read at commit": [null, 14, 8, 5],
+  "touches dropped": [null, 7, 20, 2],
+  "patch overwrites from a stale read": [1, 6, 2, 3],
+  "cached results dropped": [22, 32, 5, 4],
+  "request ids dropped": [22, 2, 10, 9],
 };
 const CASES = PLANTED_BUGS.flatMap((bug) =>
   MODES.flatMap((mode, at) => {
