@@ -168,6 +168,8 @@ export interface Config {
   readonly query: {
     /** The server-wide statement timeout; null for none. */
     readonly timeoutMs: number | null;
+    /** The idle timeout of a Cypher transaction. */
+    readonly idleTimeoutMs: number;
     /** Statements that take at least this long are logged; null logs none. */
     readonly slowThresholdMs: number | null;
   };
@@ -227,7 +229,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     auth: v.auth,
     authTokensFile: v.auth_tokens_file,
     importDir: v.import_dir,
-    query: { timeoutMs: v["query.timeout"], slowThresholdMs: v["query.slow_threshold"] },
+    query: { timeoutMs: v["query.timeout"], idleTimeoutMs: v["query.idle_timeout"], slowThresholdMs: v["query.slow_threshold"] },
     log: { level: v["log.level"], format: v["log.format"] },
     cluster: {
       clusterId: v["cluster.raft.cluster_id"],

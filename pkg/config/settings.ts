@@ -100,6 +100,11 @@ export const SETTINGS = {
     duration({ minMs: 1, maxMs: DAY }),
     "Time after which any Cypher or SQL statement is canceled. A client's shorter timeout still applies. If unset, there is no limit.",
   ),
+  "query.idle_timeout": setting(
+    duration({ minMs: 1_000, maxMs: DAY }),
+    "1m",
+    "Time without a request after which a Cypher transaction is rolled back. While a result is open it is at least 10m.",
+  ),
   "query.slow_threshold": optional(
     duration({ minMs: 1, maxMs: DAY }),
     "Statements that take at least this long are logged with their text, but without parameter values. If unset, none are.",

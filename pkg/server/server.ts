@@ -190,6 +190,7 @@ async function openComponents(
     threads: config.cluster.threads,
     workers,
     importDir: config.importDir,
+    idleTimeoutMs: config.query.idleTimeoutMs,
     transactions,
     ...ports,
   });

@@ -24,6 +24,7 @@ import { OBJECT_LIMITS } from "../../pkg/storage/objects/limits.js";
 import { DEFAULT_LIMITS as TRANSPORT_LIMITS } from "../../pkg/transport/tcp/options.js";
 import { TXN_LIMITS } from "../../pkg/txn/limits.js";
 import { LOG_LIMITS } from "../../pkg/wal/limits.js";
+import { POOL_LIMITS } from "../../pkg/workers/limits.js";
 import { NORNICCTL, NORNICD, ROOT } from "../harness/nornicd.js";
 import { runNode } from "../harness/run-program.js";
 import { anchors, commandTexts } from "../harness/runbooks/markdown.js";
@@ -147,6 +148,7 @@ describe("internal limits in docs/architecture/overview.md", () => {
     ["openCypher engine", CYPHER_LIMITS],
     ["Queries", QUERY_LIMITS],
     ["SQL", SQL_LIMITS],
+    ["Query workers", POOL_LIMITS],
     ["Transactions", TXN_LIMITS],
     ["Replication", DEFAULT_LIMITS],
     ["Raft", { ...DEFAULT_RAFT_LIMITS, ...WIRE_LIMITS }],
