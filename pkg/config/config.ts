@@ -199,6 +199,23 @@ function endpoint(v: Values, program: "http" | "bolt" | "sql"): EndpointConfig {
   };
 }
 
+function httpConfig(v: Values): HttpConfig {
+  return {
+    ...endpoint(v, "http"),
+    corsOrigins: v["http.cors_origins"],
+    allowedHosts: v["http.allowed_hosts"],
+    trustedProxies: v["http.trusted_proxies"],
+  };
+}
+
+function queryConfig(v: Values): Config["query"] {
+  return {
+    timeoutMs: v["query.timeout"],
+    idleTimeoutMs: v["query.idle_timeout"],
+    slowThresholdMs: v["query.slow_threshold"],
+  };
+}
+
 export function defaultReadLevel(mode: Mode): ReadLevel {
   return mode === "raft" || mode === "multi_region" ? "LEADER" : "ONE";
 }
@@ -211,12 +228,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     nodeId: v["cluster.node_id"],
     dataDir: v.data_dir,
     diskReserveBytes: v.disk_reserve_bytes,
-    http: {
-      ...endpoint(v, "http"),
-      corsOrigins: v["http.cors_origins"],
-      allowedHosts: v["http.allowed_hosts"],
-      trustedProxies: v["http.trusted_proxies"],
-    },
+    http: httpConfig(v),
     scrubIntervalMs: v.scrub_interval,
     bolt: { ...endpoint(v, "bolt"), tlsLevel: v["bolt.tls_level"] },
     sql: endpoint(v, "sql"),
@@ -229,7 +241,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     auth: v.auth,
     authTokensFile: v.auth_tokens_file,
     importDir: v.import_dir,
-    query: { timeoutMs: v["query.timeout"], idleTimeoutMs: v["query.idle_timeout"], slowThresholdMs: v["query.slow_threshold"] },
+    query: queryConfig(v),
     log: { level: v["log.level"], format: v["log.format"] },
     cluster: {
       clusterId: v["cluster.raft.cluster_id"],

@@ -131,7 +131,7 @@ export class Registry {
     const { id, user, address, statement } = session.describe();
     const durationMs = Math.round(ms);
     const fields = { session: id, protocol, user, address, durationMs, outcome, statement };
-    logger.log("warn", "slow_query", `A statement took ${durationMs} ms`, fields);
+    logger.log("warn", "slow_query", `A statement took ${durationMs / 1_000} s`, fields);
   }
 }
 

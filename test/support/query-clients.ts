@@ -1,5 +1,6 @@
-import { setTimeout } from "node:timers/promises";
 import type { JsonObject } from "../../pkg/base/index.js";
+import { delay } from "../../pkg/runtime/index.js";
+import { systemTimers } from "../../pkg/runtime/node/index.js";
 import type { TransactionOptions } from "../../pkg/session/index.js";
 import { allRows, type QueryFixture } from "./query-fixture.js";
 
@@ -32,6 +33,6 @@ export async function untilBlocked(
     const sessions = await transactions.registry.list({ user: "", isAdmin: true });
     if (isDone) throw new Error("the call did not wait for a lock");
     if (sessions.some(({ isWaiting }) => isWaiting)) return;
-    await setTimeout(2);
+    await delay(systemTimers, 2);
   }
 }

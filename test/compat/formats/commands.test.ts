@@ -208,3 +208,21 @@ it("region commands, replicated changes and CRDT state keep their bytes", async 
   });
   expectFixture("region-commands", { ...cases, ...stored });
 });
+
+it("guarded writes of a region keep their bytes at format level 4", async () => {
+  const region = await openStateLog((path) => openRegionStorage({ path }));
+  const settings: RegionSettings = {
+    self: EU,
+    others: [US],
+    strategy: "manual",
+    driftMsMax: 1_000,
+  };
+  await region.raiseLevel(4);
+  await region.apply(encodeRegionOperation({ op: "settle", settings }));
+  const { index: version } = await region.apply(encodeOperations([{ op: "put_node", id: "a" }]));
+  const patch: Operation = { op: "patch_node", id: "a", properties: { p: 1 }, if: { version } };
+  expect(await region.apply(encodeOperations([patch]))).toMatchObject({ ok: true });
+  await region.machine.close();
+  const tables = { entity: "SELECT * FROM region_things", change: "SELECT * FROM region_changes" };
+  expectFixture("region-guarded-writes", readStored(region.path, tables));
+});
