@@ -30,6 +30,8 @@ interface FormatLevelsDeps {
 /** Gates features on the cluster's current format level. */
 export class FormatLevels {
   readonly #deps: FormatLevelsDeps;
+  /** The highest level seen in local storage. Levels never decrease, and asking costs a thread hop. */
+  #reached = 0;
 
   constructor(deps: FormatLevelsDeps) {
     this.#deps = deps;
@@ -89,7 +91,9 @@ export class FormatLevels {
    * below `required`, the level is fetched with the `upgrade status` admin command.
    */
   async #currentLevel(required: number): Promise<number> {
+    if (this.#reached >= required) return this.#reached;
     const local = await this.#deps.storage.format?.();
+    this.#reached = Math.max(this.#reached, local?.level ?? 0);
     if (local === undefined || local.level >= required) return local?.level ?? LEVEL_FIRST;
     const status = await this.#deps.actions["upgrade status"]?.({ brief: true });
     const { level } = (status ?? local) as { readonly level?: unknown };
