@@ -1,6 +1,7 @@
 import { receiveMessageOnPort } from "node:worker_threads";
 import { type Deferred, deferred } from "../base/index.js";
 import type { Cancel } from "../runtime/index.js";
+import { systemClock, systemTimers } from "../runtime/node/index.js";
 import { serializeError } from "../storage/index.js";
 import {
   CALL,
@@ -137,13 +138,13 @@ export class Scheduler {
     const frame = this.#frame;
     if (frame.depth >= this.#data.limits.nestingMax || !this.#isDue(frame)) return;
     this.#runRound(this.#ownersOnStack());
-    frame.sliceEndMs = performance.now() + SLICE_MS;
+    frame.sliceEndMs = systemClock.monotonicMs() + SLICE_MS;
     this.#throwIfAbandoned();
   }
 
   #isDue(frame: Frame): boolean {
     const { preemptMs, longCallMs } = this.#data.limits;
-    const nowMs = performance.now();
+    const nowMs = systemClock.monotonicMs();
     if (frame.sliceEndMs !== undefined) return nowMs >= frame.sliceEndMs;
     frame.waitedSinceMs ??= nowMs;
     frame.checkpoints += 1;
@@ -187,7 +188,7 @@ export class Scheduler {
   #scheduleTurn(): void {
     if (this.#isTurnScheduled) return;
     this.#isTurnScheduled = true;
-    setImmediate(() => {
+    systemTimers.soon(() => {
       this.#isTurnScheduled = false;
       this.#turn();
     });

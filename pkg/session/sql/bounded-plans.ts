@@ -1,5 +1,4 @@
-import type { Command, VersionedTable } from "../../sql/index.js";
-import type { Plan } from "./plan-cache.js";
+import type { Command, PreparedDml, PreparedQuery, VersionedTable } from "../../sql/index.js";
 
 type Select = Extract<Command, { readonly kind: "select" }>["select"];
 type Expression = NonNullable<Select["limit"]>;
@@ -88,7 +87,7 @@ function isSimpleText(expression: string | null): boolean {
  * Whether the plan of a simple command reaches only one plain table. Its cost is then bounded by the
  * rows that it scans, which are counted as it runs.
  */
-export function isBoundedPlan({ command, prepared }: Plan): boolean {
+export function isBoundedPlan(command: Command, prepared: PreparedQuery | PreparedDml): boolean {
   const types = [...prepared.parameters, ...(prepared.columns ?? []).map(({ type }) => type)];
   if (types.some(isCatalogType)) return false;
   if ("write" in prepared) {

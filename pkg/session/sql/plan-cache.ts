@@ -77,7 +77,7 @@ export class PlanCache {
       if (prepared === undefined) return undefined;
       const columns = prepared.columns?.map(toColumn) ?? null;
       const plan = { command, prepared, columns, tablesRead: prepared.tablesRead.map(tableKey) };
-      if (this.#isInline && !isBoundedPlan(plan))
+      if (this.#isInline && !isBoundedPlan(plan.command, plan.prepared))
         throw new ExecutionInterrupted({ kind: "worker" });
       this.#plans.set(key, plan);
       return plan;
