@@ -118,6 +118,24 @@ describe("on three nodes", () => {
     expect(await insert(leader)).toBeGreaterThan(last);
   });
 
+  it("a frozen leader that wakes after an election returns no stale row", async () => {
+    const id = await cluster.leader();
+    const [old, other] = [await session(id), await session(await cluster.follower())];
+    await old.run("create table setting (id int primary key, n int)");
+    await old.run("insert into setting values (1, 0)");
+    const { process } = cluster.node(id);
+    process.kill("SIGSTOP");
+    try {
+      await until("the new leader accepts a write", () => other.run("update setting set n = 1"));
+      // The query waits in the socket, so the old leader reads it before it hears of its successor.
+      const read = old.run("select n from setting where id = 1");
+      process.kill("SIGCONT");
+      expect(await read).toEqual([1]);
+    } finally {
+      process.kill("SIGCONT");
+    }
+  });
+
   it("a change of leader fails lock holders, but not a transaction that has only read", async () => {
     const id = await cluster.leader();
     const [reader, writer, holder] = [await session(id), await session(id), await session(id)];

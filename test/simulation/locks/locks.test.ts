@@ -3,6 +3,7 @@ import { STORAGE_COMMAND_RULES } from "../../../pkg/txn/coordinator/command-rule
 import { CommitHistory } from "../../../pkg/txn/coordinator/commit-history.js";
 import { Coordinator } from "../../../pkg/txn/coordinator/coordinator.js";
 import { WriteHistory } from "../../../pkg/txn/coordinator/write-history.js";
+import { NO_SNAPSHOT, type Propose } from "../../../pkg/txn/index.js";
 import { LockOwner } from "../../../pkg/txn/locks/lock-owner.js";
 import { runsOf, someOf } from "../../support/lane-sampling.js";
 import { LOCK_MODES, LockCluster, type Running, running } from "./cluster.js";
@@ -66,6 +67,35 @@ it.each([
     expect(cluster.nowMs - sinceMs).toBeLessThan(15_000);
   });
   expect(events).toEqual(fault === "killed" ? ["granted"] : ["disconnected", "granted"]);
+});
+
+it("RB-7 a transaction waits for the lock of a commit that lacks a quorum, instead of failing", async () => {
+  const cluster = new LockCluster("raft", 1);
+  await cluster.run(async () => {
+    const leader = await cluster.leader();
+    const node = running(leader) as Running;
+    const put = [{ op: "put_node", id: "a" }];
+    const propose: Propose = async (claim) =>
+      (await node.service.write(put, { isQuery: true, claim })).receipt;
+    const execution = { snapshot: NO_SNAPSHOT, locks: { exclusive: ["n:a"] }, commit: { propose } };
+    const commit = () =>
+      openSession(node)
+        .begin()
+        .execute({
+          level: "none",
+          retry: "transaction",
+          lockTimeoutMs: 0,
+          run: async () => execution,
+        });
+    const heal = cluster.isolate(leader);
+    const first = commit();
+    await cluster.wait(400);
+    const second = commit();
+    await cluster.wait(50);
+    heal();
+    const [one, other] = await Promise.all([first, second]);
+    expect(other.receipt?.index).toBeGreaterThan(one.receipt?.index as number);
+  });
 });
 
 const { admit } = Coordinator.prototype;

@@ -51,7 +51,9 @@ export class BlockedWrites {
    */
   admit(writes: readonly Write[]): readonly Write[] {
     if (!this.#isOutage) return writes;
-    return writes.filter(({ payload, onResult }) => {
+    return writes.filter(({ payload, claim, onResult }) => {
+      // A transaction waits for the earlier write's lock instead, within its own lock timeout.
+      if (typeof claim === "object") return true;
       const key = this.#keys.blocking(payload);
       if (key !== undefined) onResult({ refused: this.#blocked(key) });
       return key === undefined;
