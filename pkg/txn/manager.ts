@@ -6,7 +6,14 @@ import {
   ReplicationError,
   type ReplicatorClient,
 } from "../replication/index.js";
-import type { Clock, Logger, Metrics, Random, Timers } from "../runtime/index.js";
+import {
+  type Clock,
+  delay,
+  type Logger,
+  type Metrics,
+  type Random,
+  type Timers,
+} from "../runtime/index.js";
 import { isFeatureEnabled, type Operation, type SqliteStorage } from "../storage/index.js";
 import { isProbeRefusal } from "./coordinator/command-rules.js";
 import { operationLocks } from "./coordinator/graph-footprint.js";
@@ -118,9 +125,29 @@ export class TransactionManager {
     const isReplicated = replicator.mode() !== "standalone";
     const isCurrent = isReplicated && (level === "LEADER" || replicator.isLeader());
     const after = index === 0 || isCurrent ? undefined : positionAt(index);
-    const at = await replicator.read(level, { ...options, after });
+    const isPairsLeader = level === "LEADER" && replicator.mode() === "ha_standby";
+    const at = await (isPairsLeader
+      ? this.#readAtPrimary(options)
+      : replicator.read(level, { ...options, after }));
     await storage.committed(at);
     return at;
+  }
+
+  /** Unlike a Raft node, a node of a pair refuses the barrier at once during a switchover. */
+  async #readAtPrimary(options: ReadOptions): Promise<Position> {
+    const { replicator, clock, timers } = this.#deps;
+    const { switchoverWaitMs } = TXN_LIMITS;
+    const endMs = clock.monotonicMs() + Math.min(options.timeoutMs ?? Infinity, switchoverWaitMs);
+    for (;;) {
+      try {
+        return await replicator.read("LEADER", options);
+      } catch (error) {
+        const code = error instanceof ReplicationError ? error.code : undefined;
+        const isLeaderless = code === "NO_LEADER" || code === "NOT_LEADER";
+        if (!isLeaderless || options.signal?.aborted || clock.monotonicMs() >= endMs) throw error;
+        await delay(timers, SWITCHOVER_POLL_MS);
+      }
+    }
   }
 
   /** The leader has applied a grant's index before it sends the grant, so it needs no barrier. */
@@ -192,6 +219,8 @@ export class TransactionManager {
     this.#lease.close();
   }
 }
+
+const SWITCHOVER_POLL_MS = 20;
 
 const positionAt = (index: number): Position => ({ ...NO_POSITION, index: index as LogIndex });
 

@@ -98,6 +98,26 @@ it("RB-7 a transaction waits for the lock of a commit that lacks a quorum, inste
   });
 });
 
+it("a statement's read barrier waits for the end of a switchover", async () => {
+  const cluster = new LockCluster("ha_standby", 1);
+  await cluster.run(async () => {
+    await cluster.wait(3_000);
+    const primary = await cluster.leader();
+    const barriers: Promise<unknown>[] = [];
+    const switchover = running(primary)?.replicator.order("switch over", {});
+    for (let count = 0; count < 100; count += 1) {
+      for (const machine of cluster.machines) {
+        const barrier = openSession(running(machine) as Running).snapshot("LEADER");
+        barriers.push(barrier.then(() => "passed", String));
+      }
+      await cluster.wait(2);
+    }
+    await switchover;
+    expect(await cluster.leader()).not.toBe(primary);
+    expect(new Set(await Promise.all(barriers))).toEqual(new Set(["passed"]));
+  });
+});
+
 const { admit } = Coordinator.prototype;
 const withClaim = (change: object) =>
   vi.spyOn(Coordinator.prototype, "admit").mockImplementation(function (this: Coordinator, claim) {
