@@ -196,7 +196,14 @@ describe("long calls", () => {
 
   it("nests new work when no more workers may start", async () => {
     const pool = openPool({ workersMax: 2 });
-    for (let count = 0; count < 4; count += 1) await spin(pool.lease("first")).progress();
+    const first = spin(pool.lease("first"));
+    await first.progress();
+    // Until the second worker has started, a long call would nest in the first one.
+    await until("the second worker serves calls", async () => {
+      const { thread } = await pool.lease("first").call("locate");
+      return thread !== first.read("thread");
+    });
+    await spin(pool.lease("first")).progress();
     expect((await pool.lease("first").call("locate")).depth).toBeGreaterThan(0);
     expect(pool.size).toBe(2);
   });
