@@ -92,10 +92,10 @@ describe("a cluster with a member on 12f5ee3", requires("history"), () => {
     const released = await buildReleased(path.join(folder, "release"), "12f5ee3");
     for (const id of IDS) cluster.programs.set(id, released);
     await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
-    // Lets the released version choose the format level, as in any cluster that is being upgraded.
-    await until("a write succeeds", async () => {
+    // A new cluster of that version raises its level by itself only if nothing interrupts it.
+    await until("the cluster has the released version's format level", async () => {
       const { url } = cluster.node(await cluster.leader());
-      return (await httpRequest(`${url}/nodes/first`, "PUT", {})).status < 300;
+      return (await httpRequest(`${url}/admin/upgrade/finish`, "POST", {})).body.level === 2;
     });
     for (const id of IDS.slice(1)) {
       await cluster.kill(id, "SIGTERM");
