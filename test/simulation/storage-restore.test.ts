@@ -111,4 +111,4 @@ test("ST-28 ST-29 a crash during a restore leaves either the old or the new stat
   expect(calls.lastIndexOf("rmSync done", renamed)).toBeLessThan(
     calls.lastIndexOf("fsyncSync done", renamed),
   );
-}, 60_000);
+});
