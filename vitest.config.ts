@@ -30,7 +30,8 @@ const scenarios = lane("scenario", ["test/scenario/**/*.test.ts"]);
 const simulations = lane(
   "simulation",
   ["test/simulation/**/*.test.ts", "test/support/**/*.test.ts"],
-  SHARED_WORKERS,
+  // CI runs this lane at the lowest priority, where it may get a tenth of a core.
+  { ...SHARED_WORKERS, testTimeout: 1_200_000 },
 );
 const processes = (include: string[], exclude: string[] = []) =>
   lane("process", include, { exclude });
