@@ -26,7 +26,6 @@ export async function execute(
   for (let deadlocks = 0; ; deadlocks += 1) {
     try {
       await transaction.execute({
-        level: "none",
         retry: "transaction",
         lockTimeoutMs: QUERY_LIMITS.lockWaitMs,
         run: ({ number, cause }) => run({ isRetry: number + deadlocks > 0, cause }),

@@ -190,7 +190,6 @@ export class TransactionManager {
     try {
       if (signal?.aborted) cancel();
       const { receipt } = await session.begin().execute({
-        level: "none",
         retry: "transaction",
         lockTimeoutMs: timeoutMs,
         run: async () => ({ snapshot: NO_SNAPSHOT, locks, commit: { propose } }),

@@ -35,10 +35,8 @@ export interface Attempt {
   readonly busy: readonly string[];
 }
 
-/** A statement, or a COMMIT, as the transaction layer runs it. */
+/** A statement, or a COMMIT, whose caller has passed a read barrier (`Session.snapshot`). */
 export interface Statement<E extends Execution> {
-  /** The read barrier before the first execution; `none` if the caller has already passed one. */
-  readonly level: ReadLevel | "none";
   /**
    * What `run` repeats on a newer snapshot after a conflict:
    * - `transaction`: everything, so even lost locks and a failed validation are recoverable.
@@ -108,7 +106,6 @@ export class Transaction {
   ): Promise<{ readonly execution: E; readonly receipt: Receipt | undefined }> {
     this.#statement += 1;
     this.#unprovenRetries = 0;
-    if (statement.level !== "none") await this.#context.snapshot(statement.level);
     let last: Again | undefined;
     for (let number = 0; number < TXN_LIMITS.attemptsMax; number += 1) {
       if (last !== undefined && statement.retry !== "none") await this.#renewSnapshot(last);

@@ -209,7 +209,6 @@ export class SqlSession {
           commit: { propose, reads: block.reads },
         };
         const { receipt } = await block.transaction.execute({
-          level: "none",
           retry: "none",
           lockTimeoutMs: 0,
           run: async () => execution,

@@ -309,7 +309,6 @@ export class StatementRun {
     const transaction = this.#transaction();
     const mark = transaction.savepoint();
     const { execution } = await transaction.execute({
-      level: "none",
       retry,
       lockTimeoutMs: this.#settings.lockTimeoutMs,
       run: async ({ number }) => ({ number, snapshot, locks: { "row share": conflicts } }),
@@ -343,7 +342,7 @@ export class StatementRun {
     retry: Statement<Execution>["retry"],
     run: (attempt: Attempt) => Promise<Locking<T>>,
   ): Statement<Locking<T>> {
-    return { level: "none", retry, lockTimeoutMs: this.#settings.lockTimeoutMs, run, discard };
+    return { retry, lockTimeoutMs: this.#settings.lockTimeoutMs, run, discard };
   }
 
   #open(given: SqlArguments): Promise<Executed<SqlBegun>> {

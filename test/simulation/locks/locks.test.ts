@@ -82,7 +82,6 @@ it("RB-7 a transaction waits for the lock of a commit that lacks a quorum, inste
       openSession(node)
         .begin()
         .execute({
-          level: "none",
           retry: "transaction",
           lockTimeoutMs: 0,
           run: async () => execution,

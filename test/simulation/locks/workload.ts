@@ -116,8 +116,9 @@ class Workload {
       const reads = keys && { keys, snapshot: execution.snapshot };
       return { ...execution, commit: { propose: propose as never, reads } };
     };
-    const options = { level: "LEADER", lockTimeoutMs: 20_000 } as const;
+    const options = { lockTimeoutMs: 20_000 };
     try {
+      await session.snapshot("LEADER");
       if (isAutocommit) {
         const run = async () => committing(await read());
         await transaction.execute({ ...options, retry: "transaction", run });
@@ -130,7 +131,7 @@ class Workload {
       });
       await cluster.wait(0, cluster.random.pick([20, 20, 200, 4_000]));
       const run = async () => committing(execution);
-      await transaction.execute({ ...options, level: "none", retry: "none", run });
+      await transaction.execute({ ...options, retry: "none", run });
     } finally {
       await session.close();
     }
