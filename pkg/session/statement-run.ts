@@ -49,7 +49,7 @@ export class StatementRun {
   readonly #deps: StatementRunDeps;
   readonly #execution: Execution | undefined;
   readonly #writer: RowWriter;
-  /** Rows that are ready before somebody asks, in deps. */
+  /** Result batches that are buffered until the client fetches them. */
   readonly #kept: Batch[] = [];
   #keptBytes = 0;
   /** What creates or drops the index or constraint that the statement asks for. */

@@ -61,7 +61,11 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ["entities changed per transaction", count(query.operationsMax), "`ArgumentError`"],
     ["buffered result of a writing statement", bytes(query.keptBytesMax), "`ArgumentError`"],
     ["open transactions per node", count(query.transactionsMax), "`OVERLOADED`"],
-    ["idle time of a transaction", seconds(query.idleMs), "rollback"],
+    [
+      "idle time of a transaction (`NORNICDB_QUERY_IDLE_TIMEOUT`)",
+      seconds(query.idleMs),
+      "rollback",
+    ],
     ["lock wait", seconds(query.lockWaitMs), "transient error"],
     ["retries after write conflicts", count(TXN_LIMITS.attemptsMax), "transient error"],
     ["nesting depth of a statement", count(cypher.syntaxDepthMax), "`SyntaxError`"],

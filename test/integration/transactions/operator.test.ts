@@ -111,3 +111,11 @@ it("the server-wide timeout ends statements of both languages, which are logged 
   expect(text).toMatch(/^nornicdb_queries_total\{protocol="bolt",outcome="error"\} 1$/m);
   expect(text).toMatch(/^nornicdb_query_duration_seconds_count\{protocol="sql"\} [1-9]/m);
 });
+
+it("the idle timeout setting rolls back a Cypher transaction", async () => {
+  const node = await startServingNode({ NORNICDB_QUERY_IDLE_TIMEOUT: "1s" });
+  const transaction = await driverOf(node).session().beginTransaction();
+  await transaction.run("CREATE ()");
+  await until("the transaction has ended", async () => (await listed(node)).length === 0);
+  await expect(transaction.commit()).rejects.toThrow("for 1 s");
+});
