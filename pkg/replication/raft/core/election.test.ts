@@ -179,6 +179,24 @@ describe("raft core: elections", () => {
     },
   );
 
+  it.each([
+    ["n2", "n3"],
+    ["n3", "n2"],
+  ])("RA-43 simultaneous timeouts of %s and %s do not split the vote", (...survivors) => {
+    const cluster = threeNodes();
+    cluster.elect("n1");
+    const { term } = cluster.node("n1").state.hard;
+    cluster.isolate("n1");
+    for (const id of survivors) {
+      const node = cluster.node(id);
+      const electionElapsed = node.state.electionTimeout;
+      node.state = { ...node.state, sinceLeader: ELECTION, electionElapsed };
+      cluster.input(id, { kind: "tick" });
+    }
+    cluster.deliver();
+    expect(cluster.node("n2").state).toMatchObject({ role: "leader", hard: { term: term + 1 } });
+  });
+
   it("RA-3 randomizes the election timeout on each attempt (FC-023)", () => {
     const waits = (id: string) => {
       const cluster = new TestCluster(["n1", "n2", "n3"]);

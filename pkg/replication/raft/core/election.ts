@@ -134,7 +134,20 @@ export function onVoteRequest(turn: Turn, from: NodeId, request: VoteRequest): v
     setVote(turn, from);
     restartElectionTimer(turn);
   }
+  if (refusal === null && yieldsTo(turn, from, request))
+    becomeFollower(turn, s.hard.term, null, `${from} campaigns`);
   sendVoteResponse(turn, from, request, refusal);
+}
+
+/**
+ * RA-43: two nodes that time out together would grant each other's pre-votes and then split the
+ * vote, which costs another election timeout. The one with the older log, or else with the higher
+ * id, abandons its pre-vote.
+ */
+function yieldsTo({ s, options }: Turn, from: NodeId, request: VoteRequest): boolean {
+  if (!request.preVote || s.role !== "precandidate") return false;
+  const last = lastPosition(s.log);
+  return request.lastIndex !== last.index || request.lastTerm !== last.term || from < options.id;
 }
 
 /**
