@@ -4,9 +4,9 @@ import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
 import { build } from "esbuild";
-import { directImports } from "./direct-imports.mjs";
 import { licensesOf } from "./licenses.mjs";
 import { loadOnDemand } from "./load-on-demand.mjs";
+import { rewriteSources } from "./rewrite-sources.mjs";
 
 /**
  * Entry points by their file name in `dist/lib`. Each program and thread is a separate bundle with
@@ -96,7 +96,7 @@ export async function bundle(root) {
         platform: "node",
         target: "node20.19",
         external: EXTERNAL,
-        plugins: [directImports, loadOnDemand(ON_DEMAND)],
+        plugins: [rewriteSources, loadOnDemand(ON_DEMAND)],
         banner: { js: BANNER },
         sourcemap: true,
         sourcesContent: false,
@@ -129,7 +129,7 @@ function buildCommonJs(dist, root) {
     platform: "node",
     target: "node20.19",
     external: [...EXTERNAL, "./serve-node.js"],
-    plugins: [directImports],
+    plugins: [rewriteSources],
     banner: { js: 'const ownUrl = require("node:url").pathToFileURL(__filename).href;' },
     define: { "import.meta.url": "ownUrl" },
     metafile: true,

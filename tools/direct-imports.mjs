@@ -1,7 +1,6 @@
 // Rewrites imports from a package's index.ts to the files that define the names. With code
 // splitting, importing one name from an index would otherwise load the whole package.
 import { readFileSync } from "node:fs";
-import { readFile } from "node:fs/promises";
 import path from "node:path";
 
 const IMPORT = /^import \{([^}]*)\} from "(\.[^"]*\/index\.js)";$/gm;
@@ -30,28 +29,23 @@ function readIndex(file) {
   return definitions;
 }
 
-/** An esbuild plugin that bypasses the re-exports of index files. */
-export const directImports = {
-  name: "direct-imports",
-  setup({ onLoad }) {
-    const indexes = new Map();
-    const definitionOf = (file, name) => {
-      if (path.basename(file) !== "index.ts") return { file, name };
-      if (!indexes.has(file)) indexes.set(file, readIndex(file));
-      const next = indexes.get(file).get(name);
-      return next === undefined ? { file, name } : definitionOf(next.file, next.name);
-    };
-    onLoad({ filter: /[\\/](pkg|cmd|test|examples)[\\/].*\.ts$/ }, async ({ path: importer }) => {
-      const text = await readFile(importer, "utf8");
-      const contents = text.replace(IMPORT, (whole, list, target) => {
-        const direct = namesIn(list).map(({ inside, outside }) => {
-          const { file, name } = definitionOf(sourceOf(importer, target), inside);
-          return `import { ${name} as ${outside} } from ${JSON.stringify(file)};`;
-        });
-        // Preserves the line count, so that stack traces stay correct.
-        return direct.join(" ") + "\n".repeat(whole.split("\n").length - 1);
-      });
-      return { contents, loader: "ts" };
+const indexes = new Map();
+
+function definitionOf(file, name) {
+  if (path.basename(file) !== "index.ts") return { file, name };
+  if (!indexes.has(file)) indexes.set(file, readIndex(file));
+  const next = indexes.get(file).get(name);
+  return next === undefined ? { file, name } : definitionOf(next.file, next.name);
+}
+
+/** Bypasses the re-exports of index files in the text of the file `importer`. */
+export function withDirectImports(text, importer) {
+  return text.replace(IMPORT, (whole, list, target) => {
+    const direct = namesIn(list).map(({ inside, outside }) => {
+      const { file, name } = definitionOf(sourceOf(importer, target), inside);
+      return `import { ${name} as ${outside} } from ${JSON.stringify(file)};`;
     });
-  },
-};
+    // Preserves the line count, so that stack traces stay correct.
+    return direct.join(" ") + "\n".repeat(whole.split("\n").length - 1);
+  });
+}

@@ -1,0 +1,1 @@
+export function withStableSpreads(text: string): string;
