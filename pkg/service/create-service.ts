@@ -20,8 +20,6 @@ import type {
   RowCommand,
 } from "../storage/index.js";
 import {
-  checkBookmark,
-  checkNotLost,
   edgeKey,
   encodeCanonicalOperations,
   encodeOperations,
@@ -31,6 +29,7 @@ import {
   KEY_REUSED,
   LEVEL_FIRST,
   nodeKey,
+  readAtBookmark,
 } from "../storage/index.js";
 import type { TransactionManager } from "../txn/index.js";
 import { Admission } from "./admission.js";
@@ -389,7 +388,8 @@ class NodeService implements Service {
     const { type, data } = (requestId === undefined ? encodeOperations : encode)(valid);
     const propose = (claim: JsonValue | undefined) =>
       this.#replicate({ type, data, requestId }, options, claim);
-    const receipt = await (options.isQuery || transactions === undefined
+    const isCommit = options.isQuery && options.client === undefined;
+    const receipt = await (isCommit || transactions === undefined
       ? propose(options.claim)
       : transactions.write(valid, propose, options));
     if (receipt.replayed && !options.isQuery) checkSameRequest(valid, receipt.result);
@@ -433,9 +433,7 @@ class NodeService implements Service {
     try {
       const { key, maxLagEntries, timeoutMs, signal } = options;
       const wanted = { key, after, maxLagEntries, timeoutMs, signal };
-      if (after !== undefined) await checkNotLost(this.#deps.storage, after);
-      const at = await this.#deps.replicator.read(level, wanted);
-      await checkBookmark(this.#deps.storage, after, at);
+      const at = await readAtBookmark(this.#deps.replicator, this.#deps.storage, level, wanted);
       try {
         return { value: await run(at), bookmark: toBookmark(at) };
       } catch (error) {

@@ -20,6 +20,7 @@ import type {
   Page,
   RowCommand,
 } from "../storage/index.js";
+import type { SessionClient } from "../txn/index.js";
 import type { Admission } from "./admission.js";
 import type { Authenticator } from "./auth/authentication.js";
 import type { ServiceLimits } from "./limits.js";
@@ -41,6 +42,8 @@ export interface WriteOptions {
   readonly signal?: AbortSignal | undefined;
   /** The locks and the read set of a transaction's commit, which the leader checks. */
   readonly claim?: JsonValue | undefined;
+  /** Set by a front end for a write outside a transaction. It is listed while it waits for a lock. */
+  readonly client?: SessionClient | undefined;
 }
 
 export type RowWriteOptions = Pick<WriteOptions, "timeoutMs" | "signal" | "claim">;

@@ -2,12 +2,7 @@ import { invariant } from "../base/index.js";
 import type { ReadLevel, Replicator } from "../replication/index.js";
 import { type Clock, delay, type Logger, type Random, type Timers } from "../runtime/index.js";
 import type { Service } from "../service/index.js";
-import {
-  checkBookmark,
-  checkNotLost,
-  GraphSnapshots,
-  type SqliteStorage,
-} from "../storage/index.js";
+import { GraphSnapshots, readAtBookmark, type SqliteStorage } from "../storage/index.js";
 import type { TransactionManager } from "../txn/index.js";
 import type { LocalHost } from "./local-host.js";
 import { Queries } from "./queries.js";
@@ -55,12 +50,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     isMultiRegion: replicator.mode() === "multi_region",
     isLeader: () => replicator.isLeader(),
     findRequest: (requestId) => storage.findRequest(requestId),
-    read: async (level, options) => {
-      if (options.after !== undefined) await checkNotLost(storage, options.after);
-      const at = await replicator.read(level, options);
-      await checkBookmark(storage, options.after, at);
-      return at;
-    },
+    read: (level, options) => readAtBookmark(replicator, storage, level, options),
     committed: (at) => storage.committed(at),
     write: async (operations, options) => {
       if (repair !== undefined) await Promise.race([repair, delay(timers, REPAIR_WAIT_MS)]);

@@ -71,7 +71,7 @@ export type {
   PutNode,
 } from "./graph/graph.js";
 export { OPERATION_FIELDS } from "./graph/operation-fields.js";
-export { checkBookmark, checkNotLost } from "./graph/queries.js";
+export { readAtBookmark } from "./graph/queries.js";
 export { inspectOperations, validateOperations } from "./graph/validate.js";
 export type { GraphSource, SourceEdge, SourceNode } from "./graph-source.js";
 export { DEFINITION_TYPES, type SchemaDefinition } from "./index/schema-definition.js";

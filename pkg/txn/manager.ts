@@ -28,7 +28,7 @@ import {
   type Propose,
 } from "./locks/lock-service.js";
 import { type LockWait, NO_SNAPSHOT, UNLOCKED_CLAIM } from "./protocol.js";
-import { Registry } from "./registry.js";
+import { Registry, type SessionClient } from "./registry.js";
 import { Session, type SessionOptions } from "./session.js";
 
 export interface TransactionManagerDeps {
@@ -50,6 +50,8 @@ export interface QueuedWriteOptions {
   /** The lock timeout in milliseconds. */
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Listed in the registry while the write waits. Defaults to the embedding application. */
+  readonly client?: SessionClient | undefined;
 }
 
 /** The transaction layer of one node, shared by all languages and protocols. */
@@ -179,11 +181,10 @@ export class TransactionManager {
   async #writeUnderLocks(
     operations: readonly Operation[],
     propose: Propose,
-    { timeoutMs = TXN_LIMITS.writeLockWaitMs, signal }: QueuedWriteOptions,
+    { timeoutMs = TXN_LIMITS.writeLockWaitMs, signal, client = EMBEDDER }: QueuedWriteOptions,
   ): Promise<Receipt> {
     const cancel = () => session.cancel("user");
-    const client = { protocol: "http", user: "", onTerminate: cancel } as const;
-    const session = this.#openSession(client, async () => this.#leader);
+    const session = this.#openSession({ ...client, onTerminate: cancel }, async () => this.#leader);
     const locks = toLockSet(operationLocks(operations));
     signal?.addEventListener("abort", cancel, { once: true });
     session.startStatement(`(${operations.length} graph operations)`);
@@ -220,6 +221,7 @@ export class TransactionManager {
 }
 
 const SWITCHOVER_POLL_MS = 20;
+const EMBEDDER: SessionClient = { protocol: "library", user: "" };
 
 const positionAt = (index: number): Position => ({ ...NO_POSITION, index: index as LogIndex });
 

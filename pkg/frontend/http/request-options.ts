@@ -1,6 +1,7 @@
 import type { FastifyRequest } from "fastify";
 import { DURABILITIES, type ReadOptions, type WriteOptions } from "../../service/index.js";
 import type { HttpContext } from "./context.js";
+import { principalOf } from "./principal.js";
 import {
   consistency,
   enumParam,
@@ -22,7 +23,15 @@ export function writeOptions(
     timeoutMs: timeout(query, context.service.limits.timeoutMsMax),
     durability: enumParam(query, "durability", DURABILITIES),
     signal: context.signals.of(request),
+    client: clientOf(request),
   };
+}
+
+/** The client as the list of running transactions shows it. */
+export function clientOf(request: FastifyRequest): NonNullable<WriteOptions["client"]> {
+  const { remoteAddress, remotePort } = request.raw.socket;
+  const address = remoteAddress && `${remoteAddress}:${remotePort}`;
+  return { protocol: "http", user: principalOf(request)?.name ?? "", address };
 }
 
 export function readOptions(

@@ -7,7 +7,7 @@ import type { HttpContext } from "./context.js";
 import { fromTypedMap } from "./neo4j/typed-json.js";
 import { principalOf } from "./principal.js";
 import { invalid } from "./query-string.js";
-import { readOptions, writeOptions } from "./request-options.js";
+import { clientOf, readOptions, writeOptions } from "./request-options.js";
 import type { RouteCall } from "./route.js";
 import { ANY } from "./schemas.js";
 
@@ -77,13 +77,7 @@ export function transactionOptions(
     .at(-1);
   const principal = principalOf(request);
   const readOnly = parsed.readOnly || principal?.role === "read";
-  const { remoteAddress, remotePort } = request.raw.socket;
-  const client = {
-    protocol: "http",
-    user: principal?.name ?? "",
-    isAdmin: principal?.role === "admin",
-    address: remoteAddress && `${remoteAddress}:${remotePort}`,
-  } as const;
+  const client = { ...clientOf(request), isAdmin: principal?.role === "admin" };
   const openMsMax = parsed.openMsMax ?? timeoutMs;
   return { level, timeoutMs, openMsMax, signal, after: latest, requestId, readOnly, client };
 }

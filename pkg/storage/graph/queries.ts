@@ -10,6 +10,7 @@ import {
 } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { StateMachineError } from "../../replication/ports/index.js";
+import type { ReadLevel, ReadOptions, Replicator } from "../../replication/replicator.js";
 import type { AppliedRow, EngineState } from "../apply/state-engine.js";
 import { canonicalText } from "../canonical.js";
 import { STORAGE_LIMITS } from "../limits.js";
@@ -187,6 +188,31 @@ export async function checkNotLost(
       hint: "read without the bookmark, and continue with the one in that response",
     },
   );
+}
+
+/**
+ * Passes a read barrier, and checks the client's bookmark against this store's history.
+ * @throws ReplicationError `INVALID` for a bookmark that is lost or from another history
+ */
+export async function readAtBookmark(
+  replicator: Pick<Replicator, "read" | "mode">,
+  storage: Pick<GraphReader, "histories" | "forks">,
+  level: ReadLevel,
+  options: ReadOptions,
+): Promise<Position> {
+  const { after } = options;
+  // Only a pair loses entries while it runs. Other modes save this read of the store.
+  if (replicator.mode() === "ha_standby") await checkNotLost(storage, after);
+  let at: Position;
+  try {
+    at = await replicator.read(level, options);
+  } catch (error) {
+    if (error instanceof ReplicationError && error.code === "LAGGING")
+      await checkNotLost(storage, after);
+    throw error;
+  }
+  await checkBookmark(storage, after, at);
+  return at;
 }
 
 /** The state machine metadata that a change stream read needs. */

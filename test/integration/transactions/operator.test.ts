@@ -92,6 +92,25 @@ it("an HTTP write waits for a transaction's lock, and fails without effect at it
   expect(await rowsOf(driver, "MATCH (n) RETURN properties(n)")).toEqual([[{ x: 1, y: 1 }]]);
 });
 
+it("a versioned HTTP write of typed values waits for a lock, and its user sees it", async () => {
+  const tokens = path.join(testDirectory(), "tokens");
+  writeFileSync(tokens, `write ann ${tokenOf("ann")}\n`, { mode: 0o600 });
+  const node = await startServingNode({ NORNICDB_AUTH_TOKENS_FILE: tokens });
+  const driver = neo4j.driver(node.bolt, neo4j.auth.basic("ann", tokenOf("ann")));
+  onTestFinished(() => driver.close());
+  const [row] = await rowsOf(driver, "CREATE (n {day: date('2020-01-02')}) RETURN elementId(n)");
+  const url = `${node.url}/nodes/${row?.[0]}`;
+  const { version } = JSON.parse((await send("GET", url, undefined, bearer("ann"))).text);
+  const transaction = await driver.session().beginTransaction();
+  await transaction.run("MATCH (n) SET n._lock = true");
+
+  const body = JSON.stringify({ properties: { day: "2020-01-02", x: 1 }, version });
+  const put = send("PUT", url, body, bearer("ann"));
+  expect(await waiter(node, "ann")).toMatchObject({ protocol: "http", user: "ann" });
+  await transaction.rollback();
+  expect((await put).status).toBe(200);
+});
+
 it("the server-wide timeout ends statements of both languages, which are logged and counted", async () => {
   const settings = { NORNICDB_QUERY_TIMEOUT: "300ms", NORNICDB_QUERY_SLOW_THRESHOLD: "200ms" };
   const node = await startServingNode(settings);
