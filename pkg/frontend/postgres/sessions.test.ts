@@ -112,6 +112,14 @@ describe("running work", () => {
     expect(await one.read()).toBe("E57P01");
     expect(await other.run(terminate, `${UPDATE} and n = 10 returning n`)).toBe("N(f)C(12)C");
   });
+
+  it("pg_terminate_backend accepts a timeout that is not negative", async () => {
+    const terminate = (ms: number) =>
+      other.run(`select pg_terminate_backend(${one.processId}, ${ms})`);
+    expect(await terminate(-1)).toBe("E22003");
+    expect(await terminate(1000)).toBe("(t)C");
+    expect(await one.read()).toBe("E57P01");
+  });
 });
 
 describe("read barriers", () => {

@@ -1,3 +1,4 @@
+import { SqlError } from "../errors.js";
 import type { FunctionContext, SessionCall, SqlFunction } from "./function.js";
 
 type Scope = "session" | "transaction";
@@ -50,8 +51,12 @@ export function sessionFunctions(context: FunctionContext): Readonly<Record<stri
     ...Object.fromEntries(advisory),
     pg_advisory_unlock_all: () => callVoid({ kind: "advisory-unlock-all" }),
     pg_cancel_backend: (id: bigint) => call({ kind: "cancel-backend", processId: Number(id) }),
-    pg_terminate_backend: (id: bigint) =>
-      call({ kind: "terminate-backend", processId: Number(id) }),
+    // A session has ended when the call returns, so the timeout can never expire.
+    pg_terminate_backend: (id: bigint, timeoutMs?: bigint | string) => {
+      if (typeof timeoutMs === "bigint" && timeoutMs < 0n)
+        throw new SqlError("22003", '"timeout" must not be negative');
+      return call({ kind: "terminate-backend", processId: Number(id) });
+    },
     pg_blocking_pids: (id: bigint) => call({ kind: "blocking-pids", processId: Number(id) }),
   };
 }

@@ -280,6 +280,7 @@ pg_try_advisory_xact_lock_shared(int8) bool
 pg_advisory_unlock_all() void
 pg_cancel_backend(int4) bool
 pg_terminate_backend(int4) bool
+pg_terminate_backend(int4, int8) bool
 pg_blocking_pids(int4) int4[]
 `;
 
