@@ -23,22 +23,13 @@ export async function execute(
   // A violated constraint is retried once: a MERGE may then find the concurrent write.
   const isConflict = ({ code }: ReplicationError): boolean =>
     code === "CONSTRAINT_VIOLATED" ? ++violations === 1 : CONFLICT_CODES.has(code);
-  for (let deadlocks = 0; ; deadlocks += 1) {
-    try {
-      await transaction.execute({
-        retry: "transaction",
-        lockTimeoutMs: QUERY_LIMITS.lockWaitMs,
-        run: ({ number, cause }) => run({ isRetry: number + deadlocks > 0, cause }),
-        isConflict,
-      });
-      return;
-    } catch (error) {
-      const isDeadlock = error instanceof TransactionError && error.kind === "deadlock";
-      if (!isDeadlock || !retriesDeadlocks || deadlocks === QUERY_LIMITS.deadlockRetriesMax)
-        throw error;
-      await transaction.releaseTo(0);
-    }
-  }
+  await transaction.execute({
+    retry: "transaction",
+    lockTimeoutMs: QUERY_LIMITS.lockWaitMs,
+    run: ({ number, cause }) => run({ isRetry: number > 0, cause }),
+    isConflict,
+    canRestart: ({ kind }) => retriesDeadlocks && kind === "deadlock",
+  });
 }
 
 /**

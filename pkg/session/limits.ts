@@ -8,8 +8,6 @@ export const QUERY_LIMITS = {
   keptBytesMax: 64 * 1024 * 1024,
   /** Changed things in one transaction. */
   operationsMax: 100_000,
-  /** Retries of an autocommit statement or a batch of `IN TRANSACTIONS` after deadlocks. */
-  deadlockRetriesMax: 20,
   /** The lock timeout in milliseconds. */
   lockWaitMs: 30_000,
   /** The default idle timeout of an open transaction, in milliseconds. */

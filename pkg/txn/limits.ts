@@ -16,7 +16,7 @@ export const TXN_LIMITS = {
   releaseWaitMs: 1_000,
   /** Lock timeout of a write that is not part of a query, unless the request sets its own timeout. */
   writeLockWaitMs: 30_000,
-  /** Executions of a statement that keeps conflicting with concurrent writes. */
+  /** Executions of a statement after write conflicts, deadlocks and lost locks. */
   attemptsMax: 100,
   /** Keys for which the leader remembers the last write, and separately the last lock holder's commit. */
   historyKeysMax: 200_000,

@@ -51,6 +51,8 @@ export interface Statement<E extends Execution> {
   discard?(execution: E): void;
   /** Whether the state machine's refusal is a write conflict. Default: `VERSION_MISMATCH`. */
   isConflict?(refusal: ReplicationError): boolean;
+  /** Whether, after this error, the transaction may release all its locks and run the statement again. */
+  canRestart?(error: TransactionError): boolean;
 }
 
 /** What a transaction needs from its session. */
@@ -110,15 +112,21 @@ export class Transaction {
     for (let number = 0; number < TXN_LIMITS.attemptsMax; number += 1) {
       if (last !== undefined && statement.retry !== "none") await this.#renewSnapshot(last);
       this.#checkOpen();
-      const execution = await statement.run({ number, cause: last?.cause, busy: last?.busy ?? [] });
-      let decision: Decision | undefined;
+      const attempt = { number, cause: last?.cause, busy: last?.busy ?? [] };
+      let execution: E | undefined;
       try {
-        decision = await this.#decide(statement, execution);
+        execution = await statement.run(attempt);
+        const decision = await this.#decide(statement, execution);
         if (!decision.again) return { execution, receipt: decision.receipt };
         last = decision;
-      } finally {
-        if (decision === undefined || decision.again) statement.discard?.(execution);
+      } catch (error) {
+        if (execution !== undefined) statement.discard?.(execution);
+        if (!(error instanceof TransactionError && statement.canRestart?.(error))) throw error;
+        await this.releaseTo(0);
+        last = { again: true, cause: error };
+        continue;
       }
+      statement.discard?.(execution);
     }
     throw last?.cause ?? new TransactionError("conflict");
   }

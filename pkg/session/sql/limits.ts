@@ -4,8 +4,6 @@ export const SQL_LIMITS = {
   batchBytes: 64 * 1024,
   /** An idle transaction keeps its snapshot for this long. */
   idleViewMs: 60_000,
-  /** Restarts of a statement that lost only locks whose effect its client has not seen. */
-  restartsMax: 10,
   /** Executions of one statement whose session calls differ from those of the previous execution. */
   divergentCallsMax: 100,
   /** A transaction with at most this many writes and preconditions commits without calling its worker. */

@@ -1,3 +1,7 @@
+import { TABLES } from "../../sql/index.js";
+import { keyspaceKey, type LockSet } from "../../txn/index.js";
+import type { SqlWriting } from "./protocol.js";
+
 const CREDIT_MAX = 16;
 const MISS_COST = 4;
 /** After a miss, about one execution in 32 speculates until one succeeds. */
@@ -25,4 +29,18 @@ export class Speculation {
     const credit = this.#credit + (isCommitted ? 1 : -MISS_COST);
     this.#credit = Math.max(Math.min(credit, CREDIT_MAX), -MISS_COST);
   }
+}
+
+/** Whether an execution ends in a commit, and depends on nothing but the rows that it read. */
+export const isSelfContained = ({ command, failure, drawn }: SqlWriting): boolean =>
+  command !== null && failure === undefined && Object.keys(drawn).length === 0;
+
+/**
+ * Adds the keys that a speculative execution read, and the catalog, as ACCESS SHARE locks. These
+ * exclude no writer of a row, but make the leader check that the keys are unchanged.
+ */
+export function withReadLocks(own: LockSet, reads: readonly string[]): LockSet {
+  const unlocked = reads.filter((key) => !own.exclusive?.includes(key));
+  const shared = [...(own["access share"] ?? []), ...unlocked, keyspaceKey(TABLES)];
+  return { ...own, "access share": shared };
 }

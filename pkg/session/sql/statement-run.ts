@@ -1,10 +1,9 @@
 import type { Position } from "../../base/index.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
-import { SqlError, TABLES } from "../../sql/index.js";
+import { SqlError } from "../../sql/index.js";
 import {
   type Attempt,
   type Execution,
-  keyspaceKey,
   type LockSet,
   NO_SNAPSHOT,
   type Statement,
@@ -12,7 +11,6 @@ import {
   TransactionError,
 } from "../../txn/index.js";
 import { fromFailure, toSqlError, unwrap } from "./errors.js";
-import { SQL_LIMITS } from "./limits.js";
 import type { Rows } from "./open-results.js";
 import type {
   DescribeRequest,
@@ -31,7 +29,7 @@ import type {
 import { readyRows } from "./ready-rows.js";
 import { SessionCalls } from "./session-calls.js";
 import type { SessionContext, SqlSessionDeps, StatementSettings } from "./session-context.js";
-import type { Speculation } from "./speculation.js";
+import { isSelfContained, type Speculation, withReadLocks } from "./speculation.js";
 import type { SqlPlace } from "./sql-threads.js";
 import { tableKey } from "./statement-locks.js";
 import type { TransactionBlock } from "./transaction-block.js";
@@ -49,10 +47,6 @@ interface Written {
   readonly execution: Locking<SqlWriting>;
   readonly receipt: Receipt | undefined;
 }
-
-/** Whether an execution ends in a commit, and depends on nothing but the rows that it read. */
-const isSelfContained = ({ command, failure, drawn }: SqlWriting): boolean =>
-  command !== null && failure === undefined && Object.keys(drawn).length === 0;
 
 /** A method of `SqlHost`, on a worker and on the calling thread. */
 interface Method<T> {
@@ -191,28 +185,15 @@ export class StatementRun {
     return isInline && replicator.isLeader() ? speculation : undefined;
   }
 
-  /**
-   * Executes on the last committed snapshot. The keys that were read become ACCESS SHARE locks,
-   * which exclude no writer of a row but make the leader check that they are unchanged.
-   * @returns undefined if the outcome is not a commit, so that the leader would not check it
-   */
+  /** @returns undefined if the outcome is not a commit, so that the leader would not check it */
   #speculate(given: SqlArguments): Locking<SqlWriting> | undefined {
-    const { deps } = this.#context;
-    const cursor = deps.nextId();
-    const response = deps.inline.write({
-      ...this.#route(true).request,
-      cursor,
-      given,
-      tracksReads: true,
-    });
+    const { inline, nextId } = this.#context.deps;
+    const cursor = nextId();
+    const { request } = this.#route(true);
+    const response = inline.write({ ...request, cursor, given, tracksReads: true });
     if (!("value" in response) || !isSelfContained(response.value)) return undefined;
     const result = response.value;
-    const own = this.#locksOf(result, result.conflicts);
-    const reads = (result.reads ?? []).filter((key) => !own.exclusive?.includes(key));
-    const locks = {
-      ...own,
-      "access share": [...(own["access share"] ?? []), ...reads, keyspaceKey(TABLES)],
-    };
+    const locks = withReadLocks(this.#locksOf(result, result.conflicts), result.reads ?? []);
     const executed = { result, cursor, rows: readyRows(result.whole as SqlBatch) };
     return { executed, snapshot: result.snapshot, locks, commit: this.#commitOf(result) };
   }
@@ -231,23 +212,15 @@ export class StatementRun {
       speculative = undefined;
       if (prepared !== undefined) return Promise.resolve(prepared);
       if (attempt.busy.length > 0) this.#busy = attempt.busy;
-      if (attempt.cause?.kind === "lock_lost") this.#calls?.forgetTransactionLocks();
+      const cause = attempt.cause?.kind;
+      if (cause === "lock_lost" || cause === "deadlock") this.#calls?.forgetTransactionLocks();
       if (attempt.number > 0 && retry === "statement") block?.renewSnapshot();
       return this.#executeWrite(given, retry);
     };
-    for (let restarts = 0; ; restarts += 1) {
-      if (speculative === undefined) await this.#barrier();
-      try {
-        return await this.#transaction().execute(this.#toStatement(retry, run));
-      } catch (error) {
-        const canRestart = block
-          ? !block.needsLocks && isKind(error, "lock_lost")
-          : isKind(error, "deadlock");
-        if (!canRestart || restarts >= SQL_LIMITS.restartsMax) throw error;
-        await this.#transaction().releaseTo(0);
-        this.#calls?.forgetTransactionLocks();
-      }
-    }
+    const canRestart = ({ kind }: TransactionError): boolean =>
+      block === undefined ? kind === "deadlock" : kind === "lock_lost" && !block.needsLocks;
+    if (first === undefined) await this.#barrier();
+    return this.#transaction().execute({ canRestart, ...this.#toStatement(retry, run) });
   }
 
   async #executeWrite(
@@ -361,10 +334,7 @@ export class StatementRun {
       const { worker, request: base } = this.#route(method.isWrite);
       const cursor = deps.nextId();
       const request: WriteRequest = {
-        transaction: base.transaction,
-        statement: base.statement,
-        environment: base.environment,
-        cancel: base.cancel,
+        ...base,
         cursor,
         given,
         tracksReads: this.#block?.fixed?.isSerializable,
