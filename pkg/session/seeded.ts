@@ -1,12 +1,16 @@
 import { hash } from "node:crypto";
 import type { Random } from "../runtime/index.js";
 
-const SEED_WORDS = 8;
+const SEED_WORDS = 9;
+/** Larger numbers are not small integers in V8, and convert to text many times more slowly. */
+const WORD_BITS = 30;
 const BYTES_PER_NUMBER = 7;
 
-/** 256 random bits. */
+/** 270 random bits. */
 export function newSeed(random: Random): string {
-  return Array.from({ length: SEED_WORDS }, () => random.below(2 ** 32).toString(36)).join(" ");
+  let seed = "";
+  for (let word = 0; word < SEED_WORDS; word += 1) seed += `${random.below(2 ** WORD_BITS)} `;
+  return seed;
 }
 
 /**

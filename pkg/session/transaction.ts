@@ -137,7 +137,7 @@ export class OpenTransaction implements QueryTransaction {
       this.#request = new IdempotentRequest(options.requestId, findRequest);
     this.#lifetime = new TransactionLifetime(deps, options, (why) => this.#stop(why));
     this.#transaction = this.#lifetime.session.begin();
-    this.#lifetime.idle(false);
+    if (!options.isStatement) this.#lifetime.idle(false);
   }
 
   get expiresMs(): number {

@@ -1,6 +1,7 @@
 import type { Position } from "../base/index.js";
 import type { ReadLevel, ReadOptions } from "../replication/index.js";
 import type { Cancel, Clock, Timers } from "../runtime/index.js";
+import { newCancelFlag } from "./cancel-flags.js";
 import { CANCEL, type CancelReason, TransactionError } from "./errors.js";
 import type { Lease } from "./locks/lease.js";
 import type { Lock } from "./locks/lock-modes.js";
@@ -44,7 +45,7 @@ export interface SessionDeps {
  */
 export class Session {
   /** Shared with worker threads. A `CANCEL` value ends the running statement. */
-  readonly cancelFlag = new Int32Array(new SharedArrayBuffer(4));
+  readonly cancelFlag = newCancelFlag();
   /** Shown in the registry. */
   attributes: Activity["attributes"] = {};
   readonly #deps: SessionDeps;

@@ -19,7 +19,7 @@ export interface Lease<Engine> {
     method: Name,
     ...args: Arguments<Engine, Name>
   ): Promise<Result<Engine, Name>>;
-  /** A call without a reply. Its failure is logged. */
+  /** A call without a reply, sent with the next request or after `monitorMs`. Its failure is logged. */
   tell<Name extends Method<Engine>>(method: Name, ...args: Arguments<Engine, Name>): void;
 }
 

@@ -76,6 +76,8 @@ export class PoolThread {
   readonly #shared: SharedState;
   readonly #exited: Promise<void>;
   #outbox: Call[] = [];
+  #isFlushScheduled = false;
+  #isLateFlushScheduled = false;
   #lastId = 0;
   #heartbeat = 0;
   /** When the heartbeat was last seen to change; undefined without pending calls. */
@@ -143,7 +145,16 @@ export class PoolThread {
   }
 
   sendOneWay({ owner, engine }: Caller, method: string, args: readonly unknown[]): void {
-    if (!this.isLost) this.#enqueue({ id: ONE_WAY, owner, engine, method, args, mayNest: true });
+    if (this.isLost) return;
+    this.wasUsed = true;
+    this.#outbox.push({ id: ONE_WAY, owner, engine, method, args, mayNest: true });
+    // Waking a worker costs more than most such calls, so they travel with the next request.
+    if (this.#isLateFlushScheduled) return;
+    this.#isLateFlushScheduled = true;
+    this.#deps.timers.after(this.#deps.limits.monitorMs, () => {
+      this.#isLateFlushScheduled = false;
+      this.#flush();
+    });
   }
 
   /** @returns false if the call has started */
@@ -243,11 +254,18 @@ export class PoolThread {
 
   #enqueue(call: Call): void {
     this.wasUsed = true;
-    if (this.#outbox.push(call) === 1) this.#deps.timers.soon(() => this.#flush());
+    this.#outbox.push(call);
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    this.#deps.timers.soon(() => {
+      this.#isFlushScheduled = false;
+      this.#flush();
+    });
   }
 
   #flush(): void {
     const calls = this.#outbox;
+    if (calls.length === 0 || this.isLost) return;
     this.#outbox = [];
     try {
       this.#post(calls);

@@ -105,21 +105,24 @@ export function runDefining(view: View, command: DdlCommand, newKeyspace: NewNam
   return { tag, changes: changes.result(), rows: [] };
 }
 
-export const sourceOf = ({ reader, watch }: View) => ({
-  *query(sql: string, given: Given): Iterable<readonly Cell[]> {
-    const rows = reader.query(sql, given);
-    try {
-      for (let row = rows.next(); row !== undefined; row = rows.next()) yield row;
-    } finally {
-      rows.close();
-    }
-  },
+function* streamRows({ reader }: View, sql: string, given: Given): Iterable<readonly Cell[]> {
+  const rows = reader.query(sql, given);
+  try {
+    for (let row = rows.next(); row !== undefined; row = rows.next()) yield row;
+  } finally {
+    rows.close();
+  }
+}
+
+export const sourceOf = (view: View) => ({
+  query: (sql: string, given: Given): Iterable<readonly Cell[]> =>
+    view.isInline ? view.reader.all(sql, given) : streamRows(view, sql, given),
   row: (space: string, key: string) => {
-    const row = reader.rows.row(space, key);
-    watch(row.data?.length);
+    const row = view.reader.rows.row(space, key);
+    view.watch(row.data?.length);
     return row;
   },
-  rows: (space: string) => reader.rows.rows(space),
-  under: (space: string, prefix: string) => reader.rows.under(space, prefix),
-  many: (space: string, prefix: string) => reader.rows.many(space, prefix),
+  rows: (space: string) => view.reader.rows.rows(space),
+  under: (space: string, prefix: string) => view.reader.rows.under(space, prefix),
+  many: (space: string, prefix: string) => view.reader.rows.many(space, prefix),
 });

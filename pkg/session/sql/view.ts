@@ -57,6 +57,8 @@ const MICROS = 1_000n;
 export class View {
   readonly reader: SqlReader;
   readonly context: FunctionContext;
+  /** Its statements have bounded plans, and so small results. */
+  readonly isInline: boolean;
   readonly #catalogs: Catalogs;
   readonly #checkpoint: SqlHostParts["checkpoint"];
   #known: KnownCatalog | undefined;
@@ -78,7 +80,8 @@ export class View {
   /** Defined while the running statement can still be executed again. */
   replay: CallReplay | undefined;
 
-  constructor({ path, random, checkpoint }: SqlHostParts, catalogs: Catalogs) {
+  constructor({ path, random, checkpoint, isInline = false }: SqlHostParts, catalogs: Catalogs) {
+    this.isInline = isInline;
     this.#catalogs = catalogs;
     this.#checkpoint = checkpoint;
     this.context = this.#newContext(random);

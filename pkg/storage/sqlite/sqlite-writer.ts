@@ -146,6 +146,7 @@ export class SqliteWriter<Rules extends StateRules> {
   readonly #engine: StateEngine<Rules>;
   readonly #beginTransaction;
   readonly #commit;
+  readonly #walStatus;
   #committed: Position = NO_POSITION;
   #durable: Position = NO_POSITION;
   #prunedTo = 0;
@@ -174,6 +175,7 @@ export class SqliteWriter<Rules extends StateRules> {
       this.#engine = new StateEngine(rules, this.#rows, identity.rememberedRequestsMax, seed);
       this.#beginTransaction = this.#connection.prepare("BEGIN IMMEDIATE");
       this.#commit = this.#connection.prepare("COMMIT");
+      this.#walStatus = this.#connection.prepare("PRAGMA wal_checkpoint(NOOP)");
       this.#load();
       if (readState(this.#connection) === undefined) {
         assertNothingStored(this.#connection);
@@ -666,9 +668,7 @@ export class SqliteWriter<Rules extends StateRules> {
   }
 
   #checkpointIfDue(): void {
-    const [now] = this.#connection.pragma("wal_checkpoint(NOOP)") as [
-      { readonly log: number; readonly checkpointed: number },
-    ];
+    const now = this.#walStatus.get() as { readonly log: number; readonly checkpointed: number };
     if (this.#isLowOnSpace) {
       if (now.log >= WAL_PAGES_SMALL && this.#hasSpaceForCheckpoint()) this.#truncateWal();
       return;

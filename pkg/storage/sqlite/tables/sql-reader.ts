@@ -138,6 +138,11 @@ export class SqlReader {
     });
   }
 
+  /** Runs a statement to its end. For a few rows this is much cheaper than a cursor. */
+  all(sql: string, parameters: Readonly<Record<string, SqlValue>>): (readonly SqlValue[])[] {
+    return guardRead(() => this.#statement(sql).all(parameters) as (readonly SqlValue[])[]);
+  }
+
   /**
    * Returns a sample of the graph nodes with a label, in id order, skipping corrupt ones.
    * @param after - the last id of the previous sample
