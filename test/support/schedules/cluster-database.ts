@@ -47,8 +47,8 @@ export class ClusterDatabase implements Database {
     this.#cluster = cluster;
   }
 
-  static async start(mode: Mode): Promise<ClusterDatabase> {
-    return new ClusterDatabase(await ScheduleCluster.start(mode));
+  static async start(mode: Mode, program?: string): Promise<ClusterDatabase> {
+    return new ClusterDatabase(await ScheduleCluster.start(mode, program));
   }
 
   async reset(schedule: Schedule): Promise<void> {

@@ -34,13 +34,15 @@ export class ScheduleCluster {
     private readonly ids: readonly string[],
   ) {}
 
-  static async start(mode: Mode): Promise<ScheduleCluster> {
+  /** @param program - a server to run instead of this build's */
+  static async start(mode: Mode, program?: string): Promise<ScheduleCluster> {
     const directory = mkdtempSync(path.join(tmpdir(), "schedules-"));
     const ids = mode === "raft" ? ["a", "b", "c"] : ["a", "b"];
     const processes =
       mode === "raft"
         ? await RaftCluster.make(directory, ids, RAFT)
         : await HaPair.make(directory, { witness: true, named: true, environment: PAIR });
+    if (program !== undefined) for (const id of ids) processes.programs.set(id, program);
     try {
       if (processes instanceof HaPair) await processes.startBoth();
       else await Promise.all(ids.map((id) => processes.launch(id)));
