@@ -90,8 +90,12 @@ it.each(BUGS)("the schedule checker finds that $name", async ({ language, topolo
   const cluster = await ClusterDatabase.start("raft", program);
   onTestFinished(() => cluster.close());
   for (const schedule of selectSchedules(language, topology, { seed: 1, count: SCHEDULES_MAX })) {
-    if ((await checkSchedule(schedule, cluster, reference)).outcome !== "wrong") continue;
-    console.log(`seed ${schedule.seed}, family ${schedule.family}`);
+    const { outcome, hasAvoidableAbort } = await checkSchedule(schedule, cluster, reference);
+    // Version checks turn some locking faults into aborts, which only a leader change excuses.
+    const isNeedlessAbort = hasAvoidableAbort && topology !== "leader-change";
+    if (outcome !== "wrong" && !isNeedlessAbort) continue;
+    const finding = outcome === "wrong" ? "wrong outcome" : "avoidable abort";
+    console.log(`${finding} at seed ${schedule.seed}, family ${schedule.family}`);
     return;
   }
   expect.unreachable(`${SCHEDULES_MAX} schedules do not find it`);
