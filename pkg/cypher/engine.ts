@@ -1,3 +1,5 @@
+import type { ValueMap } from "../values/index.js";
+import { bindCommand } from "./compile/command-parameters.js";
 import type { Compiler, PlanStep } from "./compile/compiler.js";
 import { compileExpression, compilePredicate } from "./compile/expressions.js";
 import { compilePatterns } from "./compile/patterns.js";
@@ -10,7 +12,7 @@ import {
   listsTransactions,
 } from "./compile/queries.js";
 import { Frame, Scope } from "./compile/scope.js";
-import { CypherError } from "./errors.js";
+import { CypherError, positionOf } from "./errors.js";
 import { Execution } from "./execution.js";
 import { BUILT_IN_PROCEDURES } from "./functions/procedures.js";
 import { BUILT_IN_FUNCTIONS } from "./functions/registry.js";
@@ -105,6 +107,9 @@ export class PreparedQuery {
    * discarded once the graph contains that name.
    */
   #notices: readonly Notice[] | undefined;
+  /** Warnings that do not depend on the graph. */
+  readonly #warnings: readonly Notice[];
+  readonly #commandParameters: Statement["commandParameters"];
 
   constructor(
     readonly text: string,
@@ -116,10 +121,22 @@ export class PreparedQuery {
     this.#query = query;
     this.command = command;
     this.#compiled = query && compileWhole(compiler, query, new Scope(this.#frame), text);
+    this.#commandParameters = statement.commandParameters;
+    const warnings = new Map(this.#frame.warnings.map((warning) => [warning.at, warning]));
+    this.#warnings = [...warnings.values()].map(({ kind, subject, at }) => ({
+      kind,
+      subject,
+      place: positionOf(text, at),
+    }));
     this.columns = this.#compiled?.columns.map(({ name }) => name) ?? [];
     this.writes = command !== undefined || (query !== undefined && isWriting(compiler, query));
     this.commitsItself = query?.parts.some(({ clauses }) => hasTransactions(clauses)) ?? false;
     this.listsTransactions = query !== undefined && listsTransactions(query);
+  }
+
+  /** `command`, with its name and options filled in from the parameters. */
+  commandWith(parameters: ValueMap): SchemaCommand | undefined {
+    return this.command && bindCommand(this.command, this.#commandParameters ?? {}, parameters);
   }
 
   /** Creates an execution. No work is done before the first `advance`. */
@@ -132,9 +149,9 @@ export class PreparedQuery {
   /** Returns warnings about likely mistakes in the query, given the graph it ran on. */
   notices({ source, isClean }: Pick<WriteSet, "source" | "isClean">): readonly Notice[] {
     this.#notices ??= this.#query === undefined ? [] : noticesOf(this.#query, this.text);
-    if (this.#notices.length === 0) return this.#notices;
+    if (this.#notices.length === 0) return this.#warnings;
     const names = new NamesInUse(source);
-    const warnings: Notice[] = [];
+    const warnings = [...this.#warnings];
     this.#notices = this.#notices.filter((notice) => {
       const has = names.has(notice);
       // Report an unknown label, type or property only if the transaction has no uncommitted

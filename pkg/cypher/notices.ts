@@ -16,7 +16,9 @@ export interface Notice {
     | "UnknownType"
     | "UnknownProperty"
     | "CartesianProduct"
-    | "NotSerializable";
+    | "NotSerializable"
+    | "ShadowedVariable"
+    | "EmptyBatch";
   /**
    * What the warning is about: the unknown label, type or property, or the variables of the
    * patterns that form a Cartesian product.
@@ -156,7 +158,12 @@ function variablesOf(pattern: PathPattern): readonly string[] {
   const inner = pattern.edges.flatMap((edge): readonly (string | undefined)[] =>
     "group" in edge ? variablesOf(edge.group) : [edge.variable],
   );
-  const all = [pattern.variable, ...pattern.nodes.map(({ variable }) => variable), ...inner];
+  const all = [
+    pattern.variable,
+    pattern.subpath?.variable,
+    ...pattern.nodes.map(({ variable }) => variable),
+    ...inner,
+  ];
   return all.filter((name) => name !== undefined);
 }
 

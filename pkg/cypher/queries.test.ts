@@ -1,24 +1,10 @@
 import { describe, expect, it } from "vitest";
+import { having, rows } from "../../test/support/cypher/results.js";
 import { Session } from "../../test/support/cypher/session.js";
-import { canonical } from "../../test/support/cypher/tck-values.js";
 import type { Value } from "../values/index.js";
 import { type CsvOptions, CypherEngine, CypherError } from "./index.js";
 
 const engine = new CypherEngine();
-
-/** Creates a session and runs the setup statements. */
-function having(...statements: readonly string[]): Session {
-  const session = new Session(engine);
-  for (const statement of statements) session.run(statement);
-  return session;
-}
-
-/** Formats rows as strings, with `|` between columns. */
-function rows(session: Session, query: string, parameters?: ReadonlyMap<string, Value>): string[] {
-  return session
-    .run(query, parameters)
-    .rows.map((row) => row.map((value) => canonical(value)).join(" | "));
-}
 
 function refusal(session: Session, query: string): CypherError {
   try {

@@ -6,7 +6,7 @@ export interface Notification {
   readonly title: string;
   readonly description: string;
   readonly severity: "WARNING" | "INFORMATION";
-  readonly category: "UNRECOGNIZED" | "PERFORMANCE" | "UNSUPPORTED";
+  readonly category: "UNRECOGNIZED" | "PERFORMANCE" | "UNSUPPORTED" | "DEPRECATION";
   readonly position: Notice["place"];
   /** GQL's code for it, and what that one says. */
   readonly status: string;
@@ -26,6 +26,15 @@ const unrecognized = (name: string, what: string, status: string): Kind => ({
   condition: `${what} does not exist`,
 });
 
+const DEPRECATED: Kind = {
+  code: "Neo.ClientNotification.Statement.FeatureDeprecationWarning",
+  title: "This feature is deprecated.",
+  severity: "WARNING",
+  category: "DEPRECATION",
+  status: "01N00",
+  condition: "feature deprecated",
+};
+
 const KINDS: Readonly<Record<Notice["kind"], Kind>> = {
   UnknownLabel: unrecognized("UnknownLabel", "label", "01N50"),
   UnknownType: unrecognized("UnknownRelationshipType", "relationship type", "01N51"),
@@ -38,6 +47,8 @@ const KINDS: Readonly<Record<Notice["kind"], Kind>> = {
     status: "03N90",
     condition: "cartesian product",
   },
+  ShadowedVariable: DEPRECATED,
+  EmptyBatch: DEPRECATED,
   NotSerializable: {
     code: "Neo.ClientNotification.Transaction.SerializableUnavailable",
     title: "The transaction runs under snapshot isolation.",
@@ -61,6 +72,10 @@ function describe({ kind, subject, nearest }: Notice): string {
     return `The patterns of one MATCH have nothing in common, so that each row of one is joined with each row of the other: ${subject}`;
   if (kind === "NotSerializable")
     return "Reads are not validated below format level 4, so write skew is possible. Once all members are upgraded, run: nornicctl upgrade finish";
+  if (kind === "ShadowedVariable")
+    return `The variable \`${subject}\` hides one of the outer query. Neo4j rejects this: rename it`;
+  if (kind === "EmptyBatch")
+    return `IN TRANSACTIONS OF ${subject} ROWS runs with one row per transaction. Neo4j rejects it: use a positive number`;
   const who = {
     UnknownLabel: "No node has the label",
     UnknownType: "No relationship has the type",

@@ -65,10 +65,11 @@ export class StatementRun {
     this.statement = deps.statement;
     this.#writer = rowWriter(deps.statement.format);
     const { prepared, context } = deps;
-    if (prepared.command === undefined) this.#execution = prepared.start(context);
+    const command = prepared.commandWith(context.parameters);
+    if (command === undefined) this.#execution = prepared.start(context);
     else {
       const rules = withPending(schemaRules(context.writeSet.source), deps.pendingSchema);
-      this.schema = schemaOperations(prepared.command, rules);
+      this.schema = schemaOperations(command, rules);
       this.#schemaCounters = schemaCounters(this.schema, rules);
       this.#finish();
     }

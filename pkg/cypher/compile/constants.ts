@@ -1,6 +1,8 @@
 import { syntaxError } from "../errors.js";
 import type { Expression } from "../parser/ast.js";
 
+const BINDERS: ReadonlySet<unknown> = new Set(["reduce", "list-comprehension", "quantifier"]);
+
 /** A row limit or another value that no row can change. */
 export function requireConstant(expression: Expression, what: string): void {
   const variable = firstVariable(expression);
@@ -9,12 +11,18 @@ export function requireConstant(expression: Expression, what: string): void {
   throw syntaxError("NonConstantExpression", message, variable.at);
 }
 
-function firstVariable(expression: unknown): { name: string; at: number } | undefined {
+/** The first variable that the expression does not declare itself. */
+function firstVariable(
+  expression: unknown,
+  declared: readonly unknown[] = [],
+): { name: string; at: number } | undefined {
   if (typeof expression !== "object" || expression === null) return undefined;
   const found = expression as { kind?: string; name: string; at: number };
-  if (found.kind === "variable") return found;
-  for (const part of Object.values(expression)) {
-    const inner = firstVariable(part);
+  if (found.kind === "variable") return declared.includes(found.name) ? undefined : found;
+  const { variable, accumulator } = expression as Readonly<Record<string, unknown>>;
+  const inside = BINDERS.has(found.kind) ? [...declared, variable, accumulator] : declared;
+  for (const [key, part] of Object.entries(expression)) {
+    const inner = firstVariable(part, key === "list" || key === "initial" ? declared : inside);
     if (inner !== undefined) return inner;
   }
   return undefined;

@@ -26,6 +26,7 @@ export function countFromStore(
   const { skip, limit, star } = result.projection;
   const isPlain = !match.optional && !match.where && !skip && !limit && !star;
   if (!isPlain || pattern === undefined || other || !item || second || !column) return undefined;
+  if ((pattern.selector ?? pattern.shortest ?? pattern.subpath) !== undefined) return undefined;
   if (outer.some((name) => patternVariables(pattern).has(name))) return undefined;
   const call = item.expression;
   if (call.kind !== "call" || call.name.toLowerCase() !== "count" || call.distinct)

@@ -1,6 +1,6 @@
 import { NodeValue, type Value, type ValueMap } from "../../values/index.js";
 import { runtimeError, syntaxError } from "../errors.js";
-import { pathOf } from "../match/run-steps.js";
+import { pathOf } from "../match/path-value.js";
 import type { PathSpec } from "../match/spec.js";
 import type {
   EdgePattern,
@@ -49,9 +49,7 @@ export class Creation {
 
   /** @param slots the pattern's own, from left to right, when they exist already */
   add(pattern: PathPattern, slots?: { nodes: readonly number[]; edges: readonly number[] }): void {
-    if (pattern.shortest !== undefined) {
-      throw syntaxError("UnexpectedSyntax", "shortestPath(…) can only be matched", pattern.at);
-    }
+    checkCreatable(pattern, slots !== undefined);
     const isAlone = pattern.edges.length === 0;
     const nodes = pattern.nodes.map((node, at) => this.#node(node, isAlone, slots?.nodes[at]));
     const edges = pattern.edges.map((edge, at) => {
@@ -141,6 +139,18 @@ export class Creation {
     const { evaluate } = this.#c.expression(properties, this.#scope);
     return (row, run) => checkedProperties(evaluate(row, run), at, run);
   }
+}
+
+/** MERGE tests inline predicates when it matches, whereas CREATE could only ignore them. */
+function checkCreatable(pattern: PathPattern, isMerge: boolean): void {
+  const { shortest, selector, subpath, nodes, edges, at } = pattern;
+  const refuse = (what: string) =>
+    syntaxError("UnexpectedSyntax", `${what} can only be matched`, at);
+  if (shortest !== undefined) throw refuse("shortestPath(…)");
+  if (selector !== undefined) throw refuse("A pattern with a path selector");
+  if (subpath !== undefined) throw refuse("A parenthesized path");
+  if (!isMerge && [...nodes, ...edges].some(({ where }) => where !== undefined))
+    throw refuse("A pattern with WHERE");
 }
 
 const NOTHING: ValueMap = new Map();

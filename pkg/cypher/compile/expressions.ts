@@ -71,6 +71,8 @@ export function compileExpression(c: Compiler, expression: Expression, scope: Sc
         evaluate: (row, run) => isOfType(evaluate(row, run), type) !== negated,
       };
     }
+    case "is-normalized":
+      return compileIsNormalized(c, expression, scope);
     case "has-labels":
       return compileLabelTest(c, expression, scope);
     case "call":
@@ -82,6 +84,22 @@ export function compileExpression(c: Compiler, expression: Expression, scope: Sc
     default:
       return compileScoped(c, expression, scope);
   }
+}
+
+/** Null for a value that is not a string. */
+function compileIsNormalized(
+  c: Compiler,
+  { operand, form, negated }: ExpressionOf<"is-normalized">,
+  scope: Scope,
+): Compiled {
+  const { evaluate } = c.expression(operand, scope);
+  return {
+    type: BOOLEAN,
+    evaluate: (row, run) => {
+      const value = evaluate(row, run);
+      return typeof value === "string" ? (value.normalize(form) === value) !== negated : null;
+    },
+  };
 }
 
 type Scoped = ExpressionOf<

@@ -1,10 +1,11 @@
-import type { Value } from "../../values/index.js";
+import { Float, type Value } from "../../values/index.js";
 import { CypherError, runtimeError, syntaxError } from "../errors.js";
-import type { Clause, TransactionsOption } from "../parser/ast.js";
+import type { Clause, Expression, TransactionsOption } from "../parser/ast.js";
 import type { CommitFailure, Row, Rows, Running } from "../run/running.js";
 import { refuseDangling } from "../run/writes.js";
-import type { Compiler, Evaluate, Operator } from "./compiler.js";
+import type { Compiler, Operator } from "./compiler.js";
 import { requireConstant } from "./constants.js";
+import { wrongType } from "./failures.js";
 import { accessesGraph, containsEntity, inspectedNames } from "./graph-access.js";
 import type { Scope } from "./scope.js";
 import { MAP } from "./types.js";
@@ -38,8 +39,7 @@ export function inTransactions(
   { before, after }: Neighbours,
 ): Operator["execute"] {
   const { rows: size, onError, report } = option;
-  if (size !== undefined) requireConstant(size, "The number of rows");
-  const count: Evaluate = size ? c.expression(size, scope).evaluate : () => ROWS_PER_TRANSACTION;
+  const count = size === undefined ? () => ROWS_PER_TRANSACTION : compileSize(c, size, scope);
   const status = report === undefined ? undefined : scope.declare(report, MAP).slot;
   if (status !== undefined && onError === "fail") {
     const message = "REPORT STATUS needs ON ERROR CONTINUE or ON ERROR BREAK";
@@ -51,7 +51,7 @@ export function inTransactions(
   const mustWait = (row: Row) =>
     !streamsOutput || inspected.some((slot) => containsEntity(row[slot] as Value));
   return function* (input, run) {
-    const size = Math.max(1, Number(count([], run)));
+    const size = count(run);
     const waiting: Row[] = [];
     let isBroken = false;
     for (const rows of batches(input, size, streamsInput)) {
@@ -72,6 +72,20 @@ export function inTransactions(
       isBroken ||= failure !== undefined && onError === "break";
     }
     yield* waiting;
+  };
+}
+
+/** Drivers for JavaScript send whole numbers as floats, so those are accepted. */
+function compileSize(c: Compiler, size: Expression, scope: Scope): (run: Running) => number {
+  requireConstant(size, "The number of rows");
+  const { evaluate, constant } = c.expression(size, scope);
+  if (typeof constant === "number" && constant < 1)
+    scope.frame.warnings.push({ kind: "EmptyBatch", subject: String(constant), at: size.at });
+  return (run) => {
+    const given = evaluate([], run);
+    const value = given instanceof Float ? given.value : given;
+    if (typeof value === "bigint" || Number.isInteger(value)) return Math.max(1, Number(value));
+    throw wrongType("Integer as the number of rows", given, size.at);
   };
 }
 

@@ -1,7 +1,7 @@
 import { findMatches, planOf } from "../match/find.js";
 import { isPlannedInOrder, type Step } from "../match/plan.js";
 import { runSteps } from "../match/run-steps.js";
-import type { Order } from "../match/spec.js";
+import type { EdgeSpec, Order } from "../match/spec.js";
 import type { ClauseOf } from "../parser/ast.js";
 import { operator } from "../run/row-operators.js";
 import type { Rows, Running } from "../run/running.js";
@@ -16,7 +16,7 @@ export interface MatchOperator extends Operator {
 }
 
 export function compileMatch(c: Compiler, clause: ClauseOf<"match">, scope: Scope): MatchOperator {
-  const spec = compilePatterns(c, clause.patterns, clause.where, scope);
+  const spec = compilePatterns(c, clause.patterns, clause.where, scope, clause.repeatable);
   const describe = (run: Running | undefined): readonly PlanStep[] =>
     run === undefined ? [] : planOf(spec, run).map((step) => describeStep(step, run));
   if (!clause.optional) {
@@ -99,13 +99,17 @@ function detailsOf(step: Step): string {
       return `${step.node.name}:${step.range.index.label}(${step.range.index.properties.join(", ")})`;
     case "index-seek":
       return `${step.node.name}:${step.label}(${step.seek.key})`;
-    default: {
-      const { name, types, direction, range, group } = step.edge;
-      const length =
-        range === undefined ? "" : `*${range.min}..${Number.isFinite(range.max) ? range.max : ""}`;
-      if (group !== undefined) return `a group${length}`;
-      const inside = `[${name}${types === undefined ? "" : `:${types.join("|")}`}${length}]`;
-      return `${direction === "in" ? "<" : ""}-${inside}-${direction === "out" ? ">" : ""}`;
-    }
+    case "shortest":
+      return step.selection.segments.map(({ edge }) => describeEdge(edge)).join("()");
+    default:
+      return describeEdge(step.edge);
   }
+}
+
+function describeEdge({ name, types, direction, range, group }: EdgeSpec): string {
+  const length =
+    range === undefined ? "" : `*${range.min}..${Number.isFinite(range.max) ? range.max : ""}`;
+  if (group !== undefined) return `a group${length}`;
+  const inside = `[${name}${types === undefined ? "" : `:${types.join("|")}`}${length}]`;
+  return `${direction === "in" ? "<" : ""}-${inside}-${direction === "out" ? ">" : ""}`;
 }

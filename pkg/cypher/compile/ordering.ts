@@ -140,7 +140,10 @@ function once(evaluate: Compiled["evaluate"]): Compiled["evaluate"] {
 
 function checkedCount({ evaluate }: Compiled, what: string, at: number): Compiled["evaluate"] {
   return (row, run) => {
-    const count = evaluate(row, run);
+    const given = evaluate(row, run);
+    // No result has more rows than the largest safe integer.
+    const count =
+      typeof given === "bigint" ? Math.sign(Number(given)) * Number.MAX_SAFE_INTEGER : given;
     const isWhole = typeof count === "number" && Number.isSafeInteger(count);
     if (isWhole && count >= 0) return count;
     const detail = isWhole ? "NegativeIntegerArgument" : "InvalidArgumentType";

@@ -19,6 +19,7 @@ import { describeExpression, describeLabels } from "./describe.js";
 import { truth } from "./failures.js";
 import { labelTest } from "./labels.js";
 import { namesIn } from "./names.js";
+import { compileSelection, type SelectivePattern } from "./path-selection.js";
 import type { Binding, Scope } from "./scope.js";
 import { EDGE, listOf, NODE, PATH, type StaticType } from "./types.js";
 import { isVolatile } from "./volatility.js";
@@ -29,11 +30,24 @@ export function compilePatterns(
   patterns: readonly PathPattern[],
   where: Expression | undefined,
   scope: Scope,
+  isRepeatable = false,
 ): MatchSpec {
-  const reader = new PatternReader(c, scope);
-  for (const pattern of patterns) reader.path(pattern);
+  const reader = new PatternReader(c, scope, isRepeatable);
+  // A variable that a selective pattern shares with another one is bound before the selection.
+  for (const pattern of patterns) if (!isSelective(pattern)) reader.path(pattern);
+  for (const pattern of patterns) if (isSelective(pattern)) reader.path(pattern);
   reader.finish(where);
   return reader;
+}
+
+const isSelective = ({ selector, shortest, edges }: PathPattern): boolean =>
+  shortest !== undefined || (selector !== undefined && edges.length > 0);
+
+/** A selective pattern's ranges in the reader's lists. */
+interface PendingSelection extends Pick<SelectivePattern, "pattern" | "paths" | "interior"> {
+  readonly firstEdge: number;
+  /** The range of its own predicates in `conditions`, known once they are compiled. */
+  readonly predicates: { from: number; to: number };
 }
 
 /** Variables are declared from left to right; conditions are compiled when all are known. */
@@ -42,45 +56,85 @@ class PatternReader implements MatchSpec {
   readonly nodes = new Map<number, NodeSpec>();
   readonly edges: EdgeSpec[] = [];
   readonly paths: PathSpec[] = [];
-  readonly conditions: Condition[] = [];
+  conditions: Condition[] = [];
+  readonly isRepeatable: boolean;
+  readonly #selections: PendingSelection[] = [];
   readonly #c: Compiler;
   readonly #scope: Scope;
   readonly #later: (() => void)[] = [];
 
-  constructor(c: Compiler, scope: Scope) {
+  constructor(c: Compiler, scope: Scope, isRepeatable: boolean) {
     this.#c = c;
     this.#scope = scope;
+    this.isRepeatable = isRepeatable;
   }
 
   path(pattern: PathPattern): void {
-    const nodes = [this.#node(pattern.nodes[0] as NodePattern)];
-    if (pattern.edges.length === 0) this.#requireNode(nodes[0] as number);
-    const edges: number[] = [];
-    pattern.edges.forEach((edge, at) => {
-      if ("group" in edge) {
-        nodes.push(this.#node(pattern.nodes[at + 1] as NodePattern));
-        edges.push(this.#group(edge, nodes[at] as number, nodes[at + 1] as number));
-        return;
-      }
-      const slot = this.#edgeSlot(edge);
-      nodes.push(this.#node(pattern.nodes[at + 1] as NodePattern));
-      this.#edge(edge, slot, nodes[at] as number, nodes[at + 1] as number, pattern.shortest);
-      edges.push(slot);
-    });
-    if (pattern.shortest !== undefined && edges.length !== 1) {
+    if (pattern.shortest !== undefined && pattern.edges.length !== 1) {
       const message = "shortestPath(…) takes a pattern of exactly one relationship: (a)-[*]->(b)";
       throw syntaxError("InvalidArgumentType", message, pattern.at);
     }
-    if (pattern.variable === undefined) return;
-    if (this.#scope.isDeclared(pattern.variable)) throw alreadyBound(pattern.variable, pattern.at);
-    const { slot } = this.#scope.declare(pattern.variable, PATH);
-    this.fills.add(slot);
-    for (const node of nodes) (this.nodes.get(node) as NodeSpec).inPath = true;
-    this.paths.push({ slot, nodes, edges });
+    if (!isSelective(pattern)) {
+      this.paths.push(...this.#elements(pattern).paths);
+      return;
+    }
+    const [before, firstEdge] = [new Set(this.fills), this.edges.length];
+    const predicates = { from: 0, to: 0 };
+    this.#later.push(() => (predicates.from = this.conditions.length));
+    const { paths, nodes } = this.#elements(pattern);
+    this.#later.push(() => (predicates.to = this.conditions.length));
+    for (const end of [nodes[0], nodes.at(-1)]) before.add(end as number);
+    const interior = new Set([...this.fills].filter((slot) => !before.has(slot)));
+    this.#selections.push({ pattern, paths, interior, firstEdge, predicates });
+  }
+
+  /** @returns the slots of the pattern's nodes, and its named paths */
+  #elements(pattern: PathPattern): { nodes: readonly number[]; paths: readonly PathSpec[] } {
+    const nodes = [this.#node(pattern.nodes[0] as NodePattern)];
+    if (pattern.edges.length === 0) this.#requireNode(nodes[0] as number);
+    const edges = pattern.edges.map((edge, at) => {
+      if (this.isRepeatable && edge.range?.max === Infinity) throw unbounded(edge.at);
+      const slot = "group" in edge ? undefined : this.#edgeSlot(edge);
+      nodes.push(this.#node(pattern.nodes[at + 1] as NodePattern));
+      const [from, to] = nodes.slice(-2) as [number, number];
+      if ("group" in edge) return this.#group(edge, from, to);
+      this.#edge(edge, slot as number, from, to, pattern.shortest !== undefined);
+      return slot as number;
+    });
+    const paths = [pattern.subpath?.variable, pattern.variable].flatMap((name) => {
+      if (name === undefined) return [];
+      if (this.#scope.isDeclared(name)) throw alreadyBound(name, pattern.at);
+      const { slot } = this.#scope.declare(name, PATH);
+      this.fills.add(slot);
+      for (const node of nodes) (this.nodes.get(node) as NodeSpec).inPath = true;
+      return { slot, nodes, edges };
+    });
+    this.#later.push(() => this.#where(pattern.subpath?.where));
+    return { nodes, paths };
   }
 
   finish(where: Expression | undefined): void {
     for (const compile of this.#later) compile();
+    const inline = this.conditions.length;
+    this.#where(where);
+    const all = this.conditions;
+    const selected = this.#selections.toReversed().map((pending) => {
+      const { pattern, interior, firstEdge, predicates } = pending;
+      // WHERE filters the result of a selector, but decides what a shortest path function finds.
+      const outer = pattern.shortest === undefined ? [] : all.slice(inline);
+      const conditions = [
+        ...all.slice(predicates.from, predicates.to),
+        ...outer.filter((one) => !one.isVolatile && this.conditions.includes(one)),
+      ].filter(({ slots }) => slots.some((slot) => interior.has(slot)));
+      this.conditions = this.conditions.filter((one) => !conditions.includes(one));
+      const edges = this.edges.splice(firstEdge);
+      const selective = { ...pending, edges, conditions, isRepeatable: this.isRepeatable };
+      return compileSelection(this.#c, selective, this.#scope);
+    });
+    this.edges.push(...selected.reverse());
+  }
+
+  #where(where: Expression | undefined): void {
     for (const part of where === undefined ? [] : conjuncts(where)) this.#condition(part);
   }
 
@@ -133,7 +187,7 @@ class PatternReader implements MatchSpec {
       this.#add(labels, { slots, test: has, text, ...label });
     }
     this.#propertyConditions(properties, slot, variable ?? "");
-    for (const part of where === undefined ? [] : conjuncts(where)) this.#condition(part);
+    this.#where(where);
   }
 
   #propertyConditions(properties: Expression | undefined, slot: number, name: string): void {
@@ -191,13 +245,7 @@ class PatternReader implements MatchSpec {
     return slot;
   }
 
-  #edge(
-    edge: EdgePattern,
-    slot: number,
-    from: number,
-    to: number,
-    shortest: EdgeSpec["shortest"],
-  ): void {
+  #edge(edge: EdgePattern, slot: number, from: number, to: number, isList: boolean): void {
     const types = edge.types === undefined ? undefined : plainTypes(edge.types);
     const spec = {
       slot,
@@ -206,21 +254,20 @@ class PatternReader implements MatchSpec {
       to,
       direction: edge.direction,
       types,
-      range: edge.range ?? (shortest === undefined ? undefined : { min: 1, max: 1 }),
-      shortest,
+      range: edge.range ?? (isList ? { min: 1, max: 1 } : undefined),
+      needs: [],
     };
     const place = this.edges.length;
     this.edges.push({ ...spec, each: undefined });
     this.#later.push(() => {
       if (spec.range !== undefined) {
-        this.edges[place] = { ...spec, each: this.#eachEdge(edge, types === undefined) };
+        const needs = this.#slotsOf(edge).filter((one) => one !== slot);
+        this.edges[place] = { ...spec, needs, each: this.#eachEdge(edge, types === undefined) };
         return;
       }
       if (edge.types !== undefined && types === undefined) this.#typeCondition(edge.types, slot);
       this.#propertyConditions(edge.properties, slot, edge.variable ?? "");
-      for (const part of edge.where === undefined ? [] : conjuncts(edge.where)) {
-        this.#condition(part);
-      }
+      this.#where(edge.where);
     });
   }
 
@@ -265,8 +312,9 @@ class PatternReader implements MatchSpec {
       const message = "A group that repeats needs a relationship: ((a)-->(b))+";
       throw syntaxError("UnexpectedSyntax", message, at);
     }
+    const needs = this.#slotsOf([group, where]);
     const inner = this.#scope.inner();
-    const spec = compilePatterns(this.#c, [group], where, inner);
+    const spec = compilePatterns(this.#c, [group], where, inner, this.isRepeatable);
     const [first, last] = [spec.edges[0]?.from as number, spec.edges.at(-1)?.to as number];
     // Their nodes are passed on from round to round.
     for (const end of [first, last]) (spec.nodes.get(end) as NodeSpec).inPath = true;
@@ -295,7 +343,7 @@ class PatternReader implements MatchSpec {
       types: undefined,
       range,
       each: undefined,
-      shortest: undefined,
+      needs,
       group: { first, last, edges, once, lists },
     });
     return slot;
@@ -385,8 +433,8 @@ class PatternReader implements MatchSpec {
   }
 
   /** Slots of this clause that an expression looks at. */
-  #slotsOf(expression: Expression | LabelExpression): number[] {
-    const slots = [...namesIn(expression)].map((name) => this.#scope.peek(name)?.slot);
+  #slotsOf(tree: object): number[] {
+    const slots = [...namesIn(tree)].map((name) => this.#scope.peek(name)?.slot);
     return this.#own(slots.filter((slot) => slot !== undefined));
   }
 
@@ -425,6 +473,11 @@ export function typeConflict(known: Binding, wanted: string, at: number): Error 
 
 export function alreadyBound(name: string, at: number): Error {
   return syntaxError("VariableAlreadyBound", `Variable \`${name}\` already declared`, at);
+}
+
+function unbounded(at: number): Error {
+  const message = "REPEATABLE ELEMENTS needs an upper bound on every quantifier, such as {1,5}";
+  return syntaxError("UnexpectedSyntax", message, at);
 }
 
 function refuseParameter(properties: Expression | undefined): void {

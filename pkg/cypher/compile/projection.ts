@@ -42,6 +42,7 @@ function project(
 ): Projected {
   const items = allItems(projection, scope, isReturn);
   checkNames(items);
+  if (!isReturn) warnOfShadowing(projection.items, scope);
   const aggregation = new Aggregation(c, scope, items);
   if (aggregation.isNeeded) return aggregated(c, projection, scope, items, aggregation, input);
   const after = scope.projected();
@@ -137,7 +138,9 @@ function allItems(projection: Projection, scope: Scope, isReturn: boolean): Proj
   const { at, star } = projection;
   const visible = star ? scope.names.filter((name) => !name.startsWith(" ")).sort() : [];
   // Imports stay in scope anyway; as items they would become grouping keys or duplicate columns.
-  const own = visible.filter((name) => !scope.isImport(name));
+  // A listed item replaces the variable of that name.
+  const isReplaced = (name: string) => projection.items.some((item) => item.name === name);
+  const own = visible.filter((name) => !scope.isImport(name) && !isReplaced(name));
   const needsColumn = isReturn && projection.items.length === 0;
   const names = needsColumn && own.length === 0 ? visible : own;
   if (star && names.length === 0 && needsColumn) {
@@ -150,6 +153,15 @@ function allItems(projection: Projection, scope: Scope, isReturn: boolean): Proj
     at,
   }));
   return [...starred, ...projection.items];
+}
+
+/** Neo4j rejects this. It stays accepted for the queries of released versions. */
+function warnOfShadowing(items: readonly ProjectionItem[], scope: Scope): void {
+  for (const { name, expression, at } of items) {
+    const isSame = expression.kind === "variable" && expression.name === name;
+    if (scope.isImport(name) && !isSame)
+      scope.frame.warnings.push({ kind: "ShadowedVariable", subject: name, at });
+  }
 }
 
 function checkNames(items: readonly ProjectionItem[]): void {

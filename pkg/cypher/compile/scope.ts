@@ -1,10 +1,13 @@
 import { syntaxError } from "../errors.js";
 import { suggest } from "../nearest.js";
+import type { Notice } from "../notices.js";
 import type { StaticType } from "./types.js";
 
 /** How many slots the rows of one part of a query have; grows while it is compiled. */
 export class Frame {
   width = 0;
+  /** Constructs that Neo4j rejects, and that run here with a notification. */
+  readonly warnings: (Pick<Notice, "kind" | "subject"> & { readonly at: number })[] = [];
 
   slot(): number {
     this.width += 1;

@@ -96,6 +96,8 @@ export function compileShow(c: Compiler, show: ShowCommand, scope: Scope): Proje
     for (const row of input) {
       if (row === null) continue;
       for (const found of rowsOf(c, show.target, idsOf(row, run), run)) {
+        if (!show.only.every(({ column, values }) => values.includes(found[column] ?? null)))
+          continue;
         const next = row.slice();
         for (const { name, slot } of columns) next[slot] = found[name] ?? null;
         yield next;

@@ -201,6 +201,7 @@ export function compileMerge(c: Compiler, clause: ClauseOf<"merge">, scope: Scop
     const variable = "variable" in edge ? edge.variable : undefined;
     if (variable !== undefined && scope.has(variable)) throw alreadyBound(variable, edge.at);
   }
+  const unbound = new Set([...patternVariables(pattern)].filter((name) => !scope.has(name)));
   const spec = compilePatterns(c, [pattern], undefined, scope);
   const nodes = pattern.nodes.map((_, index) =>
     index === 0
@@ -210,7 +211,7 @@ export function compileMerge(c: Compiler, clause: ClauseOf<"merge">, scope: Scop
   const creation = new Creation(c, scope, spec.fills);
   creation.add(pattern, { nodes, edges: spec.edges.map(({ slot }) => slot) });
   creation.withPaths(spec.paths);
-  const refuseNulls = nullCheck(c, pattern, scope);
+  const nullChecks = compileNullChecks(c, pattern, unbound, scope);
   const onCreate = clause.onCreate.map((item) => compileSetItem(c, item, scope));
   const onMatch = clause.onMatch.map((item) => compileSetItem(c, item, scope));
   const matches = findMatches(spec);
@@ -223,10 +224,11 @@ export function compileMerge(c: Compiler, clause: ClauseOf<"merge">, scope: Scop
     const results: Row[] = [];
     for (const row of rows) {
       evaluateOnce(row, run);
-      refuseNulls(row, run);
+      for (const check of nullChecks.before) check(row, run);
       const found = [...run.uninterrupted(matches(row, run))];
       if (found.length === 0) {
         creation.run(row, run, true);
+        for (const check of nullChecks.afterCreation) check(row, run);
         for (const write of onCreate) write(row, run);
         results.push(row);
       }
@@ -273,24 +275,36 @@ function hoistVolatile(
   };
 }
 
-/** Null equals nothing, so MERGE would create again and again. */
-function nullCheck(c: Compiler, pattern: PathPattern, scope: Scope): Write {
-  const values = [...pattern.nodes, ...pattern.edges].flatMap((element) => {
-    const properties = "properties" in element ? element.properties : undefined;
-    if (properties?.kind !== "map") return [];
-    return properties.entries.map(({ key, value }) => ({
-      key,
-      at: value.at,
-      evaluate: c.expression(value, scope).evaluate,
-    }));
-  });
-  return (row, run) => {
-    for (const { key, at, evaluate } of values) {
-      if (evaluate(row, run) !== null) continue;
-      const message = `Cannot merge because the property ${key} is null: null equals nothing`;
-      throw runtimeError("SemanticError", "MergeReadOwnWrites", message, at);
+/**
+ * Null equals nothing, so MERGE would create again and again. A value that depends on an entity that
+ * the pattern creates earlier (nodes first, from left to right) is known only after the creation.
+ * @param unbound - the variables that the pattern introduces
+ */
+function compileNullChecks(
+  c: Compiler,
+  pattern: PathPattern,
+  unbound: ReadonlySet<string>,
+  scope: Scope,
+): { readonly before: readonly Write[]; readonly afterCreation: readonly Write[] } {
+  const [before, afterCreation]: [Write[], Write[]] = [[], []];
+  const created = new Set<string | undefined>();
+  for (const element of [...pattern.nodes, ...pattern.edges]) {
+    if ("group" in element) continue;
+    const { properties, variable } = element;
+    for (const { key, value } of properties?.kind === "map" ? properties.entries : []) {
+      const own = [...namesIn(value)].filter((name) => unbound.has(name));
+      const isLate = own.length > 0 && own.every((name) => created.has(name));
+      const hint = own.length > 0 && !isLate ? `; \`${own[0]}\` does not exist yet` : "";
+      const { evaluate } = c.expression(value, scope);
+      (isLate ? afterCreation : before).push((row, run) => {
+        if (evaluate(row, run) !== null) return;
+        const message = `Cannot merge because the property ${key} is null: null equals nothing${hint}`;
+        throw runtimeError("SemanticError", "MergeReadOwnWrites", message, value.at);
+      });
     }
-  };
+    created.add(variable);
+  }
+  return { before, afterCreation };
 }
 
 export function compileForeach(

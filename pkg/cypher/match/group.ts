@@ -39,7 +39,7 @@ export function* expandGroup(step: Expand, row: Row, run: Running, accepts: Test
 }
 
 function* repeat(step: Expand, row: Row, so: Repeated, run: Running): Generator<Repeated | null> {
-  const { forward, others } = step;
+  const { forward, others, isRepeatable } = step;
   const { min, max } = step.edge.range as { min: number; max: number };
   const group = step.edge.group as GroupSpec;
   if (so.rounds.length >= min) yield so;
@@ -59,7 +59,7 @@ function* repeat(step: Expand, row: Row, so: Repeated, run: Running): Generator<
       (one) => isUsed(row, others, one) || so.edges.some(({ id }) => id === one.id),
     );
     const end = round[forward ? group.last : group.first];
-    if (isAgain || !(end instanceof NodeValue)) continue;
+    if ((isAgain && !isRepeatable) || !(end instanceof NodeValue)) continue;
     const next = forward
       ? { end, edges: [...so.edges, ...own], rounds: [...so.rounds, round] }
       : { end, edges: [...own, ...so.edges], rounds: [round, ...so.rounds] };

@@ -1,6 +1,16 @@
+import { syntaxError } from "../errors.js";
 import type { WriteSet } from "../graph/write-set.js";
 import { chooseRange, type RangePlan } from "./range.js";
-import type { Condition, EdgeSpec, MatchSpec, NodeSpec, Seek, Test } from "./spec.js";
+import {
+  type Condition,
+  type EdgeSpec,
+  type MatchSpec,
+  type NodeSpec,
+  type Seek,
+  type SelectionSpec,
+  slotsOf,
+  type Test,
+} from "./spec.js";
 
 /** One move of a match; after it, the tests that have become possible. */
 export type Step = { readonly tests: readonly Test[]; readonly texts: readonly string[] } & (
@@ -36,6 +46,7 @@ export type Step = { readonly tests: readonly Test[]; readonly texts: readonly s
       readonly others: readonly number[];
       /** The relationships are known too, as a list from an earlier clause. */
       readonly isGiven: boolean;
+      readonly isRepeatable: boolean;
       /** How the other end could be found by itself: better than going through all of a hub's. */
       readonly direct: EndSeek | undefined;
     }
@@ -51,8 +62,11 @@ export type Step = { readonly tests: readonly Test[]; readonly texts: readonly s
   | {
       readonly kind: "shortest";
       readonly edge: EdgeSpec;
-      /** Tests on the path itself, asked for each candidate. */
-      readonly path: readonly Test[];
+      readonly selection: SelectionSpec;
+      readonly forward: boolean;
+      readonly into: boolean;
+      /** Predicates on the far end node, tested before any path to it is enumerated. */
+      readonly endTests: readonly Test[];
     }
 );
 
@@ -125,9 +139,8 @@ class Planner {
     if ("edge" in move) {
       const { edge } = move;
       this.#edges = this.#edges.filter((one) => one !== edge);
-      const lists = edge.group?.lists.map(({ outer }) => outer) ?? [];
-      for (const slot of [edge.slot, edge.from, edge.to, ...lists]) this.#known.add(slot);
-      this.#found.push(edge.slot);
+      for (const slot of slotsOf(edge)) this.#known.add(slot);
+      if (!this.#spec.isRepeatable && edge.selection === undefined) this.#found.push(edge.slot);
     } else if ("node" in move) {
       this.#known.add(move.node.slot);
       if ("label" in move) this.#answered(move.node.slot, move.label);
@@ -150,20 +163,27 @@ class Planner {
 
   #nextEdge(): Move {
     const others = [...this.#found];
-    const bound = this.#edges.find(({ slot }) => !this.#spec.fills.has(slot));
-    const closing = this.#edges.find(({ from, to }) => this.#isKnown(from) && this.#isKnown(to));
-    const byId = this.#edges.find(({ range, slot }) => range === undefined && this.#byId(slot));
-    if (byId !== undefined) return this.#boundEdge(byId, others);
-    if (bound?.range === undefined && bound !== undefined) {
-      return this.#boundEdge(bound, others);
-    }
+    const ready = this.#edges.filter(({ needs }) => needs.every((slot) => this.#isKnown(slot)));
+    const plain = ready.filter(({ selection }) => selection === undefined);
+    const single = plain.filter(({ range }) => range === undefined);
+    const bound =
+      single.find(({ slot }) => this.#byId(slot)) ??
+      single.find(({ slot }) => !this.#spec.fills.has(slot));
+    if (bound !== undefined) return this.#boundEdge(bound, others);
+    const closing = ready.find(({ from, to }) => this.#isKnown(from) && this.#isKnown(to));
     if (closing !== undefined) return this.#expand(closing, true, true, others);
-    const open = this.#edges.filter(
-      (edge) => edge.shortest === undefined && (this.#isKnown(edge.from) || this.#isKnown(edge.to)),
-    );
-    const next = open.find(({ range }) => range === undefined) ?? open[0];
+    const isOpen = ({ from, to }: EdgeSpec) => this.#isKnown(from) || this.#isKnown(to);
+    // A search for one end node can stop early, so an end with an equality is looked up first.
+    const next =
+      single.find(isOpen) ??
+      plain.find(isOpen) ??
+      ready.find((edge) => isOpen(edge) && !this.#hasSeek(edge.from) && !this.#hasSeek(edge.to));
     if (next !== undefined) return this.#expand(next, this.#isKnown(next.from), false, others);
-    return this.#wayIn(this.#openNodes(), this.#edges);
+    return this.#wayIn(this.#openNodes(), single);
+  }
+
+  #hasSeek(slot: number): boolean {
+    return !this.#isKnown(slot) && this.#conditions.some(({ seek }) => seek?.thing === slot);
   }
 
   #boundEdge(edge: EdgeSpec, others: readonly number[]): Move {
@@ -181,12 +201,18 @@ class Planner {
   }
 
   #expand(edge: EdgeSpec, forward: boolean, into: boolean, others: readonly number[]): Move {
-    if (edge.shortest !== undefined) return this.#shortest(edge);
+    const { selection } = edge;
+    if (selection !== undefined) {
+      this.#known.add(forward ? edge.to : edge.from);
+      const endTests = this.#ready().map(({ test }) => test);
+      return { kind: "shortest", edge, selection, forward, into, endTests };
+    }
     const light = !into && this.#isLight(forward ? edge.to : edge.from);
     const isGiven = !this.#spec.fills.has(edge.slot);
     const end = this.#spec.nodes.get(forward ? edge.to : edge.from);
     const direct = into || end === undefined ? undefined : this.#endSeek(end);
-    return { kind: "expand", edge, forward, into, light, others, isGiven, direct };
+    const { isRepeatable } = this.#spec;
+    return { kind: "expand", edge, forward, into, light, others, isGiven, isRepeatable, direct };
   }
 
   #endSeek(node: NodeSpec): EndSeek | undefined {
@@ -196,26 +222,19 @@ class Planner {
     return found?.kind === "index-seek" ? { seek: found.seek, label: found.label } : undefined;
   }
 
-  /** Conditions on the path decide which of the shortest ways counts, so they are asked inside. */
-  #shortest(edge: EdgeSpec): Move {
-    const slots = [
-      edge.slot,
-      ...this.#spec.paths.filter((p) => p.edges.includes(edge.slot)).map((p) => p.slot),
-    ];
-    const onPath = this.#conditions.filter((one) => one.slots.some((slot) => slots.includes(slot)));
-    const now = onPath.filter((one) =>
-      one.slots.every((slot) => slots.includes(slot) || this.#isKnown(slot)),
-    );
-    this.#conditions = this.#conditions.filter((one) => !now.includes(one));
-    return { kind: "shortest", edge, path: now.map(({ test }) => test) };
-  }
-
-  /** Ends of the relationships that are left. */
+  /** The unbound nodes that the remaining relationships connect or depend on. */
   #openNodes(): readonly NodeSpec[] {
-    const slots = new Set(this.#edges.flatMap(({ from, to }) => [from, to]));
-    return [...slots]
-      .filter((slot) => !this.#isKnown(slot))
-      .map((slot) => this.#spec.nodes.get(slot) as NodeSpec);
+    const slots = new Set(this.#edges.flatMap(({ from, to, needs }) => [from, to, ...needs]));
+    const interior = new Set(
+      this.#edges.flatMap(({ selection }) => [...(selection?.interior ?? [])]),
+    );
+    const nodes = [...slots]
+      .filter((slot) => !this.#isKnown(slot) && !interior.has(slot))
+      .flatMap((slot) => this.#spec.nodes.get(slot) ?? []);
+    if (nodes.length > 0) return nodes;
+    const message =
+      "A predicate inside a quantified pattern depends on that pattern's own result: move it to WHERE";
+    throw syntaxError("UnexpectedSyntax", message);
   }
 
   #wayIn(nodes: readonly NodeSpec[], edges: readonly EdgeSpec[] = []): Move {
@@ -229,10 +248,7 @@ class Planner {
     if (way !== undefined) return way;
     const labelled = nodes.flatMap((node) => node.labels.map((label) => ({ node, label })));
     if (labelled.length > 0) return { kind: "label-scan", ...this.#fewest(labelled) };
-    const edge = edges.find(
-      ({ range, shortest, slot }) =>
-        range === undefined && shortest === undefined && this.#spec.fills.has(slot),
-    );
+    const edge = edges.find(({ slot }) => this.#spec.fills.has(slot));
     if (edge !== undefined && edge.from !== edge.to) {
       return { kind: "edge-scan", edge, light: [this.#isLight(edge.from), this.#isLight(edge.to)] };
     }

@@ -13,12 +13,20 @@ import type { Page } from "../graph/write-set.js";
 import { CYPHER_LIMITS } from "../limits.js";
 import type { Row, Rows, Running } from "../run/running.js";
 import { expandGroup } from "./group.js";
+import { pathOf } from "./path-value.js";
 import type { EndSeek, Step } from "./plan.js";
 import { keyRange } from "./range.js";
 import { idOf, isUsed } from "./row-ids.js";
-import { findShortest } from "./shortest.js";
-import type { EdgeSpec, MatchSpec, PathSpec, Seek, Test } from "./spec.js";
-import { walk } from "./walk.js";
+import { selectPaths } from "./selection.js";
+import {
+  type EdgeSpec,
+  type MatchSpec,
+  type PathSpec,
+  type Seek,
+  slotsOf,
+  type Test,
+} from "./spec.js";
+import { REVERSED, walk } from "./walk.js";
 
 type StepOf<K extends Step["kind"]> = Extract<Step, { kind: K }>;
 
@@ -40,7 +48,7 @@ export function runSteps(spec: MatchSpec, steps: readonly Step[], input: Rows, r
 }
 
 function filledBy(step: Step): readonly number[] {
-  if ("edge" in step) return [step.edge.slot, step.edge.from, step.edge.to];
+  if ("edge" in step) return slotsOf(step.edge);
   return "node" in step ? [step.node.slot] : [];
 }
 
@@ -86,7 +94,7 @@ function runStep(step: Step, spec: MatchSpec, input: Rows, run: Running, accepts
     case "bound-edge":
       return fromBoundEdge(step, input, run, accepts);
     case "shortest":
-      return eachRow(step, input, run, accepts, findShortest);
+      return eachRow(step, input, run, accepts, selectPaths);
   }
 }
 
@@ -283,12 +291,10 @@ function waysRound(
       ];
 }
 
-const BACKWARDS = { out: "in", in: "out", both: "both" } as const;
-
 function* expand(step: StepOf<"expand">, input: Rows, run: Running, accepts: Test): Rows {
   const { edge, forward, into, light, others, direct } = step;
   const [near, far] = forward ? [edge.from, edge.to] : [edge.to, edge.from];
-  const direction = forward ? edge.direction : BACKWARDS[edge.direction];
+  const direction = forward ? edge.direction : REVERSED[edge.direction];
   const types: readonly (string | undefined)[] = edge.types ?? [undefined];
   for (const row of input) {
     if (row === null) {
@@ -349,9 +355,9 @@ function fewEnds({ seek, label }: EndSeek, row: Row, run: Running): readonly str
 }
 
 function* expandFar(step: StepOf<"expand">, input: Rows, run: Running, accepts: Test): Rows {
-  const { edge, forward, into, light, others } = step;
+  const { edge, forward, into, light, others, isRepeatable } = step;
   const [near, far] = forward ? [edge.from, edge.to] : [edge.to, edge.from];
-  const direction = forward ? edge.direction : BACKWARDS[edge.direction];
+  const direction = forward ? edge.direction : REVERSED[edge.direction];
   const range = edge.range as { min: number; max: number };
   for (const row of input) {
     if (row === null) {
@@ -365,7 +371,7 @@ function* expandFar(step: StepOf<"expand">, input: Rows, run: Running, accepts: 
     const scratch = row.slice();
     const allows = (found: EdgeValue) =>
       !isUsed(row, others, found) && (edge.each?.(found, scratch, run) ?? true);
-    const walks = walk({ start, direction, types: edge.types, range, allows }, run);
+    const walks = walk({ start, direction, types: edge.types, range, allows, isRepeatable }, run);
     for (const found of walks) {
       if (found === null) {
         yield null;
@@ -454,27 +460,6 @@ function* eachRow<S>(
     if (row === null) yield null;
     else yield* find(step, row, run, accepts);
   }
-}
-
-export function pathOf(path: PathSpec, row: Row, run: Running): PathValue {
-  const first = nodeAt(row[path.nodes[0] as number] as Value, run);
-  const nodes = [first];
-  const edges: EdgeValue[] = [];
-  let end = first.id;
-  for (const slot of path.edges) {
-    const found = row[slot] as EdgeValue | readonly EdgeValue[];
-    for (const edge of found instanceof EdgeValue ? [found] : found) {
-      end = edge.from === end ? edge.to : edge.from;
-      edges.push(edge);
-      nodes.push(nodeAt(end, run));
-    }
-  }
-  return new PathValue(nodes, edges);
-}
-
-function nodeAt(value: Value, run: Running): NodeValue {
-  if (value instanceof NodeValue) return value;
-  return run.writeSet.node(value as string) ?? new NodeValue(value as string, [], new Map());
 }
 
 export function* single(row: Row): Rows {

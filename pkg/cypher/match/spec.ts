@@ -57,8 +57,44 @@ export interface EdgeSpec {
   /** For several lengths: what each relationship on the way must fulfil. */
   readonly range: { readonly min: number; readonly max: number } | undefined;
   readonly each: ((edge: EdgeValue, row: Row, run: Running) => boolean) | undefined;
-  readonly shortest: "one" | "all" | undefined;
+  /** Other slots of the clause that must be filled first, because its predicates read them. */
+  readonly needs: readonly number[];
   readonly group?: GroupSpec;
+  /** Set if it stands for a whole path pattern, of whose matches some are selected. */
+  readonly selection?: SelectionSpec;
+}
+
+/** The slots that are filled once the relationship has been matched. */
+export function slotsOf({ slot, from, to, group, selection }: EdgeSpec): number[] {
+  const inner = selection?.interior ?? group?.lists.map(({ outer }) => outer) ?? [];
+  return [slot, from, to, ...inner];
+}
+
+/** A path selector or a shortest path function. It selects separately for each pair of end nodes. */
+export interface SelectionSpec {
+  /** A group is all paths of one length. */
+  readonly unit: "paths" | "groups";
+  readonly count: (row: Row, run: Running) => number;
+  readonly segments: readonly Segment[];
+  /** The slots that it fills, except those of the end nodes. */
+  readonly interior: ReadonlySet<number>;
+  readonly paths: readonly PathSpec[];
+  /** Predicates that need the whole path, and apply before the selection. */
+  readonly tests: readonly Test[];
+  /** The shortest path functions find no path from a node to itself, except the empty one. */
+  readonly excludesCycles: boolean;
+  readonly isRepeatable: boolean;
+}
+
+/** A relationship pattern or a quantified part of a selective pattern, with the node after it. */
+export interface Segment {
+  readonly edge: EdgeSpec;
+  /** Predicates on a single relationship. */
+  readonly edgeTests: readonly Test[];
+  /** Predicates on the node `edge.to`, unless that ends the pattern. */
+  readonly endTests: readonly Test[];
+  /** The node `edge.to` is known before the search. */
+  readonly isEndBound: boolean;
 }
 
 /** A part of a pattern that repeats, `((a)-[r]->(b) WHERE …){1,3}`. */
@@ -87,6 +123,8 @@ export interface MatchSpec {
   readonly edges: readonly EdgeSpec[];
   readonly paths: readonly PathSpec[];
   readonly conditions: readonly Condition[];
+  /** A match may use a relationship more than once. */
+  readonly isRepeatable: boolean;
   /** Somebody wants only the first rows by this: an index in that order is better than another. */
   order?: Order;
 }

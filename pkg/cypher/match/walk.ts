@@ -9,16 +9,19 @@ interface Walk {
   readonly types: readonly string[] | undefined;
   readonly range: { readonly min: number; readonly max: number };
   readonly allows: (edge: EdgeValue) => boolean;
+  readonly isRepeatable: boolean;
 }
+
+export const REVERSED = { out: "in", in: "out", both: "both" } as const;
 
 interface Way {
   readonly edges: readonly EdgeValue[];
   readonly end: string;
 }
 
-/** All ways from a node that use no relationship twice, depth first; null is a pause. */
+/** All paths from a node, depth first; null is a pause. Unless repeatable, they are trails. */
 export function* walk(
-  { start, direction, types, range, allows }: Walk,
+  { start, direction, types, range, allows, isRepeatable }: Walk,
   run: Running,
 ): Generator<Way | null> {
   if (range.min === 0) yield { edges: [], end: start };
@@ -36,7 +39,7 @@ export function* walk(
     }
     if (run.isDue()) yield null;
     const { edge, end } = value as Branch;
-    if (used.has(edge.id) || !allows(edge)) continue;
+    if ((!isRepeatable && used.has(edge.id)) || !allows(edge)) continue;
     edges.push(edge);
     if (edges.length >= range.min) yield { edges: [...edges], end };
     if (edges.length < range.max) {

@@ -66,6 +66,12 @@ export type Expression = Located &
         readonly type: TypeName;
         readonly negated: boolean;
       }
+    | {
+        readonly kind: "is-normalized";
+        readonly operand: Expression;
+        readonly form: NormalForm;
+        readonly negated: boolean;
+      }
     | { readonly kind: "has-labels"; readonly target: Expression; readonly labels: LabelExpression }
     | CallExpression
     | { readonly kind: "case-subject" }
@@ -118,6 +124,8 @@ export type Expression = Located &
         readonly query: Query;
       }
   );
+
+export type NormalForm = "NFC" | "NFD" | "NFKC" | "NFKD";
 
 export interface CallExpression extends Located {
   readonly kind: "call";
@@ -201,9 +209,25 @@ export interface GroupPattern extends Located {
   readonly range: LengthRange;
 }
 
+/**
+ * Selects, for each pair of end nodes, the `count` shortest paths or all paths of the `count` smallest
+ * lengths. `ANY k` is read as `SHORTEST k`, and `ALL SHORTEST` as `SHORTEST 1 GROUP`.
+ */
+export interface PathSelector {
+  readonly unit: "paths" | "groups";
+  readonly count: Expression;
+}
+
 export interface PathPattern extends Located {
   readonly variable?: string | undefined;
+  /** Set for `shortestPath(…)` and `allShortestPaths(…)`. */
   readonly shortest?: "one" | "all" | undefined;
+  readonly selector?: PathSelector | undefined;
+  /** The variable and predicate of a parenthesized path, `(p = (a)-->+(b) WHERE …)`. */
+  readonly subpath?: {
+    readonly variable?: string | undefined;
+    readonly where?: Expression | undefined;
+  };
   /** The path's node patterns. There is always one more than there are edges. */
   readonly nodes: readonly NodePattern[];
   readonly edges: readonly (EdgePattern | GroupPattern)[];
@@ -277,6 +301,8 @@ export type Clause = Located &
     | {
         readonly kind: "match";
         readonly optional: boolean;
+        /** `REPEATABLE ELEMENTS`: a match may use a relationship more than once. */
+        readonly repeatable: boolean;
         readonly patterns: readonly PathPattern[];
         readonly where?: Expression | undefined;
       }
@@ -369,8 +395,15 @@ export type ShowTarget =
   /** `TERMINATE TRANSACTIONS`, which returns rows as SHOW does. */
   | "TERMINATIONS";
 
+export interface ShowFilter {
+  readonly column: string;
+  readonly values: readonly Value[];
+}
+
 export interface ShowCommand extends Located {
   readonly target: ShowTarget;
+  /** A modifier such as `UNIQUENESS` in `SHOW UNIQUENESS CONSTRAINTS`, as the values that it admits. */
+  readonly only: readonly ShowFilter[];
   /** Transaction ids: each expression is a string or a list of strings. */
   readonly ids?: readonly Expression[] | undefined;
   readonly yield?: Projection | undefined;
@@ -418,4 +451,6 @@ export interface Statement {
   readonly mode: "run" | "explain" | "profile";
   readonly query?: Query | undefined;
   readonly command?: SchemaCommand | undefined;
+  /** The parameters that supply the command's name and options. */
+  readonly commandParameters?: { readonly name?: string; readonly options?: string } | undefined;
 }

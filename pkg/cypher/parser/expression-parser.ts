@@ -7,6 +7,7 @@ import type {
   ComparisonOperator,
   Expression,
   MapEntry,
+  NormalForm,
   PathPattern,
   ProjectionEntry,
   Query,
@@ -27,6 +28,7 @@ const OPERATOR_WORDS: ReadonlySet<string> = new Set([
   "XOR",
 ]);
 const QUANTIFIERS: ReadonlySet<string> = new Set(["ALL", "ANY", "NONE", "SINGLE"]);
+const NORMAL_FORMS: readonly NormalForm[] = ["NFC", "NFD", "NFKC", "NFKD"];
 const INTEGER_MAX = 2n ** 63n - 1n;
 
 /**
@@ -134,7 +136,11 @@ export abstract class ExpressionParser extends PatternParser {
       for (let skip = 0; skip <= typed; skip += 1) this.next();
       return { kind: "is-typed", operand, type: this.typeName(), negated, at };
     }
-    return undefined;
+    const form = NORMAL_FORMS.find((name) => this.isWord(name, typed));
+    const last = form === undefined ? typed : typed + 1;
+    if (!this.isWord("NORMALIZED", last)) return undefined;
+    for (let skip = 0; skip <= last; skip += 1) this.next();
+    return { kind: "is-normalized", operand, form: form ?? "NFC", negated, at };
   }
 
   protected typeName(): TypeName {
@@ -560,12 +566,19 @@ export abstract class ExpressionParser extends PatternParser {
       if (!distinct && this.isWord("ALL") && !this.isVariableHere()) this.next();
       const values: Expression[] = [];
       if (!this.isSymbol(")")) {
-        do values.push(this.expression());
+        do values.push(this.normalForm(name, values.length) ?? this.expression());
         while (this.acceptSymbol(","));
       }
       this.expectSymbol(")");
       return { kind: "call", name, distinct, star: false, arguments: values, at };
     });
+  }
+
+  /** Parses the keyword in `normalize(s, NFKC)` as a string. */
+  private normalForm(name: string, position: number): Expression | undefined {
+    if (position !== 1 || name.toLowerCase() !== "normalize" || !this.isSymbol(")", 1)) return;
+    const value = NORMAL_FORMS.find((form) => this.isWord(form));
+    return value && { kind: "literal", value, at: this.next().start };
   }
 
   /**

@@ -1,4 +1,4 @@
-import type { Value } from "../../values/index.js";
+import { Float, negate, type Value } from "../../values/index.js";
 import { CypherError, syntaxError } from "../errors.js";
 import type { Expression, SchemaCommand, Statement } from "./ast.js";
 import { QueryParser } from "./query-parser.js";
@@ -40,6 +40,8 @@ const INDEX_TYPES: Readonly<Record<string, IndexType>> = {
 };
 
 class StatementParser extends QueryParser {
+  readonly #commandParameters: { name?: string; options?: string } = {};
+
   statement(): Statement {
     this.options();
     const mode = this.acceptWords("EXPLAIN")
@@ -49,7 +51,10 @@ class StatementParser extends QueryParser {
         : "run";
     this.options();
     const command = this.command();
-    const statement = command === undefined ? { mode, query: this.query() } : { mode, command };
+    const statement =
+      command === undefined
+        ? { mode, query: this.query() }
+        : { mode, command, commandParameters: this.#commandParameters };
     while (this.acceptSymbol(";"));
     if (this.token.kind !== "end") {
       throw this.unexpected(command === undefined ? "a clause or the end" : "the end of the query");
@@ -94,25 +99,37 @@ class StatementParser extends QueryParser {
       const described = isIndex ? this.createIndex("RANGE") : this.createConstraint();
       return { kind: "drop-described", described };
     }
-    const name = this.name(`the ${isIndex ? "index" : "constraint"}'s name`);
+    const name = this.commandName(`the ${isIndex ? "index" : "constraint"}'s name`);
     const ifExists = this.acceptWords("IF", "EXISTS");
     return { kind: isIndex ? "drop-index" : "drop-constraint", name, ifExists };
   }
 
+  /** The name of an index or constraint. That of a parameter is filled in at execution. */
+  private commandName(what: string): string {
+    if (this.token.kind !== "parameter") return this.name(what);
+    this.#commandParameters.name = this.next().text;
+    return "";
+  }
+
   private commandHead(): { name: string | undefined; ifNotExists: boolean } {
     const unnamed = this.isWord("IF") || this.isWord("FOR") || this.isWord("ON");
-    const name = unnamed ? undefined : this.name("a name, IF NOT EXISTS or FOR");
+    const name = unnamed ? undefined : this.commandName("a name, IF NOT EXISTS or FOR");
     return { name, ifNotExists: this.acceptWords("IF", "NOT", "EXISTS") };
   }
 
   private createIndex(type: IndexType): CreateCommand {
     const head = this.commandHead();
-    if (this.acceptWords("ON")) return this.oldIndex(head.name, type);
+    if (this.acceptWords("ON")) return { ...this.oldIndex(head.name, type), ...head };
     this.expectWord("FOR");
+    const at = this.token.start;
     const { entity, labels, variable } = this.subject();
     this.expectWord("ON");
     this.acceptWords("EACH");
     const isLookup = type === "LOOKUP" || this.isWord("LABELS") || this.isWord("TYPE");
+    if (!isLookup && type !== "FULLTEXT" && labels.length !== 1) {
+      const message = `A ${type} index takes exactly one label or type: create one index for each`;
+      throw syntaxError("UnexpectedSyntax", message, at);
+    }
     const properties = isLookup ? this.lookup() : this.propertyList(variable);
     const options = this.commandOptions();
     return { kind: "create-index", ...head, type, entity, labels, properties, options };
@@ -237,7 +254,11 @@ class StatementParser extends QueryParser {
 
   private commandOptions(): Value | undefined {
     if (!this.acceptWords("OPTIONS")) return undefined;
-    const at = this.token.start;
+    const { kind, start: at } = this.token;
+    if (kind === "parameter") {
+      this.#commandParameters.options = this.next().text;
+      return undefined;
+    }
     return constantOf({ kind: "map", entries: this.mapEntries(), at });
   }
 }
@@ -246,6 +267,13 @@ function constantOf(expression: Expression): Value {
   switch (expression.kind) {
     case "literal":
       return expression.value;
+    case "unary": {
+      const value = constantOf(expression.operand);
+      const isNumber =
+        typeof value === "number" || typeof value === "bigint" || value instanceof Float;
+      if (expression.operator === "NOT" || !isNumber) break;
+      return expression.operator === "-" ? negate(value) : value;
+    }
     case "list":
       return expression.items.map(constantOf);
     case "map":

@@ -8,10 +8,16 @@ import type {
   LengthRange,
   NodePattern,
   PathPattern,
+  PathSelector,
 } from "./ast.js";
 import { Cursor } from "./cursor.js";
 
 type EdgeDetail = Omit<EdgePattern, "direction" | "at">;
+type Parenthesized = Omit<GroupPattern, "range"> & { readonly range: LengthRange | undefined };
+
+const SELECTOR_WORDS: ReadonlySet<string> = new Set(
+  "ALL ANY SHORTEST SHORTESTPATH ALLSHORTESTPATHS".split(" "),
+);
 
 /** Parses patterns such as `p = (a:Person {name: 'Ann'})-[:KNOWS*1..3]->(b)`. */
 export abstract class PatternParser extends Cursor {
@@ -42,7 +48,7 @@ export abstract class PatternParser extends Cursor {
   protected anonymousPath(): PathPattern {
     const at = this.token.start;
     const selector = this.selector();
-    if (selector !== undefined) return { ...this.chain(), shortest: selector, at };
+    if (selector !== undefined) return { ...this.chain(), ...selector, at };
     const all = this.isWord("ALLSHORTESTPATHS");
     if ((all || this.isWord("SHORTESTPATH")) && this.isSymbol("(", 1)) {
       this.next();
@@ -54,23 +60,40 @@ export abstract class PatternParser extends Cursor {
     return this.chain();
   }
 
-  /**
-   * Parses an optional path selector. Returns "all" for `ALL SHORTEST`, and "one" for `ANY
-   * SHORTEST`, `SHORTEST 1` or `ANY`.
-   */
-  private selector(): PathPattern["shortest"] {
-    if (this.isSymbol("(", 1) && !this.isWord("ANY")) return undefined;
-    if (this.acceptWords("ALL", "SHORTEST")) return "all";
-    if (this.acceptWords("ANY", "SHORTEST") || this.acceptWords("ANY")) return "one";
-    if (!this.isWord("SHORTEST")) return undefined;
+  /** Whether a path selector or a shortest path function starts here. */
+  protected isSelector(): boolean {
+    return this.token.kind === "word" && SELECTOR_WORDS.has(this.token.upper);
+  }
+
+  /** Parses an optional path selector. `ALL` selects every path, and so yields no selector. */
+  private selector(): Pick<PathPattern, "selector"> | undefined {
+    const one: Expression = { kind: "literal", value: 1, at: this.token.start };
+    let selector: PathSelector | undefined;
+    if (this.acceptWords("ALL", "SHORTEST")) selector = { unit: "groups", count: one };
+    else if (this.acceptWords("ANY", "SHORTEST")) selector = { unit: "paths", count: one };
+    else if (this.acceptWords("ANY")) selector = { unit: "paths", count: this.pathCount() ?? one };
+    else if (this.acceptWords("SHORTEST")) {
+      const count = this.pathCount() ?? one;
+      this.pathKeyword();
+      const isGrouped = this.acceptWords("GROUPS") || this.acceptWords("GROUP");
+      return { selector: { unit: isGrouped ? "groups" : "paths", count } };
+    } else if (!this.acceptWords("ALL")) return undefined;
+    this.pathKeyword();
+    return { selector };
+  }
+
+  private pathKeyword(): void {
+    if (!this.acceptWords("PATHS")) this.acceptWords("PATH");
+  }
+
+  private pathCount(): Expression | undefined {
+    const { kind, text, start: at } = this.token;
+    if (kind !== "integer" && kind !== "parameter") return undefined;
     this.next();
-    const count = this.token;
-    if (count.kind === "integer" && count.text !== "1") {
-      const message = "Only SHORTEST 1 and ALL SHORTEST are supported";
-      throw syntaxError("UnexpectedSyntax", message, count.start);
-    }
-    if (count.kind === "integer") this.next();
-    return "one";
+    if (kind === "parameter") return { kind, name: text, at };
+    if (Number(text) === 0)
+      throw syntaxError("InvalidArgumentValue", "The number of paths must be at least 1", at);
+    return { kind: "literal", value: Math.min(Number(text), Number.MAX_SAFE_INTEGER), at };
   }
 
   /** Parses a node followed by any number of relationship and node pairs. */
@@ -81,9 +104,12 @@ export abstract class PatternParser extends Cursor {
     if (!this.isGroup()) nodes.push(this.nodePattern());
     for (;;) {
       if (this.isGroup()) {
+        const group = this.group();
+        const { range } = group;
+        if (range === undefined) return this.parenthesized(group, nodes.length === 0);
         // A quantified group needs a node pattern on each side; insert an anonymous one if missing.
-        if (nodes.length === edges.length) nodes.push({ at: this.token.start });
-        edges.push(this.group());
+        if (nodes.length === edges.length) nodes.push({ at: group.at });
+        edges.push({ ...group, range });
         if (this.isSymbol("(") && !this.isGroup()) nodes.push(this.nodePattern());
         else nodes.push({ at: this.token.start });
       } else if (this.isSymbol("-") || this.isSymbol("<")) {
@@ -101,15 +127,36 @@ export abstract class PatternParser extends Cursor {
     );
   }
 
-  private group(): GroupPattern {
+  /** A parenthesized path without a quantifier must be the whole pattern, as in Neo4j. */
+  private parenthesized({ group, where, at }: Parenthesized, isFirst: boolean): PathPattern {
+    if (!isFirst || ["(", "-", "<"].some((symbol) => this.isSymbol(symbol))) {
+      const message =
+        "A parenthesized path beside other pattern elements needs a quantifier: +, * or {1,3}";
+      throw syntaxError("UnexpectedSyntax", message, at);
+    }
+    const { nodes, edges, variable, subpath, selector, shortest } = group;
+    if ((selector ?? shortest) !== undefined)
+      throw syntaxError(
+        "UnexpectedSyntax",
+        "A path selector cannot stand in parentheses",
+        group.at,
+      );
+    if (variable !== undefined && subpath?.variable !== undefined)
+      throw syntaxError("UnexpectedSyntax", "Nested path variables are not supported", group.at);
+    const both: Expression | undefined =
+      where && subpath?.where
+        ? { kind: "binary", operator: "AND", left: subpath.where, right: where, at }
+        : (where ?? subpath?.where);
+    return { nodes, edges, subpath: { variable: variable ?? subpath?.variable, where: both }, at };
+  }
+
+  private group(): Parenthesized {
     const at = this.token.start;
     this.expectSymbol("(");
     const group = this.pathPattern();
-    const where = this.acceptWords("WHERE") ? this.expression() : undefined;
+    const where = this.acceptWords("WHERE") ? this.nested(() => this.expression()) : undefined;
     this.expectSymbol(")");
-    const range = this.quantifier();
-    if (range === undefined) throw this.unexpected("a quantifier: +, * or {1,3}");
-    return { group, where, range, at };
+    return { group, where, range: this.quantifier(), at };
   }
 
   protected nodePattern(): NodePattern {
@@ -156,11 +203,15 @@ export abstract class PatternParser extends Cursor {
     const at = this.token.start;
     const left = this.acceptSymbol("<");
     this.expectSymbol("-");
-    const detail = this.isSymbol("[") ? this.edgeDetail() : {};
+    const detail: EdgeDetail = this.isSymbol("[") ? this.edgeDetail() : {};
     this.expectSymbol("-");
     const right = this.acceptSymbol(">");
     const direction = left === right ? "both" : left ? "in" : "out";
     const quantifier = this.quantifier();
+    if (quantifier !== undefined && detail.range !== undefined) {
+      const message = "A relationship takes a length such as *1..3, or a quantifier, but not both";
+      throw syntaxError("InvalidRelationshipPattern", message, at);
+    }
     const range = quantifier === undefined ? {} : { range: quantifier };
     return { ...detail, ...range, direction, at };
   }

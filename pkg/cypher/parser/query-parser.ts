@@ -19,6 +19,12 @@ import type {
   TransactionsOption,
 } from "./ast.js";
 import { ExpressionParser } from "./expression-parser.js";
+import {
+  SHOW_MODIFIERS,
+  SHOW_TARGETS,
+  showFilters,
+  UNSUPPORTED_SHOW_TARGETS,
+} from "./show-targets.js";
 
 const DATABASE = "neo4j";
 
@@ -73,7 +79,8 @@ export class QueryParser extends ExpressionParser {
   /** Parses the body of `EXISTS { … }`: a full query, or patterns with an optional WHERE. */
   protected subquery(): Query {
     const at = this.token.start;
-    const isPattern = this.isSymbol("(") || (this.isName() && this.isSymbol("=", 1));
+    const isPattern =
+      this.isSymbol("(") || this.isSelector() || (this.isName() && this.isSymbol("=", 1));
     if (!isPattern) return this.query();
     const match = this.matchBody(at, false);
     return { parts: [{ clauses: [match], at }], unions: [], at };
@@ -127,6 +134,13 @@ export class QueryParser extends ExpressionParser {
       case "FILTER":
       case "LET":
         return this.shorthand(at, upper);
+      case "ORDER":
+      case "SKIP":
+      case "OFFSET":
+      case "LIMIT": {
+        const projection = { distinct: false, star: true, items: [], ...this.ordering(false), at };
+        return { kind: "with", projection, at };
+      }
       case "FINISH":
         this.next();
         return { kind: "finish", at };
@@ -195,11 +209,17 @@ export class QueryParser extends ExpressionParser {
   }
 
   private matchBody(at: number, optional: boolean): Clause {
-    if (!this.acceptWords("REPEATABLE", "ELEMENTS")) this.acceptWords("DIFFERENT", "RELATIONSHIPS");
+    const repeatable = this.matchMode("REPEATABLE", "ELEMENT");
+    if (!repeatable) this.matchMode("DIFFERENT", "RELATIONSHIP");
     const patterns = this.patterns();
     while (this.isWord("USING")) this.hint();
     const where = this.acceptWords("WHERE") ? this.expression() : undefined;
-    return { kind: "match", optional, patterns, where, at };
+    return { kind: "match", optional, repeatable, patterns, where, at };
+  }
+
+  private matchMode(mode: string, element: string): boolean {
+    if (this.acceptWords(mode, `${element}S`)) return true;
+    return this.acceptWords(mode, element, "BINDINGS") || this.acceptWords(mode, element);
   }
 
   /** Planner hints are parsed and ignored. */
@@ -476,13 +496,20 @@ export class QueryParser extends ExpressionParser {
 
   private show(): ShowCommand {
     const { start: at, upper } = this.next();
-    const target = upper === "SHOW" ? this.showTarget() : this.terminateTarget();
+    const { target, only } =
+      upper === "SHOW" ? this.showTarget() : { target: this.terminateTarget(), only: [] };
     const isEnd = this.isQueryEnd() || ["YIELD", "WHERE"].some((word) => this.isWord(word));
     const hasIds = target === "TERMINATIONS" || (target === "TRANSACTIONS" && !isEnd);
     const ids = hasIds ? [this.expression()] : undefined;
     while (ids !== undefined && this.acceptSymbol(",")) ids.push(this.expression());
-    if (this.acceptWords("YIELD")) return { target, ids, yield: this.projection(true), at };
-    return { target, ids, where: this.acceptWords("WHERE") ? this.expression() : undefined, at };
+    if (this.acceptWords("YIELD")) return { target, only, ids, yield: this.projection(true), at };
+    return {
+      target,
+      only,
+      ids,
+      where: this.acceptWords("WHERE") ? this.expression() : undefined,
+      at,
+    };
   }
 
   private terminateTarget(): ShowTarget {
@@ -490,55 +517,27 @@ export class QueryParser extends ExpressionParser {
     throw this.unexpected("TRANSACTIONS");
   }
 
-  /**
-   * Parses the kind of object that SHOW lists. Modifiers are ignored, so `SHOW ALL INDEXES` equals
-   * `SHOW INDEXES`.
-   */
-  private showTarget(): ShowTarget {
-    for (let skipped = 0; skipped < SHOW_ADJECTIVES_MAX; skipped += 1) {
-      const target = SHOW_TARGETS[this.token.kind === "word" ? this.token.upper : ""];
-      if (target !== undefined) {
-        this.next();
-        if (target === "FUNCTIONS" || target === "PROCEDURES") this.acceptWords("EXECUTABLE");
-        return target;
-      }
-      const { upper, start } = this.token;
-      const instead = UNSUPPORTED_SHOW_TARGETS[upper];
-      if (instead !== undefined)
-        throw syntaxError("UnexpectedSyntax", `SHOW ${upper} is not supported: ${instead}`, start);
-      if (!SHOW_ADJECTIVES.has(this.token.upper)) break;
-      this.next();
-    }
-    throw this.unexpected("INDEXES, CONSTRAINTS, FUNCTIONS, PROCEDURES, DATABASES or TRANSACTIONS");
+  /** Parses the kind of object that SHOW lists, with its modifiers. */
+  private showTarget(): Pick<ShowCommand, "target" | "only"> {
+    const at = this.token.start;
+    const modifiers: string[] = [];
+    while (this.token.kind === "word" && SHOW_MODIFIERS.has(this.token.upper))
+      modifiers.push(this.next().upper);
+    const { kind, upper, start } = this.token;
+    const instead = UNSUPPORTED_SHOW_TARGETS[upper];
+    if (instead !== undefined)
+      throw syntaxError("UnexpectedSyntax", `SHOW ${upper} is not supported: ${instead}`, start);
+    const target = SHOW_TARGETS[kind === "word" ? upper : ""];
+    if (target === undefined)
+      throw this.unexpected(
+        "INDEXES, CONSTRAINTS, FUNCTIONS, PROCEDURES, DATABASES or TRANSACTIONS",
+      );
+    this.next();
+    if ((target === "FUNCTIONS" || target === "PROCEDURES") && this.acceptWords("EXECUTABLE"))
+      this.acceptWords("BY", "CURRENT", "USER");
+    return { target, only: showFilters(target, modifiers, at) };
   }
 }
-
-const SHOW_ADJECTIVES_MAX = 4;
-const SHOW_ADJECTIVES: ReadonlySet<string> = new Set(
-  "ALL BUILT IN USER DEFINED RANGE TEXT POINT LOOKUP FULLTEXT VECTOR UNIQUE UNIQUENESS NODE KEY EXISTENCE PROPERTY RELATIONSHIP REL TYPE HOME DEFAULT CURRENT".split(
-    " ",
-  ),
-);
-const SHOW_TARGETS: Readonly<Record<string, ShowTarget>> = {
-  INDEX: "INDEXES",
-  INDEXES: "INDEXES",
-  CONSTRAINT: "CONSTRAINTS",
-  CONSTRAINTS: "CONSTRAINTS",
-  FUNCTION: "FUNCTIONS",
-  FUNCTIONS: "FUNCTIONS",
-  PROCEDURE: "PROCEDURES",
-  PROCEDURES: "PROCEDURES",
-  DATABASE: "DATABASES",
-  DATABASES: "DATABASES",
-  TRANSACTION: "TRANSACTIONS",
-  TRANSACTIONS: "TRANSACTIONS",
-};
-/** What Neo4j can list and this server cannot, with the alternative to suggest. */
-const UNSUPPORTED_SHOW_TARGETS: Readonly<Record<string, string>> = {
-  SETTING: "run nornicctl config show on the server",
-  SETTINGS: "run nornicctl config show on the server",
-  USERS: "users are the names of the tokens in the server's auth settings",
-};
 
 /**
  * Returns the implicit alias of a map projection, such as `n` for `n {.name}`; undefined for other

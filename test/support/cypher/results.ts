@@ -1,0 +1,24 @@
+import { CypherEngine } from "../../../pkg/cypher/index.js";
+import type { Value } from "../../../pkg/values/index.js";
+import { Session } from "./session.js";
+import { canonical } from "./tck-values.js";
+
+const engine = new CypherEngine();
+
+/** Creates a session and runs the setup statements. */
+export function having(...statements: readonly string[]): Session {
+  const session = new Session(engine);
+  for (const statement of statements) session.run(statement);
+  return session;
+}
+
+/** Formats rows as strings, with `|` between columns. */
+export function rows(
+  session: Session,
+  query: string,
+  parameters?: ReadonlyMap<string, Value>,
+): string[] {
+  return session
+    .run(query, parameters)
+    .rows.map((row) => row.map((value) => canonical(value)).join(" | "));
+}
