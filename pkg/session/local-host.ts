@@ -1,4 +1,4 @@
-import { type Awaitable, type Deferred, deferred } from "../base/index.js";
+import { type Awaitable, type Deferred, deferred, TransientMap } from "../base/index.js";
 import { CypherEngine, CypherError, type Procedure } from "../cypher/index.js";
 import type { Clock, Timers } from "../runtime/index.js";
 import type { GraphSnapshots, SchemaDefinition } from "../storage/index.js";
@@ -44,9 +44,9 @@ export interface LocalHostParts {
 export class LocalHost implements QueryHost {
   readonly #parts: LocalHostParts;
   readonly #deps: HostedTransactionDeps;
-  readonly #transactions = new Map<number, HostedTransaction>();
-  /** The transactions with a call in progress. One that is ended meanwhile is freed afterwards. */
-  readonly #busy = new Set<HostedTransaction>();
+  readonly #transactions = new TransientMap<number, HostedTransaction>();
+  /** The ids of transactions with a call in progress. One that is ended meanwhile is freed afterwards. */
+  readonly #busy = new Set<number>();
 
   constructor(parts: LocalHostParts) {
     const procedures = [...PROCEDURES, ...APOC, ...LOCK_PROCEDURES, ...(parts.procedures ?? [])];
@@ -99,7 +99,7 @@ export class LocalHost implements QueryHost {
     if (transaction === undefined) return;
     this.#transactions.delete(id);
     transaction.hasEnded = true;
-    if (!this.#busy.has(transaction)) transaction.free();
+    if (!this.#busy.has(id)) transaction.free();
   }
 
   async close(): Promise<void> {
@@ -115,13 +115,13 @@ export class LocalHost implements QueryHost {
   *#answer<T>(id: number, call: (transaction: HostedTransaction) => Steps<T>): Steps<Answer<T>> {
     const transaction = this.#transactions.get(id);
     if (transaction === undefined) return toFailure(terminated());
-    this.#busy.add(transaction);
+    this.#busy.add(id);
     try {
       return { value: yield* call(transaction) };
     } catch (error) {
       return toFailure(error);
     } finally {
-      this.#busy.delete(transaction);
+      this.#busy.delete(id);
       if (transaction.hasEnded) transaction.free();
     }
   }

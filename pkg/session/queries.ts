@@ -1,4 +1,4 @@
-import type { JsonObject } from "../base/index.js";
+import { type JsonObject, TransientMap } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { QUERY_LIMITS } from "./limits.js";
 import type { RowFormat } from "./protocol.js";
@@ -9,7 +9,7 @@ import { OpenTransaction, type QueriesParts } from "./transaction.js";
 /** Runs openCypher for the front ends. A transaction's writes become one command of the log. */
 export class Queries {
   readonly #parts: QueriesParts;
-  readonly #open = new Map<number, OpenTransaction>();
+  readonly #open = new TransientMap<number, OpenTransaction>();
   readonly #locks = { isClusterWide: false };
   #opening = 0;
   #lastId = 0;

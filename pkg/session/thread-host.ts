@@ -1,3 +1,4 @@
+import { TransientMap } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { TransactionError } from "../txn/index.js";
 import type { Arguments, Lease, Method, Result } from "../workers/index.js";
@@ -9,7 +10,7 @@ type Engine = QueryEngines["cypher"];
 /** Runs Cypher in the worker pool. A transaction stays on the worker that ran its first statement. */
 export class ThreadHost implements QueryHost {
   readonly #pool: QueryPool;
-  readonly #leases = new Map<number, Lease<Engine>>();
+  readonly #leases = new TransientMap<number, Lease<Engine>>();
   #isClosed = false;
 
   constructor(pool: QueryPool) {

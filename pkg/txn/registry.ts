@@ -1,3 +1,4 @@
+import { TransientMap } from "../base/index.js";
 import type { Counter, Histogram, Logger, Metrics } from "../runtime/index.js";
 import { TXN_LIMITS } from "./limits.js";
 import type { LockWait } from "./protocol.js";
@@ -62,7 +63,7 @@ const DURATION_BUCKETS_S = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60];
 /** The sessions of this node, on every protocol, with the metrics and the slow-query log of their statements. */
 export class Registry {
   readonly #deps: RegistryDeps;
-  readonly #sessions = new Map<string, RegisteredSession>();
+  readonly #sessions = new TransientMap<string, RegisteredSession>();
   readonly #count: Counter;
   readonly #duration: Histogram;
 

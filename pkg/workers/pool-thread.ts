@@ -1,4 +1,5 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
+import { TransientMap } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Clock, Logger, Timers } from "../runtime/index.js";
 import { startThread, WIDE_THREAD_LIMITS } from "../runtime/node/index.js";
@@ -63,7 +64,7 @@ export class PoolThread {
   /** The engines that it has loaded or is loading. */
   readonly engines: Set<string>;
   readonly loaded = new Set<string>();
-  readonly pending = new Map<number, PendingCall>();
+  readonly pending = new TransientMap<number, PendingCall>();
   /** The sum of `held` over its leases. */
   held = 0;
   /** Set by every call, and cleared by the pool's search for idle workers. */
