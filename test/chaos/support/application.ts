@@ -28,14 +28,19 @@ export interface WritersOptions {
 
 const ACCOUNTS = 16;
 const SUM = 1_000;
+/** A writer counts one series of tasks at a time. Counting all of them would take quadratic time. */
+const SERIES_LENGTH = 25;
+
+const seriesOf = (writer: number, number: number) =>
+  `${writer}-${Math.ceil(number / SERIES_LENGTH)}`;
 
 /**
  * Each writer runs managed transactions that create a task and transfer money, and counts its
- * tasks.
+ * recent tasks. `stop` checks all of them.
  */
 export class Writers {
   readonly problems: string[] = [];
-  /** Transactions that took effect more than once. */
+  /** Transactions that took effect more than once. Set by `stop`. */
   repeated = 0;
   committed = 0;
   longestPauseMs = 0;
@@ -50,7 +55,7 @@ export class Writers {
 
   async start(): Promise<void> {
     const { driver, writers } = this.#options;
-    await driver.executeQuery("CREATE INDEX FOR (t:Task) ON (t.writer)");
+    await driver.executeQuery("CREATE INDEX FOR (t:Task) ON (t.series)");
     await driver.executeQuery("CREATE INDEX FOR (a:Account) ON (a.number)");
     await driver.executeQuery(
       "UNWIND range(1, toInteger($accounts)) AS number CREATE (:Account {number: number, sum: $sum})",
@@ -70,6 +75,12 @@ export class Writers {
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running;
+    const { records } = await this.#options.driver.executeQuery(
+      "MATCH (t:Task) RETURN count(t) AS tasks, count(DISTINCT [t.series, t.number]) AS different",
+    );
+    const { tasks, different } = records[0]?.toObject() ?? {};
+    if (different !== this.committed) this.problems.push(`${different} of ${this.committed} tasks`);
+    this.repeated = tasks - different;
   }
 
   async #write(writer: number): Promise<void> {
@@ -78,11 +89,12 @@ export class Writers {
     try {
       for (let number = 1; !this.#isStopped; number += 1) {
         await this.#transact(session, writer, number);
+        const series = seriesOf(writer, number);
+        if (series !== seriesOf(writer, number - 1)) tasks = 0;
         const found = await session.executeRead((tx) =>
-          tx.run("MATCH (t:Task {writer: $writer}) RETURN count(t) AS count", { writer }),
+          tx.run("MATCH (t:Task {series: $series}) RETURN count(t) AS count", { series }),
         );
         const count: number = found.records[0]?.get("count");
-        this.repeated += count - tasks - 1;
         if (count <= tasks) this.problems.push(`writer ${writer}: ${count} tasks after ${number}`);
         tasks = count;
       }
@@ -99,7 +111,8 @@ export class Writers {
     const from = 1 + ((writer + number) % ACCOUNTS);
     const to = 1 + ((writer * 7 + number * 3) % ACCOUNTS);
     const work = async (tx: ManagedTransaction) => {
-      await tx.run("CREATE (:Task {writer: $writer, number: $number})", { writer, number });
+      const series = seriesOf(writer, number);
+      await tx.run("CREATE (:Task {series: $series, number: $number})", { series, number });
       await tx.run(
         `MATCH (a:Account {number: $from}) SET a.sum = a.sum - 1
          WITH a MATCH (b:Account {number: $to}) SET b.sum = b.sum + 1`,
