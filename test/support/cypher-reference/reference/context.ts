@@ -1,0 +1,32 @@
+import type { Graph, Value } from "../graph.js";
+import type { Clause, Parameters } from "../query.js";
+
+export type Row = Readonly<Record<string, Value>>;
+
+/** The reference cannot judge the query: it is too expensive, or its result is not determined. */
+export class Undecided extends Error {}
+
+const STEPS_MAX = 30_000;
+
+/** The input of one evaluation, and its budget. */
+export class Context {
+  #steps = 0;
+
+  constructor(
+    readonly graph: Graph,
+    readonly parameters: Parameters,
+    /** Evaluates a subquery. Passed in because clauses and expressions are mutually recursive. */
+    readonly runClauses: (clauses: readonly Clause[], input: Row[], context: Context) => Row[],
+  ) {}
+
+  step(): void {
+    this.#steps += 1;
+    if (this.#steps > STEPS_MAX) throw new Undecided("too many steps");
+  }
+}
+
+export function lookUp(row: Row, variable: string): Value {
+  const value = row[variable];
+  if (value === undefined) throw new Error(`the generator used the unbound variable ${variable}`);
+  return value;
+}
