@@ -1,0 +1,107 @@
+/** Generates the query shapes that optimizers treat specially, which random clauses rarely form. */
+
+import type { Chain, Expression, Item, Match, SingleQuery } from "../query.js";
+import { KEYS, LABELS } from "./data.js";
+import {
+  binary,
+  condition,
+  predicate,
+  property,
+  propertyPredicate,
+  variable,
+} from "./expressions.js";
+import { chain, declare, startMatch } from "./patterns.js";
+import { projection } from "./projections.js";
+import { namesOf, type Scope, type Source } from "./source.js";
+
+const matchOf = (where: Expression | undefined, ...chains: Chain[]): Match => ({
+  kind: "match",
+  optional: false,
+  patterns: chains.map((chain) => ({ chain })),
+  where,
+});
+
+/** Index seeks and ordered index scans: one label, and predicates on its properties. */
+export function indexQuery(source: Source): SingleQuery {
+  const scope: Scope = new Map([["n", "node"]]);
+  const first = propertyPredicate(source, scope, "n");
+  const where = source.percent(60)
+    ? first
+    : binary(first, source.pick(["AND", "AND", "OR"]), propertyPredicate(source, scope, "n"));
+  const labels = { kind: "name" as const, name: source.pick(LABELS) };
+  const clauses = [matchOf(where, { first: { variable: "n", labels }, steps: [] })];
+  const [result] = projection(source, scope, true);
+  const isPlain = !result.distinct && result.items.every(({ value }) => value.kind !== "aggregate");
+  if (!isPlain || source.percent(40)) return { clauses, result };
+  const tested =
+    first.kind === "binary" ? first.left : first.kind === "isNull" ? first.operand : first;
+  const key = tested.kind === "property" ? tested : property("n", source.pick(KEYS));
+  const orderBy = [{ key, descending: source.percent(50) }];
+  return { clauses, result: { ...result, orderBy, limit: source.pick([1, 2, 3]) } };
+}
+
+/** Hash joins: two patterns without a common variable, and an equality between them. */
+export function joinQuery(source: Source): SingleQuery {
+  const side = (lengths: number[]) => {
+    const state = startMatch(source, new Map());
+    const body = chain(source, state, {
+      steps: source.pick(lengths),
+      repetitions: 0,
+      isSelective: false,
+    });
+    const name = body.first.variable ?? declare(source, state.scope, "node");
+    const key = property(
+      source.pick(namesOf(state.scope, "node", "relationship")),
+      source.pick(["num", "num", "mix", "mix", "str"]),
+    );
+    return {
+      chain: { ...body, first: { ...body.first, variable: name } },
+      scope: state.scope,
+      key,
+    };
+  };
+  const isOneClause = source.percent(60);
+  const left = side([0, 0, 1]);
+  const right = side(isOneClause && !source.has("disconnectedPatterns") ? [0] : [0, 1]);
+  const scope = new Map([...left.scope, ...right.scope]);
+  const equality = binary(left.key, "=", right.key);
+  const where = source.percent(60)
+    ? equality
+    : binary(equality, "AND", predicate(source, scope, 1));
+  const clauses = isOneClause
+    ? [matchOf(where, left.chain, right.chain)]
+    : [
+        matchOf(undefined, left.chain),
+        { ...matchOf(where, right.chain), optional: source.percent(50) },
+      ];
+  return { clauses, result: projection(source, scope, true)[0] };
+}
+
+/** Pruning expansion: a repetition of which only the distinct end nodes matter. */
+export function reachabilityQuery(source: Source): SingleQuery {
+  const state = startMatch(source, new Map());
+  const { first, steps } = chain(source, state, { steps: 1, repetitions: 100, isSelective: false });
+  const { link, node } = steps[0]!;
+  const start = first.variable ?? declare(source, state.scope, "node");
+  const end = node.variable ?? declare(source, state.scope, "node");
+  const body = {
+    first: { ...first, variable: start },
+    steps: [{ link, node: { ...node, variable: end } }],
+  };
+  const clauses = [
+    matchOf(
+      source.maybe(25, () => condition(source, state.scope)),
+      body,
+    ),
+  ];
+  const distinct = source.percent(60);
+  const count = {
+    kind: "aggregate",
+    name: "count",
+    distinct: true,
+    operand: variable(end),
+  } as const;
+  const items: Item[] = [{ alias: "reached", value: distinct ? variable(end) : count }];
+  if (source.percent(70)) items.push({ alias: "origin", value: variable(start) });
+  return { clauses, result: { distinct, star: false, items, orderBy: [] } };
+}
