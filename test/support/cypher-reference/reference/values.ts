@@ -1,4 +1,4 @@
-/** The four relations that openCypher defines on values: equality, comparability, equivalence and orderability. */
+/** Equality, comparability, equivalence and orderability, as openCypher defines them. */
 
 import { isList, isNumber, type Path, type Value } from "../graph.js";
 

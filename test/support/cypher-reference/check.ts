@@ -1,0 +1,88 @@
+/** Runs scenarios on a subject and reports where it differs from the reference. */
+
+import { findDifference, showActual, showExpected } from "./compare.js";
+import type { Feature } from "./generator/source.js";
+import { printGraph, printProperties } from "./print.js";
+import { generateScenario, type Scenario, type Statement } from "./scenario.js";
+import type { Run, Subject, Transaction } from "./subject.js";
+
+export const QUERIES_PER_SEED = 100;
+
+export interface CheckOptions {
+  readonly open: () => Promise<Subject>;
+  /** The first seed. Each seed gives one graph and 100 queries. */
+  readonly seed: number;
+  readonly queries: number;
+  readonly features: readonly Feature[];
+  /** The run stops after this many failures. */
+  readonly failuresMax: number;
+}
+
+const section = (title: string, lines: readonly string[]) =>
+  [`${title}:`, ...lines.map((line) => `  ${line.replaceAll("\n", "\n  ")}`)].join("\n");
+
+/** Returns the difference and the actual rows, if the subject is wrong. */
+async function judge(run: Run, { text, parameters, expected }: Statement) {
+  const actual = await run(text, parameters).catch((error: unknown) => String(error));
+  if (typeof actual === "string") return { difference: actual, rows: [], isError: true };
+  const difference = findDifference(expected, actual);
+  return difference && { difference, rows: showActual(actual, expected), isError: false };
+}
+
+function describeStatement(scenario: Scenario, statement: Statement): string[] {
+  const history = scenario.steps
+    .slice(0, scenario.steps.indexOf(statement))
+    .filter(({ kind }) => kind !== "read" && kind !== "audit")
+    .map((step) => ("text" in step ? step.text.replaceAll("\n", " ") : step.kind));
+  const { skip, limit } = statement.expected;
+  return [
+    section("Setup", scenario.setup),
+    section("Writes since the setup", history),
+    section("Graph before the query", [printGraph(statement.graph)]),
+    section(`Query, in ${statement.inTransaction ? "the transaction" : "autocommit"}`, [
+      statement.text,
+    ]),
+    section("Parameters", [printProperties(statement.parameters)]),
+    section(
+      `Expected, by group of ties, before SKIP ${skip} LIMIT ${limit}`,
+      showExpected(statement.expected),
+    ),
+  ];
+}
+
+async function checkSeed(seed: number, queries: number, options: CheckOptions, failures: string[]) {
+  const scenario = generateScenario(seed, queries, options.features);
+  const subject = await options.open();
+  const replay = `CYPHER_SEED=${seed} CYPHER_QUERIES=${queries} CYPHER_FEATURES=${options.features}`;
+  let transaction: Transaction | undefined;
+  try {
+    for (const text of scenario.setup) await subject.run(text, {});
+    for (const step of scenario.steps) {
+      if (!("text" in step)) {
+        if (step.kind === "begin") transaction = await subject.begin();
+        else await transaction![step.kind]();
+        continue;
+      }
+      const failure = await judge((step.inTransaction ? transaction! : subject).run, step);
+      if (!failure) continue;
+      const details = [...describeStatement(scenario, step), section("Actual", failure.rows)];
+      failures.push([`${replay}: ${failure.difference}`, ...details].join("\n"));
+      // After a wrong write or a rollback, the subject and the model no longer hold the same graph.
+      const hasDiverged = step.kind !== "read" || (failure.isError && step.inTransaction);
+      if (hasDiverged || failures.length >= options.failuresMax) return;
+    }
+  } finally {
+    await subject.close();
+  }
+}
+
+/** Returns a report for each failure. */
+export async function check(options: CheckOptions): Promise<string[]> {
+  const failures: string[] = [];
+  for (let done = 0; done < options.queries; done += QUERIES_PER_SEED) {
+    if (failures.length >= options.failuresMax) break;
+    const queries = Math.min(QUERIES_PER_SEED, options.queries - done);
+    await checkSeed(options.seed + done / QUERIES_PER_SEED, queries, options, failures);
+  }
+  return failures;
+}

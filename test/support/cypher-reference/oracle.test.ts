@@ -1,0 +1,114 @@
+import { describe, expect, it } from "vitest";
+import { runsOf, someOf } from "../lane-sampling.js";
+import { check, QUERIES_PER_SEED } from "./check.js";
+import { findDifference, rowCountOf } from "./compare.js";
+import { FEATURES, type Feature } from "./generator/source.js";
+import { PLANTED_BUGS } from "./planted-bugs.js";
+import { generateScenario } from "./scenario.js";
+import { openSqliteSubject } from "./sqlite-subject.js";
+
+/** The optional features that the engine implements correctly. */
+const DEFAULT_FEATURES: readonly Feature[] = [];
+
+function parseFeatures(list: string | undefined): readonly Feature[] {
+  if (list === undefined) return DEFAULT_FEATURES;
+  if (list === "all") return FEATURES;
+  return list
+    .split(",")
+    .filter(Boolean)
+    .map((name) => {
+      const feature = FEATURES.find((known) => known === name);
+      if (feature) return feature;
+      throw new Error(
+        `CYPHER_FEATURES: unknown feature ${name}; use ${FEATURES.join(", ")} or all`,
+      );
+    });
+}
+
+function integerFrom(variable: string, fallback: number): number {
+  const text = process.env[variable] ?? String(fallback);
+  if (!/^\d+$/.test(text)) throw new Error(`${variable} must be a non-negative integer`);
+  return Number(text);
+}
+
+it("the engine agrees with the reference on generated queries", async () => {
+  const failures = await check({
+    open: openSqliteSubject,
+    seed: integerFrom("CYPHER_SEED", 1),
+    queries: integerFrom("CYPHER_QUERIES", runsOf(48) * QUERIES_PER_SEED),
+    features: parseFeatures(process.env.CYPHER_FEATURES),
+    failuresMax: 3,
+  });
+  if (failures.length > 0) expect.fail(failures.join("\n\n"));
+});
+
+describe("the generator", () => {
+  const CONSTRUCTS = [
+    /OPTIONAL MATCH/,
+    /\), \(/,
+    /\[\w*(:[\w|]+)?\*/,
+    /\) \(\(/,
+    /shortestPath/,
+    /allShortestPaths/,
+    /EXISTS \{/,
+    /COUNT \{/,
+    /CASE/,
+    /STARTS WITH/,
+    /WITH \*/,
+    /WITH DISTINCT/,
+    /collect\(/,
+    /UNWIND/,
+    /ORDER BY .* LIMIT/,
+    /UNION/,
+    /SHORTEST \d/,
+    /GROUP/,
+    /REPEATABLE ELEMENTS/,
+    /^ORDER BY/m,
+  ];
+
+  it("produces queries that return rows, for every construct", () => {
+    const reads = [1, 2, 3, 4, 5]
+      .flatMap((seed) => generateScenario(seed, QUERIES_PER_SEED, FEATURES).steps)
+      .flatMap((step) => (step.kind === "read" ? [step] : []));
+    const withRows = (min: number) =>
+      reads.filter(({ expected }) => expected.inputRows > 0 && rowCountOf(expected) >= min);
+    expect(withRows(1).length / reads.length).toBeGreaterThan(0.6);
+    expect(withRows(2).length / reads.length).toBeGreaterThan(0.3);
+    const texts = withRows(1).map(({ text }) => text);
+    expect(CONSTRUCTS.filter((construct) => !texts.some((text) => construct.test(text)))).toEqual(
+      [],
+    );
+  });
+
+  it("generates a prefix of a scenario from the same seed", () => {
+    const { steps } = generateScenario(7, 10, FEATURES);
+    expect(generateScenario(7, 20, FEATURES).steps.slice(0, steps.length)).toEqual(steps);
+  });
+});
+
+describe("the comparison", () => {
+  const ties = [[["a"], ["b"]], [["c"], ["d"], ["e"]], [["f"]]];
+  const columns = [{ name: "x", unordered: false }];
+  const accepts = (rows: string) =>
+    findDifference(
+      { columns, ties, skip: 1, limit: 3, inputRows: 6 },
+      { columns: ["x"], rows: [...rows].map((cell) => [cell]) },
+    ) === undefined;
+
+  it("accepts any choice among ties at SKIP and LIMIT", () => {
+    expect(["acd", "bcd", "bec"].filter((rows) => !accepts(rows))).toEqual([]);
+  });
+
+  it("rejects missing, extra, repeated and misplaced rows", () => {
+    expect(["ac", "acde", "acc", "cad", "abc", "acf"].filter(accepts)).toEqual([]);
+  });
+});
+
+describe("planted bugs", () => {
+  it.each(someOf(Object.entries(PLANTED_BUGS)))("detects that %s", async (_, plant) => {
+    const open = async () => plant(await openSqliteSubject());
+    const [failure] = await check({ open, seed: 1, queries: 2000, features: [], failuresMax: 1 });
+    // A wrong result, not a query that the bug has made invalid.
+    expect(failure).toMatch(/^CYPHER_SEED=.*: (expected \d+ rows|row \d+ is not expected)/);
+  });
+});

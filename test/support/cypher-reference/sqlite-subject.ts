@@ -1,0 +1,48 @@
+/** The product as a subject: Cypher sessions on a standalone node with SQLite storage. */
+
+import type { JsonObject, JsonValue } from "../../../pkg/base/index.js";
+import type { Queries } from "../../../pkg/session/index.js";
+import { allRows, openQueryFixture } from "../query-fixture.js";
+import { isList, type Literal } from "./graph.js";
+import type { Cell, Run, Subject, Transaction } from "./subject.js";
+
+const JSON_ROWS = { kind: "json", jsonFormat: "readable" } as const;
+
+function toJson(value: Literal): JsonValue {
+  if (isList(value)) return value.map(toJson);
+  return typeof value === "bigint" ? Number(value) : value;
+}
+
+/** The JSON of a path calls its relationships `edges`. */
+function toCell(json: unknown): Cell {
+  if (Array.isArray(json)) return json.map(toCell);
+  if (json === null || typeof json !== "object" || !("edges" in json)) return json as Cell;
+  const { nodes, edges } = json as { nodes: Cell[]; edges: Cell[] };
+  return { nodes, relationships: edges };
+}
+
+function runOn(session: Pick<Awaited<ReturnType<Queries["begin"]>>, "run">): Run {
+  return async (text, parameters) => {
+    const json: JsonObject = Object.fromEntries(
+      Object.entries(parameters).map(([name, value]) => [name, toJson(value)]),
+    );
+    const result = await session.run(text, json, JSON_ROWS);
+    return { columns: result.columns, rows: (await allRows(result)).map((row) => row.map(toCell)) };
+  };
+}
+
+export async function openSqliteSubject(): Promise<Subject> {
+  const fixture = await openQueryFixture();
+  return {
+    run: runOn(fixture.queries),
+    async begin(): Promise<Transaction> {
+      const transaction = await fixture.queries.begin();
+      return {
+        run: runOn(transaction),
+        commit: () => transaction.commit(),
+        rollback: () => transaction.rollback(),
+      };
+    },
+    close: () => fixture.close(),
+  };
+}
