@@ -36,6 +36,7 @@ describe("reading", () => {
   it("a relationship is used once in a MATCH, and again in the next", () => {
     const session = having("CREATE (:X)-[:R]->(:Y)");
     expect(rows(session, "MATCH (a)-[]-(b)-[]-(c) RETURN a")).toEqual([]);
+    expect(rows(session, "MATCH ()-[r]->(), ()-[s]->() RETURN r = s")).toEqual([]);
     expect(rows(session, "MATCH (a)-[]-(b) MATCH (b)-[]-(c) RETURN count(*)")).toEqual(["2"]);
     expect(rows(session, "MATCH (a)-[*]-(b) RETURN count(*)")).toEqual(["2"]);
   });

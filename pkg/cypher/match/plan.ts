@@ -32,6 +32,7 @@ export type Step = { readonly tests: readonly Test[]; readonly texts: readonly s
       readonly kind: "edge-scan";
       readonly edge: EdgeSpec;
       readonly light: readonly [boolean, boolean];
+      readonly others: readonly number[];
     }
   | {
       readonly kind: "expand";
@@ -250,7 +251,8 @@ class Planner {
     if (labelled.length > 0) return { kind: "label-scan", ...this.#fewest(labelled) };
     const edge = edges.find(({ slot }) => this.#spec.fills.has(slot));
     if (edge !== undefined && edge.from !== edge.to) {
-      return { kind: "edge-scan", edge, light: [this.#isLight(edge.from), this.#isLight(edge.to)] };
+      const light = [this.#isLight(edge.from), this.#isLight(edge.to)] as const;
+      return { kind: "edge-scan", edge, light, others: [...this.#found] };
     }
     const node = nodes[0] as NodeSpec;
     return { kind: "all-nodes", node, light: this.#isLight(node.slot) };

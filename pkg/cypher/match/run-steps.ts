@@ -248,7 +248,7 @@ function distinct(values: readonly Value[]): readonly Value[] {
 
 /** Both ways round where the pattern has no direction; a loop once. */
 function* scanEdges(step: StepOf<"edge-scan">, input: Rows, run: Running, accepts: Test): Rows {
-  const { edge, light } = step;
+  const { edge, light, others } = step;
   const types: readonly (string | undefined)[] = edge.types ?? [undefined];
   for (const row of input) {
     if (row === null) {
@@ -261,6 +261,7 @@ function* scanEdges(step: StepOf<"edge-scan">, input: Rows, run: Running, accept
       do {
         const page = run.writeSet.edges(type, after, limit);
         for (const found of page.items) {
+          if (isUsed(row, others, found)) continue;
           for (const [from, to] of waysRound(edge, found)) {
             const next = row.slice();
             next[edge.slot] = found;

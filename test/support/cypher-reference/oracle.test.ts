@@ -7,12 +7,8 @@ import { PLANTED_BUGS } from "./planted-bugs.js";
 import { generateScenario } from "./scenario.js";
 import { openSqliteSubject } from "./sqlite-subject.js";
 
-/** The optional features that the engine implements correctly. */
-const DEFAULT_FEATURES: readonly Feature[] = [];
-
 function parseFeatures(list: string | undefined): readonly Feature[] {
-  if (list === undefined) return DEFAULT_FEATURES;
-  if (list === "all") return FEATURES;
+  if (list === undefined || list === "all") return FEATURES;
   return list
     .split(",")
     .filter(Boolean)
