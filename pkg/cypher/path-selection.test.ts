@@ -83,6 +83,11 @@ describe("patterns", () => {
     expect(rows(having(ROUTES), count)).toEqual(["1"]);
   });
 
+  it("WHERE applies to a path that consists of one bound node", () => {
+    expect(lengths(`${A} MATCH p = (a) WHERE length(p) = 1`)).toEqual([]);
+    expect(lengths(`${A} MATCH p = (a) WHERE length(p) = 0`)).toEqual([0]);
+  });
+
   it("REPEATABLE ELEMENTS lets a match reuse a relationship", () => {
     const pair = "CREATE (:X)-[:R]->(:Y)";
     expect(lengths("p = (:X)--()--()", pair)).toEqual([]);

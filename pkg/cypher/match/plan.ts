@@ -112,14 +112,16 @@ class Planner {
   }
 
   plan(): readonly Step[] {
+    this.#markPaths();
     const atOnce = this.#ready();
     if (atOnce.length > 0) this.#steps.push({ kind: "filter", ...describe(atOnce) });
     while (this.#edges.length > 0) this.#add(this.#nextEdge());
     for (const node of this.#spec.nodes.values()) {
       if (!this.#isKnown(node.slot)) this.#add(this.#wayIn([node]));
     }
-    const volatile = this.#conditions.filter(({ isVolatile }) => isVolatile);
-    if (volatile.length > 0) this.#steps.push({ kind: "filter", ...describe(volatile) });
+    // Volatile conditions are left.
+    const rest = this.#conditions;
+    if (rest.length > 0) this.#steps.push({ kind: "filter", ...describe(rest) });
     return this.#steps;
   }
 
@@ -147,12 +149,17 @@ class Planner {
       if ("label" in move) this.#answered(move.node.slot, move.label);
       if ("range" in move) this.#answered(move.node.slot, move.range.index.label);
     }
+    this.#markPaths();
+    this.#steps.push({ ...move, ...describe(this.#ready()) } as Step);
+  }
+
+  /** A named path is known once all its elements are. */
+  #markPaths(): void {
     for (const path of this.#spec.paths) {
       if ([...path.nodes, ...path.edges].every((slot) => this.#isKnown(slot))) {
         this.#known.add(path.slot);
       }
     }
-    this.#steps.push({ ...move, ...describe(this.#ready()) } as Step);
   }
 
   /** What was found by its label need not be asked for it. */
