@@ -82,7 +82,7 @@ function equalMaps(a: ValueMap, b: ValueMap): boolean | null {
 
 /**
  * Compares for `<`, `<=`, `>` and `>=`. Returns negative, 0 or positive; null for incomparable
- * values (different types, nulls, durations, points, maps, graph entities); or NaN if a number is
+ * values (different types, nulls, durations, points, graph entities); or NaN if a number is
  * compared with NaN, which makes all four operators false.
  */
 export function compare(a: Value, b: Value): number | null {
@@ -90,6 +90,7 @@ export function compare(a: Value, b: Value): number | null {
   if (isNumeric(a)) return isNumeric(b) ? compareNumbers(a, b) : null;
   if (typeof a === "string") return typeof b === "string" ? compareUtf8(a, b) : null;
   if (isList(a)) return isList(b) ? compareLists(a, b) : null;
+  if (isMap(a)) return isMap(b) ? compareMaps(a, b, compareLists) : null;
   const kind = kindOf(a);
   if (kind !== kindOf(b) || !COMPARABLE.has(kind)) return null;
   return compareSameKind(a, b);
@@ -125,7 +126,7 @@ export function order(a: Value, b: Value): number {
   if (rank !== 0) return rank;
   if (isNumeric(a) && isNumeric(b)) return orderNumbers(a, b);
   if (isList(a)) return orderLists(a, b as readonly Value[]);
-  if (isMap(a)) return orderMaps(a, b as ValueMap);
+  if (isMap(a)) return compareMaps(a, b as ValueMap, orderLists);
   return compareSameKind(a, b);
 }
 
@@ -144,17 +145,17 @@ function orderLists(a: readonly Value[], b: readonly Value[]): number {
   return a.length - b.length;
 }
 
-function orderMaps(a: ValueMap, b: ValueMap): number {
+/** Compares by size, then by the sorted keys, then by the values in the order of their keys. */
+function compareMaps<Sign>(
+  a: ValueMap,
+  b: ValueMap,
+  compareValues: (a: readonly Value[], b: readonly Value[]) => Sign,
+): Sign | number {
   if (a.size !== b.size) return a.size - b.size;
-  const left = [...a.keys()].sort(compareUtf8);
-  const right = [...b.keys()].sort(compareUtf8);
-  const keys = orderLists(left, right);
-  if (keys !== 0) return keys;
-  for (const key of left) {
-    const sign = order(a.get(key) as Value, b.get(key) as Value);
-    if (sign !== 0) return sign;
-  }
-  return 0;
+  const keys = [...a.keys()].sort(compareUtf8);
+  const valuesOf = (map: ValueMap): Value[] => keys.map((key) => map.get(key) as Value);
+  const sign = orderLists(keys, [...b.keys()].sort(compareUtf8));
+  return sign || compareValues(valuesOf(a), valuesOf(b));
 }
 
 /** Compares two values of the same kind, other than numbers, lists and maps. */
