@@ -81,10 +81,11 @@ const zones = new Map<string, Zone>();
 let spellings: ReadonlyMap<string, string> | undefined;
 
 /**
- * Returns the zone name in its canonical case.
+ * Returns the zone name in its canonical case. A space stands for an underscore.
  * @throws ValueError `ARGUMENT` for an unknown zone
  */
-export function zoneName(name: string): string {
+export function zoneName(given: string): string {
+  const name = given.replaceAll(" ", "_");
   zoneOf(name);
   spellings ??= new Map(
     Intl.supportedValuesOf("timeZone").map((zone) => [zone.toLowerCase(), zone]),

@@ -41,7 +41,7 @@ export function inZone(utcDays: number, utcNanoOfDay: number, zone: string): Dat
   const fixed = parseOffset(zone);
   const seconds = utcDays * SECONDS_PER_DAY + Math.floor(utcNanoOfDay / NANOS_PER_SECOND);
   const name = fixed === undefined ? zoneName(zone) : null;
-  const offset = fixed ?? zoneOffsetAt(zone, seconds);
+  const offset = fixed ?? zoneOffsetAt(name ?? zone, seconds);
   const { days, nanos } = normalised(utcDays, utcNanoOfDay + offset * NANOS_PER_SECOND);
   return new DateTimeValue(days, nanos, offset, name);
 }
