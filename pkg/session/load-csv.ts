@@ -7,7 +7,7 @@ import {
   realpathSync,
   statSync,
 } from "node:fs";
-import { isAbsolute, join, relative, sep } from "node:path";
+import { isAbsolute, join, relative, resolve, sep } from "node:path";
 import { CsvError, csvRows, decodeFileText, decodeRecords } from "../csv/index.js";
 import { CypherError, type QueryContext } from "../cypher/index.js";
 import type { Value } from "../values/index.js";
@@ -20,7 +20,7 @@ const CHUNK_BYTES = 256 * 1024;
  * @param folder - null if no import directory is configured
  */
 export function csvReader(folder: string | null): NonNullable<QueryContext["readCsv"]> {
-  return function* (url, { headers, separator }): Generator<Value> {
+  return function* (url, { headers, separator, onRecord }): Generator<Value> {
     if (folder === null) {
       const hint =
         "name a folder in NORNICDB_IMPORT_DIR, or pass the rows as a parameter and UNWIND them";
@@ -34,13 +34,22 @@ export function csvReader(folder: string | null): NonNullable<QueryContext["read
         delimiter: separator,
         recordCharsMax: QUERY_LIMITS.csvRecordCharsMax,
       });
-      yield* csvRows(records, headers);
+      const path = resolve(join(folder, name));
+      const reported = withCallback(records, ({ line }) => onRecord?.(path, line));
+      yield* csvRows(reported, headers);
     } catch (error) {
       throw error instanceof CsvError ? refused(`${name}: ${error.message}`) : error;
     } finally {
       closeSync(file);
     }
   };
+}
+
+function* withCallback<T>(items: Iterable<T>, callback: (item: T) => void): Generator<T> {
+  for (const item of items) {
+    callback(item);
+    yield item;
+  }
 }
 
 /** Resolves `file:///people.csv` to `people.csv`, relative to the import directory. */

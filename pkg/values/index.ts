@@ -25,7 +25,15 @@ export { ValueError, type ValueErrorCode } from "./error.js";
 export { constructPoint, isWithinBox, pointComponent, pointDistance } from "./geometry.js";
 export { groupingKey } from "./grouping.js";
 export { fromJson, type JsonFormat, toJson } from "./json.js";
-export { Float, float, formatFloat, type Integer, integer, toNumber } from "./numbers.js";
+export {
+  Float,
+  float,
+  formatFloat,
+  type Integer,
+  integer,
+  integerIfWhole,
+  toNumber,
+} from "./numbers.js";
 export { MessageWriter } from "./packstream/message-writer.js";
 export { Packer, type PackStreamFormat } from "./packstream/packer.js";
 export { UNPACK_DEPTH_MAX, Unpacker } from "./packstream/unpacker.js";

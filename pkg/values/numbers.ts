@@ -23,6 +23,14 @@ export function float(value: number): number | Float {
   return Number.isSafeInteger(value) ? new Float(value) : value;
 }
 
+/**
+ * Converts a FLOAT without a fraction to an INTEGER, and returns any other value unchanged. The
+ * JavaScript driver sends every `number` as a FLOAT.
+ */
+export function integerIfWhole<T>(value: T | Float): T | number {
+  return value instanceof Float ? value.value + 0 : value;
+}
+
 const INTEGER_MIN = -(2n ** 63n);
 const INTEGER_MAX = 2n ** 63n - 1n;
 

@@ -1,8 +1,9 @@
-import { kindOf, type Value } from "../../values/index.js";
+import { integerIfWhole, kindOf, type Value } from "../../values/index.js";
 import { runtimeError, syntaxError } from "../errors.js";
 import { suggest } from "../nearest.js";
-import type { CallExpression } from "../parser/ast.js";
+import type { CallExpression, Expression } from "../parser/ast.js";
 import type { Compiled, Compiler, Evaluate, FunctionDefinition } from "./compiler.js";
+import { compileCsvPosition } from "./csv-position.js";
 import { expectKinds, located } from "./failures.js";
 import type { Scope } from "./scope.js";
 import { canBe, describeKinds, type StaticType } from "./types.js";
@@ -18,9 +19,38 @@ export function compileCall(c: Compiler, call: CallExpression, scope: Scope): Co
     const compiled = c.expression(argument, scope);
     const { kinds } = parameterAt(definition, at);
     if (kinds !== undefined) expectKinds(compiled, kinds, argument.at);
-    return compiled.evaluate;
+    // range() declares no types, because openCypher requires it to check them at run time.
+    const takesInteger = definition.name === "range" || kinds?.includes("integer");
+    return takesInteger ? asInteger(compiled) : compiled.evaluate;
   });
-  return { type: definition.returns, evaluate: evaluateCall(definition, values, call.at) };
+  const { name, returns: type } = definition;
+  const evaluate = evaluateCall(definition, values, call.at);
+  if (name === "file" || name === "linenumber")
+    return { type, evaluate: compileCsvPosition(name, scope) ?? evaluate };
+  if (name === "exists")
+    return {
+      type,
+      evaluate: nullWithoutOwner(c, call.arguments[0] as Expression, scope, evaluate),
+    };
+  return { type, evaluate };
+}
+
+/** Accepts a FLOAT without a fraction, unless the query itself makes the argument a FLOAT. */
+function asInteger({ type, evaluate }: Compiled): Evaluate {
+  if (type.kind === "float" || type.kind === "integer") return evaluate;
+  return (row, run) => integerIfWhole(evaluate(row, run));
+}
+
+/** `exists(n.key)` is null if `n` is null, unlike `n.key IS NOT NULL`. */
+function nullWithoutOwner(
+  c: Compiler,
+  property: Expression,
+  scope: Scope,
+  exists: Evaluate,
+): Evaluate {
+  if (property.kind !== "property" && property.kind !== "index") return exists;
+  const owner = c.expression(property.target, scope).evaluate;
+  return (row, run) => exists(row, run) || (owner(row, run) === null ? null : false);
 }
 
 /** @throws CypherError `UnknownFunction` */

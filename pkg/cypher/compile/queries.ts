@@ -6,6 +6,7 @@ import { operator } from "../run/row-operators.js";
 import type { Row, Rows, Running } from "../run/running.js";
 import type { Compiler, Nested, Operator } from "./compiler.js";
 import { countFromStore } from "./count-store.js";
+import { csvPositionSlots } from "./csv-position.js";
 import { describeExpression } from "./describe.js";
 import { expectKinds, wrongType } from "./failures.js";
 import { compileMatch, type MatchOperator } from "./match-clause.js";
@@ -356,6 +357,7 @@ function compileLoadCsv(c: Compiler, clause: ClauseOf<"load-csv">, scope: Scope)
   const from = c.expression(clause.from, scope);
   expectKinds(from, ["string"], clause.from.at);
   const { slot } = scope.declare(clause.variable, headers ? MAP : LIST);
+  const position = csvPositionSlots(scope);
   return operator("LoadCSV", clause.variable, function* (input, run) {
     for (const row of input) {
       if (row === null) {
@@ -370,9 +372,14 @@ function compileLoadCsv(c: Compiler, clause: ClauseOf<"load-csv">, scope: Scope)
       }
       const url = from.evaluate(row, run);
       if (typeof url !== "string") throw wrongType("String", url, clause.from.at);
-      for (const record of readCsv(url, { headers, separator })) {
+      const current = row.slice();
+      const onRecord = (file: string, line: number): void => {
+        current[position.file] = file;
+        current[position.linenumber] = line;
+      };
+      for (const record of readCsv(url, { headers, separator, onRecord })) {
         if (run.isDue()) yield null;
-        const next = row.slice();
+        const next = current.slice();
         next[slot] = record;
         yield next;
       }

@@ -118,7 +118,7 @@ export const GRAPH_FUNCTIONS: readonly FunctionDefinition[] = [
   {
     name: "exists",
     category: "Predicate",
-    description: "Whether a property exists; equivalent to IS NOT NULL.",
+    description: "Whether a property exists; null for a property of null.",
     parameters: [{ name: "property" }],
     returns: ANY,
     takesNull: true,

@@ -1,4 +1,12 @@
-import { equals, isList, isMap, kindOf, type Value } from "../../values/index.js";
+import {
+  equals,
+  type Integer,
+  integer,
+  isList,
+  isMap,
+  kindOf,
+  type Value,
+} from "../../values/index.js";
 import type { FunctionDefinition } from "../compile/compiler.js";
 import { ANY, BOOLEAN, INTEGER, LIST, listOf, STRING } from "../compile/types.js";
 import { runtimeError } from "../errors.js";
@@ -12,17 +20,21 @@ function range(values: readonly Value[]): Value {
     const message = `range() takes integers, not ${kindOf(value)}`;
     throw runtimeError("ArgumentError", "InvalidArgumentType", message);
   }
-  const [start, end, step = 1] = values.map(Number) as [number, number, number?];
+  const [start, end, step = 1] = values as [Integer, Integer, Integer?];
   if (step === 0) {
     const message = "The step of range() cannot be zero";
     throw runtimeError("ArgumentError", "NumberOutOfRange", message);
   }
-  const length = Math.max(0, Math.floor((end - start) / step) + 1);
+  if (step > 0 ? end < start : end > start) return [];
+  const length = Number((BigInt(end) - BigInt(start)) / BigInt(step)) + 1;
   if (length > CYPHER_LIMITS.listItemsMax) {
     const message = `range() would have ${length} items; the limit is ${CYPHER_LIMITS.listItemsMax}`;
     throw runtimeError("ArgumentError", "NumberOutOfRange", message);
   }
-  return Array.from({ length }, (_, at) => start + at * step);
+  const [first, stride] = [Number(start), Number(step)];
+  return [first, Number(end), Number(end) - first].every(Number.isSafeInteger)
+    ? Array.from({ length }, (_, at) => first + at * stride)
+    : Array.from({ length }, (_, at) => integer(BigInt(start) + BigInt(at) * BigInt(step)));
 }
 
 function sizeOf(value: Value): Value {

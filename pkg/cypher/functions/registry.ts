@@ -4,6 +4,7 @@ import { APOC_FUNCTIONS } from "./apoc.js";
 import { CONVERSION_FUNCTIONS } from "./conversions.js";
 import { GRAPH_FUNCTIONS } from "./graph.js";
 import { LIST_FUNCTIONS } from "./lists.js";
+import { LOAD_CSV_FUNCTIONS } from "./load-csv.js";
 import { MATHEMATICAL_FUNCTIONS } from "./mathematics.js";
 import { SPATIAL_FUNCTIONS } from "./spatial.js";
 import { STRING_FUNCTIONS } from "./strings.js";
@@ -15,6 +16,7 @@ const ALL = [
   ...CONVERSION_FUNCTIONS,
   ...GRAPH_FUNCTIONS,
   ...LIST_FUNCTIONS,
+  ...LOAD_CSV_FUNCTIONS,
   ...MATHEMATICAL_FUNCTIONS,
   ...SPATIAL_FUNCTIONS,
   ...TEMPORAL_FUNCTIONS,

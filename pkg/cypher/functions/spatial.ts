@@ -1,6 +1,7 @@
 import {
   Float,
   float,
+  integerIfWhole,
   isMap,
   PointValue,
   toNumber,
@@ -39,7 +40,8 @@ function pointOf(map: ValueMap): PointValue | null {
     );
   }
   const name = map.get("crs");
-  const given = typeof name === "string" ? SYSTEMS[name.toLowerCase()] : map.get("srid");
+  const given =
+    typeof name === "string" ? SYSTEMS[name.toLowerCase()] : integerIfWhole(map.get("srid"));
   if (name !== undefined && given === undefined) {
     throw invalidArgument(
       `Unknown coordinate system ${String(name)}: use ${Object.keys(SYSTEMS).join(", ")}`,

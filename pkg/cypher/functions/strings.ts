@@ -56,6 +56,14 @@ function trim(start: boolean, end: boolean) {
   };
 }
 
+const NORMAL_FORMS: readonly Value[] = ["NFC", "NFD", "NFKC", "NFKD"];
+
+function normalize([value, form = "NFC"]: readonly Value[]): Value {
+  if (NORMAL_FORMS.includes(form)) return (value as string).normalize(form as string);
+  const message = `Unknown normal form '${(form as string).slice(0, 40)}': use NFC, NFD, NFKC or NFKD`;
+  throw runtimeError("ArgumentError", "InvalidArgumentValue", message);
+}
+
 const cut: FunctionParameter = { name: "characters", kinds: ["string"], optional: true };
 
 const upper = onText((value) => value.toUpperCase());
@@ -115,7 +123,7 @@ export const STRING_FUNCTIONS: readonly FunctionDefinition[] = [
     "normalize",
     "A string in a Unicode normal form, NFC by default.",
     [text, { name: "form", kinds: ["string"], optional: true }],
-    ([value, form]) => (value as string).normalize((form as string | undefined) ?? "NFC"),
+    normalize,
   ),
   define("char_length", "The number of characters in a string.", [text], length, INTEGER),
   define("character_length", "The number of characters in a string.", [text], length, INTEGER),

@@ -43,6 +43,8 @@ export interface CsvOptions {
   readonly headers: boolean;
   /** One character, where the query names it. */
   readonly separator: string | undefined;
+  /** Called before each row is returned, with its file's path and the line on which it starts. */
+  readonly onRecord?: (file: string, line: number) => void;
 }
 
 /** Fixed for the whole statement and transaction. */

@@ -1,4 +1,5 @@
 import { ValueError } from "../error.js";
+import { integerIfWhole } from "../numbers.js";
 import type { Value, ValueMap } from "../value.js";
 import {
   civilOf,
@@ -44,7 +45,7 @@ export function integerField(
   min: number,
   max: number,
 ): number | undefined {
-  const value: Value | undefined = fields.get(name);
+  const value: Value | undefined = integerIfWhole(fields.get(name));
   if (value === undefined) return undefined;
   if (typeof value !== "number" || !Number.isSafeInteger(value))
     throw new ValueError("TYPE", `${name} must be an integer`);
