@@ -69,13 +69,17 @@ function jsonPrinter({ columns, out }: PrinterOptions): Printer {
 }
 
 function csvPrinter({ columns, out }: PrinterOptions): Printer {
-  const line = (cells: readonly string[]) => out(`${cells.map(csvCell).join(",")}\r\n`);
+  const line = (cells: readonly unknown[]) => out(`${cells.map(csvCell).join(",")}\r\n`);
   if (columns.length > 0) line(columns);
-  return { row: (values) => line(values.map(bareText)), end: () => {} };
+  return { row: line, end: () => {} };
 }
 
-const csvCell = (text: string) =>
-  /[",\r\n]|^\s|\s$/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+/** Null is an empty field and the empty string is `""`, as in `COPY` and `LOAD CSV`. */
+function csvCell(value: unknown): string {
+  if (valueJson(value) === null) return "";
+  const text = bareText(value);
+  return /^$|[",\r\n]|^\s|\s$/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+}
 
 /** Tab-separated values without a header, for scripts. */
 function plainPrinter({ out }: PrinterOptions): Printer {
