@@ -3,12 +3,13 @@ import type { PlanStep } from "./compile/compiler.js";
 import { located } from "./compile/failures.js";
 import { type CompiledQuery, runOperators } from "./compile/queries.js";
 import type { Frame } from "./compile/scope.js";
-import { CypherError } from "./errors.js";
+import { CypherError, runtimeError } from "./errors.js";
 import { single } from "./match/run-steps.js";
 import type { Counters } from "./run/context.js";
 import type { CommitFailure, Row, Rows, Running } from "./run/running.js";
 import { settled } from "./run/things.js";
 import { refuseDangling } from "./run/writes.js";
+import { runtimeLimitError } from "./runtime-limits.js";
 
 /**
  * The result of `advance`.
@@ -108,9 +109,10 @@ export class Execution {
   #failure(error: unknown): unknown {
     const known = located(error, undefined);
     if (known instanceof CypherError) return known.locate(this.#text);
-    if (!(error instanceof RangeError)) return error;
-    const message = "Stack overflow: the query nests or recurses too deeply";
-    return new CypherError("ArgumentError", "NumberOutOfRange", message, { phase: "runtime" });
+    const exceeded = runtimeLimitError(error);
+    if (exceeded !== undefined || !(error instanceof RangeError)) return exceeded ?? error;
+    const message = `A value is out of range: ${error.message}`;
+    return runtimeError("ArgumentError", "NumberOutOfRange", message);
   }
 }
 

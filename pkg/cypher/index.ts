@@ -38,3 +38,4 @@ export type {
   QueryClock,
   QueryContext,
 } from "./run/context.js";
+export { runtimeLimitError } from "./runtime-limits.js";

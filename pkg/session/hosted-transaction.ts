@@ -179,7 +179,8 @@ export class HostedTransaction {
   #prepare(text: string): PreparedQuery {
     this.#checkCanceled();
     const prepared = this.#deps.engine.prepare(text);
-    if (prepared.writes && this.#start.readOnly && prepared.mode !== "explain") throw readOnly();
+    if (prepared.writes && this.#start.readOnly && prepared.mode !== "explain")
+      throw readOnly(this.#start.readOnly);
     if (prepared.commitsItself && !this.#start.isStatement) throw needsAutocommit();
     return prepared;
   }
@@ -317,8 +318,11 @@ const NOT_SERIALIZABLE: Notice = {
 
 const nanos = (ms: number): bigint => BigInt(Math.trunc(ms)) * 1_000_000n;
 
-function readOnly(): CypherError {
-  const message = "This transaction may only read: open it with access mode WRITE";
+function readOnly(cause: true | "role"): CypherError {
+  const message =
+    cause === "role"
+      ? "The role read does not permit writes: use a token with the role write"
+      : "This transaction may only read: open it with access mode WRITE";
   return new CypherError("ArgumentError", "AccessMode", message, { phase: "runtime" });
 }
 

@@ -1,5 +1,5 @@
 import { type Awaitable, type Deferred, deferred, TransientMap } from "../base/index.js";
-import { CypherEngine, CypherError, type Procedure } from "../cypher/index.js";
+import { CypherEngine, CypherError, type Procedure, runtimeLimitError } from "../cypher/index.js";
 import type { Clock, Timers } from "../runtime/index.js";
 import type { GraphSnapshots, SchemaDefinition } from "../storage/index.js";
 import { APOC } from "./apoc.js";
@@ -137,7 +137,9 @@ export class LocalHost implements QueryHost {
 }
 
 /** @throws any error that is not a query's */
-function toFailure(error: unknown): { readonly failed: FailedQuery } {
+function toFailure(thrown: unknown): { readonly failed: FailedQuery } {
+  // Encoding a row or a property can exceed a limit that computing it did not.
+  const error = runtimeLimitError(thrown) ?? thrown;
   if (!(error instanceof CypherError)) throw error;
   const { kind, detail, code, phase, message, reason, position: place } = error;
   return { failed: { kind, detail, code, phase, message, reason, place } };

@@ -40,8 +40,8 @@ export interface WriteMode {
 }
 
 export interface TransactionStart {
-  /** A statement that writes is refused. */
-  readonly readOnly: boolean;
+  /** A statement that writes is refused, because of the access mode or of the user's role. */
+  readonly readOnly: boolean | "role";
   /** It is one statement, which may commit parts of its work by itself. */
   readonly isStatement: boolean;
   /** `snapshot` stands in for `serializable` where the leader cannot validate reads. */

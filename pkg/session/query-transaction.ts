@@ -18,7 +18,8 @@ export interface QueryClient extends SessionClient, Viewer {
 }
 
 export interface TransactionOptions extends PlaceOptions {
-  readonly readOnly?: boolean | undefined;
+  /** `role` if the user may not write in any access mode. */
+  readonly readOnly?: boolean | "role" | undefined;
   readonly serializable?: boolean | undefined;
   /** Autocommit: it is opened for `runAlone`. Only there may a statement commit in batches. */
   readonly isStatement?: boolean | undefined;
@@ -38,6 +39,8 @@ export interface TransactionOptions extends PlaceOptions {
 export interface QueryResult {
   readonly columns: readonly string[];
   readonly type: StatementType;
+  /** Waits until the next batch has been computed, without fetching it. */
+  ready(): Promise<void>;
   /** @param rowsMax -1 for those that are ready. The last batch has a summary. */
   fetch(rowsMax: number): Promise<Batch>;
   /** Drops the remaining records. The statement's writes are unaffected. */

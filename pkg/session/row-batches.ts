@@ -65,6 +65,10 @@ export class ClientRows {
     return this.#ready;
   }
 
+  get isReady(): boolean {
+    return this.#ready !== undefined;
+  }
+
   /** The summary, if the remaining rows are all here. */
   get readySummary(): Summary | undefined {
     return this.#ready?.summary;

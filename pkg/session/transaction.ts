@@ -14,6 +14,7 @@ import { ConstraintBuilds } from "./constraint-builds.js";
 import { QueryError } from "./error.js";
 import { execute, toBatchFailure } from "./execution.js";
 import { type FindRequest, IdempotentRequest, reconcileDuplicate } from "./idempotent-request.js";
+import { explainRefusal } from "./operation-refusals.js";
 import { afterCommit } from "./outcome.js";
 import {
   type Batch,
@@ -358,6 +359,9 @@ export class OpenTransaction implements QueryTransaction {
     return {
       columns,
       type,
+      ready: async () => {
+        if (!rows.isReady) await this.#call(() => rows.ready());
+      },
       fetch: (rowsMax) =>
         this.#call(async (): Promise<Batch> => {
           const batch = await rows.fetch(rowsMax);
@@ -475,7 +479,7 @@ export class OpenTransaction implements QueryTransaction {
       const receipt = await this.#deps.write(operations, options).catch((error: unknown) => {
         this.#isProposing = false;
         if (this.#stopped !== undefined) this.#lifetime.session.cancel("closing");
-        throw error;
+        throw explainRefusal(error, operations);
       });
       this.#position = { index: receipt.index, term: receipt.term };
       onCommit?.(receipt);
@@ -499,7 +503,10 @@ export class OpenTransaction implements QueryTransaction {
           return host.survey(constraint);
         },
       },
-      write: (operations) => write(operations, { timeoutMs: options.timeoutMs }),
+      write: (operations) =>
+        write(operations, { timeoutMs: options.timeoutMs }).catch((error: unknown) => {
+          throw explainRefusal(error, operations);
+        }),
       committed,
       timers,
     });

@@ -76,7 +76,7 @@ export function transactionOptions(
     .sort((a, b) => a.term - b.term || a.index - b.index)
     .at(-1);
   const principal = principalOf(request);
-  const readOnly = parsed.readOnly || principal?.role === "read";
+  const readOnly = principal?.role === "read" ? "role" : parsed.readOnly;
   const client = { ...clientOf(request), isAdmin: principal?.role === "admin" };
   const openMsMax = parsed.openMsMax ?? timeoutMs;
   return { level, timeoutMs, openMsMax, signal, after: latest, requestId, readOnly, client };
