@@ -1,3 +1,4 @@
+import type { Clock } from "../../runtime/index.js";
 import {
   type Authenticator,
   type Credentials,
@@ -52,6 +53,7 @@ const HINTS = new Map<string, Value>([
 export interface BoltProtocolDeps {
   readonly runner: QueryRunner;
   readonly authenticator: Authenticator;
+  readonly clock: Clock;
   readonly limits: BoltLimits;
   readonly connectionId: string;
   readonly remote: string;
@@ -63,6 +65,8 @@ export interface BoltProtocolDeps {
 
 interface OpenResult {
   readonly result: QueryResult;
+  /** When RUN was answered, on the monotonic clock. */
+  readonly availableMs: number;
   rows: number;
 }
 
@@ -323,13 +327,15 @@ export class BoltProtocol {
     if (extra === null) checkRunInTransaction(request, this.#mode);
     const options = extra && transactionOptions(extra);
     if (extra !== null) this.#transactionFilter = notificationFilter(extra, this.#connectionFilter);
+    const startMs = this.#deps.clock.monotonicMs();
     const result = await session.run(stringField(request, 0), mapField(request, 1), options);
+    const availableMs = this.#deps.clock.monotonicMs();
     this.#lastResult = this.#inTransaction ? this.#lastResult + 1 : 0;
-    this.#results.set(this.#lastResult, { result, rows: 0 });
+    this.#results.set(this.#lastResult, { result, availableMs, rows: 0 });
     this.#resultWasReset = false;
     const fields = this.#database(extra);
     fields.set("fields", result.columns);
-    fields.set("t_first", 0);
+    fields.set("t_first", Math.round(availableMs - startMs));
     if (this.#inTransaction) fields.set("qid", this.#lastResult);
     this.success(fields);
   }
@@ -382,7 +388,7 @@ export class BoltProtocol {
     this.success(new Map([["has_more", true]]));
   }
 
-  #end(id: number, { result, rows }: OpenResult, summary: QuerySummary): void {
+  #end(id: number, { result, availableMs, rows }: OpenResult, summary: QuerySummary): void {
     this.#results.delete(id);
     const hasColumns = result.columns.length > 0;
     this.success(
@@ -390,6 +396,7 @@ export class BoltProtocol {
         version: this.#version,
         hasColumns,
         isEmpty: rows === 0,
+        consumedAfterMs: Math.round(this.#deps.clock.monotonicMs() - availableMs),
         filter: this.#transactionFilter,
       }),
     );

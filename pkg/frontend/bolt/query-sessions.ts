@@ -167,7 +167,7 @@ class Session implements QuerySession {
       timeoutMs: timeoutMs && Math.min(timeoutMs, SERVICE_LIMITS.timeoutMsMax),
       openMsMax: timeoutMs,
       requestId,
-      readOnly: mode === "read" || principal.role === "read",
+      readOnly: principal.role === "read" ? "role" : mode === "read",
       isStatement,
       signal: this.#abortController.signal,
     });
@@ -175,10 +175,12 @@ class Session implements QuerySession {
 }
 
 /**
- * Adapts a result of the query layer to Bolt's result interface.
+ * Adapts a result of the query layer to Bolt's result interface. Waits for the first records of a
+ * read, because the response to RUN reports the time until they were available.
  * @param bookmark set for an autocommit statement
  */
-function toResult(result: RunningResult, bookmark?: string): QueryResult {
+async function toResult(result: RunningResult, bookmark?: string): Promise<QueryResult> {
+  if (result.type === "r") await result.ready();
   const summary = (of: Summary): QuerySummary => ({
     ...summaryOf(of),
     type: result.type,

@@ -13,6 +13,7 @@ it("encodes notifications in the format of each Bolt version", () => {
         version: { major: 5, minor },
         hasColumns: true,
         isEmpty: true,
+        consumedAfterMs: 0,
         filter: ALL_NOTIFICATIONS,
       },
     );

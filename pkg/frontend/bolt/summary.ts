@@ -17,12 +17,14 @@ export function summaryFields(
     readonly version: BoltVersion;
     readonly hasColumns: boolean;
     readonly isEmpty: boolean;
+    /** The time from the response to RUN until the last record. */
+    readonly consumedAfterMs: number;
     readonly filter: NotificationFilter;
   },
 ): ValueMap {
   const fields = new Map<string, Value>([
     ["type", type],
-    ["t_last", 0],
+    ["t_last", result.consumedAfterMs],
     ["db", "neo4j"],
   ]);
   const stats = statsOf(counters);
