@@ -1,4 +1,4 @@
-/** usage: bench standalone | raft | ha | regions | wal | storage | transport | sizes | statements; BENCH_SECONDS sets the length of a case */
+/** usage: bench standalone | raft | ha | regions | wal | storage | transport | sizes | statements | queries; BENCH_SECONDS sets the length of a case */
 const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>> = {
   standalone: () => import("./standalone.js"),
   raft: () => import("./raft.js"),
@@ -9,6 +9,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   transport: () => import("./transport.js"),
   sizes: () => import("./sizes.js"),
   statements: () => import("./statements.js"),
+  queries: () => import("./queries.js"),
 };
 
 const names = process.argv.slice(2);

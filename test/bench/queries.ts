@@ -1,0 +1,118 @@
+/**
+ * Runs the same Cypher statements on one social graph in this build, a released version and two
+ * embedded graph databases, and compares their results.
+ *
+ * - `GRAPH_PEERS`: a directory in which `npm install @ladybugdb/core @grafeo-db/js` has run
+ * - `BENCH_PEOPLE`: the size of the graph (100000)
+ * - `BENCH_SECONDS`: the duration of each statement's measurement (2)
+ * - `BENCH_CASES`, `BENCH_ENGINES`: regular expressions that select statements (by name or group)
+ *   and engines
+ * - `BENCH_TIMEOUT_SECONDS`: the time limit of each engine (900)
+ * - `BENCH_KEEP`: a directory that keeps the loaded stores for the next run
+ */
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { buildReleased } from "../harness/released.js";
+import { PEOPLE_MIN, relationshipCount } from "./support/query-dataset.js";
+import { type EngineSpec, findPeer, PEER_PACKAGES, type Peer } from "./support/query-engines.js";
+import type { Job, Measurement } from "./support/query-process.js";
+import { type EngineResult, problemsOf, resultTable } from "./support/query-report.js";
+import { STATEMENTS } from "./support/query-statements.js";
+
+const CURRENT = "this build";
+const BASELINE = "12f5ee3";
+/** Benchmarks run from `dist/bench/test/bench`. */
+const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
+const PROGRAM = fileURLToPath(new URL("./support/query-process.js", import.meta.url));
+const PEOPLE = Number(process.env.BENCH_PEOPLE ?? 100_000);
+const SECONDS = Number(process.env.BENCH_SECONDS ?? 2);
+const TIMEOUT_SECONDS = Number(process.env.BENCH_TIMEOUT_SECONDS ?? 900);
+const CASES = new RegExp(process.env.BENCH_CASES ?? "");
+const ENGINES = new RegExp(process.env.BENCH_ENGINES ?? "");
+
+function print(lines: readonly string[]): void {
+  process.stdout.write(lines.map((line) => `${line}\n`).join(""));
+}
+
+async function selectEngines(directory: string): Promise<EngineSpec[]> {
+  const engines: EngineSpec[] = [];
+  if (ENGINES.test(CURRENT)) {
+    const module = new URL("../../pkg/api/index.js", import.meta.url).href;
+    engines.push({ name: CURRENT, kind: "library", module });
+  }
+  if (ENGINES.test(BASELINE)) {
+    const program = await buildReleased(path.join(directory, BASELINE), BASELINE, ROOT);
+    const module = new URL("../../pkg/index.js", pathToFileURL(program)).href;
+    engines.push({ name: BASELINE, kind: "library", module });
+  }
+  for (const peer of (Object.keys(PEER_PACKAGES) as Peer[]).filter((name) => ENGINES.test(name))) {
+    const found = findPeer(peer, process.env.GRAPH_PEERS);
+    const remedy = `install ${PEER_PACKAGES[peer]} in the directory that GRAPH_PEERS names`;
+    if (found === undefined) print([`${peer} is left out: ${remedy}`]);
+    else engines.push(found);
+  }
+  return engines;
+}
+
+function runEngine(job: Job): EngineResult {
+  const { output, status, signal, error } = spawnSync(
+    process.execPath,
+    [PROGRAM, JSON.stringify(job)],
+    {
+      encoding: "utf8",
+      stdio: ["ignore", "ignore", "inherit", "pipe"],
+      maxBuffer: 64 * 2 ** 20,
+      timeout: TIMEOUT_SECONDS * 1000,
+      killSignal: "SIGKILL",
+    },
+  );
+  const lines = (output?.[3] ?? "").split("\n").slice(0, -1);
+  const measurements = lines.map((line): Measurement => JSON.parse(line));
+  return {
+    engine: job.engine.name,
+    measurements: new Map(measurements.map((one) => [one.name, one])),
+    failure: status === 0 ? undefined : (error?.message ?? `ended with ${signal ?? status}`),
+  };
+}
+
+/** @throws if this build fails a statement, or returns a result that no other engine confirms */
+function verify([own, ...others]: readonly EngineResult[]): void {
+  if (own?.engine !== CURRENT) return;
+  if (problemsOf(own, own).length > 0) throw new Error("This build failed; see above");
+  for (const [name, { answers = [] }] of own.measurements) {
+    const theirs = others.flatMap(({ measurements }) => {
+      const found = measurements.get(name)?.answers;
+      return found === undefined ? [] : [found];
+    });
+    const agrees = (other: readonly string[]): boolean =>
+      answers.every((answer, run) => answer === (other[run] ?? answer));
+    if (theirs.length > 0 && !theirs.some(agrees))
+      throw new Error(`No other engine confirms this build's result of "${name}"`);
+  }
+}
+
+export async function run(): Promise<void> {
+  if (!Number.isInteger(PEOPLE) || PEOPLE < PEOPLE_MIN)
+    throw new Error(`BENCH_PEOPLE must be an integer of at least ${PEOPLE_MIN}`);
+  const statements = STATEMENTS.filter(({ name, group }) => CASES.test(name) || CASES.test(group));
+  const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
+  try {
+    const results = (await selectEngines(directory)).map((engine) => {
+      const store = `${engine.name.replace(" ", "-")}-${PEOPLE}`;
+      const dataDir = path.resolve(process.env.BENCH_KEEP ?? directory, store);
+      return runEngine({ engine, dataDir, people: PEOPLE, seconds: SECONDS, statements });
+    });
+    print([
+      `\nQueries: ${PEOPLE} people, ${relationshipCount(PEOPLE)} relationships; median time per statement in ms`,
+      "Grafeo runs in memory, the others on disk. * marks a result that differs from the first column's.",
+      ...resultTable(results, statements),
+      ...results.flatMap((result) => problemsOf(result, results[0] ?? result)),
+    ]);
+    verify(results);
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,98 @@
+/** Measures one engine, in a process of its own. Takes a `Job` as JSON in its only argument. */
+import { mkdirSync, readdirSync, statSync, writeSync } from "node:fs";
+import path from "node:path";
+import { generateGraph, seededRandom } from "./query-dataset.js";
+import { type Engine, type EngineSpec, openEngine, type Row } from "./query-engines.js";
+import type { Statement } from "./query-statements.js";
+import { median } from "./report.js";
+
+export interface Job {
+  readonly engine: EngineSpec;
+  readonly dataDir: string;
+  readonly people: number;
+  readonly seconds: number;
+  readonly statements: readonly Statement[];
+}
+
+/** Written as a line of JSON to file descriptor 3, so that a killed process loses only the rest. */
+export interface Measurement {
+  readonly name: string;
+  readonly value?: number;
+  /** The results of the first executions. */
+  readonly answers?: readonly string[];
+  readonly error?: string;
+}
+
+const ANSWERS_MAX = 20;
+const EXECUTIONS_MIN = 3;
+/** A statement whose first execution takes longer is not repeated to reach `EXECUTIONS_MIN`. */
+const SLOW_MS = 5_000;
+const MIB = 2 ** 20;
+
+function report(measurement: Measurement): void {
+  writeSync(3, `${JSON.stringify(measurement)}\n`);
+}
+
+/** Independent of the order of the columns, and of an engine's type for integers. */
+function canonical(rows: readonly Row[], isOrdered: boolean): string {
+  const lines = rows.map((row) =>
+    Object.keys(row)
+      .sort()
+      .map((column) => String(row[column]))
+      .join(),
+  );
+  return (isOrdered ? lines : lines.sort()).join(";");
+}
+
+async function measure(engine: Engine, statement: Statement, job: Job): Promise<Measurement> {
+  const text = statement.dialects?.[job.engine.name] ?? statement.text;
+  const names = ["i", "j"].filter((name) => text.includes(`$${name}`));
+  const random = seededRandom(12_345);
+  const timesMs: number[] = [];
+  const answers: string[] = [];
+  const endMs = performance.now() + job.seconds * 1000;
+  const needsMore = (): boolean => timesMs.length < EXECUTIONS_MIN && (timesMs[0] ?? 0) < SLOW_MS;
+  while (needsMore() || performance.now() < endMs) {
+    const parameters = Object.fromEntries(
+      names.map((name) => [name, Math.floor(random() * job.people)]),
+    );
+    const startMs = performance.now();
+    const rows = await engine.query(text, parameters);
+    timesMs.push(performance.now() - startMs);
+    if (answers.length < ANSWERS_MAX) answers.push(canonical(rows, text.includes("ORDER BY")));
+  }
+  return { name: statement.name, value: median(timesMs), answers };
+}
+
+function directoryBytes(directory: string): number {
+  return readdirSync(directory, { recursive: true, encoding: "utf8" })
+    .map((file) => statSync(path.join(directory, file)))
+    .reduce((sum, stats) => sum + (stats.isFile() ? stats.size : 0), 0);
+}
+
+async function load(engine: Engine, people: number): Promise<Measurement> {
+  const graph = generateGraph(people);
+  const startMs = performance.now();
+  await engine.load(graph);
+  return { name: "load, s", value: (performance.now() - startMs) / 1000 };
+}
+
+async function runJob(job: Job): Promise<void> {
+  mkdirSync(job.dataDir, { recursive: true });
+  const isEmpty = readdirSync(job.dataDir).length === 0;
+  const engine = await openEngine(job.engine, job.dataDir);
+  if (isEmpty) report(await load(engine, job.people));
+  for (const statement of job.statements) {
+    try {
+      report(await measure(engine, statement, job));
+    } catch (error) {
+      report({ name: statement.name, error: String(error) });
+    }
+  }
+  report({ name: "peak memory, MiB", value: (process.resourceUsage().maxRSS * 1024) / MIB });
+  await engine.close();
+  report({ name: "on disk, MiB", value: directoryBytes(job.dataDir) / MIB });
+}
+
+await runJob(JSON.parse(process.argv[2] ?? ""));
+process.exit(0);
