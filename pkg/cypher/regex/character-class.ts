@@ -14,15 +14,22 @@ export function readClass(scanner: Scanner): CharacterSet {
   const operands: CharacterSet[] = [];
   let members = "";
   let isIntersection = false;
+  /** The members of the current operand: `n` for a nested class, `m` for any other. */
+  let shape = "";
   // A `]` in the first position is a literal.
   while ((members === "" && !isIntersection) || !scanner.accept("]")) {
     if (scanner.peek() === "") throw invalid("a character class lacks its closing ]");
+    if (scanner.peek() !== "&") shape += scanner.peek() === "[" ? "n" : "m";
     if (scanner.accept("[")) members += readClass(scanner);
     else if (!scanner.accept("&")) members += readMember(scanner, readCharacter(scanner, false));
     else if (scanner.accept("&")) {
+      // Java would exempt the leading nested classes from the following intersection.
+      if (isIntersection && /^n+m/.test(shape))
+        throw unsupported("a mixed operand between two &&", "enclose the operand in [ and ]");
       if (members !== "") operands.push(`[${members}]`);
       else if (isIntersection) throw ambiguousIntersection();
       members = "";
+      shape = "";
       isIntersection = true;
     } else if (isIntersection) throw ambiguousIntersection();
     else members += readMember(scanner, "&".charCodeAt(0));

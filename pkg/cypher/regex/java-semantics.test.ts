@@ -89,6 +89,7 @@ describe("Java's regular expressions", () => {
     [r`\N{DIGIT ONE}`, "do not support character names"],
     ["(?c)a", "do not support canonical equivalence"],
     ["[a&&]", "do not support && without a right operand"],
+    ["[a-z&&[a-c]d&&e]", "do not support a mixed operand"],
   ])("rejects %j", (pattern, reason) => {
     expect(() => toMatches(pattern, 0)).toThrow(reason);
   });
