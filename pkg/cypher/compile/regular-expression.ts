@@ -3,8 +3,9 @@ import { runtimeError } from "../errors.js";
 import { CYPHER_LIMITS } from "../limits.js";
 import { backtrackingDegree } from "../regex/analysis.js";
 import { interpret } from "../regex/interpreter.js";
+import { compileAsJavaScript } from "../regex/javascript-syntax.js";
 import { parsePattern } from "../regex/parser.js";
-import { PatternError } from "../regex/syntax.js";
+import { InvalidPattern, PatternError, type RegexNode } from "../regex/syntax.js";
 import { translate } from "../regex/translate.js";
 
 /** Whether the whole string matches. */
@@ -33,7 +34,16 @@ export function toMatches(pattern: string, at: number): Matches {
 }
 
 function compile(pattern: string): Matches {
-  const root = parsePattern(pattern);
+  try {
+    return compileTree(parsePattern(pattern));
+  } catch (error) {
+    const fallback = error instanceof InvalidPattern ? compileAsJavaScript(pattern) : undefined;
+    if (fallback === undefined) throw error;
+    return (text) => withTimeout(() => fallback.test(text), text);
+  }
+}
+
+function compileTree(root: RegexNode): Matches {
   const translated = translate(root);
   if (translated === undefined) return (text) => withTimeout(() => interpret(root, text), text);
   const degree = Math.max(1, backtrackingDegree(root));

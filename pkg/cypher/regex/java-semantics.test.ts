@@ -71,14 +71,10 @@ describe("Java's regular expressions", () => {
 
   it.each([
     [r`\y`, r`\y is not a valid escape`],
-    [r`[\b]`, r`\b is not a valid escape`],
-    [r`\u{41}`, "4 hexadecimal digits"],
-    [r`\p{Letter}`, r`unknown character property \p{Letter}`],
-    ["a{", "literal brace"],
+    [r`\Aa{`, "literal brace"],
     ["a{2,1}", "maximum below its minimum"],
     ["*a", "nothing to repeat"],
     ["[z-a]", "no valid end"],
-    ["[^]", "closing ]"],
     ["(a", "closing )"],
     ["a)|(b", "no opening ("],
     ["(?g)a", "unknown inline flag"],
@@ -93,6 +89,20 @@ describe("Java's regular expressions", () => {
   ])("rejects %j", (pattern, reason) => {
     expect(() => toMatches(pattern, 0)).toThrow(reason);
   });
+
+  it.each([
+    [r`\u{41}`, "A", "u"],
+    [r`\p{Letter}+`, "é", "1"],
+    [r`(?i){"a":\s\d}`, '{"A": 1}', "{}"],
+    ["[^]", "\n", ""],
+    [r`[\b]`, "\b", "b"],
+  ])(
+    "reads %j, which only JavaScript accepts, as released versions did",
+    (pattern, text, other) => {
+      const matches = toMatches(pattern, 0);
+      expect([matches(text), matches(other)]).toEqual([true, false]);
+    },
+  );
 
   it("rejects a pattern that exhausts the stack", () => {
     expect(() => toMatches("(".repeat(100_000), 0)).toThrow("nested too deeply");
