@@ -45,7 +45,7 @@ const BUGS: readonly Bug[] = [
     name: "MERGE does not lock its pattern",
     language: "cypher",
     topology: "two-nodes",
-    edits: [["onMerge: (entity) => locks.onMerge(entity),", ""]],
+    edits: [["onMerge: (entity2) => locks.onMerge(entity2),", ""]],
   },
   {
     name: "a transaction commits after it has lost its locks",
