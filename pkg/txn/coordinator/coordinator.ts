@@ -21,6 +21,8 @@ export interface CoordinatorLog {
   lastIndex(): number;
   appliedIndex(): number;
   writesSince(snapshot: number, keys: Iterable<string>): WritesSince;
+  /** Whether every entry after the snapshot is a commit that this coordinator admitted. */
+  hasOnlyCommitsSince(snapshot: number): boolean;
   /** Calls `run` once the entry at `index` is applied, or when the term ends. */
   whenApplied(index: number, run: () => void): void;
 }
@@ -192,6 +194,19 @@ export class Coordinator {
   }
 
   /**
+   * Whether keys that are available have changed. A commit has locked whatever it writes, so for
+   * exclusive locks the history of commits is enough, and their entries need not be decoded.
+   */
+  #hasChanged(snapshot: number, locks: readonly Lock[]): boolean {
+    const isKnown =
+      snapshot >= this.#commits.floor &&
+      locks.every(({ mode }) => mode === "exclusive") &&
+      this.#deps.log.hasOnlyCommitsSince(snapshot);
+    if (isKnown) return this.#commits.lastConflict(locks) > snapshot;
+    return this.#changeSince(snapshot, locks).change !== "none";
+  }
+
+  /**
    * Decides whether a commit may be appended. It never waits. The caller must append the entry
    * before it passes anything else to the coordinator (TX-4).
    */
@@ -201,7 +216,7 @@ export class Coordinator {
       return { verdict: "lost", after: 0 };
     const locks = listLocks(claim.locks);
     const isFree = this.#locks.isAvailable(sessionId(claim), locks);
-    if (!isFree || this.#changeSince(claim.snapshot, locks).change !== "none")
+    if (!isFree || this.#hasChanged(claim.snapshot, locks))
       return { verdict: "contended", after: 0 };
     if (claim.reads !== undefined) {
       const { log } = this.#deps;

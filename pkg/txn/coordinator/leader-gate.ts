@@ -35,6 +35,8 @@ export class LeaderGate implements WriteGate {
   /** The end of the log when this process started. */
   readonly #recoveredIndex: number;
   #coordinator: Coordinator | undefined;
+  /** The latest run of entries, above `after` up to `last`, that are all admitted commits. */
+  #commits = { after: 0, last: -1 };
   #awaitingApply: { readonly index: number; readonly run: () => void }[] = [];
 
   constructor(host: GateHost, rules: CommandRules, clock: Clock) {
@@ -71,6 +73,7 @@ export class LeaderGate implements WriteGate {
 
   #open(term: number): Coordinator {
     const { log, appliedIndex, isReplicated } = this.#host;
+    this.#commits = { after: 0, last: -1 };
     const history = new WriteHistory(log, this.#rules.footprint);
     const { terms, configs } = log.outline();
     const first = terms.find((one) => one.term === term)?.first ?? log.last.index + 1;
@@ -86,6 +89,8 @@ export class LeaderGate implements WriteGate {
         lastIndex: () => log.last.index,
         appliedIndex,
         writesSince: (snapshot, keys) => history.since(snapshot, keys),
+        hasOnlyCommitsSince: (snapshot) =>
+          snapshot >= this.#commits.after && log.last.index === this.#commits.last,
         whenApplied: (index, run) => this.#whenApplied(index, run),
       },
     });
@@ -116,13 +121,25 @@ export class LeaderGate implements WriteGate {
     for (const write of writes) {
       // Read validation examines the log, so the earlier writes of this batch must be in it.
       if (admitted.length > 0 && hasReads(write)) {
-        append(admitted);
+        this.#append(admitted, append);
         admitted = [];
       }
       const checked = write.claim === undefined ? write : this.#check(write);
       if (checked !== undefined) admitted.push(checked);
     }
-    if (admitted.length > 0) append(admitted);
+    if (admitted.length > 0) this.#append(admitted, append);
+  }
+
+  #append<W extends GatedWrite>(
+    writes: readonly W[],
+    append: (writes: readonly W[]) => void,
+  ): void {
+    const { log } = this.#host;
+    const before = log.last.index;
+    append(writes);
+    const last = log.last.index;
+    if (last - before !== writes.length || !writes.every(isCommit)) return;
+    this.#commits = { after: before === this.#commits.last ? this.#commits.after : before, last };
   }
 
   /** @returns the write to append, or undefined if it was refused */
@@ -156,6 +173,8 @@ export class LeaderGate implements WriteGate {
     return undefined;
   }
 }
+
+const isCommit = ({ claim }: GatedWrite): boolean => typeof claim === "object";
 
 const hasReads = ({ claim }: GatedWrite): boolean =>
   typeof claim === "object" && claim !== null && "reads" in claim && claim.reads !== undefined;

@@ -45,6 +45,7 @@ export function localLockService(clock: Clock): LockService {
       lastIndex: () => lastIndex,
       appliedIndex: () => lastIndex,
       writesSince: () => ({ index: 0, isComplete: true }),
+      hasOnlyCommitsSince: () => false,
       whenApplied: (_, run) => run(),
     },
   });

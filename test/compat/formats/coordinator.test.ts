@@ -14,6 +14,7 @@ it("requests to the coordinator, its responses and commit claims keep their byte
     lastIndex: () => 9,
     appliedIndex: () => 9,
     writesSince: () => ({ index: 8, isComplete: true }),
+    hasOnlyCommitsSince: () => false,
     whenApplied: (_: number, run: () => void) => run(),
   };
   const coordinator = new Coordinator({ term: 2, clock, floor: 0, hasPredecessor: false, log });

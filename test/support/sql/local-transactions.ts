@@ -34,6 +34,7 @@ export function localTransactions(storage: SqliteStorage, log: readonly Entry[])
       lastIndex: () => log.length,
       appliedIndex: () => log.length,
       writesSince: (snapshot, keys) => history.since(snapshot, keys),
+      hasOnlyCommitsSince: () => false,
       whenApplied: (_, run) => run(),
     },
   });
