@@ -247,7 +247,9 @@ export class SqlHost {
     const encode = copy
       ? copyRows(columns, copy, context)
       : dataRows(columns, bound.formats, context);
-    const cursor = new Cursor([], { rows: view.reader.query(sql, bound.parameters), encode });
+    const cursor = view.isInline
+      ? new Cursor(view.reader.all(sql, bound.parameters).map(encode))
+      : new Cursor([], { rows: view.reader.query(sql, bound.parameters), encode });
     const settingChanges = view.withSettingChanges((changes) => {
       try {
         // A statement that changes settings runs to its end, so that the session gets all changes.
