@@ -102,16 +102,23 @@ async function timeMs(action: () => Promise<unknown>): Promise<number> {
   return Math.round(performance.now() - startMs);
 }
 
-/** The server's CPU time during one second, in cores. */
+/**
+ * The server's median CPU load over the fifths of one second, in cores. A statement that still runs
+ * shows in all of them, unlike the garbage collection that V8 starts in each idle thread.
+ */
 async function cpuLoad(): Promise<number> {
   const ticks = () => {
     const stat = readFileSync(`/proc/${server.process.pid}/stat`, "utf8");
     const [user, system] = stat.slice(stat.lastIndexOf(")")).split(" ").slice(12, 14);
     return Number(user) + Number(system);
   };
-  const before = ticks();
-  await sleep(1_000);
-  return (ticks() - before) / 100;
+  const loads: number[] = [];
+  while (loads.length < 5) {
+    const before = ticks();
+    await sleep(200);
+    loads.push((ticks() - before) / 20);
+  }
+  return loads.sort((a, b) => a - b)[2] as number;
 }
 
 /** Opens a transaction with one write in each language. Returns their commits. */

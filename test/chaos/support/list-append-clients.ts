@@ -77,7 +77,8 @@ export function boltLists(label: string): ConnectLists {
         await transaction.run(`${match} SET l.items = l.items + $value`, parameters);
       },
       commit: () => transaction.commit(),
-      rollBack: () => transaction.close(),
+      // A connection has no transaction if its first BEGIN failed.
+      rollBack: async () => transaction?.close(),
       close: () => driver.close(),
     };
   };
