@@ -51,10 +51,12 @@ function tableLocksOf(changes: WriteSet, known: readonly TableLock[]): readonly 
   for (const { space, key } of changes.rows) if (space === TABLES) lock(key, "exclusive");
   for (const { space, key } of changes.versionGuards)
     if (space === TABLES && !modes.get(key)?.has("row exclusive")) lock(key, "row share");
-  return [...modes].flatMap(([table, all]) => {
+  const locks: TableLock[] = [];
+  for (const [table, all] of modes) {
     const strongest = EXCLUSIVE_MODES.find((mode) => all.has(mode));
-    return (strongest === undefined ? [...all] : [strongest]).map((mode) => ({ table, mode }));
-  });
+    for (const mode of strongest === undefined ? all : [strongest]) locks.push({ table, mode });
+  }
+  return locks;
 }
 
 const EXCLUSIVE_MODES: readonly LockMode[] = ["access exclusive", "exclusive"];
