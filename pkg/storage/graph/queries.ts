@@ -10,7 +10,6 @@ import {
 } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { StateMachineError } from "../../replication/ports/index.js";
-import type { ReadLevel, ReadOptions, Replicator } from "../../replication/replicator.js";
 import type { AppliedRow, EngineState } from "../apply/state-engine.js";
 import { canonicalText } from "../canonical.js";
 import { STORAGE_LIMITS } from "../limits.js";
@@ -194,11 +193,11 @@ export async function checkNotLost(
  * Passes a read barrier, and checks the client's bookmark against this store's history.
  * @throws ReplicationError `INVALID` for a bookmark that is lost or from another history
  */
-export async function readAtBookmark(
-  replicator: Pick<Replicator, "read" | "mode">,
+export async function readAtBookmark<Level, Options extends { after?: Position | undefined }>(
+  replicator: { mode(): string; read(level: Level, options: Options): Promise<Position> },
   storage: Pick<GraphReader, "histories" | "forks">,
-  level: ReadLevel,
-  options: ReadOptions,
+  level: Level,
+  options: Options,
 ): Promise<Position> {
   const { after } = options;
   // Only a pair loses entries while it runs. Other modes save this read of the store.
