@@ -51,12 +51,10 @@ function tableLocksOf(changes: WriteSet, known: readonly TableLock[]): readonly 
   for (const { space, key } of changes.rows) if (space === TABLES) lock(key, "exclusive");
   for (const { space, key } of changes.versionGuards)
     if (space === TABLES && !modes.get(key)?.has("row exclusive")) lock(key, "row share");
-  const locks: TableLock[] = [];
-  for (const [table, all] of modes) {
+  return [...modes].flatMap(([table, all]) => {
     const strongest = EXCLUSIVE_MODES.find((mode) => all.has(mode));
-    for (const mode of strongest === undefined ? all : [strongest]) locks.push({ table, mode });
-  }
-  return locks;
+    return (strongest === undefined ? [...all] : [strongest]).map((mode) => ({ table, mode }));
+  });
 }
 
 const EXCLUSIVE_MODES: readonly LockMode[] = ["access exclusive", "exclusive"];

@@ -41,8 +41,6 @@ export interface PreparedConflict {
    */
   readonly update: string | null;
   readonly assignedColumns: readonly number[];
-  /** Every assignment is `x = excluded.x` and there is no WHERE, so `update` need not run. */
-  readonly isCopy: boolean;
 }
 
 /** An INSERT, UPDATE or DELETE, compiled to read-only queries that compute the changed rows. */
@@ -325,7 +323,7 @@ class WriteCompiler {
 
   #conflict({ on, set, where, position }: OnConflict): PreparedConflict {
     const arbiters = on === null ? null : this.#arbiters(on, position);
-    if (set === null) return { on: arbiters, update: null, assignedColumns: [], isCopy: false };
+    if (set === null) return { on: arbiters, update: null, assignedColumns: [] };
     if (arbiters === null) {
       const message = "ON CONFLICT DO UPDATE requires inference specification or constraint name";
       throw new SqlError("42601", message, {
@@ -338,8 +336,7 @@ class WriteCompiler {
     const values = set.map(({ value }, index) => this.#assigned(value, ordinals[index] as number));
     const from = [relation(OLD, this.#name, position), relation(GIVEN, "excluded", position)];
     const { sql } = this.#compile(asSelect(this.#core(values, from, where, position)));
-    const isCopy = where === null && set.every(copiesExcluded);
-    return { on: arbiters, update: sql, assignedColumns: ordinals, isCopy };
+    return { on: arbiters, update: sql, assignedColumns: ordinals };
   }
 
   #arbiters(on: Exclude<OnConflict["on"], null>, position: number): readonly TableIndex[] {
@@ -392,11 +389,6 @@ class WriteCompiler {
       throw unsupported("RETURNING columns of other tables", error.details.position);
     }
   }
-}
-
-function copiesExcluded({ column, value }: Assignment): boolean {
-  if (value.kind !== "column" || value.path.length !== 2) return false;
-  return value.path[0]?.text === "excluded" && value.path[1]?.text === column.text;
 }
 
 /** The column's default expression: `nextval` for a sequence, else its DEFAULT or NULL. */

@@ -16,7 +16,7 @@ import {
   splitRow,
 } from "../tables/row-codec.js";
 import type { Cell } from "../types/arrays.js";
-import type { PreparedConflict, PreparedWrite } from "./compile.js";
+import type { PreparedWrite } from "./compile.js";
 import {
   checkNotNull,
   formatRow,
@@ -129,7 +129,7 @@ class DmlExecutor {
    */
   #resolveConflict({ key, row: old }: KeyedRow, row: Row): Row | undefined {
     const { conflict } = this.#write;
-    const { changes } = this.#context;
+    const { source, changes, parameters: given } = this.#context;
     if (conflict === null || conflict.update === null) {
       changes.markConflict(this.#table.keyspace, key);
       return undefined;
@@ -140,25 +140,14 @@ class DmlExecutor {
       });
     // The lock comes first: it is held even if the condition fails or the update is rejected.
     changes.lockRow(this.#table.keyspace, key);
-    const result = this.#updated(conflict, old, row);
-    if (result === undefined) return undefined;
+    const rows = { old: `[${encodeRow(old)}]`, rows: `[${encodeRow(row)}]` };
+    const [cells] = source.query(conflict.update, { ...given, ...rows });
+    if (cells === undefined) return undefined;
+    const result = this.#set(old, conflict.assignedColumns, cells);
     this.#check([result]);
     this.#rowWriter.remove(this.#table, key, old, result);
     this.#writtenKeys.add(this.#rowWriter.add(this.#table, result, key));
     return result;
-  }
-
-  /** Evaluates `DO UPDATE SET`. Returns undefined if its WHERE rejects the row. */
-  #updated(conflict: PreparedConflict, old: Row, proposed: Row): Row | undefined {
-    const { update, assignedColumns, isCopy } = conflict;
-    if (isCopy)
-      return proposed.map((value, at) =>
-        assignedColumns.includes(at) ? value : (old[at] ?? ENCODED_NULL),
-      );
-    const { source, parameters } = this.#context;
-    const rows = { old: `[${encodeRow(old)}]`, rows: `[${encodeRow(proposed)}]` };
-    const [cells] = source.query(update as string, { ...parameters, ...rows });
-    return cells && this.#set(old, assignedColumns, cells);
   }
 
   #set(before: Row, ordinals: readonly number[], cells: readonly Cell[]): Row {
