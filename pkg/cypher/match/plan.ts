@@ -119,7 +119,7 @@ class Planner {
     for (const node of this.#spec.nodes.values()) {
       if (!this.#isKnown(node.slot)) this.#add(this.#wayIn([node]));
     }
-    // Volatile conditions are left.
+    // Volatile predicates run last, once per complete match.
     const rest = this.#conditions;
     if (rest.length > 0) this.#steps.push({ kind: "filter", ...describe(rest) });
     return this.#steps;

@@ -60,7 +60,6 @@ const FILTERS: Readonly<Partial<Record<ShowTarget, Readonly<Record<string, ShowF
 
 export const SHOW_MODIFIERS: ReadonlySet<string> = new Set([
   "ALL",
-  "CURRENT",
   ...Object.values(FILTERS).flatMap((filters) => Object.keys(filters)),
 ]);
 
