@@ -130,14 +130,14 @@ export class GraphRules implements StateRules {
    * checksum that replicas compare).
    */
   commit(writeSet: WriteSet, digest: DigestSums): void {
-    for (const [id, change] of writeSet.edges) this.#commitEdge(id, change, digest);
     for (const [id, change] of writeSet.nodes) this.#commitNode(id, change, digest);
+    for (const [id, change] of writeSet.edges) this.#commitEdge(id, change, digest);
     this.#commitIndexes(writeSet, digest);
   }
 
   *#commitInSlices(writeSet: WriteSet, digest: DigestSums): Slices {
-    yield* inSlices(writeSet.edges, ([id, change]) => this.#commitEdge(id, change, digest));
     yield* inSlices(writeSet.nodes, ([id, change]) => this.#commitNode(id, change, digest));
+    yield* inSlices(writeSet.edges, ([id, change]) => this.#commitEdge(id, change, digest));
     this.#commitIndexes(writeSet, digest);
   }
 

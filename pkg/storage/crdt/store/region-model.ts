@@ -17,7 +17,6 @@ export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules
   return {
     name: "region",
     tables: graphModel.tables + REGION_TABLES,
-    indexes: graphModel.indexes,
     growsFrom: { ...graphModel, tables: REGION_TABLES },
     hasLargeCommands: true,
     open: (connection) => {
@@ -34,7 +33,7 @@ export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules
           rules.reload();
         },
         flush: () => {
-          store.entries.save();
+          store.flush();
           rules.flush();
         },
         work: indexMaintenance(store.entries, rules),

@@ -94,8 +94,8 @@ export class SqliteRegionStore extends SqliteStore implements RegionStore {
   edgeKeysAt(nodeId: string): readonly string[] {
     return this.#prepared(
       `SELECT key FROM region_ends WHERE node_id = @node
-       UNION SELECT 'e:' || id FROM edges WHERE from_id = @node
-       UNION SELECT 'e:' || id FROM edges WHERE to_id = @node ORDER BY 1`,
+       UNION SELECT 'e:' || id FROM edges WHERE source = (SELECT key FROM nodes WHERE id = @node)
+       UNION SELECT 'e:' || id FROM edges WHERE target = (SELECT key FROM nodes WHERE id = @node) ORDER BY 1`,
     )
       .pluck()
       .all({ node: nodeId }) as string[];

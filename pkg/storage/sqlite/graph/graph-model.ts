@@ -7,44 +7,48 @@ import type { SqliteModel } from "../model.js";
 import { indexMaintenance } from "./index-entries.js";
 import { SqliteStore } from "./sqlite-store.js";
 
+/**
+ * A record's hash covers its public id and content. The integer columns are local to the file and
+ * derived from the records, as are `tokens`, `node_labels`, `index_entries` and `key_changes`.
+ */
 const TABLES = `
+CREATE TABLE tokens (
+  key INTEGER PRIMARY KEY, kind TEXT NOT NULL, name TEXT NOT NULL,
+  count INTEGER NOT NULL, checksum INTEGER NOT NULL, UNIQUE (kind, name)
+);
 CREATE TABLE nodes (
-  id TEXT UNIQUE NOT NULL, labels TEXT NOT NULL, properties TEXT NOT NULL,
+  key INTEGER PRIMARY KEY, id TEXT UNIQUE NOT NULL, labels TEXT NOT NULL, properties NOT NULL,
   version INTEGER NOT NULL, hash INTEGER NOT NULL
 );
 CREATE TABLE node_labels (
-  label TEXT NOT NULL, node_id TEXT NOT NULL, PRIMARY KEY (label, node_id)
+  label INTEGER NOT NULL, node INTEGER NOT NULL, node_id TEXT NOT NULL, PRIMARY KEY (label, node)
 ) WITHOUT ROWID;
+CREATE INDEX node_labels_by_id ON node_labels (label, node_id);
 CREATE TABLE edges (
+  key INTEGER PRIMARY KEY,
+  source INTEGER NOT NULL, token INTEGER NOT NULL, target INTEGER NOT NULL, link INTEGER NOT NULL,
   id TEXT UNIQUE NOT NULL, from_id TEXT NOT NULL, to_id TEXT NOT NULL, type TEXT NOT NULL,
-  properties TEXT NOT NULL, version INTEGER NOT NULL, hash INTEGER NOT NULL
+  properties NOT NULL, version INTEGER NOT NULL, hash INTEGER NOT NULL
 );
-CREATE INDEX edges_by_from ON edges (from_id, id);
-CREATE INDEX edges_by_to ON edges (to_id, id);
+CREATE INDEX edges_out ON edges (source, token, target, key, link);
+CREATE INDEX edges_in ON edges (target, token, source, key, link);
 CREATE TABLE indexes (
   id INTEGER PRIMARY KEY, label TEXT NOT NULL, property TEXT NOT NULL,
   version INTEGER NOT NULL, hash INTEGER NOT NULL, UNIQUE (label, property)
 );
 CREATE TABLE index_entries (
-  index_id INTEGER NOT NULL, value_key TEXT NOT NULL, node_id TEXT NOT NULL,
+  index_id INTEGER NOT NULL, value_key TEXT NOT NULL, node_id TEXT NOT NULL, key INTEGER NOT NULL,
   PRIMARY KEY (index_id, value_key, node_id)
 ) WITHOUT ROWID;
-`;
-
-/**
- * Edge indexes that let a traversal by edge type, or between two nodes, read only the matching
- * edges. Without them such a traversal was 2,000 times slower on a node with 100,000 other edges.
- */
-const INDEXES = `
-CREATE INDEX IF NOT EXISTS edges_by_from_type ON edges (from_id, type, to_id, id);
-CREATE INDEX IF NOT EXISTS edges_by_to_type ON edges (to_id, type, from_id, id);
+CREATE TABLE key_changes (
+  sequence INTEGER PRIMARY KEY, changes BLOB NOT NULL, checksum INTEGER NOT NULL
+);
 `;
 
 /** The graph's SQLite schema and rules. */
 export const graphModel: SqliteModel<GraphRules> = {
   name: "graph",
   tables: TABLES,
-  indexes: INDEXES,
   open: (connection) => {
     const store = new SqliteStore(connection);
     store.selfRepairs = true;
@@ -53,7 +57,7 @@ export const graphModel: SqliteModel<GraphRules> = {
       rules,
       reload: () => store.reload(),
       takeRepaired: () => store.repaired.splice(0),
-      flush: () => store.entries.save(),
+      flush: () => store.flush(),
       work: indexMaintenance(store.entries, rules),
       repair: (records) => repairStore(connection, store, records),
     };

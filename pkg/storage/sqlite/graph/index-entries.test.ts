@@ -59,7 +59,7 @@ test("ST-72 a backfill under random writes, failures and restarts equals a synch
     connection.exec("BEGIN");
     body();
     const fails = below(5) === 0;
-    if (!fails) store.entries.save();
+    if (!fails) store.flush();
     connection.exec(fails ? "ROLLBACK" : "COMMIT");
     if (below(20) === 0) store = open();
     else if (fails) store.reload();

@@ -6,6 +6,7 @@ import { entryKey } from "../../index/definitions.js";
 import { rangeKey } from "../../index/range-key.js";
 import { type Connection, limitedBy, type Statement } from "../connection.js";
 import type { BackgroundWork } from "../model.js";
+import { labelKey } from "./tokens.js";
 
 export interface BackfillSizes {
   /**
@@ -53,7 +54,7 @@ interface Batch {
   /** Id of the last node scanned; undefined once all nodes with the label have been scanned. */
   end: string | undefined;
   /**
-   * Index entries collected by the scan, each encoded as key, NUL, node id. Keys contain no NUL,
+   * Index entries collected by the scan, each encoded as key, NUL, node id, NUL, local key. Keys contain no NUL,
    * because keys for range scans are hex-encoded.
    */
   readonly found: string[];
@@ -155,7 +156,7 @@ export class IndexEntries implements BackgroundWork {
   /** Whether every node with the index's label has an entry in the index. */
   coversLabel({ id, label }: StoredIndex): boolean {
     const sql = `SELECT (SELECT count(*) FROM index_entries WHERE index_id = ?)
-                      = (SELECT count(*) FROM node_labels WHERE label = ?)`;
+                      = (SELECT count(*) FROM node_labels WHERE label = ${labelKey("?")})`;
     return this.#prepared(sql).pluck().get(id, label) === 1;
   }
 
@@ -215,7 +216,12 @@ export class IndexEntries implements BackgroundWork {
     else this.#deleteDroppedEntries();
   }
 
-  change(id: string, before: NodeRecord | undefined, after: NodeRecord | undefined): void {
+  change(
+    node: number,
+    id: string,
+    before: NodeRecord | undefined,
+    after: NodeRecord | undefined,
+  ): void {
     if (this.#sets.length === 0) return;
     const [old, now] = [parsed(before), parsed(after)];
     for (const set of this.#sets) {
@@ -227,7 +233,7 @@ export class IndexEntries implements BackgroundWork {
       // Remove the old entry even if the backfill has not reached this node: a backfill step
       // before a restart may already have inserted it.
       this.#remove(set, id, key);
-      if (isCovered) this.#insert(set, id, next);
+      if (isCovered) this.#insert(set, node, id, next);
       else if (this.#batch?.set.id === set.id) {
         const { end, changed } = this.#batch;
         if (end === undefined || compareUtf8(id, end) <= 0) changed.add(id);
@@ -251,15 +257,15 @@ export class IndexEntries implements BackgroundWork {
 
   #scanNodes(batch: Batch, after: string): void {
     const nodes = this.#prepared(
-      `SELECT n.id, n.properties FROM node_labels l JOIN nodes n ON n.id = l.node_id
-       WHERE l.label = ? AND l.node_id > ? ORDER BY l.node_id`,
-    ).iterate(batch.set.label, after) as Iterable<Pick<NodeRecord, "id" | "properties">>;
+      `SELECT n.key AS node, n.id, n.properties FROM node_labels l JOIN nodes n ON n.key = l.node
+       WHERE l.label = ${labelKey("?")} AND l.node_id > ? ORDER BY l.node_id`,
+    ).iterate(batch.set.label, after) as Iterable<NodeRecord & { readonly node: number }>;
     let [count, chars] = [0, 0];
     batch.end = undefined;
-    for (const { id, properties } of nodes) {
+    for (const { node, id, properties } of nodes) {
       const key = keyOf(batch.set, JSON.parse(properties));
-      if (typeof key === "string") batch.found.push(`${key}\0${id}`);
-      else if (key !== undefined) batch.found.push(`${key.toString("hex")}\0${id}`);
+      if (typeof key === "string") batch.found.push(`${key}\0${id}\0${node}`);
+      else if (key !== undefined) batch.found.push(`${key.toString("hex")}\0${id}\0${node}`);
       count += 1;
       chars += properties.length;
       if (count < this.#sizes.step && chars < STEP_CHARS) continue;
@@ -271,22 +277,27 @@ export class IndexEntries implements BackgroundWork {
 
   #insertEntries(batch: Batch): void {
     const { found, written, changed, set } = batch;
-    const insert = this.#prepared("INSERT OR IGNORE INTO index_entries VALUES (?, ?, ?)");
+    const insert = this.#prepared("INSERT OR IGNORE INTO index_entries VALUES (?, ?, ?, ?)");
     batch.written = Math.min(found.length, written + this.#sizes.step);
     for (const entry of found.slice(written, batch.written)) {
       const end = entry.indexOf("\0");
-      const id = entry.slice(end + 1);
+      const last = entry.lastIndexOf("\0");
+      const id = entry.slice(end + 1, last);
+      const node = Number(entry.slice(last + 1));
       const key = entry.slice(0, end);
-      if (!changed.has(id)) insert.run(set.id, set.id > 0 ? key : Buffer.from(key, "hex"), id);
+      if (!changed.has(id))
+        insert.run(set.id, set.id > 0 ? key : Buffer.from(key, "hex"), id, node);
     }
   }
 
   #catchUp({ changed, set }: Batch): void {
-    const read = this.#prepared("SELECT labels, properties FROM nodes WHERE id = ?");
+    const read = this.#prepared("SELECT key, labels, properties FROM nodes WHERE id = ?");
     for (const id of [...changed].slice(0, this.#sizes.step)) {
       changed.delete(id);
-      const node = parsed(read.get(id) as NodeRecord | undefined);
-      if (node?.labels.includes(set.label)) this.#insert(set, id, keyOf(set, node.properties));
+      const row = read.get(id) as (NodeRecord & { readonly key: number }) | undefined;
+      const node = parsed(row);
+      if (row && node?.labels.includes(set.label))
+        this.#insert(set, row.key, id, keyOf(set, node.properties));
     }
   }
 
@@ -300,9 +311,14 @@ export class IndexEntries implements BackgroundWork {
     if (changes < this.#sizes.step) this.#droppedIds.shift();
   }
 
-  #insert(set: EntrySet, id: string, key: string | Buffer | undefined): void {
+  #insert(set: EntrySet, node: number, id: string, key: string | Buffer | undefined): void {
     if (key === undefined) return;
-    this.#prepared("INSERT OR IGNORE INTO index_entries VALUES (?, ?, ?)").run(set.id, key, id);
+    this.#prepared("INSERT OR IGNORE INTO index_entries VALUES (?, ?, ?, ?)").run(
+      set.id,
+      key,
+      id,
+      node,
+    );
   }
 
   #remove(set: EntrySet, id: string, key: string | Buffer | undefined): void {
@@ -314,7 +330,7 @@ export class IndexEntries implements BackgroundWork {
 
   #isSmall({ label }: EntrySet): boolean {
     const limit = 2 * this.#sizes.step;
-    const sql = `SELECT count(*) FROM (SELECT 1 FROM node_labels WHERE label = ? ${limitedBy("?")})`;
+    const sql = `SELECT count(*) FROM (SELECT 1 FROM node_labels WHERE label = ${labelKey("?")} ${limitedBy("?")})`;
     return (this.#prepared(sql).pluck().get(label, limit) as number) < limit;
   }
 

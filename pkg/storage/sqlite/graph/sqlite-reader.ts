@@ -28,6 +28,7 @@ import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { readState } from "../schema.js";
 import { allTableRows } from "../tables/table-rows.js";
 import { IndexList } from "./index-entries.js";
+import { labelKey } from "./tokens.js";
 
 const NODE = "id, labels, properties, version, hash";
 const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
@@ -80,9 +81,9 @@ export class SqliteReader {
     checkLimit(query.limit);
     // The query sorts edge ids rather than whole edge rows, which may be large.
     const side = (column: string) =>
-      `SELECT id FROM edges WHERE ${column} = @node AND id > @after
+      `SELECT id FROM edges WHERE ${column} = (SELECT key FROM nodes WHERE id = @node) AND id > @after
        AND (@type IS NULL OR type = @type)`;
-    const sides = { out: ["from_id"], in: ["to_id"], both: ["from_id", "to_id"] }[query.direction];
+    const sides = { out: ["source"], in: ["target"], both: ["source", "target"] }[query.direction];
     const ids = `${sides.map(side).join(" UNION ")} ORDER BY id ${limitedBy("@limit")}`;
     const sql = `SELECT ${EDGE} FROM edges WHERE id IN (${ids}) ORDER BY id`;
     const after = decodeCursor(query.cursor);
@@ -169,13 +170,13 @@ export class SqliteReader {
     const node = "n.id, n.labels, n.properties, n.version, n.hash";
     if (index !== undefined) {
       yield* this.#prepared(
-        `SELECT ${node} FROM index_entries e JOIN nodes n ON n.id = e.node_id
+        `SELECT ${node} FROM index_entries e JOIN nodes n ON n.key = e.key
          WHERE e.index_id = ? AND e.value_key IN (?, ?) AND e.node_id > ? ORDER BY e.node_id`,
       ).iterate(index.id, ...index.keys, after) as IterableIterator<NodeRecord>;
     } else if (query.label !== undefined) {
       yield* this.#prepared(
-        `SELECT ${node} FROM node_labels l JOIN nodes n ON n.id = l.node_id
-         WHERE l.label = ? AND l.node_id > ? ORDER BY l.node_id`,
+        `SELECT ${node} FROM node_labels l JOIN nodes n ON n.key = l.node
+         WHERE l.label = ${labelKey("?")} AND l.node_id > ? ORDER BY l.node_id`,
       ).iterate(query.label, after) as IterableIterator<NodeRecord>;
     } else {
       const all = this.#prepared(`SELECT ${NODE} FROM nodes WHERE id > ? ORDER BY id`);

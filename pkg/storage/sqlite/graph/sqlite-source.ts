@@ -25,6 +25,7 @@ import { guardRead } from "../../integrity/corruption.js";
 import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { readState } from "../schema.js";
 import { IndexList, type ReadableEntries } from "./index-entries.js";
+import { labelKey, type TokenKind, TokenReader, typeKey } from "./tokens.js";
 
 const NODE = "id, labels, properties, version, hash";
 const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
@@ -55,6 +56,7 @@ export class SqliteSource implements GraphSource {
   readonly #sides: Statement[] = [];
   readonly #labels = new Map<string, readonly string[]>();
   readonly #list: IndexList;
+  readonly #tokens: TokenReader;
   #indexes: readonly ReadableEntries[] | undefined;
   #state: EngineState | undefined;
   /** SQLite's `data_version`, which changes when another connection commits. */
@@ -63,6 +65,7 @@ export class SqliteSource implements GraphSource {
   constructor(connection: Connection) {
     this.#connection = connection;
     this.#list = new IndexList(connection);
+    this.#tokens = new TokenReader(connection);
   }
 
   /**
@@ -108,8 +111,8 @@ export class SqliteSource implements GraphSource {
   nodesByLabel(label: string, { after = "", limit }: PageRequest): readonly SourceNode[] {
     return this.#nodes(
       `SELECT n.id, n.labels, n.properties, n.version, n.hash
-       FROM node_labels l JOIN nodes n ON n.id = l.node_id
-       WHERE l.label = ? AND l.node_id > ? ORDER BY l.node_id ${limitedBy("?")}`,
+       FROM node_labels l JOIN nodes n ON n.key = l.node
+       WHERE l.label = ${labelKey("?")} AND l.node_id > ? ORDER BY l.node_id ${limitedBy("?")}`,
       label,
       after,
       limit,
@@ -126,7 +129,7 @@ export class SqliteSource implements GraphSource {
     if (index === undefined || index.filledTo !== undefined) return undefined;
     return this.#nodes(
       `SELECT n.id, n.labels, n.properties, n.version, n.hash
-       FROM index_entries e JOIN nodes n ON n.id = e.node_id
+       FROM index_entries e JOIN nodes n ON n.key = e.key
        WHERE e.index_id = ? AND e.value_key = ? AND e.node_id > ? ORDER BY e.node_id ${limitedBy("?")}`,
       index.id,
       valueKeyOfText(value),
@@ -156,31 +159,20 @@ export class SqliteSource implements GraphSource {
 
   countNodes(label?: string): number {
     if (label === undefined) return this.state?.counts.nodes ?? 0;
-    return this.#count("SELECT count(*) FROM node_labels WHERE label = ?", label);
+    return this.#count("label", label);
   }
 
   countEdges(type?: string): number {
     if (type === undefined) return this.state?.counts.edges ?? 0;
-    return this.#count("SELECT count(*) FROM edges WHERE type = ?", type);
+    return this.#count("type", type);
   }
 
-  /**
-   * Lists the distinct node labels with a skip scan, so the cost does not depend on the number of
-   * nodes.
-   */
   labels(): readonly string[] {
-    return this.#strings(
-      `WITH RECURSIVE found(label) AS (
-         SELECT min(label) FROM node_labels
-         UNION ALL
-         SELECT (SELECT min(label) FROM node_labels WHERE label > found.label)
-         FROM found WHERE label IS NOT NULL
-       ) SELECT label FROM found WHERE label IS NOT NULL`,
-    );
+    return this.#namesInUse("label");
   }
 
   edgeTypes(): readonly string[] {
-    return this.#strings("SELECT DISTINCT type FROM edges ORDER BY type");
+    return this.#namesInUse("type");
   }
 
   propertyKeys(): readonly string[] {
@@ -225,7 +217,7 @@ export class SqliteSource implements GraphSource {
       after === undefined ? "" : `AND (e.value_key, e.node_id) ${sign} (@key, @id)`;
     const rows = this.#prepared(
       `SELECT n.id, n.labels, n.properties, n.version, n.hash, e.value_key AS key
-       FROM index_entries e JOIN nodes n ON n.id = e.node_id
+       FROM index_entries e JOIN nodes n ON n.key = e.key
        WHERE e.index_id = @index AND e.value_key >= @from AND e.value_key < @to ${afterCursor}
        ORDER BY e.value_key ${direction}, e.node_id ${direction} ${limitedBy("@limit")}`,
     ).all({ index, from, to, limit, ...after }) as (NodeRecord & { readonly key: Uint8Array })[];
@@ -281,7 +273,7 @@ export class SqliteSource implements GraphSource {
 
   #percentOf({ label, filledTo }: ReadableEntries): number {
     if (filledTo === undefined) return 100;
-    const sql = "SELECT count(*) FROM node_labels WHERE label = ? AND node_id <= ?";
+    const sql = `SELECT count(*) FROM node_labels WHERE label = ${labelKey("?")} AND node_id <= ?`;
     const filled = this.#prepared(sql).pluck().get(label, filledTo) as number;
     return (100 * filled) / Math.max(1, this.countNodes(label));
   }
@@ -353,8 +345,14 @@ export class SqliteSource implements GraphSource {
     return labels;
   }
 
-  #count(sql: string, value: string): number {
-    return this.#prepared(sql).pluck().get(value) as number;
+  #count(kind: TokenKind, name: string): number {
+    return guardRead(() => this.#tokens.find(kind, name))?.count ?? 0;
+  }
+
+  #namesInUse(kind: TokenKind): readonly string[] {
+    return guardRead(() => this.#tokens.all(kind)).flatMap(({ name, count }) =>
+      count > 0 ? name : [],
+    );
   }
 
   #strings(sql: string): readonly string[] {
@@ -384,10 +382,11 @@ interface Side {
 
 /** SQL for a node's edges in one direction, ordered as `GraphSource.edgesOf` specifies. */
 function sideSql({ direction, isTyped, hasOther, extraCondition }: Side): string {
-  const [own, end] = direction === "out" ? ["from_id", "to_id"] : ["to_id", "from_id"];
+  const [own, end] = direction === "out" ? ["source", "to_id"] : ["target", "from_id"];
   const isOrderedByEnd = isTyped && !hasOther;
   const page = isOrderedByEnd ? `(${end}, id) > (@end, @id)` : "id > @id";
-  return `SELECT ${EDGE} FROM edges WHERE ${own} = @node ${isTyped ? "AND type = @type" : ""}
+  return `SELECT ${EDGE} FROM edges WHERE ${own} = (SELECT key FROM nodes WHERE id = @node)
+    ${isTyped ? `AND token = ${typeKey("@type")}` : ""}
     ${hasOther ? `AND ${end} = @other` : ""} AND ${page} ${extraCondition}
     ORDER BY ${isOrderedByEnd ? `${end}, id` : "id"} ${limitedBy("@limit")}`;
 }

@@ -27,12 +27,23 @@ import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { selfRepairRecord } from "../integrity/self-repair-record.js";
 import { TableRows } from "../tables/table-rows.js";
 import { type BackfillSizes, IndexEntries, type StoredIndex } from "./index-entries.js";
+import { KeyChangeWriter } from "./key-changes.js";
+import { KeyCounters } from "./key-counters.js";
+import { linkChecksum } from "./link-checksum.js";
+import { labelKey, TokenWriter } from "./tokens.js";
 
-const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
+const EDGE =
+  'key, source, token, target, id, from_id AS "from", to_id AS "to", type, properties, version, hash';
 
-/** A node with its rowid. An update by rowid costs half as much as one by id. */
 interface StoredNode extends NodeRecord {
-  readonly row: number;
+  readonly key: number;
+}
+
+interface StoredEdge extends EdgeRecord {
+  readonly key: number;
+  readonly source: number;
+  readonly token: number;
+  readonly target: number;
 }
 
 /**
@@ -47,6 +58,11 @@ export class SqliteStore implements GraphStore {
   readonly repaired: string[] = [];
   readonly entries: IndexEntries;
   readonly tableRows: TableRows;
+  readonly keyChanges: KeyChangeWriter;
+  readonly #tokens: TokenWriter;
+  readonly #counters: KeyCounters;
+  /** The keys of the nodes that the open transaction has read or written, by id. */
+  #nodeKeys = new Map<string, number>();
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
   /** Declared indexes by `indexId`. */
@@ -61,19 +77,26 @@ export class SqliteStore implements GraphStore {
     this.#connection = connection;
     this.entries = new IndexEntries(connection, sizes);
     this.tableRows = new TableRows(connection);
+    this.keyChanges = new KeyChangeWriter(connection);
+    this.#tokens = new TokenWriter(connection);
+    this.#counters = new KeyCounters(connection);
     this.#getNode = connection
-      .prepare("SELECT rowid, labels, properties, version, hash FROM nodes WHERE id = ?")
+      .prepare("SELECT key, labels, properties, version, hash FROM nodes WHERE id = ?")
       .raw();
-    this.#addNode = new BatchedInsert(connection, "nodes", 5);
+    this.#addNode = new BatchedInsert(connection, "nodes", 6);
     this.#setNode = connection.prepare(
-      "UPDATE nodes SET labels = ?, properties = ?, version = ?, hash = ? WHERE rowid = ?",
+      "UPDATE nodes SET labels = ?, properties = ?, version = ?, hash = ? WHERE key = ?",
     );
-    this.#addLabel = connection.prepare("INSERT INTO node_labels VALUES (?, ?)");
+    this.#addLabel = connection.prepare("INSERT INTO node_labels VALUES (?, ?, ?)");
     this.reload();
   }
 
   /** Reloads cached state from the database after a rollback. */
   reload(): void {
+    this.#nodeKeys = new Map();
+    this.#tokens.reload();
+    this.#counters.reload();
+    this.keyChanges.reload();
     const rows = this.#connection
       .prepare("SELECT id, label, property, version, hash FROM indexes")
       .all() as StoredIndex[];
@@ -84,6 +107,15 @@ export class SqliteStore implements GraphStore {
     this.tableRows.reload();
   }
 
+  /** Writes cached state to the database. Call before each commit. */
+  flush(): void {
+    this.#nodeKeys = new Map();
+    this.#tokens.save();
+    this.#counters.save();
+    this.keyChanges.save();
+    this.entries.save();
+  }
+
   node(id: string): NodeRecord | undefined {
     return this.#readVerified(`n:${id}`, () => this.#readNode(id), verifyNode);
   }
@@ -91,8 +123,25 @@ export class SqliteStore implements GraphStore {
   #readNode(id: string): StoredNode | undefined {
     const found = this.#getNode.get(id) as [number, string, string, number, number] | undefined;
     if (found === undefined) return undefined;
-    const [row, labels, properties, version, hash] = found;
-    return { id, labels, properties, version, hash, row };
+    const [key, labels, properties, version, hash] = found;
+    this.#nodeKeys.set(id, key);
+    return { id, labels, properties, version, hash, key };
+  }
+
+  #storedKey(id: string): number | undefined {
+    const find = "SELECT key FROM nodes WHERE id = ?";
+    return this.#nodeKeys.get(id) ?? (this.#prepared(find).pluck().get(id) as number | undefined);
+  }
+
+  #newKey(id: string): number {
+    const key = this.#counters.next("nodes");
+    this.#nodeKeys.set(id, key);
+    return key;
+  }
+
+  /** The key of a relationship's end. If the node is yet to be written, reserves one for it. */
+  #endKey(id: string): number {
+    return this.#storedKey(id) ?? this.#newKey(id);
   }
 
   edge(id: string): EdgeRecord | undefined {
@@ -101,12 +150,13 @@ export class SqliteStore implements GraphStore {
   }
 
   edgesOf(nodeId: string, limit: number, charsMax = Infinity): readonly EdgeRecord[] {
+    const node = this.#storedKey(nodeId) ?? null;
     const found = this.#prepared(
       `SELECT ${EDGE} FROM edges WHERE id IN (
-         SELECT id FROM edges WHERE from_id = @node UNION SELECT id FROM edges WHERE to_id = @node
+         SELECT id FROM edges WHERE source = @node UNION SELECT id FROM edges WHERE target = @node
          ORDER BY id ${limitedBy("@limit")}
        ) ORDER BY id`,
-    ).iterate({ node: nodeId, limit }) as Iterable<EdgeRecord>;
+    ).iterate({ node, limit }) as Iterable<EdgeRecord>;
     return upToChars(found, charsMax).map(
       (row) => this.#readVerified(`e:${row.id}`, () => row, verifyEdge) as EdgeRecord,
     );
@@ -163,8 +213,8 @@ export class SqliteStore implements GraphStore {
   nodesWithLabel(label: string, after: string, limit: number): readonly NodeRecord[] {
     return this.#prepared(
       `SELECT n.id, n.labels, n.properties, n.version, n.hash
-       FROM node_labels l JOIN nodes n ON n.id = l.node_id
-       WHERE l.label = ? AND l.node_id > ? ORDER BY l.node_id ${limitedBy("?")}`,
+       FROM node_labels l JOIN nodes n ON n.key = l.node
+       WHERE l.label = ${labelKey("?")} AND l.node_id > ? ORDER BY l.node_id ${limitedBy("?")}`,
     ).all(label, after, limit) as NodeRecord[];
   }
 
@@ -181,7 +231,7 @@ export class SqliteStore implements GraphStore {
       // replica.
       this.entries.complete(index);
       return this.#prepared(
-        `SELECT n.version FROM index_entries e JOIN nodes n ON n.id = e.node_id
+        `SELECT n.version FROM index_entries e JOIN nodes n ON n.key = e.key
          WHERE e.index_id = ? AND e.value_key = ? ${limitedBy("?")}`,
       )
         .pluck()
@@ -189,8 +239,8 @@ export class SqliteStore implements GraphStore {
     }
     const nodes = this.#connection
       .prepare(
-        `SELECT n.version, n.properties FROM node_labels l JOIN nodes n ON n.id = l.node_id
-         WHERE l.label = ? ${limitedBy("?")}`,
+        `SELECT n.version, n.properties FROM node_labels l JOIN nodes n ON n.key = l.node
+         WHERE l.label = ${labelKey("?")} ${limitedBy("?")}`,
       )
       .iterate(label, limit + 1) as Iterable<Pick<NodeRecord, "version" | "properties">>;
     const versions: number[] = [];
@@ -207,13 +257,13 @@ export class SqliteStore implements GraphStore {
   }
 
   checkedEdges({ node, direction, type }: CheckEdges, limit: number): readonly number[] {
-    const ends = { out: "from_id = @node", in: "to_id = @node" };
+    const ends = { out: "source = @node", in: "target = @node" };
     const at = direction === "both" ? `(${ends.out} OR ${ends.in})` : ends[direction];
     return this.#prepared(
       `SELECT version FROM edges WHERE ${at} AND (@type IS NULL OR type = @type) ${limitedBy("@limit")}`,
     )
       .pluck()
-      .all({ node, type: type ?? null, limit }) as number[];
+      .all({ node: this.#storedKey(node) ?? null, type: type ?? null, limit }) as number[];
   }
 
   /**
@@ -226,43 +276,62 @@ export class SqliteStore implements GraphStore {
 
   /**
    * Inserts, updates or deletes a node.
-   * @param before - the old record as this store returned it, because an update needs its rowid
+   * @param before - the old record as this store returned it, because an update needs its key
    */
   changeNode(id: string, before: NodeRecord | undefined, after: NodeRecord | undefined): void {
-    if (before?.labels !== after?.labels) this.#changeLabels(id, before?.labels, after?.labels);
-    this.entries.change(id, before, after);
-    if (after === undefined) this.#prepared("DELETE FROM nodes WHERE id = ?").run(id);
-    else if (before === undefined) {
-      this.#addNode.add(id, after.labels, after.properties, after.version, after.hash);
+    const key =
+      (before as StoredNode | undefined)?.key ?? this.#nodeKeys.get(id) ?? this.#newKey(id);
+    if (before?.labels !== after?.labels)
+      this.#changeLabels(key, id, before?.labels, after?.labels);
+    this.entries.change(key, id, before, after);
+    this.keyChanges.node(key);
+    if (after === undefined) {
+      this.#prepared("DELETE FROM nodes WHERE key = ?").run(key);
+      this.#nodeKeys.delete(id);
+      this.#counters.onDelete();
+    } else if (before === undefined) {
+      this.#addNode.add(key, id, after.labels, after.properties, after.version, after.hash);
     } else {
-      const { row } = before as StoredNode;
       const { labels, properties, version, hash } = after;
-      const { changes } = this.#setNode.run(labels, properties, version, hash, row);
-      invariant(changes === 1, "a node is updated through the rowid it was read from");
+      const { changes } = this.#setNode.run(labels, properties, version, hash, key);
+      invariant(changes === 1, "a node is updated through the key it was read with");
     }
   }
 
+  /** @param before - the old record as this store returned it */
   changeEdge(id: string, before: EdgeRecord | undefined, after: EdgeRecord | undefined): void {
-    if (after === undefined) {
-      this.#prepared("DELETE FROM edges WHERE id = ?").run(id);
-      return;
-    }
-    const { from, to, type, properties, version, hash } = after;
-    if (before?.from === from && before.to === to && before.type === type) {
+    const old = before as StoredEdge | undefined;
+    const key = old?.key ?? this.#counters.next("edges");
+    this.keyChanges.edge(key);
+    if (
+      old !== undefined &&
+      old.from === after?.from &&
+      old.to === after.to &&
+      old.type === after.type
+    ) {
       // SQLite rewrites every index on a column in the SET list, even if the value is unchanged.
-      this.#prepared("UPDATE edges SET properties = ?, version = ?, hash = ? WHERE id = ?").run(
-        properties,
-        version,
-        hash,
-        id,
-      );
+      const sql = "UPDATE edges SET properties = ?, version = ?, hash = ? WHERE key = ?";
+      this.#prepared(sql).run(after.properties, after.version, after.hash, key);
       return;
     }
-    const sql =
-      before === undefined
-        ? "INSERT INTO edges (from_id, to_id, type, properties, version, hash, id) VALUES (?, ?, ?, ?, ?, ?, ?)"
-        : "UPDATE edges SET from_id = ?, to_id = ?, type = ?, properties = ?, version = ?, hash = ? WHERE id = ?";
-    this.#prepared(sql).run(from, to, type, properties, version, hash, id);
+    if (old !== undefined) {
+      this.#prepared("DELETE FROM edges WHERE key = ?").run(key);
+      this.#tokens.add("type", old.type, -1);
+      this.keyChanges.link(-key, old.source, old.token, old.target);
+      this.#counters.onDelete();
+    }
+    if (after !== undefined) this.#addEdge(key, id, after);
+  }
+
+  #addEdge(key: number, id: string, edge: EdgeRecord): void {
+    const { from, to, type, properties, version, hash } = edge;
+    const source = this.#endKey(from);
+    const target = this.#endKey(to);
+    const token = this.#tokens.add("type", type, 1);
+    const link = linkChecksum(key, source, token, target);
+    const insert = this.#prepared("INSERT INTO edges VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
+    insert.run(key, source, token, target, link, id, from, to, type, properties, version, hash);
+    this.keyChanges.link(key, source, token, target);
   }
 
   changeIndex(
@@ -325,9 +394,11 @@ export class SqliteStore implements GraphStore {
       this.changeIndex(this.#indexes.get(id), undefined);
       if (record?.kind === "i") this.changeIndex(undefined, record.row);
     } else if (kind === "e") {
-      this.changeEdge(id, undefined, undefined);
+      this.#prepared("DELETE FROM edges WHERE id = ?").run(id);
       if (record?.kind === "e") this.changeEdge(id, undefined, record.row);
     } else {
+      // The node keeps its key, to which its relationships refer.
+      this.#nodeKeys.set(id, this.#endKey(id));
       this.#prepared("DELETE FROM node_labels WHERE node_id = ?").run(id);
       this.#prepared("DELETE FROM index_entries WHERE node_id = ?").run(id);
       this.#prepared("DELETE FROM nodes WHERE id = ?").run(id);
@@ -339,15 +410,21 @@ export class SqliteStore implements GraphStore {
     this.#definitions = [...this.#indexes.values()].filter(isDefinition);
   }
 
-  #changeLabels(id: string, before: string | undefined, after: string | undefined): void {
+  #changeLabels(
+    key: number,
+    id: string,
+    before: string | undefined,
+    after: string | undefined,
+  ): void {
     const old: readonly string[] = before === undefined ? [] : JSON.parse(before);
     const now: readonly string[] = after === undefined ? [] : JSON.parse(after);
     for (const label of old) {
-      if (!now.includes(label)) {
-        this.#prepared("DELETE FROM node_labels WHERE label = ? AND node_id = ?").run(label, id);
-      }
+      if (now.includes(label)) continue;
+      const token = this.#tokens.add("label", label, -1);
+      this.#prepared("DELETE FROM node_labels WHERE label = ? AND node = ?").run(token, key);
     }
-    for (const label of now) if (!old.includes(label)) this.#addLabel.run(label, id);
+    for (const label of now)
+      if (!old.includes(label)) this.#addLabel.run(this.#tokens.add("label", label, 1), key, id);
   }
 
   #prepared(sql: string): Statement {

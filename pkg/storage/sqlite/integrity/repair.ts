@@ -35,7 +35,8 @@ export function repairStore(
       if (record.row.hash !== hash) setHash(connection, record, hash);
     }
   }
-  store.entries.save();
+  store.keyChanges.reset();
+  store.flush();
   store.reload();
   return { content: totals.result(), counts: { nodes: counts.n, edges: counts.e } };
 }

@@ -1,0 +1,15 @@
+const WORD = 2 ** 32;
+
+/**
+ * The checksum of a relationship's entry in the adjacency indexes. A traversal reads only these
+ * indexes, so the record's hash cannot protect it. 23 bits take three bytes in SQLite.
+ */
+export function linkChecksum(edge: number, source: number, type: number, target: number): number {
+  const sum = mix(mix(mix(mix(0x2f6b7c1d, edge), source), type), target);
+  return (sum ^ (sum >>> 23)) & 0x7fffff;
+}
+
+function mix(sum: number, key: number): number {
+  const product = Math.imul(sum ^ key ^ Math.imul(key / WORD, 0x85ebca6b), 0x9e3779b1);
+  return product ^ (product >>> 15);
+}

@@ -1,0 +1,110 @@
+import { crc32 } from "node:zlib";
+import { corruptionError } from "../../integrity/corruption.js";
+import type { Connection, Statement } from "../connection.js";
+
+export type TokenKind = "label" | "type";
+
+/**
+ * An entry of the dictionary of labels and relationship types. Its key is local to the file, and is
+ * never changed or reused, even when its count returns to 0.
+ */
+export interface Token {
+  readonly key: number;
+  readonly kind: TokenKind;
+  readonly name: string;
+  /** The nodes with the label, or the relationships of the type. */
+  count: number;
+}
+
+type TokenRow = Token & { readonly checksum: number };
+
+const SELECT = "SELECT key, kind, name, count, checksum FROM tokens";
+
+export function tokenChecksum({ key, kind, name, count }: Token): number {
+  return crc32(`${key}\0${kind}\0${name}\0${count}`);
+}
+
+function verified(row: TokenRow): Token {
+  if (tokenChecksum(row) === row.checksum) return row;
+  throw corruptionError("the dictionary of labels and types");
+}
+
+/** The dictionary as a read snapshot sees it. */
+export class TokenReader {
+  readonly #one: Statement;
+  readonly #all: Statement;
+
+  constructor(connection: Connection) {
+    this.#one = connection.prepare(`${SELECT} WHERE kind = ? AND name = ?`);
+    this.#all = connection.prepare(`${SELECT} WHERE kind = ? ORDER BY name`);
+  }
+
+  find(kind: TokenKind, name: string): Token | undefined {
+    const row = this.#one.get(kind, name) as TokenRow | undefined;
+    return row && verified(row);
+  }
+
+  /** Ordered by name. Includes tokens that are no longer in use. */
+  all(kind: TokenKind): readonly Token[] {
+    return (this.#all.all(kind) as TokenRow[]).map(verified);
+  }
+}
+
+/** The writer's copy of the dictionary. Counts reach the table when `save` is called. */
+export class TokenWriter {
+  readonly #reader: TokenReader;
+  readonly #put: Statement;
+  readonly #tokens = { label: new Map<string, Token>(), type: new Map<string, Token>() };
+  readonly #changed = new Set<Token>();
+  #lastKey = 0;
+
+  constructor(connection: Connection) {
+    this.#reader = new TokenReader(connection);
+    this.#put = connection.prepare("INSERT OR REPLACE INTO tokens VALUES (?, ?, ?, ?, ?)");
+  }
+
+  reload(): void {
+    this.#changed.clear();
+    this.#lastKey = 0;
+    for (const kind of ["label", "type"] as const) {
+      const tokens = this.#reader.all(kind);
+      this.#tokens[kind] = new Map(tokens.map((token) => [token.name, token]));
+      for (const { key } of tokens) this.#lastKey = Math.max(this.#lastKey, key);
+    }
+  }
+
+  find(kind: TokenKind, name: string): Token | undefined {
+    return this.#tokens[kind].get(name);
+  }
+
+  /** Changes a token's count, and creates the token on first use. @returns its key */
+  add(kind: TokenKind, name: string, delta: number): number {
+    let token = this.#tokens[kind].get(name);
+    if (token === undefined) {
+      this.#lastKey += 1;
+      token = { key: this.#lastKey, kind, name, count: 0 };
+      this.#tokens[kind].set(name, token);
+      // SQL statements of the open transaction look labels up by name.
+      this.#write(token);
+    }
+    token.count += delta;
+    this.#changed.add(token);
+    return token.key;
+  }
+
+  save(): void {
+    for (const token of this.#changed) this.#write(token);
+    this.#changed.clear();
+  }
+
+  #write(token: Token): void {
+    this.#put.run(token.key, token.kind, token.name, token.count, tokenChecksum(token));
+  }
+}
+
+/** An SQL expression for the key of the label whose name `expression` gives. */
+export const labelKey = (expression: string): string =>
+  `(SELECT key FROM tokens WHERE kind = 'label' AND name = ${expression})`;
+
+export const typeKey = (expression: string): string =>
+  `(SELECT key FROM tokens WHERE kind = 'type' AND name = ${expression})`;
