@@ -1,0 +1,30 @@
+/** A limit on memory that several users draw from. */
+export interface ByteBudget {
+  readonly bytesMax: number;
+  /** @returns false, having reserved nothing, if the total would exceed `bytesMax` */
+  reserve(bytes: number): boolean;
+  release(bytes: number): void;
+}
+
+/** The memory that queries may hold. */
+export interface QueryMemory {
+  readonly queryBytesMax: number;
+  /** Shared by all running queries. */
+  readonly total: ByteBudget;
+}
+
+/** A budget for the users in one thread. */
+export function byteBudget(bytesMax: number): ByteBudget {
+  let used = 0;
+  return {
+    bytesMax,
+    reserve(bytes) {
+      if (used + bytes > bytesMax) return false;
+      used += bytes;
+      return true;
+    },
+    release(bytes) {
+      used -= bytes;
+    },
+  };
+}
