@@ -16,7 +16,7 @@ const service = "^pkg/service/";
 const txn = "^pkg/txn/";
 const values = "^pkg/values/";
 const sql = "^pkg/sql/";
-const graphSource = "^pkg/storage/graph-source";
+const graphSource = "^pkg/storage/(graph-source|keyed-graph)";
 
 module.exports = {
   forbidden: [

@@ -56,6 +56,6 @@ it.each([
   ["UNWIND [1] AS x CALL (x) { CREATE () } IN TRANSACTIONS OF 0 ROWS", ["EmptyBatch"]],
 ])("runs what Neo4j rejects, with a notification: %s", (query, kinds) => {
   const { graph } = having(query);
-  const notices = new CypherEngine().prepare(query).notices(new WriteSet(graph));
+  const notices = new CypherEngine().prepare(query).notices(new WriteSet(graph.source));
   expect(notices.map(({ kind }) => kind)).toEqual(kinds);
 });

@@ -102,7 +102,7 @@ describe("execution", () => {
        RETURN x, s.committed`,
     );
     expect(query.commitsItself).toBe(true);
-    const writeSet = new WriteSet(session.graph);
+    const writeSet = new WriteSet(session.graph.source);
     const execution = query.start(session.context(new Map(), writeSet));
     const sizes: number[] = [];
     const found: (readonly Value[])[] = [];
@@ -112,7 +112,7 @@ describe("execution", () => {
       sizes.push(writeSet.changes().nodes.created.length);
       if (sizes.length === 2) execution.commitFailed(new Error("refused"));
       else session.graph.commit(writeSet);
-      writeSet.reset(session.graph);
+      writeSet.reset(session.graph.source);
     }
     expect(sizes).toEqual([2, 2, 1]);
     expect(text(found)).toEqual(["1 | true", "2 | true", "3 | false", "4 | false", "5 | true"]);

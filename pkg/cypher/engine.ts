@@ -1,34 +1,34 @@
 import type { ValueMap } from "../values/index.js";
-import { bindCommand } from "./compile/command-parameters.js";
-import type { Compiler, PlanStep } from "./compile/compiler.js";
-import { compileExpression, compilePredicate } from "./compile/expressions.js";
-import { compilePatterns } from "./compile/patterns.js";
+import { type Binder, pipeline } from "./binder/binder.js";
+import { bindCommand } from "./binder/command-parameters.js";
 import {
-  type CompiledQuery,
-  compileExpressionQuery,
-  compileQuery,
+  bindQuery,
+  createBinder,
   hasTransactions,
   isWriting,
   listsTransactions,
-} from "./compile/queries.js";
-import { Frame, Scope } from "./compile/scope.js";
+} from "./binder/queries.js";
+import { Frame, Scope } from "./binder/scope.js";
+import type { Procedure, QueryContext } from "./context.js";
 import { CypherError, positionOf } from "./errors.js";
 import { Execution } from "./execution.js";
+import type { CompiledPlan } from "./executor/compile-plan.js";
 import { BUILT_IN_PROCEDURES } from "./functions/procedures.js";
 import { BUILT_IN_FUNCTIONS } from "./functions/registry.js";
 import type { WriteSet } from "./graph/write-set.js";
 import { CYPHER_LIMITS } from "./limits.js";
-import { findMatches } from "./match/find.js";
 import { NamesInUse } from "./names-in-use.js";
 import { type Notice, noticesOf } from "./notices.js";
+import type { RuleName } from "./optimizer/optimize.js";
 import type { Query, SchemaCommand, Statement } from "./parser/ast.js";
 import { parse, tooDeep } from "./parser/parse.js";
-import type { Procedure, QueryContext } from "./run/context.js";
-import { Running } from "./run/running.js";
+import { PlanCache } from "./plan-cache.js";
 
 export interface EngineOptions {
   /** Additional procedures that queries can invoke with `CALL name(…)`. */
   readonly procedures?: Iterable<Procedure>;
+  /** Optimizer rules that are not applied. No result depends on them. */
+  readonly disabledRules?: Iterable<RuleName>;
 }
 
 /**
@@ -36,7 +36,8 @@ export interface EngineOptions {
  * come from the query context.
  */
 export class CypherEngine {
-  readonly #compiler: Compiler;
+  readonly #binder: Binder;
+  readonly #disabledRules: ReadonlySet<RuleName>;
   /** The cache of prepared queries by query text, least recently used first. */
   readonly #prepared = new Map<string, PreparedQuery>();
 
@@ -44,11 +45,12 @@ export class CypherEngine {
     const procedures = new Map<string, Procedure>();
     for (const one of [...BUILT_IN_PROCEDURES, ...(options.procedures ?? [])])
       procedures.set(one.name.toLowerCase(), one);
-    this.#compiler = createCompiler(procedures);
+    this.#binder = createBinder(procedures, BUILT_IN_FUNCTIONS);
+    this.#disabledRules = new Set(options.disabledRules);
   }
 
   /**
-   * Parses and compiles a statement, or returns it from the cache.
+   * Parses and binds a statement, or returns it from the cache.
    * @throws CypherError with its position in the query
    */
   prepare(text: string): PreparedQuery {
@@ -58,7 +60,7 @@ export class CypherEngine {
       this.#prepared.set(text, known);
       return known;
     }
-    const prepared = new PreparedQuery(text, parse(text), this.#compiler);
+    const prepared = new PreparedQuery(text, parse(text), this.#binder, this.#disabledRules);
     this.#prepared.set(text, prepared);
     const oldest = this.#prepared.keys().next().value;
     if (this.#prepared.size > CYPHER_LIMITS.preparedQueriesMax && oldest !== undefined) {
@@ -68,22 +70,7 @@ export class CypherEngine {
   }
 }
 
-function createCompiler(procedures: ReadonlyMap<string, Procedure>): Compiler {
-  const compiler: Compiler = {
-    procedures,
-    functions: BUILT_IN_FUNCTIONS,
-    expression: (expression, scope) => compileExpression(compiler, expression, scope),
-    predicate: (expression, scope) => compilePredicate(compiler, expression, scope),
-    pattern: (pattern, where, scope) => {
-      const spec = compilePatterns(compiler, [pattern], where, scope);
-      return { execute: findMatches(spec), columns: [], describe: () => [] };
-    },
-    subquery: (query, scope) => compileExpressionQuery(compiler, query, scope),
-  };
-  return compiler;
-}
-
-/** A compiled statement that can be executed any number of times. */
+/** A bound statement that can be executed any number of times. */
 export class PreparedQuery {
   readonly mode: Statement["mode"];
   /** Names of the result's columns. */
@@ -99,8 +86,7 @@ export class PreparedQuery {
   readonly listsTransactions: boolean;
   /** Set for an index or constraint command, which the caller executes instead of the engine. */
   readonly command: SchemaCommand | undefined;
-  readonly #compiled: CompiledQuery | undefined;
-  readonly #frame = new Frame();
+  readonly #plans: PlanCache;
   readonly #query: Query | undefined;
   /**
    * Candidate warnings about the query. A warning about an unknown label, type or property is
@@ -114,22 +100,31 @@ export class PreparedQuery {
   constructor(
     readonly text: string,
     statement: Statement,
-    compiler: Compiler,
+    binder: Binder,
+    disabledRules: ReadonlySet<RuleName>,
   ) {
     const { mode, query, command } = statement;
     this.mode = mode;
     this.#query = query;
     this.command = command;
-    this.#compiled = query && compileWhole(compiler, query, new Scope(this.#frame), text);
+    const frame = new Frame();
+    const { steps, columns } = query
+      ? located(text, () => bindQuery(binder, query, new Scope(frame)))
+      : { steps: [], columns: [] };
+    const logical = pipeline(
+      steps,
+      columns.map(({ variable }) => variable),
+    );
+    this.#plans = new PlanCache(logical, frame.width, binder, disabledRules);
     this.#commandParameters = statement.commandParameters;
-    const warnings = new Map(this.#frame.warnings.map((warning) => [warning.at, warning]));
+    const warnings = new Map(frame.warnings.map((warning) => [warning.at, warning]));
     this.#warnings = [...warnings.values()].map(({ kind, subject, at }) => ({
       kind,
       subject,
       place: positionOf(text, at),
     }));
-    this.columns = this.#compiled?.columns.map(({ name }) => name) ?? [];
-    this.writes = command !== undefined || (query !== undefined && isWriting(compiler, query));
+    this.columns = columns.map(({ name }) => name);
+    this.writes = command !== undefined || (query !== undefined && isWriting(binder, query));
     this.commitsItself = query?.parts.some(({ clauses }) => hasTransactions(clauses)) ?? false;
     this.listsTransactions = query !== undefined && listsTransactions(query);
   }
@@ -139,11 +134,17 @@ export class PreparedQuery {
     return this.command && bindCommand(this.command, this.#commandParameters ?? {}, parameters);
   }
 
-  /** Creates an execution. No work is done before the first `advance`. */
-  start(context: QueryContext): Execution {
-    const running = new Running(context, this.mode === "profile");
-    const compiled = this.mode === "explain" ? undefined : this.#compiled;
-    return new Execution(this.text, compiled, this.#frame, running, () => this.plan(running));
+  /**
+   * Plans the statement, unless an earlier plan still fits, and creates an execution. No row is read
+   * before the first `advance`.
+   * @param retried - the plan of an earlier attempt, which is reused so that rows keep their order
+   */
+  start(context: QueryContext, retried?: CompiledPlan): Execution {
+    const { statistics } = context.writeSet.source.keyed;
+    return located(
+      this.text,
+      () => new Execution(this, this.#plans.planFor(statistics, retried), context),
+    );
   }
 
   /** Returns warnings about likely mistakes in the query, given the graph it ran on. */
@@ -162,19 +163,12 @@ export class PreparedQuery {
     });
     return warnings;
   }
-
-  /**
-   * Returns the steps of the query plan.
-   * @param running the execution state, whose available indexes determine the access paths
-   */
-  private plan(running: Running): readonly PlanStep[] {
-    return this.#compiled?.operators.flatMap((one) => one.describe(running)) ?? [];
-  }
 }
 
-function compileWhole(c: Compiler, query: Query, scope: Scope, text: string): CompiledQuery {
+/** Adds the position in the query to an error, and reports an overflow of the stack as one. */
+function located<T>(text: string, compute: () => T): T {
   try {
-    return compileQuery(c, query, scope);
+    return compute();
   } catch (error) {
     if (error instanceof CypherError) throw error.locate(text);
     if (error instanceof RangeError) throw tooDeep();

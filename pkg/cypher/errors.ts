@@ -53,6 +53,7 @@ const DETAIL_CODES: Readonly<Record<string, string>> = {
   UnsupportedAdministrationCommand: "Neo.ClientError.Statement.UnsupportedAdministrationCommand",
   Outdated: "Neo.TransientError.Transaction.Outdated",
   AccessMode: "Neo.ClientError.Statement.AccessMode",
+  MemoryLimit: "Neo.ClientError.General.TransactionOutOfMemoryError",
 };
 
 interface CypherErrorOptions {

@@ -1,14 +1,13 @@
 import type { Value } from "../values/index.js";
-import type { PlanStep } from "./compile/compiler.js";
-import { located } from "./compile/failures.js";
-import { type CompiledQuery, runOperators } from "./compile/queries.js";
-import type { Frame } from "./compile/scope.js";
+import type { Counters, QueryContext } from "./context.js";
 import { CypherError, runtimeError } from "./errors.js";
-import { single } from "./match/run-steps.js";
-import type { Counters } from "./run/context.js";
-import type { CommitFailure, Row, Rows, Running } from "./run/running.js";
-import { settled } from "./run/things.js";
-import { refuseDangling } from "./run/writes.js";
+import type { CompiledPlan } from "./executor/compile-plan.js";
+import { type Cursor, END, PAUSE } from "./executor/cursor.js";
+import { type CommitFailure, ExecutionState } from "./executor/state.js";
+import { refuseDangling } from "./executor/writes.js";
+import { located } from "./failures.js";
+import type { Statement } from "./parser/ast.js";
+import { explain, type PlanStep } from "./planner/explain.js";
 import { runtimeLimitError } from "./runtime-limits.js";
 
 /**
@@ -26,37 +25,39 @@ export class Execution {
   /** The latest record from `advance`, in column order. */
   row: readonly Value[] = [];
   readonly #text: string;
-  readonly #rows: Rows;
-  readonly #slots: readonly number[];
-  readonly #running: Running;
-  readonly #plan: () => readonly PlanStep[];
+  readonly #compiled: CompiledPlan;
+  readonly #columns: readonly string[];
+  readonly #run: ExecutionState;
+  /** Undefined under EXPLAIN, and once the execution has been closed. */
+  #cursor: Cursor | undefined;
 
   constructor(
-    text: string,
-    compiled: CompiledQuery | undefined,
-    frame: Frame,
-    running: Running,
-    plan: () => readonly PlanStep[],
+    statement: Pick<Statement, "mode"> & {
+      readonly text: string;
+      readonly columns: readonly string[];
+    },
+    compiled: CompiledPlan,
+    context: QueryContext,
   ) {
-    this.#text = text;
-    this.#running = running;
-    this.#plan = plan;
-    this.#slots = compiled?.columns.map(({ slot }) => slot) ?? [];
-    const start: Row = new Array<Value>(frame.width).fill(null);
-    this.#rows =
-      compiled === undefined ? nothing() : runOperators(compiled.operators, single(start), running);
+    this.#text = statement.text;
+    this.#columns = statement.columns;
+    this.#compiled = compiled;
+    this.#run = new ExecutionState(context, compiled, statement.mode === "profile");
+    this.#cursor = statement.mode === "explain" ? undefined : compiled.cursor(this.#run);
+  }
+
+  /** Pass it to `PreparedQuery.start` when the statement is retried. */
+  get compiled(): CompiledPlan {
+    return this.#compiled;
   }
 
   get counters(): Readonly<Counters> {
-    return this.#running.counters;
+    return this.#run.counters;
   }
 
-  /**
-   * The query plan, which depends on the indexes of the graph. Under PROFILE it includes row
-   * counts.
-   */
-  get plan(): readonly PlanStep[] {
-    return this.#plan();
+  /** The root of the query plan. Under PROFILE it includes row counts. */
+  get plan(): PlanStep {
+    return explain(this.#compiled.plan, this.#columns, this.#run.profile);
   }
 
   /**
@@ -66,23 +67,24 @@ export class Execution {
    * back to the savepoint that it took with `WriteSet.mark`
    */
   advance(): Progress {
+    const run = this.#run;
+    const { results } = this.#compiled;
     try {
       for (;;) {
-        const { value, done } = this.#rows.next();
-        if (done) {
-          refuseDangling(this.#running);
-          return "end";
-        }
-        if (value === null || value === undefined) {
-          return this.#running.commitWanted ? "commit" : "pause";
-        }
-        if (this.#slots.length === 0) continue;
-        this.row = this.#record(value);
+        const signal = this.#cursor?.next() ?? END;
+        if (signal === PAUSE) return run.commitWanted ? "commit" : "pause";
+        if (signal === END) break;
+        if (results.length === 0) continue;
+        this.row = results.map((result) => result(run.row, run));
         return "row";
       }
+      refuseDangling(run);
     } catch (error) {
+      this.close();
       throw this.#failure(error);
     }
+    this.close();
+    return "end";
   }
 
   /**
@@ -90,20 +92,13 @@ export class Execution {
    * the write set first.
    */
   commitFailed(failure: CommitFailure): void {
-    this.#running.commitFailure = failure;
+    this.#run.commitFailure = failure;
   }
 
-  /** Stops the execution. Safe to call at any time. */
+  /** Stops the execution and frees its memory. Safe to call at any time between two steps. */
   close(): void {
-    this.#rows.return();
-  }
-
-  #record(row: Row): readonly Value[] {
-    const { writeSet } = this.#running;
-    const values = this.#slots.map((slot) => row[slot] as Value);
-    return writeSet.isClean && !writeSet.isTracking
-      ? values
-      : values.map((value) => settled(value, this.#running));
+    this.#cursor = undefined;
+    this.#run.close();
   }
 
   #failure(error: unknown): unknown {
@@ -115,5 +110,3 @@ export class Execution {
     return runtimeError("ArgumentError", "NumberOutOfRange", message);
   }
 }
-
-function* nothing(): Rows {}

@@ -1,11 +1,12 @@
 /**
  * The openCypher engine.
  *
- * `CypherEngine.prepare` parses a statement by recursive descent (`parser/`) and compiles it to a
- * pipeline of operators (`compile/`, `match/`). An `Execution` pulls rows through the pipeline
- * (`run/`), and yields regularly so that the caller can cancel it. Reads and writes go through a
- * `WriteSet` (`graph/`), which layers the transaction's writes over a snapshot and tracks its read
- * set for optimistic validation.
+ * `CypherEngine.prepare` parses a statement by recursive descent (`parser/`), and resolves its names
+ * and types into a logical plan (`binder/`). At its first execution, rewrite rules (`optimizer/`) and
+ * a cost-based choice of access paths and join order (`planner/`) make that a physical plan. Plans
+ * are data. The `executor/` compiles one to cursors, which pass local integer keys through one row
+ * and pause regularly, so that the caller can cancel them. Reads and writes go through a `WriteSet`
+ * (`graph/`), which layers the transaction's writes over a snapshot.
  *
  * Invariants:
  * - The engine performs no I/O itself. The graph, the clock and randomness come from the query
@@ -13,21 +14,6 @@
  * - The snapshot is never modified. The caller commits the write set's net changes.
  */
 
-export type { FunctionDefinition, PlanStep } from "./compile/compiler.js";
-export { CypherEngine, type EngineOptions, PreparedQuery } from "./engine.js";
-export {
-  CypherError,
-  type ErrorKind,
-  type ErrorPhase,
-  type SourcePosition,
-} from "./errors.js";
-export { Execution, type Progress } from "./execution.js";
-export type { EdgeChange, NetChanges, NodeChange } from "./graph/changes.js";
-export type { EdgeEntry, Entries, NodeEntry } from "./graph/entries.js";
-export { type Page, type ReadSetEntry, WriteSet, type WriteSetOptions } from "./graph/write-set.js";
-export type { Notice } from "./notices.js";
-export type { SchemaCommand, TypeName } from "./parser/ast.js";
-export { renderPlan } from "./plan-text.js";
 export type {
   Catalog,
   CatalogRow,
@@ -37,5 +23,23 @@ export type {
   ProcedureField,
   QueryClock,
   QueryContext,
-} from "./run/context.js";
+} from "./context.js";
+export { CypherEngine, type EngineOptions, PreparedQuery } from "./engine.js";
+export {
+  CypherError,
+  type ErrorKind,
+  type ErrorPhase,
+  type SourcePosition,
+} from "./errors.js";
+export { Execution, type Progress } from "./execution.js";
+export type { CompiledPlan } from "./executor/compile-plan.js";
+export type { FunctionDefinition } from "./functions/definition.js";
+export type { EdgeChange, NetChanges, NodeChange } from "./graph/changes.js";
+export type { EdgeEntry, Entries, NodeEntry } from "./graph/entries.js";
+export { type ReadSetEntry, WriteSet, type WriteSetOptions } from "./graph/write-set.js";
+export type { Notice } from "./notices.js";
+export { RULE_NAMES, type RuleName } from "./optimizer/optimize.js";
+export type { SchemaCommand, TypeName } from "./parser/ast.js";
+export type { PlanStep } from "./planner/explain.js";
+export { renderPlan } from "./planner/plan-text.js";
 export { runtimeLimitError } from "./runtime-limits.js";

@@ -21,12 +21,12 @@ export const CYPHER_LIMITS = {
   /** Size of a scan's first page. It is small, so that a query that stops early reads little. */
   firstPageSize: 16,
   /** Maximum entities fetched per page of a scan. */
-  pageSize: 256,
+  pageSize: 512,
   /** Maximum size of a transaction's read set. */
   readSetMax: 100_000,
   /**
-   * Maximum number of graph entities that are scanned to warn about unknown relationship types and
-   * properties. Larger graphs get no such warnings.
+   * Maximum number of graph entities that are scanned to warn about unknown properties. Larger
+   * graphs get no such warnings.
    */
   nameCheckEntitiesMax: 10_000,
 } as const;

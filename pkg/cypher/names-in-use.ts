@@ -9,10 +9,7 @@ import type { Notice } from "./notices.js";
  */
 export class NamesInUse {
   readonly #source: GraphSource;
-  /**
-   * Whether the graph is small enough to scan. Only labels are indexed, so relationship types and
-   * properties are checked only in small graphs.
-   */
+  /** Whether the graph is small enough to scan for a property. */
   readonly #isSmall: boolean;
 
   constructor(source: GraphSource) {
@@ -27,11 +24,10 @@ export class NamesInUse {
    */
   has({ kind, subject }: Notice): boolean | undefined {
     const source = this.#source;
-    if (kind === "UnknownLabel") return source.nodesByLabel(subject, { limit: 1 }).length > 0;
+    if (kind === "UnknownLabel") return source.countNodes(subject) > 0;
     if (kind === "CartesianProduct") return false;
-    if (!this.#isSmall) return undefined;
-    if (kind === "UnknownType") return source.edges(subject, { limit: 1 }).length > 0;
-    return source.usesProperty(subject);
+    if (kind === "UnknownType") return source.countEdges(subject) > 0;
+    return this.#isSmall ? source.usesProperty(subject) : undefined;
   }
 
   nearest({ kind, subject }: Notice): string | undefined {

@@ -8,7 +8,7 @@ session.run("CREATE (:A {name: 'x'})-[:T]->(:B)");
 const noticed = (query: string) =>
   session.engine
     .prepare(query)
-    .notices(new WriteSet(session.graph))
+    .notices(new WriteSet(session.graph.source))
     .map(({ kind, subject }) => `${kind} ${subject}`);
 
 describe("notifications", () => {
@@ -36,7 +36,7 @@ describe("notifications", () => {
 
 it("a notification has the name's position and suggests a similar name", () => {
   const query = session.engine.prepare("MATCH (a:A)\nWHERE a.nmae = 1 RETURN a");
-  expect(query.notices(new WriteSet(session.graph))).toEqual([
+  expect(query.notices(new WriteSet(session.graph.source))).toEqual([
     {
       kind: "UnknownProperty",
       subject: "nmae",

@@ -1,5 +1,6 @@
 import { invariant } from "../base/index.js";
 import {
+  type CompiledPlan,
   type CypherEngine,
   CypherError,
   type Entries,
@@ -144,10 +145,10 @@ export class HostedTransaction {
     this.#attempt = new Attempt();
     this.#reads = undefined;
     let violation: string | undefined;
-    for (const [at, { statement }] of statements.entries()) {
+    for (const [at, { statement, plan }] of statements.entries()) {
       const seen = shown[at];
       try {
-        const run = yield* this.#execute(statement, this.#prepare(statement.text), []);
+        const run = yield* this.#execute(statement, this.#prepare(statement.text), [], plan);
         // A replay cannot commit batches, for which the first execution had no rows.
         if (run.isBatch) return DIFFERENT;
         violation = this.#start.isStatement ? undefined : this.#check(run).violation;
@@ -189,12 +190,13 @@ export class HostedTransaction {
     statement: Statement,
     prepared: PreparedQuery,
     terminated: string[],
+    plan?: CompiledPlan,
   ): Steps<StatementRun> {
     const { snapshots, clock } = this.#deps;
     const { readOnly, isStatement, isolation } = this.#start;
     const attempt = this.#attempt;
     const source = this.#openSnapshot();
-    const tracking = !readOnly && (prepared.writes || !isStatement);
+    const tracking = !readOnly && !isStatement;
     attempt.writeSet?.rebase(source);
     attempt.writeSet ??= new WriteSet(source, { tracking });
     const { writeSet, schema: pendingSchema } = attempt;
@@ -208,7 +210,7 @@ export class HostedTransaction {
       if (!prepared.writes) this.#releaseSnapshot();
       return isolation === "snapshot" ? [...notices, NOT_SERIALIZABLE] : notices;
     };
-    const deps = { statement, prepared, context, clock, wait, pendingSchema, onFinish };
+    const deps = { statement, prepared, context, clock, wait, pendingSchema, plan, onFinish };
     const run = new StatementRun(deps);
     attempt.statements.push(run);
     yield* run.start();
@@ -280,6 +282,8 @@ export class HostedTransaction {
       parameters: parseStoredMap(JSON.stringify(statement.parameters)),
       clock: { statement: nanos(nowMs), transaction: nanos(this.#start.startedMs) },
       random,
+      memory: this.#deps.memory,
+      changesMax: QUERY_LIMITS.operationsMax,
       newId: freshIds(writeSet, random),
       mergedId: writeMode && derivedIds(writeMode, () => this.#latestSnapshot().source, skipped),
       onMerge: (entity) => locks.onMerge(entity),

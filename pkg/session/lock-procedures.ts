@@ -7,10 +7,16 @@ const NODES: ProcedureField = { name: "nodes", type: "LIST<NODE>" };
 const RELATIONSHIPS: ProcedureField = { name: "rels", type: "LIST<RELATIONSHIP>" };
 
 /** An empty write, so that version checks also stop writers that take no locks. */
-const exclusive: Lock = (entity, { writeSet }) =>
-  entity instanceof NodeValue
-    ? writeSet.patchNode(entity, new Map())
-    : writeSet.patchEdge(entity, new Map());
+const exclusive: Lock = ({ kind, id }, { writeSet }) => {
+  const key = kind === "node" ? writeSet.findNode(id) : writeSet.findEdge(id);
+  const entry =
+    key === undefined
+      ? undefined
+      : kind === "node"
+        ? writeSet.nodeEntry(key)
+        : writeSet.edgeEntry(key);
+  if (entry !== undefined) writeSet.patch(entry, new Map());
+};
 
 const shared: Lock = (entity, context) => context.lockShared?.(entity);
 

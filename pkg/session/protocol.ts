@@ -103,7 +103,7 @@ export interface Summary {
   readonly counters: Readonly<Counters & Partial<SchemaCounters>>;
   readonly notices: readonly Notice[];
   /** For EXPLAIN and PROFILE. */
-  readonly plan?: readonly PlanStep[] | undefined;
+  readonly plan?: PlanStep | undefined;
   readonly mode: "run" | "explain" | "profile";
 }
 

@@ -4,6 +4,7 @@ import type {
   EdgePageRequest,
   GraphSource,
   IndexStats,
+  KeyedGraph,
   OrderedIndex,
   PageRequest,
   RangePage,
@@ -17,6 +18,7 @@ import type {
 import { edgeKey, nodeKey, type SchemaDefinition } from "../storage/index.js";
 import { existenceKey, GRAPH_PREDICATES as P } from "../txn/index.js";
 import { storedName } from "../values/index.js";
+import { KeyedReadRecorder } from "./keyed-read-recorder.js";
 import { QUERY_LIMITS } from "./limits.js";
 
 /**
@@ -29,8 +31,18 @@ export class ReadRecorder implements GraphSource {
   /** Every plan depends on the schema. */
   readonly #keys = new Set<string>([P.schema]);
 
+  readonly keyed: KeyedGraph;
+
   constructor(source: GraphSource) {
+    const keys = this.#keys;
     this.#source = source;
+    this.keyed = new KeyedReadRecorder(source.keyed, {
+      get isFull() {
+        return keys.has(P.any);
+      },
+      add: (key) => this.#add(key),
+      predicate: (...all) => this.#predicate(...all),
+    });
   }
 
   get keys(): readonly string[] {

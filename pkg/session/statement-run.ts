@@ -1,3 +1,4 @@
+import type { CompiledPlan } from "../cypher/index.js";
 import {
   CypherError,
   type Execution,
@@ -39,6 +40,8 @@ interface StatementRunDeps {
   /** Called when the last row has been computed. Returns the statement's warnings. */
   onFinish(): readonly Notice[];
   readonly wait: IndexWait;
+  /** The plan of an earlier attempt. */
+  readonly plan: CompiledPlan | undefined;
   /** Schema changes of earlier statements in the transaction. */
   readonly pendingSchema: readonly Operation[];
 }
@@ -66,7 +69,7 @@ export class StatementRun {
     this.#writer = rowWriter(deps.statement.format);
     const { prepared, context } = deps;
     const command = prepared.commandWith(context.parameters);
-    if (command === undefined) this.#execution = prepared.start(context);
+    if (command === undefined) this.#execution = prepared.start(context, deps.plan);
     else {
       const rules = withPending(schemaRules(context.writeSet.source), deps.pendingSchema);
       this.schema = schemaOperations(command, rules);
@@ -77,6 +80,10 @@ export class StatementRun {
 
   get columns(): readonly string[] {
     return this.#deps.prepared.columns;
+  }
+
+  get plan(): CompiledPlan | undefined {
+    return this.#execution?.compiled;
   }
 
   get type(): StatementType {
@@ -182,7 +189,6 @@ export class StatementRun {
 
   #finish(): void {
     const { mode } = this.#deps.prepared;
-    // The plan reads the snapshot, which `onFinish` may close.
     const plan = mode === "run" ? undefined : this.#execution?.plan;
     this.#summary = {
       counters: this.#execution?.counters ?? { ...NO_SUMMARY.counters, ...this.#schemaCounters },

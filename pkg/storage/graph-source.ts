@@ -1,4 +1,7 @@
 import type { SchemaDefinition } from "./index/schema-definition.js";
+import type { KeyedGraph, RangeEntry, RangeSeek, SourceEdge, SourceNode } from "./keyed-graph.js";
+
+export type { RangeEntry, RangeSeek, SourceEdge, SourceNode };
 
 /**
  * A read snapshot of the graph, for the query executor. All methods are synchronous and leave no
@@ -6,6 +9,8 @@ import type { SchemaDefinition } from "./index/schema-definition.js";
  * that a query parses only those it uses.
  */
 export interface GraphSource {
+  /** The same snapshot by local keys. */
+  readonly keyed: KeyedGraph;
   node(id: string): SourceNode | undefined;
   edge(id: string): SourceEdge | undefined;
   /** Returns a page of nodes, ordered by id. */
@@ -53,24 +58,6 @@ export interface GraphSource {
   hasRegionHistory?(kind: "node" | "edge", id: string): boolean;
 }
 
-export interface SourceNode {
-  readonly id: string;
-  readonly labels: readonly string[];
-  /** Canonical JSON object. */
-  readonly properties: string;
-  /** Log index of the last write to the node. */
-  readonly version: number;
-}
-
-export interface SourceEdge {
-  readonly id: string;
-  readonly from: string;
-  readonly to: string;
-  readonly type: string;
-  readonly properties: string;
-  readonly version: number;
-}
-
 /** Keyset pagination: at most `limit` items with an id greater than `after`. */
 export interface PageRequest {
   readonly after?: string | undefined;
@@ -111,26 +98,9 @@ export interface OrderedIndex {
   readonly properties: readonly string[];
 }
 
-/**
- * A key range. Keys concatenate the `sortKey` of each property and are truncated to
- * `SORT_KEY_BYTES_KEPT`, so the scan returns a superset and the caller must recheck.
- */
-export interface RangeSeek {
-  readonly index: number;
-  readonly from: Uint8Array;
-  /** Exclusive upper bound. */
-  readonly to: Uint8Array;
-  readonly isDescending: boolean;
-}
-
 export interface RangePageRequest {
   readonly after?: RangeEntry | undefined;
   readonly limit: number;
-}
-
-export interface RangeEntry {
-  readonly key: Uint8Array;
-  readonly id: string;
 }
 
 export interface RangePage {

@@ -76,6 +76,16 @@ export { inspectOperations, validateOperations } from "./graph/validate.js";
 export type { GraphSource, SourceEdge, SourceNode } from "./graph-source.js";
 export { DEFINITION_TYPES, type SchemaDefinition } from "./index/schema-definition.js";
 export { containsCommand, inspectStore, type StoreInfo, storeProblem } from "./inspect-store.js";
+export type {
+  ColumnReader,
+  EntityTable,
+  Key,
+  KeyedEdge,
+  KeyedGraph,
+  KeyPage,
+  Links,
+  SearchIndex,
+} from "./keyed-graph.js";
 export { STORAGE_LIMITS } from "./limits.js";
 export {
   createMemoryStorage,

@@ -8,9 +8,9 @@ import {
   toNumber,
   type Value,
 } from "../../values/index.js";
-import type { FunctionDefinition } from "../compile/compiler.js";
-import { ANY, FLOAT, INTEGER, LIST, type StaticType } from "../compile/types.js";
 import { runtimeError } from "../errors.js";
+import { ANY, FLOAT, INTEGER, LIST, type StaticType } from "../types.js";
+import type { FunctionDefinition } from "./definition.js";
 
 /** The state of an aggregate function for one group. It receives only non-null values. */
 export interface Aggregate {

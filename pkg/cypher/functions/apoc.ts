@@ -1,8 +1,8 @@
 import { isList, parseTemporal, scalarToString, type Value } from "../../values/index.js";
-import type { FunctionDefinition } from "../compile/compiler.js";
-import { BOOLEAN, STRING } from "../compile/types.js";
+import type { Procedure } from "../context.js";
 import { CypherError, runtimeError } from "../errors.js";
-import type { Procedure } from "../run/context.js";
+import { BOOLEAN, STRING } from "../types.js";
+import type { FunctionDefinition } from "./definition.js";
 
 /**
  * Builds the error message of a failed APOC validation. `@neo4j/graphql` recognizes an

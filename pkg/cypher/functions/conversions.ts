@@ -8,9 +8,9 @@ import {
   toNumber,
   type Value,
 } from "../../values/index.js";
-import type { FunctionDefinition } from "../compile/compiler.js";
-import { BOOLEAN, FLOAT, INTEGER, listOf, STRING, type StaticType } from "../compile/types.js";
 import { runtimeError } from "../errors.js";
+import { BOOLEAN, FLOAT, INTEGER, listOf, STRING, type StaticType } from "../types.js";
+import type { FunctionDefinition } from "./definition.js";
 
 /**
  * Converts a value to one target type. Returns undefined if the value's type is not convertible,

@@ -6,23 +6,23 @@ import {
   type PathValue,
   type Value,
 } from "../../values/index.js";
-import type { FunctionDefinition } from "../compile/compiler.js";
-import { ANY, EDGE, INTEGER, listOf, MAP, NODE, STRING } from "../compile/types.js";
-import type { Running } from "../run/running.js";
-import { livingEdge, livingNode } from "../run/things.js";
+import type { ExecutionState } from "../executor/state.js";
+import { ANY, EDGE, INTEGER, listOf, MAP, NODE, STRING } from "../types.js";
+import type { FunctionDefinition } from "./definition.js";
 
 const entity = { name: "entity", kinds: ["node", "edge"] } as const;
 const node = { name: "node", kinds: ["node"] } as const;
 const relationship = { name: "relationship", kinds: ["edge"] } as const;
 const path = { name: "path", kinds: ["path"] } as const;
 
-function endOf(edge: Value, end: "from" | "to", run: Running): Value {
-  return run.writeSet.node((edge as EdgeValue)[end]) ?? null;
+function endOf(edge: Value, end: "from" | "to", { graph, writeSet }: ExecutionState): Value {
+  const key = writeSet.findNode((edge as EdgeValue)[end]);
+  return key === undefined || graph.isDeleted("node", key) ? null : graph.handle("node", key);
 }
 
-function propertiesOf(value: Value, run: Running): ReadonlyMap<string, Value> {
-  if (value instanceof NodeValue) return livingNode(value, run).properties;
-  if (value instanceof EdgeValue) return livingEdge(value, run).properties;
+function propertiesOf(value: Value, run: ExecutionState): ReadonlyMap<string, Value> {
+  if (value instanceof NodeValue || value instanceof EdgeValue)
+    return run.graph.living(value).properties;
   return isMap(value) ? value : new Map();
 }
 
@@ -49,7 +49,7 @@ export const GRAPH_FUNCTIONS: readonly FunctionDefinition[] = [
     description: "The labels of a node.",
     parameters: [node],
     returns: listOf(STRING),
-    call: ([value], run) => livingNode(value as NodeValue, run).labels,
+    call: ([value], run) => run.graph.living(value as NodeValue).labels,
   },
   {
     name: "type",

@@ -7,14 +7,15 @@ import {
   kindOf,
   type Value,
 } from "../../values/index.js";
-import type { FunctionDefinition } from "../compile/compiler.js";
-import { ANY, BOOLEAN, INTEGER, LIST, listOf, STRING } from "../compile/types.js";
 import { runtimeError } from "../errors.js";
+import type { ExecutionState } from "../executor/state.js";
 import { CYPHER_LIMITS } from "../limits.js";
+import { ANY, BOOLEAN, INTEGER, LIST, listOf, STRING } from "../types.js";
+import type { FunctionDefinition } from "./definition.js";
 
 const list = { name: "list", kinds: ["list"] } as const;
 
-function range(values: readonly Value[]): Value {
+function range(values: readonly Value[], run: ExecutionState): Value {
   for (const value of values) {
     if (typeof value === "bigint" || kindOf(value) === "integer") continue;
     const message = `range() takes integers, not ${kindOf(value)}`;
@@ -31,14 +32,22 @@ function range(values: readonly Value[]): Value {
     const message = `range() would have ${length} items; the limit is ${CYPHER_LIMITS.listItemsMax}`;
     throw runtimeError("ArgumentError", "NumberOutOfRange", message);
   }
+  run.memory.checkList(length);
   const [first, stride] = [Number(start), Number(step)];
   return [first, Number(end), Number(end) - first].every(Number.isSafeInteger)
     ? Array.from({ length }, (_, at) => first + at * stride)
     : Array.from({ length }, (_, at) => integer(BigInt(start) + BigInt(at) * BigInt(step)));
 }
 
+/** Counts code points without making a list of them. */
+function countCharacters(text: string): number {
+  let count = 0;
+  for (const _ of text) count += 1;
+  return count;
+}
+
 function sizeOf(value: Value): Value {
-  if (typeof value === "string") return [...value].length;
+  if (typeof value === "string") return countCharacters(value);
   return isList(value) ? value.length : (value as ReadonlyMap<string, Value>).size;
 }
 

@@ -1,5 +1,5 @@
-import type { FunctionDefinition } from "../compile/compiler.js";
-import { INTEGER, STRING } from "../compile/types.js";
+import { INTEGER, STRING } from "../types.js";
+import type { FunctionDefinition } from "./definition.js";
 
 /** `call` gives the result outside LOAD CSV. `compile/csv-position.ts` reads it from the row. */
 export const LOAD_CSV_FUNCTIONS: readonly FunctionDefinition[] = [

@@ -1,8 +1,8 @@
 import { Float, float, toNumber, type Value } from "../../values/index.js";
-import type { FunctionDefinition, FunctionParameter } from "../compile/compiler.js";
-import { BOOLEAN, FLOAT, INTEGER, NUMBER, STRING, type StaticType } from "../compile/types.js";
 import { runtimeError } from "../errors.js";
-import type { Running } from "../run/running.js";
+import type { ExecutionState } from "../executor/state.js";
+import { BOOLEAN, FLOAT, INTEGER, NUMBER, STRING, type StaticType } from "../types.js";
+import type { FunctionDefinition, FunctionParameter } from "./definition.js";
 
 type Numeric = number | bigint | Float;
 const number: FunctionParameter = { name: "number", kinds: ["number"] };
@@ -12,7 +12,7 @@ const define = (
   description: string,
   parameters: readonly FunctionParameter[],
   returns: StaticType,
-  call: (values: readonly Value[], run: Running) => Value,
+  call: (values: readonly Value[], run: ExecutionState) => Value,
 ): FunctionDefinition => ({
   name,
   category: "Numeric",
@@ -134,7 +134,7 @@ export const MATHEMATICAL_FUNCTIONS: readonly FunctionDefinition[] = [
 ];
 
 /** Generates a version 4 UUID (RFC 9562), which has 122 random bits. */
-function randomUuid({ context }: Running): string {
+function randomUuid({ context }: ExecutionState): string {
   const hex = (digits: number, fixed = 0, bits = 4 * digits) =>
     (fixed + Math.floor(context.random() * 2 ** bits)).toString(16).padStart(digits, "0");
   return `${hex(8)}-${hex(4)}-4${hex(3)}-${hex(4, 0x8000, 14)}-${hex(12)}`;

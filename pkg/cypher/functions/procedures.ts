@@ -1,4 +1,4 @@
-import type { Procedure, QueryContext } from "../run/context.js";
+import type { Procedure, QueryContext } from "../context.js";
 import { APOC_PROCEDURES } from "./apoc.js";
 
 function listing(

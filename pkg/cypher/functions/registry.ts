@@ -1,7 +1,7 @@
-import type { FunctionDefinition, FunctionSet } from "../compile/compiler.js";
 import { AGGREGATING_FUNCTIONS } from "./aggregates.js";
 import { APOC_FUNCTIONS } from "./apoc.js";
 import { CONVERSION_FUNCTIONS } from "./conversions.js";
+import type { FunctionDefinition, FunctionSet } from "./definition.js";
 import { GRAPH_FUNCTIONS } from "./graph.js";
 import { LIST_FUNCTIONS } from "./lists.js";
 import { LOAD_CSV_FUNCTIONS } from "./load-csv.js";

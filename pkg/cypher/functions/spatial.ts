@@ -8,9 +8,9 @@ import {
   type Value,
   type ValueMap,
 } from "../../values/index.js";
-import type { FunctionDefinition } from "../compile/compiler.js";
-import { BOOLEAN, FLOAT } from "../compile/types.js";
 import { runtimeError } from "../errors.js";
+import { BOOLEAN, FLOAT } from "../types.js";
+import type { FunctionDefinition } from "./definition.js";
 
 const SYSTEMS: Readonly<Record<string, number>> = {
   cartesian: 7203,

@@ -1,7 +1,7 @@
 import { isList, type Value } from "../../values/index.js";
-import type { FunctionDefinition, FunctionParameter } from "../compile/compiler.js";
-import { INTEGER, listOf, STRING, type StaticType } from "../compile/types.js";
 import { runtimeError } from "../errors.js";
+import { INTEGER, listOf, STRING, type StaticType } from "../types.js";
+import type { FunctionDefinition, FunctionParameter } from "./definition.js";
 
 const text: FunctionParameter = { name: "text", kinds: ["string"] };
 const count = (name: string): FunctionParameter => ({ name, kinds: ["integer"] });

@@ -9,9 +9,9 @@ import {
   truncateTemporal,
   type Value,
 } from "../../values/index.js";
-import type { FunctionDefinition } from "../compile/compiler.js";
-import { INTEGER, type StaticType } from "../compile/types.js";
-import type { Running } from "../run/running.js";
+import type { ExecutionState } from "../executor/state.js";
+import { INTEGER, type StaticType } from "../types.js";
+import type { FunctionDefinition } from "./definition.js";
 
 const KINDS = ["date", "time", "localtime", "datetime", "localdatetime"] as const;
 type Kind = (typeof KINDS)[number];
@@ -23,7 +23,7 @@ const NANOS = 1_000_000_000n;
  * Returns the statement start time, the transaction start time or the real time, as `clock`
  * selects, in `zone` or the query's default time zone.
  */
-function currentDateTime(run: Running, clock: Clock, zone?: Value): DateTimeValue {
+function currentDateTime(run: ExecutionState, clock: Clock, zone?: Value): DateTimeValue {
   const { clock: times } = run.context;
   const nanos = clock === "realtime" ? (times.realtime?.() ?? times.statement) : times[clock];
   const utc = datetimeOfEpoch(Number(nanos / NANOS), Number(nanos % NANOS));
@@ -58,7 +58,7 @@ const zone = { name: "timezone", kinds: ["string"], optional: true } as const;
 
 function functionsOf(kind: Kind): readonly FunctionDefinition[] {
   const type: StaticType = { kind };
-  const now = (run: Running, clock: Clock, at?: Value): Temporal | null => {
+  const now = (run: ExecutionState, clock: Clock, at?: Value): Temporal | null => {
     const present = currentDateTime(run, clock, at);
     return constructTemporal(kind, present, present);
   };

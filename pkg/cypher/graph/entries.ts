@@ -1,8 +1,11 @@
 import type { SourceEdge, SourceNode } from "../../storage/graph-source.js";
+import type { Key } from "../../storage/keyed-graph.js";
 import type { EdgeValue, NodeValue, ValueMap } from "../../values/index.js";
 
 /** A node in the write set. Entries are immutable, because the undo log refers to old ones. */
 export interface NodeEntry {
+  /** Negative for a node that the transaction has created. */
+  readonly key: Key;
   readonly base: SourceNode | undefined;
   readonly value: NodeValue;
   /** Written properties. A null value removes the property. */
@@ -16,6 +19,9 @@ export interface NodeEntry {
 
 /** A relationship in the write set. */
 export interface EdgeEntry {
+  readonly key: Key;
+  readonly source: Key;
+  readonly target: Key;
   readonly base: SourceEdge | undefined;
   readonly value: EdgeValue;
   readonly patch: ValueMap;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { toMatches } from "../compile/regular-expression.js";
+import { toMatches } from "../executor/expressions/regular-expression.js";
 
 const r = String.raw;
 

@@ -12,7 +12,7 @@ import {
   type QueryResult as RunningResult,
   type Summary,
 } from "../../session/index.js";
-import { toStoredMap, type Value, type ValueMap } from "../../values/index.js";
+import { float, toStoredMap, type Value, type ValueMap } from "../../values/index.js";
 import { BoltError } from "./failures.js";
 import type {
   QueryResult,
@@ -208,7 +208,7 @@ function latestBookmark(bookmarks: readonly string[]) {
 }
 
 function summaryOf({ counters, plan, mode, notices }: Summary): Omit<QuerySummary, "type"> {
-  const root = plan && planOf(plan, mode === "profile");
+  const root = plan && planOf(plan);
   return {
     counters: { ...counters },
     notices,
@@ -216,24 +216,22 @@ function summaryOf({ counters, plan, mode, notices }: Summary): Omit<QuerySummar
   };
 }
 
-/**
- * Converts the linear list of operators to the tree that drivers expect, rooted at the last
- * operator.
- */
-function planOf(steps: NonNullable<Summary["plan"]>, isProfiled: boolean): ValueMap | undefined {
-  let root: ValueMap | undefined;
-  for (const { operator, details, rows, children } of steps) {
-    const inner = planOf(children, isProfiled);
-    const step = new Map<string, Value>([
-      ["operatorType", operator],
-      ["args", new Map([["Details", details]])],
-      ["identifiers", []],
-      ["children", [root, inner].filter((child) => child !== undefined)],
-    ]);
-    if (isProfiled) step.set("rows", rows ?? 0).set("dbHits", 0);
-    root = step;
-  }
-  return root;
+/** Converts a plan to the maps that drivers expect. Reads are not counted, so `dbHits` is 0. */
+function planOf(plan: NonNullable<Summary["plan"]>): ValueMap {
+  const { operator, details, identifiers, estimatedRows, rows, children } = plan;
+  const args = new Map<string, Value>([
+    ["Details", details],
+    ["EstimatedRows", float(estimatedRows)],
+  ]);
+  const step = new Map<string, Value>([
+    ["operatorType", operator],
+    ["args", args],
+    ["identifiers", identifiers],
+    ["children", children.map(planOf)],
+  ]);
+  if (rows === undefined) return step;
+  args.set("Rows", rows);
+  return step.set("rows", rows).set("dbHits", 0);
 }
 
 function terminated(): BoltError {

@@ -13,14 +13,14 @@ import type {
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
 import { parseBookmark, toBookmark } from "../../../pkg/service/index.js";
 import { Packer, type Value, type ValueMap } from "../../../pkg/values/index.js";
-import { MemoryGraph } from "../cypher/memory-graph.js";
+import { TestGraph } from "../cypher/test-graph.js";
 
 /**
  * Runs Bolt queries on the real engine over an in-memory graph. It has no isolation, so use it for
  * one test at a time.
  */
 export class MemoryRunner implements QueryRunner {
-  readonly graph = new MemoryGraph();
+  readonly graph = new TestGraph();
   readonly engine = new CypherEngine();
   /** The options of each transaction begun, in order, for assertions. */
   readonly transactions: TransactionOptions[] = [];
@@ -72,7 +72,7 @@ class MemorySession implements QuerySession {
   async begin(options: TransactionOptions): Promise<void> {
     for (const bookmark of options.bookmarks) parseBookmark(bookmark, "bookmarks");
     this.#runner.transactions.push(options);
-    this.#writeSet = new WriteSet(this.#runner.graph);
+    this.#writeSet = new WriteSet(this.#runner.graph.source);
   }
 
   async run(

@@ -6,7 +6,7 @@ import {
   WriteSet,
 } from "../../../pkg/cypher/index.js";
 import type { Value, ValueMap } from "../../../pkg/values/index.js";
-import { MemoryGraph } from "./memory-graph.js";
+import { TestGraph } from "./test-graph.js";
 
 export interface QueryResult {
   readonly columns: readonly string[];
@@ -18,20 +18,20 @@ export interface QueryResult {
 /** 2024-05-06T07:08:09.123456789Z. */
 const NOW = 1_714_979_289_123_456_789n;
 
-/** Runs queries in autocommit mode on an in-memory graph. */
+/** Runs queries in autocommit mode on a store in memory. */
 export class Session {
   #ids = 0;
   #random = 1;
 
   constructor(
     readonly engine: CypherEngine,
-    readonly graph = new MemoryGraph(),
+    readonly graph = new TestGraph(),
     readonly more: Partial<QueryContext> & {
       readonly procedures?: ReadonlyMap<string, Procedure>;
     } = {},
   ) {}
 
-  context(parameters: ValueMap, writeSet = new WriteSet(this.graph)): QueryContext {
+  context(parameters: ValueMap, writeSet = new WriteSet(this.graph.source)): QueryContext {
     return {
       writeSet,
       parameters,
@@ -62,7 +62,7 @@ export class Session {
       if (progress === "pause") pauses += 1;
       if (progress === "commit") {
         this.graph.commit(writeSet);
-        writeSet.reset(this.graph);
+        writeSet.reset(this.graph.source);
       }
     }
     this.graph.commit(writeSet);

@@ -13,6 +13,7 @@ import { equals, type Value, type ValueMap } from "../../../pkg/values/index.js"
 import { TCK_DIRECTORY } from "../../harness/prerequisites.js";
 import { type QueryResult, Session } from "./session.js";
 import { canonical, readValue } from "./tck-values.js";
+import { CACHES, type CacheSettings, TestGraph } from "./test-graph.js";
 
 export interface Scenario {
   /** For example `List12 [7] Fail when …`, with the example number for a scenario outline. */
@@ -52,8 +53,11 @@ export interface ScenarioGraph {
 
 export type OpenGraph = (procedures: readonly Procedure[]) => Awaitable<ScenarioGraph>;
 
-function inProcess(procedures: readonly Procedure[]): ScenarioGraph {
-  const session = new Session(new CypherEngine({ procedures }));
+export function inProcess(
+  procedures: readonly Procedure[],
+  cache = CACHES.on as CacheSettings,
+): ScenarioGraph {
+  const session = new Session(new CypherEngine({ procedures }), new TestGraph(cache));
   return {
     run: (text, parameters) => session.run(text, parameters),
     inventory: () => session.graph.inventory(),

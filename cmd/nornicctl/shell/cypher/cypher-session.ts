@@ -262,12 +262,14 @@ function planText(plan: Plan | ProfiledPlan, width: number | undefined): string 
   const steps: (readonly string[])[] = [];
   const visit = (step: Plan | ProfiledPlan) => {
     for (const child of step.children) visit(child);
-    const { Details: details = "" } = step.arguments as { readonly Details?: unknown };
+    const { Details: details = "", EstimatedRows: estimate = 0 } = step.arguments as Readonly<
+      Record<string, unknown>
+    >;
     const rows = "rows" in step ? [String(step.rows)] : [];
-    steps.push([step.operatorType, String(details), ...rows]);
+    steps.push([step.operatorType, String(details), String(Math.ceil(Number(estimate))), ...rows]);
   };
   visit(plan);
-  const columns = ["Operator", "Details", "Rows"].slice(0, steps[0]?.length);
+  const columns = ["Operator", "Details", "Estimated Rows", "Rows"].slice(0, steps[0]?.length);
   const renderer = new TableRenderer(columns, steps, width);
   return renderer.head() + steps.map((step) => renderer.row(step)).join("") + renderer.line();
 }

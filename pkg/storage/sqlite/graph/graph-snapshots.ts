@@ -1,5 +1,6 @@
-import type { Position } from "../../../base/index.js";
+import type { ByteBudget, Position } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
+import { type CacheTuning, ReadCache } from "../../cache/read-cache.js";
 import type { GraphSource } from "../../graph-source.js";
 import { type Connection, openConnection, type Statement } from "../connection.js";
 import { SqliteSource } from "./sqlite-source.js";
@@ -31,8 +32,12 @@ export class GraphSnapshots {
   readonly #idle: PooledConnection[] = [];
   readonly #used = new Set<PooledConnection>();
 
-  constructor(path: string) {
+  readonly #cache: ReadCache;
+
+  /** @param cacheBudget - the memory of the read cache; without it there is none */
+  constructor(path: string, cacheBudget?: ByteBudget, tuning?: Partial<CacheTuning>) {
     this.#path = path;
+    this.#cache = new ReadCache(cacheBudget, tuning);
   }
 
   /** Opens a snapshot of the latest committed state. */
@@ -57,7 +62,11 @@ export class GraphSnapshots {
 
   /** Closes all connections before the file is replaced. Open snapshots fail at their next read. */
   release(): void {
-    for (const { connection } of [...this.#idle, ...this.#used]) connection.close();
+    for (const { connection, source } of [...this.#idle, ...this.#used]) {
+      source.end();
+      connection.close();
+    }
+    this.#cache.startGeneration();
     this.#idle.length = 0;
     this.#used.clear();
   }
@@ -65,12 +74,13 @@ export class GraphSnapshots {
   #connect(): PooledConnection {
     const connection = openConnection(this.#path, "read");
     const [begin, commit] = [connection.prepare("BEGIN"), connection.prepare("COMMIT")];
-    return { connection, source: new SqliteSource(connection), begin, commit };
+    return { connection, source: new SqliteSource(connection, this.#cache), begin, commit };
   }
 
   /** Returns a connection to the pool, unless `release` has closed it. */
   #returnToPool(pooled: PooledConnection): void {
     if (!this.#used.delete(pooled)) return;
+    pooled.source.end();
     pooled.commit.run();
     if (this.#idle.length < IDLE_MAX) this.#idle.push(pooled);
     else pooled.connection.close();

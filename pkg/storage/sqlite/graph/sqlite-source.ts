@@ -1,5 +1,6 @@
 import { isUnescaped, plainName, storedName } from "../../../values/index.js";
 import type { EngineState } from "../../apply/state-engine.js";
+import { ReadCache } from "../../cache/read-cache.js";
 import { valueKeyOfText } from "../../canonical.js";
 import { edgeKey, nodeKey } from "../../graph/command-keys.js";
 import { type EdgeRecord, type NodeRecord, verifyEdge, verifyNode } from "../../graph/records.js";
@@ -25,6 +26,7 @@ import { guardRead } from "../../integrity/corruption.js";
 import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { readState } from "../schema.js";
 import { IndexList, type ReadableEntries } from "./index-entries.js";
+import { SqliteKeyedGraph } from "./sqlite-keyed-graph.js";
 import { labelKey, type TokenKind, TokenReader, typeKey } from "./tokens.js";
 
 const NODE = "id, labels, properties, version, hash";
@@ -62,8 +64,12 @@ export class SqliteSource implements GraphSource {
   /** SQLite's `data_version`, which changes when another connection commits. */
   #version: number | undefined;
 
-  constructor(connection: Connection) {
+  readonly #cache: ReadCache;
+  #keyed: SqliteKeyedGraph | undefined;
+
+  constructor(connection: Connection, cache = new ReadCache()) {
     this.#connection = connection;
+    this.#cache = cache;
     this.#list = new IndexList(connection);
     this.#tokens = new TokenReader(connection);
   }
@@ -74,11 +80,22 @@ export class SqliteSource implements GraphSource {
    */
   begin(): boolean {
     const version = this.#prepared("PRAGMA data_version").pluck().get() as number;
-    if (version === this.#version) return false;
+    const hasChanged = version !== this.#version;
+    if (hasChanged) [this.#indexes, this.#state] = [undefined, undefined];
+    this.end();
+    (this.#cache.isEnabled ? this.keyed : this.#keyed)?.open(hasChanged);
     this.#version = version;
-    this.#indexes = undefined;
-    this.#state = undefined;
-    return true;
+    return hasChanged;
+  }
+
+  /** Call at the end of a read transaction. */
+  end(): void {
+    this.#keyed?.close();
+  }
+
+  get keyed(): SqliteKeyedGraph {
+    this.#keyed ??= new SqliteKeyedGraph(this.#connection, this, this.#cache);
+    return this.#keyed;
   }
 
   /**

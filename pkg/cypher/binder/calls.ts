@@ -1,0 +1,52 @@
+import { syntaxError } from "../errors.js";
+import { expectKinds } from "../failures.js";
+import type { FunctionDefinition, FunctionParameter } from "../functions/definition.js";
+import { suggest } from "../nearest.js";
+import type { CallExpression } from "../parser/ast.js";
+import type { Expr } from "../planner/plan.js";
+import type { Binder } from "./binder.js";
+import type { Scope } from "./scope.js";
+
+export function bindCall(b: Binder, call: CallExpression, scope: Scope): Expr {
+  const definition = findFunction(b, call);
+  if (definition.aggregating) {
+    const message = `${definition.name}(…) stands only in WITH and RETURN, not in a condition or list`;
+    throw syntaxError("InvalidAggregation", message, call.at);
+  }
+  checkCount(definition, call);
+  const values = call.arguments.map((argument, at) => {
+    const value = b.expression(argument, scope);
+    const { kinds } = parameterAt(definition, at);
+    if (kinds !== undefined) expectKinds(value, kinds, argument.at);
+    return value;
+  });
+  const { name, returns: type, volatile: isVolatile = false } = definition;
+  const position =
+    name === "file" || name === "linenumber" ? scope.frame.csvPosition?.[name] : undefined;
+  if (position !== undefined) return position;
+  return { kind: "call", name, arguments: values, isVolatile, type, at: call.at };
+}
+
+/** @throws CypherError `UnknownFunction` */
+export function findFunction(b: Binder, call: CallExpression): FunctionDefinition {
+  const definition = b.functions.find(call.name);
+  if (definition !== undefined) return definition;
+  const hint = suggest(call.name, b.functions.names);
+  throw syntaxError("UnknownFunction", `Unknown function '${call.name}'${hint}`, call.at);
+}
+
+export function parameterAt(definition: FunctionDefinition, at: number): FunctionParameter {
+  const { parameters } = definition;
+  return parameters[Math.min(at, parameters.length - 1)] ?? { name: "value" };
+}
+
+export function checkCount(definition: FunctionDefinition, call: CallExpression): void {
+  const { parameters, name } = definition;
+  const required = parameters.filter(({ optional, rest }) => !optional && !rest).length;
+  const most = parameters.some(({ rest }) => rest) ? Number.POSITIVE_INFINITY : parameters.length;
+  const given = call.arguments.length;
+  if (given >= required && given <= most) return;
+  const usage = `${name}(${parameters.map((one) => (one.optional ? `[${one.name}]` : one.name)).join(", ")})`;
+  const message = `${name} was called with ${given} argument${given === 1 ? "" : "s"}: use ${usage}`;
+  throw syntaxError("InvalidNumberOfArguments", message, call.at);
+}

@@ -1,0 +1,41 @@
+import type { Clause, Expression } from "../parser/ast.js";
+import { namesIn, rewrite } from "./names.js";
+
+/** Clauses that compute rows from rows, unless they contain a pattern. */
+const GRAPH_FREE: ReadonlySet<Clause["kind"]> = new Set([
+  "load-csv",
+  "unwind",
+  "with",
+  "return",
+  "finish",
+]);
+
+const PATTERNS: ReadonlySet<unknown> = new Set(["pattern", "pattern-comprehension", "subquery"]);
+
+/** Whether the clauses access the graph other than through entities in their input rows. */
+export function accessesGraph(clauses: readonly Clause[]): boolean {
+  return clauses.some((clause) => !GRAPH_FREE.has(clause.kind) || hasPattern(clause));
+}
+
+function hasPattern(part: unknown): boolean {
+  if (typeof part !== "object" || part === null) return false;
+  const isOne = "kind" in part && PATTERNS.has(part.kind);
+  return isOne || Object.values(part).some(hasPattern);
+}
+
+/** Of `names`, those whose values the clauses may inspect or return. `count(n)` does neither. */
+export function inspectedNames(
+  clauses: readonly Clause[],
+  names: readonly string[],
+): readonly string[] {
+  const hasStar = clauses.some((clause) => "projection" in clause && clause.projection.star);
+  if (hasStar) return names;
+  const withoutCounts = rewrite(clauses as unknown as Expression, (part) => {
+    const isCount = part.kind === "call" && part.name.toLowerCase() === "count";
+    return isCount && part.arguments[0]?.kind === "variable"
+      ? { ...part, arguments: [] }
+      : undefined;
+  });
+  const mentioned = namesIn(withoutCounts);
+  return names.filter((name) => mentioned.has(name));
+}

@@ -1,0 +1,115 @@
+import type { QueryMemory } from "../base/index.js";
+import type { EdgeValue, NodeValue, Value, ValueMap } from "../values/index.js";
+import type { WriteSet } from "./graph/write-set.js";
+
+/** Everything a statement cannot know by itself. The same context and graph give the same result. */
+export interface QueryContext {
+  readonly writeSet: WriteSet;
+  readonly parameters: ValueMap;
+  readonly clock: QueryClock;
+  /** From a seed, 0 up to but not including 1. */
+  random(): number;
+  /** An id that nothing has had; decimal ones below 2^52 are also what `id()` gives. */
+  newId(kind: "node" | "edge"): string;
+  /**
+   * A candidate id for an entity that MERGE creates. It depends only on its arguments, so that
+   * concurrent MERGEs without a common lock create the same entity. If it is undefined or in use, the
+   * next salt is tried. Absent: `newId`.
+   */
+  readonly mergedId?:
+    | ((kind: "node" | "edge", description: string, salt: number) => string | undefined)
+    | undefined;
+  /** Called with each entity that MERGE creates, so that its pattern can be locked. */
+  readonly onMerge?: (entity: NodeValue | EdgeValue) => void;
+  /** Requests a lock that keeps other transactions from writing the entity. */
+  readonly lockShared?: (entity: NodeValue | EdgeValue) => void;
+  /** Without it, a statement's memory is not limited. */
+  readonly memory?: QueryMemory | undefined;
+  /** The most entities that the transaction may change. */
+  readonly changesMax?: number | undefined;
+  /** Rows of a CSV file. Absent: LOAD CSV is refused. */
+  readonly readCsv?: (url: string, options: CsvOptions) => Iterable<Value>;
+  /**
+   * Whether an index, or any, lacks nodes now, whatever the snapshot says. Asked again after a pause.
+   * @throws CypherError when that has taken longer than so many seconds
+   */
+  readonly isFilling?: (index: string | undefined, secondsMax: number) => boolean;
+  /** What SHOW INDEXES and its relatives list. */
+  readonly catalog?: Catalog;
+  /**
+   * Asked every thousand steps inside a nested query, where nothing can be yielded; throws to cancel.
+   */
+  readonly checkCancelled?: () => void;
+}
+
+export interface CsvOptions {
+  /** Rows are maps under the names of the first line, not lists. */
+  readonly headers: boolean;
+  /** One character, where the query names it. */
+  readonly separator: string | undefined;
+  /** Called before each row is returned, with its file's path and the line on which it starts. */
+  readonly onRecord?: (file: string, line: number) => void;
+}
+
+/** Fixed for the whole statement and transaction. */
+export interface QueryClock {
+  /** Nanoseconds since 1970 in UTC. */
+  readonly statement: bigint;
+  readonly transaction: bigint;
+  /** The wall's, for `realtime()`; the statement's if absent. */
+  readonly realtime?: () => bigint;
+  /** An offset or a name of the tz database; `Z` if absent. */
+  readonly zone?: string;
+}
+
+/** What a statement did, under the names that drivers know. */
+export interface Counters {
+  nodesCreated: number;
+  nodesDeleted: number;
+  relationshipsCreated: number;
+  relationshipsDeleted: number;
+  propertiesSet: number;
+  labelsAdded: number;
+  labelsRemoved: number;
+}
+
+export interface CatalogRow {
+  readonly [column: string]: Value;
+}
+
+export interface Catalog {
+  readonly indexes?: () => readonly CatalogRow[];
+  readonly constraints?: () => readonly CatalogRow[];
+  readonly databases?: () => readonly CatalogRow[];
+  /** The transactions that the user may see. */
+  readonly transactions?: () => readonly CatalogRow[];
+  /** Terminates a transaction, and returns its row of `TERMINATE TRANSACTIONS`. */
+  readonly terminate?: (id: string) => CatalogRow;
+}
+
+export interface ProcedureField {
+  readonly name: string;
+  /** `INTEGER`, `LIST<STRING>`, `ANY` …; a question mark behind it allows null. */
+  readonly type: string;
+  /** Makes an argument optional. */
+  readonly default?: Value;
+}
+
+/** A procedure for `CALL name(…) YIELD …`. Names are found without regard to case. */
+export interface Procedure {
+  readonly name: string;
+  readonly arguments: readonly ProcedureField[];
+  readonly columns: readonly ProcedureField[];
+  readonly description?: string;
+  /** Absent means `read`. */
+  readonly mode?: "read" | "write" | "schema" | "dbms";
+  /**
+   * Rows have the order of `columns`; null is a pause.
+   * @param counters of the statement that calls; who writes adds to them
+   */
+  call(
+    values: readonly Value[],
+    context: QueryContext,
+    counters: Counters,
+  ): Iterable<readonly Value[] | null>;
+}

@@ -1,0 +1,214 @@
+import type { Key } from "../../storage/keyed-graph.js";
+import type { Value } from "../../values/index.js";
+import { truth } from "../failures.js";
+import type { PropertyColumn } from "../graph/graph-view.js";
+import type { Expr, Pipeline, Step, StepOf, Variable } from "../planner/plan.js";
+import { isEntity } from "../planner/seeks.js";
+import { contains, forEachBackwards, variablesIn } from "../planner/traversal.js";
+import type { Compiler, CursorFactory, Evaluate, Live, Test } from "./compiler.js";
+import { argument, type Cursor, type Operator, ROW } from "./cursor.js";
+import { compileExpression } from "./expressions/expressions.js";
+import { compileAggregation } from "./operators/aggregation.js";
+import { compileApply } from "./operators/apply.js";
+import { compileCountStore } from "./operators/count-store.js";
+import { compileCreate } from "./operators/create.js";
+import { compileDelete } from "./operators/delete.js";
+import { compileDistinct } from "./operators/distinct.js";
+import { compileEndpoints } from "./operators/endpoints.js";
+import { compileExpand } from "./operators/expand.js";
+import { compileFilter } from "./operators/filter.js";
+import { compileForeach } from "./operators/foreach.js";
+import { compileHashJoin } from "./operators/hash-join.js";
+import { compileIdSeek } from "./operators/id-seek.js";
+import { compileIndexRange } from "./operators/index-range.js";
+import { compileIndexSeek } from "./operators/index-seek.js";
+import { compileLimit } from "./operators/limit.js";
+import { compileLoadCsv } from "./operators/load-csv.js";
+import { compileMerge } from "./operators/merge.js";
+import { compileNodeScan } from "./operators/node-scan.js";
+import { compileOptional } from "./operators/optional.js";
+import { compileProcedure } from "./operators/procedure.js";
+import { compileProjection } from "./operators/projection.js";
+import { compilePruningExpand } from "./operators/pruning-expand.js";
+import { compileRelationshipScan } from "./operators/relationship-scan.js";
+import { compileRepeat } from "./operators/repeat.js";
+import { compileSelectPaths } from "./operators/select-paths.js";
+import { compileShortestPath } from "./operators/shortest-path.js";
+import { compileShow } from "./operators/show.js";
+import { compileSort } from "./operators/sort.js";
+import { compileTransactions } from "./operators/transactions.js";
+import { compileUnion } from "./operators/union.js";
+import { compileUnwind } from "./operators/unwind.js";
+import { compileUpdate } from "./operators/update.js";
+import { compileVarExpand } from "./operators/var-expand.js";
+import type { ExecutionState, PlanShape } from "./state.js";
+
+/** A plan that is ready to be executed any number of times. */
+export interface CompiledPlan extends PlanShape {
+  readonly plan: Pipeline;
+  readonly cursor: CursorFactory;
+  /** Give the values of a result row, which no longer depend on the execution. */
+  readonly results: readonly Evaluate[];
+}
+
+type OperatorCompilers = {
+  readonly [Op in Exclude<Step["op"], "match">]: (
+    step: StepOf<Op>,
+    c: Compiler,
+    live: Live,
+  ) => Operator;
+};
+
+const OPERATORS: OperatorCompilers = {
+  aggregation: compileAggregation,
+  apply: compileApply,
+  "count-store": compileCountStore,
+  create: compileCreate,
+  delete: compileDelete,
+  distinct: compileDistinct,
+  endpoints: compileEndpoints,
+  expand: compileExpand,
+  filter: compileFilter,
+  foreach: compileForeach,
+  "hash-join": compileHashJoin,
+  "id-seek": compileIdSeek,
+  "index-range": compileIndexRange,
+  "index-seek": compileIndexSeek,
+  limit: compileLimit,
+  "load-csv": compileLoadCsv,
+  merge: compileMerge,
+  "node-scan": compileNodeScan,
+  optional: compileOptional,
+  procedure: compileProcedure,
+  projection: compileProjection,
+  "pruning-expand": compilePruningExpand,
+  "relationship-scan": compileRelationshipScan,
+  repeat: compileRepeat,
+  "select-paths": compileSelectPaths,
+  "shortest-path": compileShortestPath,
+  show: compileShow,
+  sort: compileSort,
+  transactions: compileTransactions,
+  union: compileUnion,
+  unwind: compileUnwind,
+  update: compileUpdate,
+  "var-expand": compileVarExpand,
+};
+
+export function compilePlan(
+  plan: Pipeline,
+  width: number,
+  library: Pick<Compiler, "functions" | "procedures">,
+): CompiledPlan {
+  const columns: PropertyColumn[] = [];
+  let locals = 0;
+  const c: Compiler = {
+    functions: library.functions,
+    procedures: library.procedures,
+    expression: (expression) => compileExpression(expression, c),
+    stored: (expression) => {
+      if (expression.kind !== "variable") return c.expression(expression);
+      const { slot } = expression;
+      return (row) => row[slot] as Value;
+    },
+    test: (predicates) => compileTest(predicates, c),
+    assign: (assignments) => {
+      const sets = assignments.map(({ variable: { slot, holds }, value }) => ({
+        slot,
+        evaluate: holds === "value" ? c.expression(value) : c.stored(value),
+      }));
+      return (row, run) => {
+        for (const { slot, evaluate } of sets) row[slot] = evaluate(row, run);
+      };
+    },
+    pipeline: (pipeline) => compilePipeline(pipeline, c),
+    column: (entity, name) => {
+      const known = columns.findIndex((column) => column.entity === entity && column.name === name);
+      return known >= 0 ? known : columns.push({ entity, name }) - 1;
+    },
+    local: <T>(create: (run: ExecutionState) => T) => {
+      const at = locals++;
+      return (run: ExecutionState): T => {
+        if (run.locals[at] === undefined) run.locals[at] = create(run);
+        return run.locals[at] as T;
+      };
+    },
+  };
+  const results = plan.outputs.map((output) => compileResult(output, c));
+  return {
+    plan,
+    cursor: c.pipeline(plan),
+    results,
+    width,
+    columns,
+    deletes: contains(plan, ({ op }) => op === "delete"),
+  };
+}
+
+function compileResult(output: Variable, c: Compiler): Evaluate {
+  const evaluate = c.expression(output);
+  const settled: Evaluate = (row, run) => run.graph.settled(evaluate(row, run));
+  if (!isEntity(output)) return settled;
+  const { slot, holds } = output;
+  return (row, run) =>
+    row[slot] === null ? null : (run.graph.content(holds, row[slot] as Key) ?? settled(row, run));
+}
+
+function compileTest(predicates: readonly Expr[], c: Compiler): Test {
+  const tests = predicates.map((predicate): Test => {
+    const evaluate = c.expression(predicate);
+    const at = "at" in predicate ? predicate.at : undefined;
+    return (row, run) => {
+      const value = evaluate(row, run);
+      return value === true || (value !== false && truth(value, at) === true);
+    };
+  });
+  if (tests.length === 1) return tests[0] as Test;
+  return (row, run) => {
+    for (let at = 0; at < tests.length; at += 1) if (!(tests[at] as Test)(row, run)) return false;
+    return true;
+  };
+}
+
+function compilePipeline(pipeline: Pipeline, c: Compiler): CursorFactory {
+  const { steps } = pipeline;
+  /** Each variable, and the first step that mentions it. */
+  const firsts = new Map<number, { readonly variable: Variable; readonly at: number }>();
+  steps.forEach((step, at) => {
+    for (const [slot, variable] of variablesIn(step))
+      if (!firsts.has(slot)) firsts.set(slot, { variable, at });
+  });
+  const operators: Operator[] = [];
+  forEachBackwards(pipeline, (at, usedLater) => {
+    const step = steps[at] as Step;
+    const boundBefore = (end: number, slots: Iterable<number>): Variable[] =>
+      [...new Set(slots)].flatMap((slot) => {
+        const first = firsts.get(slot);
+        return first !== undefined && first.at < end ? first.variable : [];
+      });
+    const live: Live = {
+      before: () => boundBefore(at, [...usedLater, ...variablesIn(step).keys()]),
+      after: () => boundBefore(at + 1, usedLater),
+    };
+    operators[at] = OPERATORS[step.op as keyof OperatorCompilers](step as never, c, live);
+  });
+  return (run) =>
+    operators.reduce(
+      (input, operator, at) => profiled(operator(input, run), steps[at] as Step, run),
+      argument(),
+    );
+}
+
+function profiled(cursor: Cursor, step: Step, { profile }: ExecutionState): Cursor {
+  if (profile === undefined) return cursor;
+  const counter = profile.get(step) ?? { rows: 0 };
+  profile.set(step, counter);
+  return {
+    open: cursor.open,
+    next() {
+      const signal = cursor.next();
+      if (signal === ROW) counter.rows += 1;
+      return signal;
+    },
+  };
+}

@@ -1,0 +1,83 @@
+import vm from "node:vm";
+import { runtimeError } from "../../errors.js";
+import { CYPHER_LIMITS } from "../../limits.js";
+import { backtrackingDegree } from "../../regex/analysis.js";
+import { interpret } from "../../regex/interpreter.js";
+import { compileAsJavaScript } from "../../regex/javascript-syntax.js";
+import { parsePattern } from "../../regex/parser.js";
+import { InvalidPattern, PatternError, type RegexNode } from "../../regex/syntax.js";
+import { translate } from "../../regex/translate.js";
+
+/** Whether the whole string matches. */
+export type Matches = (text: string) => boolean;
+
+/**
+ * Compiles the pattern of `=~`, which has Java's syntax and semantics. A match that could backtrack
+ * excessively runs under a timeout. Others do not, because the timeout costs more than most matches.
+ * @param at - the operator's offset in the query
+ * @throws CypherError for an invalid or unsupported pattern
+ */
+export function toMatches(pattern: string, at: number): Matches {
+  let matches: Matches;
+  try {
+    matches = compile(pattern);
+  } catch (error) {
+    throw toCypherError(error, "is too large or nested too deeply", at);
+  }
+  return (text) => {
+    try {
+      return matches(text);
+    } catch (error) {
+      throw toCypherError(error, `is too complex for a string of ${text.length} characters`, at);
+    }
+  };
+}
+
+function compile(pattern: string): Matches {
+  try {
+    return compileTree(parsePattern(pattern));
+  } catch (error) {
+    const fallback = error instanceof InvalidPattern ? compileAsJavaScript(pattern) : undefined;
+    if (fallback === undefined) throw error;
+    return (text) => withTimeout(() => fallback.test(text), text);
+  }
+}
+
+function compileTree(root: RegexNode): Matches {
+  const translated = translate(root);
+  if (translated === undefined) return (text) => withTimeout(() => interpret(root, text), text);
+  const degree = Math.max(1, backtrackingDegree(root));
+  return (text) =>
+    Math.max(text.length, 2) ** degree <= CYPHER_LIMITS.matchStepsMax
+      ? translated.test(text)
+      : withTimeout(() => translated.test(text), text);
+}
+
+/** V8 reports an exhausted stack as a RangeError, and a RegExp beyond its limits as a SyntaxError. */
+function toCypherError(error: unknown, limitReason: string, at: number): unknown {
+  const isLimit = error instanceof RangeError || error instanceof SyntaxError;
+  if (!isLimit && !(error instanceof PatternError)) return error;
+  const message = isLimit ? `The regular expression ${limitReason}: simplify it` : error.message;
+  return runtimeError("ArgumentError", "InvalidArgumentValue", message, at);
+}
+
+const sandbox = { matches: (): boolean => false };
+let context: vm.Context | undefined;
+const script = new vm.Script("matches()");
+
+/** A pause of the whole process also counts against the timeout, so a match is tried twice. */
+function withTimeout(matches: () => boolean, text: string): boolean {
+  context ??= vm.createContext(sandbox);
+  sandbox.matches = matches;
+  for (let attempt = 1; attempt <= 2; attempt += 1) {
+    try {
+      return script.runInContext(context, { timeout: CYPHER_LIMITS.matchMs });
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ERR_SCRIPT_EXECUTION_TIMEOUT") throw error;
+    }
+  }
+  throw new PatternError(
+    `The regular expression takes too long for a text of ${text.length} characters: ` +
+      "avoid nested repetition, as in (a+)+",
+  );
+}

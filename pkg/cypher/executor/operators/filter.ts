@@ -1,0 +1,19 @@
+import type { StepOf } from "../../planner/plan.js";
+import type { Compiler } from "../compiler.js";
+import { type Operator, ROW } from "../cursor.js";
+
+export function compileFilter({ predicates }: StepOf<"filter">, c: Compiler): Operator {
+  const test = c.test(predicates);
+  return (input, run) => {
+    const { row } = run;
+    return {
+      open: input.open,
+      next() {
+        for (;;) {
+          const signal = input.next();
+          if (signal !== ROW || test(row, run)) return signal;
+        }
+      },
+    };
+  };
+}

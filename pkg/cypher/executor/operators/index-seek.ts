@@ -1,0 +1,70 @@
+import type { Key, SearchIndex } from "../../../storage/keyed-graph.js";
+import { storedText, type Value } from "../../../values/index.js";
+import { containsEntity } from "../../graph/graph-view.js";
+import type { StepOf } from "../../planner/plan.js";
+import type { Compiler } from "../compiler.js";
+import type { Operator } from "../cursor.js";
+import type { ExecutionState } from "../state.js";
+import { distinctKeys, keyScan, paged, soughtValues, withWrites } from "./key-scan.js";
+import { scanNodes } from "./node-scan.js";
+import { scanRelationships } from "./relationship-scan.js";
+
+export function compileIndexSeek({ variable, seeks }: StepOf<"index-seek">, c: Compiler): Operator {
+  const compiled = seeks.map(({ index, seek }) => ({
+    index,
+    seek,
+    evaluate: c.expression(seek.value),
+  }));
+  const scansOf = function* (run: ExecutionState): Generator<Generator<readonly Key[], void>> {
+    for (const { index, seek, evaluate } of compiled)
+      for (const value of soughtValues(seek, evaluate(run.row, run)))
+        if (isStorable(value)) yield seekValue(index, value, run);
+  };
+  const [first, second] = compiled;
+  if (second !== undefined || first?.seek.how !== "equal")
+    return keyScan(variable, (run) => distinctKeys(scansOf(run), run));
+  return keyScan(variable, (run) => {
+    const value = first.evaluate(run.row, run);
+    return isStorable(value) ? seekValue(first.index, value, run) : undefined;
+  });
+}
+
+/** No property equals null or an entity. */
+const isStorable = (value: Value): boolean => value !== null && !containsEntity(value);
+
+function seekValue(
+  index: SearchIndex,
+  value: Value,
+  run: ExecutionState,
+): Generator<readonly Key[], void> {
+  if (!isUsable(index, run)) return scanInstead(index, run);
+  const text = storedText(value);
+  const stored = paged<string>((after, limit) => run.graph.keyed.seek(index, text, after, limit));
+  const written = run.writeSet[index.entity === "node" ? "nodes" : "edges"];
+  return withWrites(stored, written, () =>
+    written.withValue(index.label, index.properties[0] as string, value),
+  );
+}
+
+/** An index may have been dropped between two batches of IN TRANSACTIONS. */
+export function isUsable(index: SearchIndex, { writeSet, graph }: ExecutionState): boolean {
+  const isSame = ({ id, entity, label, properties, isOrdered }: SearchIndex): boolean =>
+    id === index.id &&
+    entity === index.entity &&
+    label === index.label &&
+    isOrdered >= index.isOrdered &&
+    properties.join("\0") === index.properties.join("\0");
+  return (
+    !writeSet.isBatched ||
+    graph.keyed.statistics.indexes.some((one) => one === index || isSame(one))
+  );
+}
+
+/** All entities that the index covered. The predicates are tested afterwards in any case. */
+export function* scanInstead(
+  { entity, label }: SearchIndex,
+  run: ExecutionState,
+): Generator<readonly Key[], void> {
+  if (entity === "node") yield* scanNodes(label, run);
+  else for (const keys of scanRelationships(label, run)) yield keys.filter((_, at) => at % 3 === 0);
+}

@@ -1,0 +1,30 @@
+import type { Key } from "../../../storage/keyed-graph.js";
+import type { StepOf } from "../../planner/plan.js";
+import type { Operator } from "../cursor.js";
+import type { ExecutionState } from "../state.js";
+import { distinctKeys, keyScan, paged, withWrites } from "./key-scan.js";
+
+export function compileNodeScan({ node, labels }: StepOf<"node-scan">): Operator {
+  return keyScan(node, (run) =>
+    labels.length < 2
+      ? scanNodes(labels[0], run)
+      : distinctKeys(
+          labels.map((label) => scanNodes(label, run)),
+          run,
+        ),
+  );
+}
+
+export function scanNodes(
+  label: string | undefined,
+  { graph, writeSet }: ExecutionState,
+): Generator<readonly Key[], void> {
+  const stored = paged<Key>((after = 0, limit) => {
+    const page = graph.keyed.scanNodes(label, after, limit);
+    // The scan stands in for a test of the label, which is content.
+    if (label !== undefined && writeSet.reads !== undefined)
+      for (const key of page.keys) graph.markRead("node", key);
+    return page;
+  });
+  return withWrites(stored, writeSet.nodes, () => writeSet.nodes.named(label));
+}

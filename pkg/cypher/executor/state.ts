@@ -1,0 +1,117 @@
+import type { Key } from "../../storage/keyed-graph.js";
+import { float, type Value } from "../../values/index.js";
+import type { Counters, QueryContext } from "../context.js";
+import { runtimeError } from "../errors.js";
+import { GraphView, type PropertyColumn } from "../graph/graph-view.js";
+import type { WriteSet } from "../graph/write-set.js";
+import { CYPHER_LIMITS } from "../limits.js";
+import type { Step } from "../planner/plan.js";
+import { MemoryTracker, Reservation } from "./memory.js";
+
+/** The values of all variables, by slot. A statement has one row, which its operators overwrite. */
+export type Row = Value[];
+
+/** `retry`: the batch had a write conflict and runs again. An error fails the batch. */
+export type CommitFailure = "retry" | Error;
+
+/** What the executor needs to know about a plan besides its operators. */
+export interface PlanShape {
+  readonly width: number;
+  readonly columns: readonly PropertyColumn[];
+  /** It has a DELETE, which may take back what it has created. */
+  readonly deletes: boolean;
+}
+
+const ITEMS_PER_STEP_LOG2 = 8;
+
+/** The state of one execution of a statement. */
+export class ExecutionState {
+  readonly context: QueryContext;
+  readonly writeSet: WriteSet;
+  readonly graph: GraphView;
+  readonly row: Row;
+  readonly memory: MemoryTracker;
+  /** The memory of what the statement has added to the write set. */
+  readonly written: Reservation;
+  readonly counters: Counters = {
+    nodesCreated: 0,
+    nodesDeleted: 0,
+    relationshipsCreated: 0,
+    relationshipsDeleted: 0,
+    propertiesSet: 0,
+    labelsAdded: 0,
+    labelsRemoved: 0,
+  };
+  /** The rows of each step, if the statement is profiled. */
+  readonly profile: Map<Step, { rows: number }> | undefined;
+  /** State that compiled expressions keep for one execution, at positions that the compiler assigns. */
+  readonly locals: unknown[] = [];
+  /** Called when the execution ends. */
+  readonly cleanups: (() => void)[] = [];
+  /** An index range has produced rows out of its order. */
+  isUnordered = false;
+  /** Set before a pause in which the caller commits the write set. */
+  commitWanted = false;
+  /** Why that commit did not happen. */
+  commitFailure: CommitFailure | undefined;
+  /** Nodes deleted without DETACH. None may have relationships at the end. */
+  deletedNodes: Key[] = [];
+  readonly #deletes: boolean;
+  #steps = 0;
+
+  constructor(context: QueryContext, { width, columns, deletes }: PlanShape, isProfiled: boolean) {
+    this.context = context;
+    this.writeSet = context.writeSet;
+    this.graph = new GraphView(context.writeSet, columns);
+    this.row = new Array<Value>(width).fill(null);
+    this.memory = new MemoryTracker(context.memory);
+    this.written = new Reservation(this.memory);
+    this.profile = isProfiled ? new Map() : undefined;
+    this.#deletes = deletes;
+  }
+
+  random(): Value {
+    return float(this.context.random());
+  }
+
+  /** Counts a step. True once in a while, when the caller should pause. */
+  isDue(): boolean {
+    if (++this.#steps < CYPHER_LIMITS.stepsPerPause) return false;
+    this.#steps = 0;
+    return true;
+  }
+
+  /** Counts work in proportion to a list or string, so that the next pause comes sooner. */
+  countWork<T extends Value>(value: T): T {
+    if (typeof value === "string" || Array.isArray(value))
+      this.#steps += value.length >>> ITEMS_PER_STEP_LOG2;
+    return value;
+  }
+
+  /** Counts a step where nothing can pause. A cancelled statement ends here. */
+  step(): void {
+    if (this.isDue()) this.context.checkCancelled?.();
+  }
+
+  /**
+   * Fails as soon as the transaction is certain to change too many entities.
+   * @param creating - entities that are about to be created
+   * @param deleting - stored entities that are about to be deleted, and have no entry yet
+   */
+  checkChanges(creating = 0, deleting = 0): void {
+    const { nodes, edges } = this.writeSet;
+    const { changesMax = Infinity } = this.context;
+    const created = this.#deletes ? 0 : nodes.createdCount + edges.createdCount + creating;
+    if (nodes.storedCount + edges.storedCount + created + deleting <= changesMax) return;
+    const advice = this.#deletes
+      ? "To empty the graph, run MATCH ()-[r]->() CALL (r) { DELETE r } IN TRANSACTIONS, then MATCH (n) CALL (n) { DETACH DELETE n } IN TRANSACTIONS"
+      : "Use CALL { … } IN TRANSACTIONS";
+    const message = `The transaction changes more than ${changesMax} entities, which is the limit. ${advice}`;
+    throw runtimeError("ArgumentError", "TooLarge", message);
+  }
+
+  close(): void {
+    for (const cleanup of this.cleanups.splice(0)) cleanup();
+    this.memory.close();
+  }
+}

@@ -1,0 +1,54 @@
+import type { Pipeline, Step } from "../planner/plan.js";
+import { forEachBackwards, isVolatile } from "../planner/traversal.js";
+
+/** Aggregates whose result does not depend on how often a value occurs. */
+const IGNORE_DUPLICATES: ReadonlySet<string> = new Set(["min", "max"]);
+
+/** Steps that yield the same set of rows for the same set of input rows. */
+const PER_ROW: ReadonlySet<Step["op"]> = new Set([
+  "filter",
+  "projection",
+  "unwind",
+  "optional",
+  "node-scan",
+  "relationship-scan",
+  "index-seek",
+  "index-range",
+  "id-seek",
+  "endpoints",
+  "expand",
+  "var-expand",
+  "pruning-expand",
+  "repeat",
+  "hash-join",
+]);
+
+/**
+ * Where only the distinct end nodes of a variable-length pattern count, visits each node once
+ * instead of enumerating every path. With a minimum above 1, a breadth-first search cannot tell
+ * which nodes a path reaches, so such a pattern is left alone.
+ */
+export function pruningExpand(pipeline: Pipeline): Pipeline {
+  const steps = [...pipeline.steps];
+  let isSet = pipeline.isSet === true;
+  forEachBackwards(pipeline, (at, usedLater) => {
+    const step = steps[at] as Step;
+    if (isSet && step.op === "var-expand") {
+      const { edge, range, isRepeatable } = step.relationship;
+      const canPrune =
+        !usedLater.has(edge.slot) && (range?.min ?? 1) <= 1 && !isRepeatable && !isVolatile(step);
+      if (canPrune) steps[at] = { ...step, op: "pruning-expand" };
+    }
+    if (isSet && step.op === "optional") steps[at] = { ...step, body: { ...step.body, isSet } };
+    isSet = ignoresDuplicates(step, isSet) && !isVolatile(step);
+  });
+  return { ...pipeline, steps };
+}
+
+/** @param isOutputSet - duplicates among the step's own rows are ignored */
+function ignoresDuplicates(step: Step, isOutputSet: boolean): boolean {
+  if (step.op === "distinct") return true;
+  if (step.op === "aggregation")
+    return step.calls.every(({ name, isDistinct }) => isDistinct || IGNORE_DUPLICATES.has(name));
+  return isOutputSet && PER_ROW.has(step.op);
+}

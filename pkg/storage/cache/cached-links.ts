@@ -1,0 +1,98 @@
+import { ANY_TYPE, type Key, type Links } from "../keyed-graph.js";
+import { type LinkArrays, LinkPage, linkBytes, lowerBound } from "./link-page.js";
+import { PageView } from "./page-view.js";
+import type { PageTable, ReadCache } from "./read-cache.js";
+
+/** One adjacency index of one snapshot in the store. Every entry is verified. */
+export interface LinkSource {
+  /** Reads a bounded number of relationships, from `into.next` on. */
+  read(node: Key, type: number, into: Links): void;
+  between(node: Key, type: number, end: Key): readonly Key[];
+  /** @returns undefined if the nodes have too many relationships, or a corrupt one */
+  page(
+    from: Key,
+    size: number,
+  ): { readonly offsets: Int32Array; readonly links: LinkArrays } | undefined;
+}
+
+/** The relationships of one snapshot in one direction, read through the cache. */
+export class CachedLinks {
+  readonly view: PageView<LinkPage>;
+  readonly #cache: ReadCache;
+  readonly #table: PageTable<LinkPage>;
+  readonly #source: LinkSource;
+  readonly #scratch: Links = { edges: [], ends: [], from: 0, to: 0, next: undefined };
+
+  constructor(cache: ReadCache, table: PageTable<LinkPage>, source: LinkSource) {
+    this.view = new PageView(cache, table);
+    this.#cache = cache;
+    this.#table = table;
+    this.#source = source;
+  }
+
+  read(node: Key, type: number, into: Links): void {
+    const page = into.next === undefined ? this.#pageOf(node) : undefined;
+    if (page === undefined) this.#source.read(node, type, into);
+    else page.read(node & this.view.mask, type, into);
+  }
+
+  between(node: Key, type: number, end: Key): readonly Key[] {
+    const page = this.#pageOf(node);
+    if (page === undefined) return this.#source.between(node, type, end);
+    page.read(node & this.view.mask, type, this.#scratch);
+    const { ends, edges, from, to } = this.#scratch;
+    const isSorted = type !== ANY_TYPE;
+    let found: Key[] | undefined;
+    for (let at = isSorted ? lowerBound(ends, end, from, to) : from; at < to; at += 1) {
+      if (ends[at] !== end && isSorted) break;
+      if (ends[at] !== end) continue;
+      found ??= [];
+      found.push(edges[at] as Key);
+    }
+    return found ?? NONE;
+  }
+
+  /** Applies a change of this snapshot to the cache. `edge` is negative for a removal. */
+  refresh(node: Key, edge: Key, type: number, end: Key): void {
+    const { pages, scale, mask, sequence } = this.view;
+    const number = (node * scale) | 0;
+    this.#table.changedAt[number] = sequence;
+    const page = pages[number];
+    if (page === undefined) return;
+    if (page.patches >= page.size) this.#cache.drop(page);
+    else
+      this.#cache.put(
+        this.#table,
+        number,
+        page,
+        page.patch(node & mask, sequence, edge, type, end),
+      );
+  }
+
+  #pageOf(node: Key): LinkPage | undefined {
+    const { view } = this;
+    const number = (node * view.scale) | 0;
+    const page = view.pages[number];
+    if (page?.isValidAt(node & view.mask, view.sequence)) {
+      page.usedAt = this.#cache.clock;
+      return page;
+    }
+    return view.buffered(number) ?? (view.miss(number) ? this.#build(number) : undefined);
+  }
+
+  #build(number: number): LinkPage | undefined {
+    const { view } = this;
+    const size = view.mask + 1;
+    const found = this.#source.page(number * size, size);
+    if (found === undefined) {
+      view.giveUp(number);
+      return undefined;
+    }
+    const validFrom = view.isCurrent(number) ? view.validFrom(number) : view.sequence;
+    const page = new LinkPage(validFrom, found.offsets, found.links);
+    view.keep(number, page, 12 * size + linkBytes(found.links));
+    return page;
+  }
+}
+
+const NONE: readonly Key[] = [];

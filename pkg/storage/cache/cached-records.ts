@@ -1,0 +1,207 @@
+import type { JsonObject, JsonValue } from "../../base/index.js";
+import { fromStored, storedName, type Value } from "../../values/index.js";
+import type { ColumnReader, EntityTable, Key } from "../keyed-graph.js";
+import { PageView } from "./page-view.js";
+import type { ReadCache, RecordTable } from "./read-cache.js";
+import { type Cell, ID, LABELS, RecordPage } from "./record-page.js";
+
+interface Entity {
+  readonly id: string;
+  readonly labels?: readonly string[];
+  readonly properties: string;
+}
+
+/** The verified records of one snapshot in the store. */
+export interface RecordSource<E> {
+  find(id: string): Key | undefined;
+  /** @throws ReplicationError `STORAGE_FAILED` for a corrupt record */
+  record(key: Key): E | undefined;
+  /**
+   * Visits the records of a range of keys; with undefined for one that is corrupt or large.
+   * @returns false if the range cannot be read
+   */
+  visit(from: Key, to: Key, visitor: (key: Key, entity: E | undefined) => void): boolean;
+}
+
+/** A record that was read from the store, with its properties parsed on first use. */
+class Loaded<E extends Entity> {
+  #properties: JsonObject | undefined;
+
+  constructor(
+    readonly key: Key,
+    readonly entity: E | undefined,
+  ) {}
+
+  value(column: number, names: readonly string[]): Value {
+    const { entity } = this;
+    if (entity === undefined) return null;
+    if (column <= ID) return column === ID ? entity.id : (entity.labels ?? null);
+    this.#properties ??= JSON.parse(entity.properties) as JsonObject;
+    const name = names[column] as string;
+    return Object.hasOwn(this.#properties, name)
+      ? fromStored(this.#properties[name] as JsonValue)
+      : null;
+  }
+}
+
+/** Records that a snapshot remembers, so that several properties of one cost one read. */
+const RECENT = 64;
+const PAGE_BYTES = 512;
+
+/** The nodes or the relationships of one snapshot, read through the cache. */
+export class CachedRecords<E extends Entity> implements EntityTable<E> {
+  readonly view: PageView<RecordPage>;
+  readonly #cache: ReadCache;
+  readonly #table: RecordTable;
+  readonly #source: RecordSource<E>;
+  readonly #hasLabels: boolean;
+  /** The columns that the snapshot's statements use. */
+  #wanted: number[] = [];
+  #recent: (Loaded<E> | undefined)[] | undefined;
+
+  constructor(cache: ReadCache, table: RecordTable, source: RecordSource<E>) {
+    this.view = new PageView(cache, table);
+    this.#cache = cache;
+    this.#table = table;
+    this.#source = source;
+    this.#hasLabels = table === cache.nodes;
+  }
+
+  find(id: string): Key | undefined {
+    return this.#source.find(id);
+  }
+
+  record(key: Key): E | undefined {
+    return this.#load(key).entity;
+  }
+
+  id(key: Key): string {
+    return this.get(ID, key) as string;
+  }
+
+  column(property: string): ColumnReader {
+    const column = this.#table.columnOf(storedName(property));
+    this.#want(column);
+    return new Reader(this, column);
+  }
+
+  get(column: number, key: Key): Value {
+    const { view } = this;
+    const page = view.pages[(key * view.scale) | 0];
+    if (page !== undefined && page.changedAt <= view.sequence) {
+      const cell = page.columns[column]?.get(key & view.mask);
+      page.usedAt = this.#cache.clock;
+      if (cell !== undefined) return cell;
+    }
+    return this.#getSlowly(column, key);
+  }
+
+  /** The nodes of a page that have a label; null if the cache does not know. */
+  keysWith(label: string | undefined, number: number): readonly Key[] | null {
+    const page = this.view.pages[number];
+    if (page === undefined || page.changedAt > this.view.sequence) return null;
+    page.usedAt = this.#cache.clock;
+    return page.keysWith(label, number * page.size);
+  }
+
+  /** Brings the cache's copy of a changed record up to this snapshot. */
+  refresh(key: Key): void {
+    const { pages, scale, mask, sequence } = this.view;
+    const number = (key * scale) | 0;
+    this.#table.changedAt[number] = sequence;
+    const page = pages[number];
+    if (page === undefined) return;
+    let cellOf: (column: number) => Cell = () => null;
+    const visitor = (_: Key, entity: E | undefined): void => {
+      const loaded = entity && new Loaded(key, entity);
+      cellOf = (column) => this.#cell(loaded, column);
+    };
+    // Replaced values stay accounted for, so a page is rebuilt once in a while.
+    if (page.patches >= page.size || !this.#source.visit(key, key + 1, visitor))
+      this.#cache.drop(page);
+    else this.#cache.put(this.#table, number, page, page.patch(key & mask, sequence, cellOf));
+  }
+
+  close(): void {
+    this.view.close();
+    this.#wanted = [];
+    this.#recent = undefined;
+  }
+
+  #getSlowly(column: number, key: Key): Value {
+    const { view } = this;
+    const [number, offset] = [(key * view.scale) | 0, key & view.mask];
+    const cached = view.pages[number];
+    const isCached = cached?.columns[column] !== undefined;
+    const page =
+      isCached && cached.isValidAt(offset, view.sequence) ? cached : view.buffered(number);
+    let cells = page?.columns[column];
+    const isRecent = this.#recent?.[key % RECENT]?.key === key;
+    if (cells === undefined && !isRecent && view.miss(number))
+      cells = this.#build(number, column)?.columns[column];
+    const cell = cells?.get(offset);
+    return cell === undefined ? this.#load(key).value(column, this.#table.properties) : cell;
+  }
+
+  #load(key: Key): Loaded<E> {
+    this.#recent ??= new Array(RECENT);
+    let loaded = this.#recent[key % RECENT];
+    if (loaded?.key !== key) {
+      loaded = new Loaded(key, this.#source.record(key));
+      this.#recent[key % RECENT] = loaded;
+    }
+    return loaded;
+  }
+
+  #want(column: number): void {
+    if (!this.#wanted.includes(column)) this.#wanted.push(column);
+  }
+
+  /** Builds a page, or adds the wanted columns to it. */
+  #build(number: number, column: number): RecordPage | undefined {
+    const { view } = this;
+    const size = view.mask + 1;
+    this.#want(column);
+    if (this.#hasLabels) this.#want(LABELS);
+    const isCurrent = view.isCurrent(number);
+    const known = isCurrent ? view.pages[number] : undefined;
+    const page = known ?? new RecordPage(size, isCurrent ? view.validFrom(number) : view.sequence);
+    const missing = this.#wanted.filter((one) => page.columns[one] === undefined);
+    const entities: [Key, E | undefined][] = [];
+    if (
+      !this.#source.visit(number * size, (number + 1) * size, (...found) => entities.push(found))
+    ) {
+      view.giveUp(number);
+      return undefined;
+    }
+    // A new page of nodes also pays for the key lists of label scans.
+    let bytes = known === undefined ? (this.#hasLabels ? 8 * size : 0) + PAGE_BYTES : 0;
+    for (const one of missing) page.set(one, 0, null);
+    for (const [key, entity] of entities) {
+      const loaded = entity && new Loaded(key, entity);
+      for (const one of missing) bytes += page.set(one, key & view.mask, this.#cell(loaded, one));
+    }
+    view.keep(number, page, bytes);
+    return page;
+  }
+
+  /** A value that cannot be decoded must fail only the statements that read it. */
+  #cell(loaded: Loaded<E> | undefined, column: number): Cell {
+    try {
+      return loaded?.value(column, this.#table.properties);
+    } catch {
+      return undefined;
+    }
+  }
+}
+
+class Reader<E extends Entity> implements ColumnReader {
+  constructor(
+    readonly records: CachedRecords<E>,
+    readonly column: number,
+  ) {}
+
+  get(key: Key): Value {
+    return this.records.get(this.column, key);
+  }
+}

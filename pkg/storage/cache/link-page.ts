@@ -1,0 +1,101 @@
+import { ANY_TYPE, type Key, type Links } from "../keyed-graph.js";
+import { Page } from "./page.js";
+
+type KeyArray = Int32Array | Float64Array;
+
+/** Relationships in parallel arrays. Those of one node are ordered by type, other end and key. */
+export interface LinkArrays {
+  readonly types: KeyArray;
+  readonly ends: KeyArray;
+  readonly edges: KeyArray;
+}
+
+const INT32_MAX = 2 ** 31 - 1;
+const ARRAYS_BYTES = 400;
+
+/** @param keyMax - the greatest key that they must hold */
+export function linkArrays(length: number, keyMax: Key): LinkArrays {
+  const Keys = keyMax > INT32_MAX ? Float64Array : Int32Array;
+  return { types: new Keys(length), ends: new Keys(length), edges: new Keys(length) };
+}
+
+export const linkBytes = ({ edges }: LinkArrays): number => ARRAYS_BYTES + 3 * edges.byteLength;
+
+/** The relationships of a range of nodes in one direction, in compressed sparse row form. */
+export class LinkPage extends Page {
+  /** Where the relationships of each node begin in `#base`. */
+  readonly #offsets: Int32Array;
+  readonly #base: LinkArrays;
+  /** All relationships of the nodes that have changed since the page was built. */
+  #patched: (LinkArrays | undefined)[] | undefined;
+
+  constructor(validFrom: number, offsets: Int32Array, base: LinkArrays) {
+    super(offsets.length - 1, validFrom);
+    this.#offsets = offsets;
+    this.#base = base;
+  }
+
+  read(offset: number, type: number, into: Links): void {
+    const patched = this.#patched?.[offset];
+    const { types, ends, edges } = patched ?? this.#base;
+    let from = patched === undefined ? (this.#offsets[offset] as number) : 0;
+    let to = patched === undefined ? (this.#offsets[offset + 1] as number) : types.length;
+    if (type !== ANY_TYPE && from < to) {
+      if (types[from] !== type) from = lowerBound(types, type, from, to);
+      if (types[to - 1] !== type) to = lowerBound(types, type + 1, from, to);
+    }
+    into.ends = ends;
+    into.edges = edges;
+    into.from = from;
+    into.to = to;
+    into.next = undefined;
+  }
+
+  /**
+   * Adds a relationship, or removes it if `edge` is negative. The node's arrays are copied, because
+   * a running statement may be iterating over them.
+   * @returns the change of the page's size in bytes
+   */
+  patch(offset: number, sequence: number, edge: Key, type: number, end: Key): number {
+    const patched = this.#patched?.[offset];
+    const old = patched ?? this.#base;
+    const from = patched === undefined ? (this.#offsets[offset] as number) : 0;
+    const to = patched === undefined ? (this.#offsets[offset + 1] as number) : old.types.length;
+    let [low, high] = [from, to];
+    for (const [keys, key] of [
+      [old.types, type],
+      [old.ends, end],
+      [old.edges, Math.abs(edge)],
+    ] as const) {
+      low = lowerBound(keys, key, low, high);
+      high = lowerBound(keys, key + 1, low, high);
+    }
+    const added = edge > 0 ? 1 : 0;
+    const keyMax = old.edges instanceof Float64Array ? Infinity : Math.max(edge, end);
+    const next = linkArrays(to - from - (high - low) + added, keyMax);
+    for (const [name, key] of [
+      ["types", type],
+      ["ends", end],
+      ["edges", edge],
+    ] as const) {
+      next[name].set(old[name].subarray(from, low));
+      if (edge > 0) next[name][low - from] = key;
+      next[name].set(old[name].subarray(high, to), low - from + added);
+    }
+    this.#patched ??= new Array(this.size).fill(undefined);
+    this.#patched[offset] = next;
+    return this.stamp(offset, sequence) + linkBytes(next) - (patched ? linkBytes(patched) : 0);
+  }
+}
+
+/** The first position in a sorted range whose key is not less than `key`. */
+export function lowerBound(keys: ArrayLike<number>, key: number, from: number, to: number): number {
+  let low = from;
+  let high = to;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((keys[middle] as number) < key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,94 @@
+import type { Page } from "./page.js";
+import type { PageTable, ReadCache } from "./read-cache.js";
+
+/** Pages that a snapshot may buffer even if the other snapshots have used up the buffer. */
+const BUFFERED_MIN = 2;
+const BULK_PAGES = 8;
+
+/**
+ * One snapshot's access to a table of the cache. It decides when a page is worth building, and
+ * buffers the pages that the cache cannot take until the snapshot is closed.
+ */
+export class PageView<P extends Page> {
+  /** The commit that the snapshot shows. */
+  sequence = 0;
+  readonly pages: readonly (P | undefined)[];
+  /** `(key * scale) | 0` is a key's page, and `key & mask` its offset there. */
+  readonly scale: number;
+  readonly mask: number;
+  readonly #cache: ReadCache;
+  readonly #table: PageTable<P>;
+  readonly #buffered = new Map<number, P>();
+  #misses: number[] = [];
+  #lastBuilt = Number.NaN;
+  #hasEvicted = false;
+
+  constructor(cache: ReadCache, table: PageTable<P>) {
+    this.#cache = cache;
+    this.#table = table;
+    this.pages = table.pages;
+    this.scale = 1 / cache.tuning.pageSize;
+    this.mask = cache.tuning.pageSize - 1;
+  }
+
+  buffered(number: number): P | undefined {
+    return this.#buffered.size === 0 ? undefined : this.#buffered.get(number);
+  }
+
+  /** Whether the cache could take a page that is built from this snapshot. */
+  isCurrent(number: number): boolean {
+    return this.#cache.isEnabled && this.validFrom(number) <= this.sequence;
+  }
+
+  validFrom(number: number): number {
+    return this.#cache.validFrom(this.#table, number);
+  }
+
+  /** Counts a read from the store. @returns whether the page should be built instead */
+  miss(number: number): boolean {
+    const { missesToCache, missesToBuffer } = this.#cache.tuning;
+    const isCurrent = this.isCurrent(number);
+    const misses = isCurrent ? this.#table.misses : this.#misses;
+    const count = (misses[number] ?? 0) + 1;
+    // A snapshot that has needed several pages, or the one before, is likely to read all of this one.
+    const isBulk =
+      (this.#buffered.size >= BULK_PAGES && !this.#hasEvicted) || number === this.#lastBuilt + 1;
+    const isCheap = isBulk || (isCurrent && !this.#cache.isFull);
+    const isDue = count >= (isCheap ? missesToCache : missesToBuffer);
+    misses[number] = isDue ? 0 : count;
+    if (isDue) this.#lastBuilt = number;
+    return isDue;
+  }
+
+  /** Postpones the next attempt to build a page that is corrupt or too large. */
+  giveUp(number: number): void {
+    const misses = this.isCurrent(number) ? this.#table.misses : this.#misses;
+    misses[number] = -1_000_000;
+  }
+
+  /** Keeps a page that was just built or extended, in the cache if possible. */
+  keep(number: number, page: P, addedBytes: number): void {
+    if (this.isCurrent(number) && this.#cache.put(this.#table, number, page, addedBytes)) return;
+    const bytes = page.bytes + addedBytes;
+    this.#unbuffer(number);
+    page.bytes = bytes;
+    while (!this.#cache.buffer.reserve(page.bytes)) {
+      this.#hasEvicted = true;
+      if (this.#buffered.size < BUFFERED_MIN) page.bytes = 0;
+      else this.#unbuffer(this.#buffered.keys().next().value as number);
+    }
+    this.#buffered.set(number, page);
+  }
+
+  close(): void {
+    if (this.#buffered.size > 0) for (const number of this.#buffered.keys()) this.#unbuffer(number);
+    if (this.#misses.length > 0) this.#misses = [];
+    this.#lastBuilt = Number.NaN;
+    this.#hasEvicted = false;
+  }
+
+  #unbuffer(number: number): void {
+    this.#cache.buffer.release(this.#buffered.get(number)?.bytes ?? 0);
+    this.#buffered.delete(number);
+  }
+}

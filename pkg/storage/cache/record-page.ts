@@ -1,0 +1,99 @@
+import { estimateBytes, type Value } from "../../values/index.js";
+import type { Key } from "../keyed-graph.js";
+import { Page } from "./page.js";
+
+/** A larger value is read from the store each time. */
+const VALUE_BYTES_MAX = 1_024;
+const COLUMN_BYTES = 128;
+
+/** A cached value; undefined if it must be read from the store. */
+export type Cell = Value | undefined;
+
+/** The columns that every node or relationship has. Properties follow them. */
+export const LABELS = 0;
+export const ID = 1;
+
+/** One column of a page. Numbers are stored unboxed until it gets any other value. */
+export class Column {
+  /** NaN stands for null. */
+  #numbers: Float64Array | undefined;
+  #cells: Cell[] | undefined;
+
+  get(offset: number): Cell {
+    const numbers = this.#numbers;
+    if (numbers === undefined) return this.#cells === undefined ? null : this.#cells[offset];
+    const number = numbers[offset] as number;
+    return Number.isNaN(number) ? null : number;
+  }
+
+  /**
+   * @param isShared - the value is interned, and costs no memory of its own
+   * @returns the bytes that this allocated
+   */
+  set(offset: number, cell: Cell, size: number, isShared: boolean): number {
+    const isEmpty = this.#numbers === undefined && this.#cells === undefined;
+    if (isEmpty && cell === null) return 0;
+    const allocated = isEmpty ? 8 * size + COLUMN_BYTES : 0;
+    if (this.#cells === undefined && (cell === null || Number.isFinite(cell))) {
+      this.#numbers ??= new Float64Array(size).fill(Number.NaN);
+      this.#numbers[offset] = (cell as number | null) ?? Number.NaN;
+      return allocated;
+    }
+    this.#cells ??= Array.from({ length: size }, (_, at) => this.get(at));
+    this.#numbers = undefined;
+    const bytes = cell === undefined || isShared ? 0 : estimateBytes(cell);
+    this.#cells[offset] = bytes > VALUE_BYTES_MAX ? undefined : cell;
+    return allocated + (bytes > VALUE_BYTES_MAX ? 0 : bytes);
+  }
+}
+
+/** Some columns of a range of nodes or relationships. A key without an entity has nulls. */
+export class RecordPage extends Page {
+  readonly columns: (Column | undefined)[] = [];
+  /** The results of `keysWith`; null where the page cannot tell. */
+  readonly #keysByLabel = new Map<string | undefined, readonly Key[] | null>();
+
+  /** @returns the bytes that this allocated */
+  set(column: number, offset: number, cell: Cell): number {
+    this.columns[column] ??= new Column();
+    return this.columns[column].set(offset, cell, this.size, column === LABELS);
+  }
+
+  /** Replaces one entity's cells by those of a newer commit. @returns the bytes allocated */
+  patch(offset: number, sequence: number, cellOf: (column: number) => Cell): number {
+    const labels = this.columns[LABELS]?.get(offset);
+    let bytes = this.stamp(offset, sequence);
+    this.columns.forEach((_, column) => {
+      bytes += this.set(column, offset, cellOf(column));
+    });
+    if (this.columns[LABELS]?.get(offset) !== labels) this.#keysByLabel.clear();
+    return bytes;
+  }
+
+  /**
+   * The page's nodes with a label, or all of them.
+   * @param first - the key at offset 0
+   * @returns null if the labels of some node are not cached
+   */
+  keysWith(label: string | undefined, first: Key): readonly Key[] | null {
+    let keys = this.#keysByLabel.get(label);
+    if (keys !== undefined) return keys;
+    keys = this.#collect(label, first);
+    if (this.#keysByLabel.size >= LABEL_LISTS_MAX) this.#keysByLabel.clear();
+    this.#keysByLabel.set(label, keys);
+    return keys;
+  }
+
+  #collect(label: string | undefined, first: Key): readonly Key[] | null {
+    const keys: Key[] = [];
+    for (let offset = 0; offset < this.size; offset += 1) {
+      const labels = this.columns[LABELS]?.get(offset) as readonly string[] | null | undefined;
+      if (labels === undefined) return null;
+      if (labels !== null && (label === undefined || labels.includes(label)))
+        keys.push(first + offset);
+    }
+    return keys;
+  }
+}
+
+const LABEL_LISTS_MAX = 16;

@@ -1,0 +1,149 @@
+import type { Value } from "../values/index.js";
+
+/**
+ * The positive integer that identifies a node or a relationship in one store. Keys differ between
+ * replicas, and never reach the log or a client.
+ */
+export type Key = number;
+
+export type EntityKind = "node" | "edge";
+
+/** Stands for every relationship type where the key of one type is expected. */
+export const ANY_TYPE = -1;
+
+/**
+ * A read snapshot of the graph by local keys, for the query executor. Whether a read is served by
+ * the cache or by SQLite changes neither its result nor the order.
+ */
+export interface KeyedGraph {
+  /** Keys from two snapshots are comparable only if this is equal. A restore changes it. */
+  readonly generation: number;
+  /** No entity of the snapshot has a greater version. */
+  readonly version: number;
+  readonly nodes: EntityTable<SourceNode>;
+  readonly edges: EntityTable<KeyedEdge>;
+  readonly statistics: Statistics;
+  labels(node: Key): readonly string[];
+  /** The type of a relationship, as a list of one. Equal lists are usually the same object. */
+  types(edge: Key): readonly string[];
+  /** The number that stands for a relationship type; 0 if the store has never had it. */
+  typeKey(type: string): number;
+  /** The nodes with a label, or all nodes, in key order. */
+  scanNodes(label: string | undefined, after: Key, limit: number): KeyPage<Key>;
+  /** Relationships in key order, as three keys each: relationship, source and target. */
+  scanEdges(type: string | undefined, after: Key, limit: number): KeyPage<Key>;
+  /**
+   * Sets `into` to a node's relationships in one direction, ordered by type, other end and key.
+   * If `into.next` is then set, a further call continues there.
+   */
+  links(node: Key, type: number, isOutgoing: boolean, into: Links): void;
+  /** The relationships from one node to another. */
+  between(source: Key, type: number, target: Key): readonly Key[];
+  /** The entities whose indexed property equals a value, given as canonical JSON. */
+  seek(
+    index: SearchIndex,
+    value: string,
+    after: string | undefined,
+    limit: number,
+  ): KeyPage<string>;
+  range(
+    index: SearchIndex,
+    seek: RangeSeek,
+    after: RangeEntry | undefined,
+    limit: number,
+  ): KeyPage<RangeEntry>;
+}
+
+export interface KeyedEdge extends SourceEdge {
+  readonly source: Key;
+  readonly target: Key;
+}
+
+export interface EntityTable<Entity> {
+  find(id: string): Key | undefined;
+  record(key: Key): Entity | undefined;
+  id(key: Key): string;
+  /** Ask for all columns of a statement first, so that they are loaded in one pass. */
+  column(property: string): ColumnReader;
+}
+
+export interface ColumnReader {
+  /** Null if the entity lacks the property. */
+  get(key: Key): Value;
+}
+
+/** A page may be empty before the end. */
+export interface KeyPage<Cursor> {
+  readonly keys: readonly Key[];
+  /** Undefined on the last page. */
+  readonly after: Cursor | undefined;
+}
+
+/** A range of two parallel arrays, which never change. */
+export interface Links {
+  edges: ArrayLike<Key>;
+  /** The node at the other end of each relationship. */
+  ends: ArrayLike<Key>;
+  from: number;
+  to: number;
+  /** The type, other end and key of the last relationship, if more may follow. */
+  next: readonly [number, Key, Key] | undefined;
+}
+
+/** An index whose backfill is complete. */
+export interface SearchIndex {
+  readonly id: number;
+  readonly entity: EntityKind;
+  /** The label, or the relationship type. */
+  readonly label: string;
+  readonly properties: readonly string[];
+  readonly isUnique: boolean;
+  /** Whether it serves range scans. An index on one property always serves `seek`. */
+  readonly isOrdered: boolean;
+}
+
+/** What the planner knows about a snapshot. Reading it is no part of a transaction's read set. */
+export interface Statistics {
+  /** Changes whenever `indexes` does. */
+  readonly schemaSignature: string;
+  readonly indexes: readonly SearchIndex[];
+  /** The nodes with a label or the relationships of a type; all of them without a name. */
+  count(entity: EntityKind, name?: string): number;
+  /** The estimated number of entities that share one key of the index. */
+  rowsPerValue(index: SearchIndex): number;
+}
+
+export interface SourceNode {
+  readonly id: string;
+  readonly labels: readonly string[];
+  /** Canonical JSON object. */
+  readonly properties: string;
+  /** Log index of the last write to the node. */
+  readonly version: number;
+}
+
+export interface SourceEdge {
+  readonly id: string;
+  readonly from: string;
+  readonly to: string;
+  readonly type: string;
+  readonly properties: string;
+  readonly version: number;
+}
+
+/**
+ * A key range. Keys concatenate the `sortKey` of each property and are truncated to
+ * `SORT_KEY_BYTES_KEPT`, so the scan returns a superset and the caller must recheck.
+ */
+export interface RangeSeek {
+  readonly index: number;
+  readonly from: Uint8Array;
+  /** Exclusive upper bound. */
+  readonly to: Uint8Array;
+  readonly isDescending: boolean;
+}
+
+export interface RangeEntry {
+  readonly key: Uint8Array;
+  readonly id: string;
+}

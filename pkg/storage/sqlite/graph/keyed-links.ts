@@ -1,0 +1,104 @@
+import type { LinkSource } from "../../cache/cached-links.js";
+import { linkArrays } from "../../cache/link-page.js";
+import { corruptionError, guardRead } from "../../integrity/corruption.js";
+import { ANY_TYPE, type Key, type Links } from "../../keyed-graph.js";
+import type { Connection, Statement } from "../connection.js";
+import { unlessCorrupt } from "./keyed-records.js";
+import { linkChecksum } from "./link-checksum.js";
+
+/** The first read of a node is small, so that a statement that needs one relationship stays cheap. */
+const FIRST_READ = 64;
+const NEXT_READ = 2_048;
+/** Building a page cannot be interrupted, so nodes with more relationships are not cached. */
+const PAGE_LINKS_MAX = 500_000;
+
+type Row = [type: number, end: Key, edge: Key, checksum: number, node?: Key];
+
+/** Reads one adjacency index. The relationships' records are not touched. */
+export class KeyedLinks implements LinkSource {
+  readonly #connection: Connection;
+  readonly #isOutgoing: boolean;
+  readonly #statements: Statement[] = [];
+  readonly #sql: readonly string[];
+
+  constructor(connection: Connection, isOutgoing: boolean) {
+    this.#connection = connection;
+    this.#isOutgoing = isOutgoing;
+    const [index, own, end] = isOutgoing
+      ? ["edges_out", "source", "target"]
+      : ["edges_in", "target", "source"];
+    const select = (where: string, limit: number, more = ""): string =>
+      `SELECT token, ${end}, key, link${more} FROM edges INDEXED BY ${index} WHERE ${where}
+       ORDER BY ${own}, token, ${end}, key LIMIT ${limit}`;
+    this.#sql = [
+      select(`${own} = ?`, FIRST_READ),
+      select(`${own} = ? AND token = ?`, FIRST_READ),
+      select(`${own} = ? AND (token, ${end}, key) > (?, ?, ?)`, NEXT_READ),
+      select(`${own} = ? AND token = ? AND (${end}, key) > (?, ?)`, NEXT_READ),
+      select(`${own} = ? AND ${end} = ?`, -1),
+      select(`${own} = ? AND token = ? AND ${end} = ?`, -1),
+      select(`${own} >= ? AND ${own} < ?`, PAGE_LINKS_MAX, `, ${own}`),
+    ];
+  }
+
+  read(node: Key, type: number, into: Links): void {
+    const { next } = into;
+    const isTyped = type !== ANY_TYPE;
+    const values = next ?? (isTyped ? [type] : []);
+    const rows = guardRead(() =>
+      this.#rows((next ? READ_NEXT : READ) + Number(isTyped), node, values),
+    );
+    const last = rows.length < (next ? NEXT_READ : FIRST_READ) ? undefined : rows.at(-1);
+    into.ends = rows.map((row) => row[1]);
+    into.edges = rows.map((row) => row[2]);
+    into.from = 0;
+    into.to = rows.length;
+    into.next = last && [last[0], last[1], last[2]];
+  }
+
+  between(node: Key, type: number, end: Key): readonly Key[] {
+    const isTyped = type !== ANY_TYPE;
+    const rows = guardRead(() =>
+      this.#rows(BETWEEN + Number(isTyped), node, isTyped ? [type, end] : [end]),
+    );
+    return rows.map((row) => row[2]);
+  }
+
+  page(from: Key, size: number): ReturnType<LinkSource["page"]> {
+    const rows = unlessCorrupt(() => this.#rows(PAGE, from, [from + size]));
+    if (rows === undefined || rows.length === PAGE_LINKS_MAX) return undefined;
+    const links = linkArrays(
+      rows.length,
+      rows.reduce((max, row) => Math.max(max, row[1], row[2]), 0),
+    );
+    const offsets = new Int32Array(size + 1);
+    let offset = 0;
+    for (let at = 0; at < rows.length; at += 1) {
+      const row = rows[at] as Row;
+      const own = (row[4] as Key) - from;
+      if (own < offset || own >= size) return undefined;
+      while (offset < own) offsets[++offset] = at;
+      links.types[at] = row[0];
+      links.ends[at] = row[1];
+      links.edges[at] = row[2];
+    }
+    offsets.fill(rows.length, offset + 1);
+    return { offsets, links };
+  }
+
+  #rows(shape: number, node: Key, values: readonly number[]): readonly Row[] {
+    this.#statements[shape] ??= this.#connection.prepare(this.#sql[shape] as string).raw();
+    const rows = this.#statements[shape].all(node, ...values) as Row[];
+    for (const row of rows) {
+      const own = row.length > 4 ? (row[4] as Key) : node;
+      const checksum = this.#isOutgoing
+        ? linkChecksum(row[2], own, row[0], row[1])
+        : linkChecksum(row[2], row[1], row[0], own);
+      if (checksum !== row[3]) throw corruptionError("an entry of the relationship index");
+    }
+    return rows;
+  }
+}
+
+/** Positions in `#sql`. The statement for one type follows that for all types. */
+const [READ, READ_NEXT, BETWEEN, PAGE] = [0, 2, 4, 6];

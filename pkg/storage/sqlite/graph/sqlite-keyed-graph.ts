@@ -1,0 +1,250 @@
+import { CachedLinks } from "../../cache/cached-links.js";
+import { CachedRecords } from "../../cache/cached-records.js";
+import type { ReadCache } from "../../cache/read-cache.js";
+import { LABELS } from "../../cache/record-page.js";
+import { valueKeyOfText } from "../../canonical.js";
+import type { GraphSource, RangeEntry, RangeSeek, SourceNode } from "../../graph-source.js";
+import { corruptionError, guardRead } from "../../integrity/corruption.js";
+import type { Key, KeyedEdge, KeyedGraph, KeyPage, Links, SearchIndex } from "../../keyed-graph.js";
+import { type Connection, limitedBy, type Statement } from "../connection.js";
+import { GraphStatistics } from "./graph-statistics.js";
+import { KeyChangeReader, type KeyChanges, LINK_FIELDS } from "./key-changes.js";
+import { KeyedLinks } from "./keyed-links.js";
+import { KeyedEdges, KeyedNodes, unlessCorrupt } from "./keyed-records.js";
+import { linkChecksum } from "./link-checksum.js";
+import { type TokenKind, TokenReader } from "./tokens.js";
+
+/** Keys that one page of a relationship scan covers at most, however few are of its type. */
+const EDGE_WINDOW = 32_768;
+const NO_LABELS: readonly string[] = [];
+const END: KeyPage<never> = { keys: [], after: undefined };
+
+type Owner = Pick<GraphSource, "countNodes" | "countEdges"> & {
+  readonly state: { readonly position: { readonly index: number } } | undefined;
+};
+
+/** A `KeyedGraph` on a SQLite connection. The connection's owner holds the read transaction. */
+export class SqliteKeyedGraph implements KeyedGraph {
+  readonly generation: number;
+  readonly nodes: CachedRecords<SourceNode>;
+  readonly edges: CachedRecords<KeyedEdge>;
+  readonly statistics: GraphStatistics;
+  readonly #outgoing: CachedLinks;
+  readonly #incoming: CachedLinks;
+  readonly #connection: Connection;
+  readonly #owner: Owner;
+  readonly #cache: ReadCache;
+  readonly #changes: KeyChangeReader;
+  readonly #tokens: TokenReader;
+
+  readonly #tokenKeys = { label: new Map<string, number>(), type: new Map<string, number>() };
+  readonly #statements = new Map<string, Statement>();
+  #isOpen = false;
+
+  constructor(connection: Connection, owner: Owner, cache: ReadCache) {
+    this.#connection = connection;
+    this.#owner = owner;
+    this.#cache = cache;
+    this.generation = cache.generation;
+    this.nodes = new CachedRecords(cache, cache.nodes, new KeyedNodes(connection));
+    this.edges = new CachedRecords(cache, cache.edges, new KeyedEdges(connection));
+    this.#outgoing = new CachedLinks(cache, cache.outgoing, new KeyedLinks(connection, true));
+    this.#incoming = new CachedLinks(cache, cache.incoming, new KeyedLinks(connection, false));
+    this.statistics = new GraphStatistics(connection, owner);
+    this.#changes = new KeyChangeReader(connection);
+    this.#tokens = new TokenReader(connection);
+  }
+
+  /**
+   * Call at the start of a read transaction, which is then the newest that the cache has seen.
+   * @param hasChanged - whether there was a commit since the connection's last transaction
+   */
+  open(hasChanged: boolean): void {
+    const cache = this.#cache;
+    if (hasChanged) {
+      this.statistics.invalidate();
+      for (const keys of Object.values(this.#tokenKeys)) keys.clear();
+      if (cache.isEnabled) this.#catchUp();
+    }
+    cache.clock += 1;
+    cache.openSnapshots += 1;
+    this.#isOpen = true;
+  }
+
+  close(): void {
+    if (this.#isOpen) this.#cache.openSnapshots -= 1;
+    this.#isOpen = false;
+    this.nodes.close();
+    this.edges.close();
+    this.#outgoing.view.close();
+    this.#incoming.view.close();
+  }
+
+  get version(): number {
+    return this.#owner.state?.position.index ?? 0;
+  }
+
+  labels(node: Key): readonly string[] {
+    return (this.nodes.get(LABELS, node) as readonly string[] | null) ?? NO_LABELS;
+  }
+
+  types(edge: Key): readonly string[] {
+    return (this.edges.get(LABELS, edge) as readonly string[] | null) ?? NO_LABELS;
+  }
+
+  typeKey(type: string): number {
+    return this.#tokenKey("type", type);
+  }
+
+  scanNodes(label: string | undefined, after: Key, limit: number): KeyPage<Key> {
+    const { scale, mask } = this.nodes.view;
+    const number = ((after + 1) * scale) | 0;
+    const cached = this.nodes.keysWith(label, number);
+    if (cached !== null) {
+      const keys = (cached[0] ?? Infinity) > after ? cached : cached.filter((key) => key > after);
+      return { keys, after: number * (mask + 1) + mask };
+    }
+    const keys = guardRead(() =>
+      label === undefined
+        ? this.#prepared(ALL_NODES).pluck().all(after, limit)
+        : this.#prepared(LABEL_NODES).pluck().all(this.#tokenKey("label", label), after, limit),
+    ) as Key[];
+    return { keys, after: keys.length < limit ? undefined : this.#advanced(keys.at(-1), after) };
+  }
+
+  scanEdges(type: string | undefined, after: Key, limit: number): KeyPage<Key> {
+    return guardRead(() => {
+      const first = this.#prepared(NEXT_EDGE).pluck().get(after) as Key | null;
+      if (first === null) return END;
+      const token = type === undefined ? null : this.typeKey(type);
+      const last = this.#advanced(first, after) + EDGE_WINDOW;
+      const rows = this.#prepared(EDGES).raw().all({ first, last, token, limit }) as [
+        Key,
+        Key,
+        Key,
+        number,
+        number,
+      ][];
+      const keys: Key[] = [];
+      for (const [edge, source, target, own, link] of rows) {
+        if (linkChecksum(edge, source, own, target) !== link)
+          throw corruptionError("a relationship");
+        keys.push(edge, source, target);
+      }
+      return { keys, after: rows.length < limit ? last : (keys.at(-3) as Key) };
+    });
+  }
+
+  links(node: Key, type: number, isOutgoing: boolean, into: Links): void {
+    (isOutgoing ? this.#outgoing : this.#incoming).read(node, type, into);
+  }
+
+  between(source: Key, type: number, target: Key): readonly Key[] {
+    return this.#outgoing.between(source, type, target);
+  }
+
+  seek(
+    { id }: SearchIndex,
+    value: string,
+    after: string | undefined,
+    limit: number,
+  ): KeyPage<string> {
+    const rows = guardRead(() =>
+      this.#prepared(SEEK)
+        .raw()
+        .all(id, valueKeyOfText(value), after ?? "", limit),
+    ) as [Key, string][];
+    return {
+      keys: rows.map((row) => row[0]),
+      after: rows.length < limit ? undefined : rows.at(-1)?.[1],
+    };
+  }
+
+  range(
+    _: SearchIndex,
+    seek: RangeSeek,
+    after: RangeEntry | undefined,
+    limit: number,
+  ): KeyPage<RangeEntry> {
+    const { index, from, to, isDescending } = seek;
+    const [sign, direction] = isDescending ? ["<", "DESC"] : [">", "ASC"];
+    // With a cursor, SQLite must start there and not at the range's own bound.
+    const [low, high] = after === undefined ? ["", ""] : isDescending ? ["", "+"] : ["+", ""];
+    const sql = `SELECT key, node_id, value_key FROM index_entries
+      WHERE index_id = @index AND ${low}value_key >= @from AND ${high}value_key < @to
+      ${after === undefined ? "" : `AND (value_key, node_id) ${sign} (@key, @id)`}
+      ORDER BY value_key ${direction}, node_id ${direction} ${limitedBy("@limit")}`;
+    const rows = guardRead(() =>
+      this.#prepared(sql)
+        .raw()
+        .all({ index, from, to, limit, ...after }),
+    ) as [Key, string, Uint8Array][];
+    const last = rows.length < limit ? undefined : rows.at(-1);
+    return { keys: rows.map((row) => row[0]), after: last && { id: last[1], key: last[2] } };
+  }
+
+  #catchUp(): void {
+    const cache = this.#cache;
+    const isUsed = !cache.isEmpty || cache.openSnapshots > 0;
+    const commits = isUsed ? unlessCorrupt(() => this.#changes.since(cache.sequence)) : undefined;
+    if (commits === undefined) cache.clear(guardRead(() => this.#changes.last()));
+    else cache.sequence = commits.at(-1)?.sequence ?? cache.sequence;
+    for (const { view } of [this.nodes, this.edges, this.#outgoing, this.#incoming])
+      view.sequence = cache.sequence;
+    try {
+      for (const commit of commits ?? []) this.#apply(commit);
+    } catch (error) {
+      cache.clear(cache.sequence);
+      throw error;
+    }
+  }
+
+  #apply({ nodes, edges, links }: KeyChanges): void {
+    for (let at = 0; at < nodes.length; at += 1) this.nodes.refresh(nodes[at] as Key);
+    for (let at = 0; at < edges.length; at += 1) this.edges.refresh(edges[at] as Key);
+    for (let at = 0; at < links.length; at += LINK_FIELDS) {
+      const [edge, source, type, target] = [
+        links[at],
+        links[at + 1],
+        links[at + 2],
+        links[at + 3],
+      ] as [Key, Key, number, Key];
+      this.#outgoing.refresh(source, edge, type, target);
+      this.#incoming.refresh(target, edge, type, source);
+    }
+  }
+
+  /** Swapped pages of a corrupt file could make a scan loop forever. */
+  #advanced(key: Key | undefined, after: Key): Key {
+    return guardRead(() => {
+      if (key === undefined || !(key > after)) throw corruptionError("the key order of the graph");
+      return key;
+    });
+  }
+
+  #tokenKey(kind: TokenKind, name: string): number {
+    let key = this.#tokenKeys[kind].get(name);
+    if (key === undefined) {
+      key = guardRead(() => this.#tokens.find(kind, name))?.key ?? 0;
+      if (key !== 0) this.#tokenKeys[kind].set(name, key);
+    }
+    return key;
+  }
+
+  #prepared(sql: string): Statement {
+    let statement = this.#statements.get(sql);
+    if (statement === undefined) {
+      statement = this.#connection.prepare(sql);
+      this.#statements.set(sql, statement);
+    }
+    return statement;
+  }
+}
+
+const ALL_NODES = `SELECT key FROM nodes WHERE key > ? ORDER BY key ${limitedBy("?")}`;
+const LABEL_NODES = `SELECT node FROM node_labels WHERE label = ? AND node > ? ORDER BY node ${limitedBy("?")}`;
+const NEXT_EDGE = "SELECT min(key) FROM edges WHERE key > ?";
+const EDGES = `SELECT key, source, target, token, link FROM edges NOT INDEXED
+  WHERE key BETWEEN @first AND @last AND (@token IS NULL OR token = @token) ORDER BY key ${limitedBy("@limit")}`;
+const SEEK = `SELECT key, node_id FROM index_entries WHERE index_id = ? AND value_key = ? AND node_id > ?
+  ORDER BY node_id ${limitedBy("?")}`;
