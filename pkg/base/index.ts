@@ -47,5 +47,11 @@ export {
 export { isNoSpace } from "./no-space.js";
 export { once } from "./once.js";
 export { invertNames, renameKeys } from "./rename-keys.js";
+export {
+  type BudgetLedger,
+  budgetLedger,
+  clearLedgerSlot,
+  sharedByteBudget,
+} from "./shared-byte-budget.js";
 export { TransientMap } from "./transient-map.js";
 export { compareUtf8 } from "./utf8-order.js";

@@ -172,6 +172,10 @@ export interface Config {
     readonly idleTimeoutMs: number;
     /** Statements that take at least this long are logged; null logs none. */
     readonly slowThresholdMs: number | null;
+    /** The memory limit of one statement. For all three limits, null derives it from the heap limit. */
+    readonly memoryBytes: number | null;
+    readonly memoryTotalBytes: number | null;
+    readonly readCacheBytes: number | null;
   };
   readonly log: {
     readonly level: "debug" | "info" | "warn" | "error";
@@ -213,6 +217,9 @@ function queryConfig(v: Values): Config["query"] {
     timeoutMs: v["query.timeout"],
     idleTimeoutMs: v["query.idle_timeout"],
     slowThresholdMs: v["query.slow_threshold"],
+    memoryBytes: v["query.memory_bytes"],
+    memoryTotalBytes: v["query.memory_total_bytes"],
+    readCacheBytes: v.read_cache_bytes,
   };
 }
 

@@ -109,6 +109,21 @@ export const SETTINGS = {
     duration({ minMs: 1, maxMs: DAY }),
     "Statements that take at least this long are logged with their text, but without parameter values. If unset, none are.",
   ),
+  "query.memory_bytes": optional(
+    count(1, 1e12),
+    "Memory in bytes that one Cypher or SQL statement may hold. A statement that needs more fails.",
+    { defaultNote: "(1/4 of the heap limit, at most 1 GiB)" },
+  ),
+  "query.memory_total_bytes": optional(
+    count(1, 1e12),
+    "Memory in bytes that all running statements may hold together. The statement that would exceed it fails.",
+    { defaultNote: "(1/2 of the heap limit, at most 2 GiB)" },
+  ),
+  read_cache_bytes: optional(
+    count(0, 1e12),
+    "Memory in bytes for the read cache, which speeds up Cypher traversals and scans; 0 disables it.",
+    { defaultNote: "(1/8 of the heap limit, at most 512 MiB)" },
+  ),
   witness: setting(
     bool,
     "false",

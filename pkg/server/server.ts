@@ -6,7 +6,13 @@ import { encodeSnapshot } from "../replication/snapshot/index.js";
 import { type Logger, type Network, noMetrics } from "../runtime/index.js";
 import { nodeFileSystem, systemClock, systemRandom, systemTimers } from "../runtime/node/index.js";
 import { createService, type ReplicasReport, type Service } from "../service/index.js";
-import { createQueryPool, openQueries, type Queries, type QueryPool } from "../session/index.js";
+import {
+  createQueryPool,
+  createSharedBudgets,
+  openQueries,
+  type Queries,
+  type QueryPool,
+} from "../session/index.js";
 import type { SqliteStorage } from "../storage/index.js";
 import { TransactionManager } from "../txn/index.js";
 import {
@@ -167,7 +173,8 @@ async function openComponents(
     ...ports,
     ...txnSettings(config),
   });
-  const workers = createQueryPool({ path: storage.path, importDir: config.importDir }, ports);
+  const shared = { importDir: config.importDir, budgets: createSharedBudgets(config.query) };
+  const workers = createQueryPool({ path: storage.path, ...shared }, ports);
   opened.push(() => workers.close());
   const service = createService({
     replicator,
@@ -189,7 +196,7 @@ async function openComponents(
     readLevel: config.cluster.readConsistency,
     threads: config.cluster.threads,
     workers,
-    importDir: config.importDir,
+    ...shared,
     idleTimeoutMs: config.query.idleTimeoutMs,
     transactions,
     ...ports,

@@ -1,4 +1,4 @@
-import { invariant } from "../base/index.js";
+import { invariant, type QueryMemory } from "../base/index.js";
 import {
   type CypherEngine,
   CypherError,
@@ -47,6 +47,7 @@ import { toOperations } from "./write-set-operations.js";
 export interface HostedTransactionDeps {
   readonly engine: CypherEngine;
   readonly snapshots: GraphSnapshots;
+  readonly memory: QueryMemory;
   readonly clock: Clock;
   readonly importDir: string | null;
   checkpoint(): void;

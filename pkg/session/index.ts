@@ -29,6 +29,7 @@ export {
 } from "../sql/index.js";
 export { QueryError } from "./error.js";
 export { QUERY_LIMITS } from "./limits.js";
+export { createSharedBudgets } from "./memory-budgets.js";
 export { NEO4J_VERSION } from "./neo4j-version.js";
 export { type Notification, toNotification } from "./notifications.js";
 export { openQueries } from "./open-queries.js";

@@ -1,4 +1,10 @@
-import { type Awaitable, type Deferred, deferred, TransientMap } from "../base/index.js";
+import {
+  type Awaitable,
+  type Deferred,
+  deferred,
+  type QueryMemory,
+  TransientMap,
+} from "../base/index.js";
 import { CypherEngine, CypherError, type Procedure, runtimeLimitError } from "../cypher/index.js";
 import type { Clock, Timers } from "../runtime/index.js";
 import type { GraphSnapshots, SchemaDefinition } from "../storage/index.js";
@@ -25,6 +31,7 @@ import { runSteps, type Steps } from "./steps.js";
 
 export interface LocalHostParts {
   readonly snapshots: GraphSnapshots;
+  readonly memory: QueryMemory;
   readonly clock: Clock;
   readonly timers: Timers;
   /** Whose files LOAD CSV reads. */

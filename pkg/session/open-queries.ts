@@ -5,6 +5,12 @@ import type { Service } from "../service/index.js";
 import { GraphSnapshots, readAtBookmark, type SqliteStorage } from "../storage/index.js";
 import type { TransactionManager } from "../txn/index.js";
 import type { LocalHost } from "./local-host.js";
+import {
+  CALLER_SLOT,
+  createSharedBudgets,
+  openBudgets,
+  type SharedBudgets,
+} from "./memory-budgets.js";
 import { Queries } from "./queries.js";
 import type { QueryPool } from "./query-pool.js";
 import { needsSchemaRepair, repairSchema } from "./schema-repair.js";
@@ -26,6 +32,8 @@ export interface OpenQueriesParts {
   readonly threads: "worker" | "single";
   /** Required with `threads: "worker"`. */
   readonly workers?: QueryPool | undefined;
+  /** Those of `workers`, if given. The default is new budgets with the default limits. */
+  readonly budgets?: SharedBudgets | undefined;
   /** The folder whose files LOAD CSV reads; null: none. */
   readonly importDir: string | null;
   readonly clock: Clock;
@@ -92,12 +100,14 @@ function threadHost({ storage, workers }: OpenQueriesParts): ThreadHost {
 /** The engine is loaded where queries run, which for a server is not the thread that starts it. */
 async function localHost({
   storage,
+  budgets = createSharedBudgets(),
   importDir,
   clock,
   timers,
 }: OpenQueriesParts): Promise<LocalHost> {
   const { LocalHost } = await import("./local-host.js");
-  const snapshots = new GraphSnapshots(storage.path);
+  const { memory, readCache } = openBudgets(budgets, CALLER_SLOT);
+  const snapshots = new GraphSnapshots(storage.path, readCache);
   storage.onRelease(() => snapshots.release());
-  return new LocalHost({ snapshots, clock, timers, importDir });
+  return new LocalHost({ snapshots, memory, clock, timers, importDir });
 }

@@ -2,6 +2,7 @@ import type { Clock, Logger, Timers } from "../runtime/index.js";
 import { threadProgram } from "../runtime/node/index.js";
 import { WorkerPool } from "../workers/index.js";
 import type { LocalHost } from "./local-host.js";
+import { releaseBudgets, type SharedBudgets } from "./memory-budgets.js";
 import type { SqlHost } from "./sql/sql-host.js";
 
 export interface QueryEngines {
@@ -15,6 +16,7 @@ export interface QueryWorkerSettings {
   readonly path: string;
   /** The directory that LOAD CSV reads, if any. */
   readonly importDir: string | null;
+  readonly budgets: SharedBudgets;
 }
 
 export type QueryPool = WorkerPool<QueryEngines, QueryWorkerSettings>;
@@ -25,5 +27,6 @@ export function createQueryPool(
   deps: { readonly clock: Clock; readonly timers: Timers; readonly logger: Logger },
 ): QueryPool {
   const program = () => threadProgram("query-worker", import.meta.url);
-  return new WorkerPool({ ...deps, program, settings });
+  const onWorkerExit = (slot: number): void => releaseBudgets(settings.budgets, slot);
+  return new WorkerPool({ ...deps, program, settings, onWorkerExit });
 }

@@ -1,14 +1,26 @@
 import { systemClock, systemRandom } from "../runtime/node/index.js";
 import { GraphSnapshots } from "../storage/index.js";
-import { serveEngines } from "../workers/index.js";
+import { type EngineContext, serveEngines } from "../workers/index.js";
+import { type MemoryBudgets, openBudgets } from "./memory-budgets.js";
 import type { QueryEngines, QueryWorkerSettings } from "./query-pool.js";
+
+let opened: MemoryBudgets | undefined;
+
+/** Both engines draw from the worker's one slot. */
+function budgetsOf({ settings, slot }: EngineContext<QueryWorkerSettings>): MemoryBudgets {
+  opened ??= openBudgets(settings.budgets, slot);
+  return opened;
+}
 
 // The entry point of a query worker. Each engine is imported when the pool first needs it.
 serveEngines<QueryEngines, QueryWorkerSettings>({
-  async cypher({ settings: { path, importDir }, ...scheduling }) {
+  async cypher(context) {
+    const { settings, ...scheduling } = context;
+    const { path, importDir } = settings;
+    const { memory, readCache } = budgetsOf(context);
     const { LocalHost } = await import("./local-host.js");
-    const snapshots = new GraphSnapshots(path);
-    const host = new LocalHost({ snapshots, importDir, clock: systemClock, ...scheduling });
+    const snapshots = new GraphSnapshots(path, readCache);
+    const host = new LocalHost({ snapshots, memory, importDir, clock: systemClock, ...scheduling });
     return Object.assign(host, { release: () => snapshots.release() });
   },
   async sql({ settings: { path }, checkpoint }) {

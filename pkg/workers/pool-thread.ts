@@ -50,6 +50,7 @@ export interface PendingCall {
 export interface PoolThreadDeps {
   readonly program: URL;
   readonly settings: unknown;
+  readonly slot: number;
   readonly preload: readonly string[];
   readonly limits: PoolLimits;
   readonly clock: Clock;
@@ -63,6 +64,7 @@ export interface PoolThreadDeps {
 export class PoolThread {
   /** The engines that it has loaded or is loading. */
   readonly engines: Set<string>;
+  readonly slot: number;
   readonly loaded = new Set<string>();
   readonly pending = new TransientMap<number, PendingCall>();
   /** The sum of `held` over its leases. */
@@ -87,16 +89,24 @@ export class PoolThread {
   #failure: Error | undefined;
 
   constructor(deps: PoolThreadDeps) {
-    const { program, settings, preload, limits, logger } = deps;
+    const { program, settings, slot, preload, limits, logger } = deps;
     const { port1, port2 } = new MessageChannel();
     this.#deps = deps;
+    this.slot = slot;
     this.#port = port1;
     this.engines = new Set(preload);
     this.#shared = {
       counters: new Int32Array(new SharedArrayBuffer(4 * Object.keys(COUNTER).length)),
       calls: new Uint8Array(new SharedArrayBuffer(limits.callsMax + 1)),
     };
-    const workerData: WorkerData = { ...this.#shared, port: port2, preload, limits, settings };
+    const workerData: WorkerData = {
+      ...this.#shared,
+      port: port2,
+      slot,
+      preload,
+      limits,
+      settings,
+    };
     this.#worker = startThread(program, {
       workerData,
       transferList: [port2],

@@ -36,13 +36,14 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 /** By default no worker is terminated, so that a slow machine cannot change the outcome. */
-function openPool(limits: Partial<PoolLimits> = {}) {
+function openPool(limits: Partial<PoolLimits> = {}, onWorkerExit?: (slot: number) => void) {
   const pool = new WorkerPool<TestEngines, null>({
     program: () => program,
     settings: null,
     clock: systemClock,
     timers: systemTimers,
     logger: silentLogger,
+    onWorkerExit,
     limits: { longCallMs: 100, cancelMs: 50, terminateMs: NEVER_MS, exitMs: NEVER_MS, ...limits },
   });
   onTestFinished(() => pool.close());
@@ -124,6 +125,22 @@ describe("calls", () => {
         { reason: { code: "OVERLOADED" } },
       ]);
     }
+  });
+
+  it("gives each worker a slot, and reports it when the worker exits", async () => {
+    const exited: number[] = [];
+    const pool = openPool({}, (slot) => exited.push(slot));
+    const first = await pinned(pool);
+    expect(await first.call("slot")).toBe(1);
+    const long = spin(first, "no checkpoints");
+    await long.progress();
+    const second = pool.lease("first");
+    expect(await second.call("slot")).toBe(2);
+    await second.call("exit").catch(() => {});
+    await until("the worker exits", async () => exited.length > 0);
+    expect(exited).toEqual([2]);
+    expect(await pool.lease("first").call("slot")).toBe(2);
+    await long.stop();
   });
 
   it("loses the leases of a worker that exits, and starts another", async () => {

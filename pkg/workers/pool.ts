@@ -13,6 +13,8 @@ export interface WorkerPoolDeps<Settings> {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly limits?: Partial<PoolLimits> | undefined;
+  /** Called when a worker has exited, before its `EngineContext.slot` is reused. */
+  readonly onWorkerExit?: ((slot: number) => void) | undefined;
 }
 
 /** Places leases on workers, and starts and ends workers. The first one starts with the first call. */
@@ -132,13 +134,17 @@ export class WorkerPool<Engines, Settings> {
   };
 
   #startThread(): PoolThread {
+    let slot = 1;
+    while (this.#threads.some((thread) => thread.slot === slot)) slot += 1;
     const thread = new PoolThread({
       ...this.#deps,
+      slot,
       program: this.#deps.program(),
       limits: this.#limits,
       preload: [...this.#engines],
       onCall: () => this.#scheduleMonitor(),
       onExit: (exited) => {
+        this.#deps.onWorkerExit?.(slot);
         this.#threads = this.#threads.filter((one) => one !== exited);
         if (exited.loaded.size === 0) this.#delayGrowth();
       },

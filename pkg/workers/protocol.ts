@@ -68,6 +68,7 @@ export interface SharedState {
 
 export interface WorkerData extends SharedState {
   readonly port: MessagePort;
+  readonly slot: number;
   /** The engines to load at the start. */
   readonly preload: readonly string[];
   readonly limits: PoolLimits;

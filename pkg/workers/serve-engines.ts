@@ -7,6 +7,8 @@ import { Scheduler } from "./scheduler.js";
 
 export interface EngineContext<Settings> {
   readonly settings: Settings;
+  /** From 1 to `workersMax`. No other worker has it until this one has exited. */
+  readonly slot: number;
   /**
    * Serves waiting calls if the running one is long. Cheap enough to call per row. Throws if the
    * pool has abandoned the running call.
@@ -31,6 +33,7 @@ export function serveEngines<Engines, Settings>(loaders: EngineLoaders<Engines, 
   const scheduler: Scheduler = new Scheduler(data, (name) =>
     loaders[name as keyof Engines]({
       settings: data.settings as Settings,
+      slot: data.slot,
       checkpoint: scheduler.checkpoint,
       deferResult: scheduler.deferResult,
       timers: { after: systemTimers.after, soon: scheduler.soon },

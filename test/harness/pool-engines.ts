@@ -20,6 +20,10 @@ export class TestEngine {
     return { thread: threadId, depth: this.#depth };
   }
 
+  slot(): number {
+    return this.#context.slot;
+  }
+
   append(word: string): readonly string[] {
     this.#log.push(word);
     return this.#log;

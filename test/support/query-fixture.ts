@@ -15,6 +15,7 @@ import {
   type TransactionOptions,
 } from "../../pkg/session/index.js";
 import { LocalHost } from "../../pkg/session/local-host.js";
+import { CALLER_SLOT, createSharedBudgets, openBudgets } from "../../pkg/session/memory-budgets.js";
 import { GraphSnapshots, type Operation, openSqliteStorage } from "../../pkg/storage/index.js";
 import { TransactionManager } from "../../pkg/txn/index.js";
 import { createReplicator } from "../../pkg/wiring/create-replicator.js";
@@ -65,7 +66,8 @@ export async function openQueryFixture({
   const folder = mkdtempSync(join(tmpdir(), "query-"));
   const node = await startNode(folder, timers);
   const { storage, replicator, transactions, service } = node;
-  const snapshots = new GraphSnapshots(storage.path);
+  const { memory, readCache } = openBudgets(createSharedBudgets(), CALLER_SLOT);
+  const snapshots = new GraphSnapshots(storage.path, readCache);
   storage.onRelease(() => snapshots.release());
   const entries: (readonly Operation[])[] = [];
   let dropsResponse = false;
@@ -83,7 +85,7 @@ export async function openQueryFixture({
     throw new ReplicationError("COMMIT_UNKNOWN", "response dropped by the test");
   };
 
-  const host = new LocalHost({ ...PORTS, snapshots, importDir, procedures, checkpoint });
+  const host = new LocalHost({ ...PORTS, snapshots, memory, importDir, procedures, checkpoint });
   const queries = new Queries({
     ...PORTS,
     host,

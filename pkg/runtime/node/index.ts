@@ -18,6 +18,7 @@ export { systemRandom } from "./random.js";
 export { syncDirectoryNow, syncFileNow } from "./sync-path.js";
 export { connectionReason } from "./system-error.js";
 export {
+  heapLimitBytes,
   MERGE_THREAD_LIMITS,
   NODE_THREAD_LIMITS,
   THREAD_LIMITS,

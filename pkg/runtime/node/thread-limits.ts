@@ -1,5 +1,5 @@
 import { PerformanceObserver } from "node:perf_hooks";
-import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import type { ResourceLimits } from "node:worker_threads";
 
 /**
@@ -23,6 +23,11 @@ export const WIDE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGeneration
  * changes, whose objects stay alive until it ends; a smaller young generation would copy them often.
  */
 export const MERGE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeMb: 48 };
+
+/** The heap limit of the calling thread. `--max-old-space-size` applies to workers too. */
+export function heapLimitBytes(): number {
+  return getHeapStatistics().heap_size_limit;
+}
 
 /**
  * Heap growth, in percent of the live size, that triggers a major collection. V8's default is 300.

@@ -1,4 +1,4 @@
-import type { Position } from "../../../base/index.js";
+import type { ByteBudget, Position } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { GraphSource } from "../../graph-source.js";
 import { type Connection, openConnection, type Statement } from "../connection.js";
@@ -31,7 +31,8 @@ export class GraphSnapshots {
   readonly #idle: PooledConnection[] = [];
   readonly #used = new Set<PooledConnection>();
 
-  constructor(path: string) {
+  /** @param _cacheBudget - the memory of the read cache; without it there is no cache */
+  constructor(path: string, _cacheBudget?: ByteBudget) {
     this.#path = path;
   }
 
