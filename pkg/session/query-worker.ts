@@ -23,8 +23,13 @@ serveEngines<QueryEngines, QueryWorkerSettings>({
     const host = new LocalHost({ snapshots, memory, importDir, clock: systemClock, ...scheduling });
     return Object.assign(host, { release: () => snapshots.release() });
   },
-  async sql({ settings: { path }, checkpoint }) {
+  async sql(context) {
+    const {
+      settings: { path },
+      checkpoint,
+    } = context;
+    const { memory } = budgetsOf(context);
     const { SqlHost } = await import("./sql/sql-host.js");
-    return new SqlHost({ path, clock: systemClock, random: systemRandom, checkpoint });
+    return new SqlHost({ path, memory, clock: systemClock, random: systemRandom, checkpoint });
   },
 });

@@ -30,7 +30,7 @@ export { copyAsInsert, decodeCopyInput } from "./dml/copy-from.js";
 export { executeDml } from "./dml/execute.js";
 export { type WriteSet, WriteSetBuilder } from "./dml/write-set.js";
 export { SqlError, type SqlErrorDetails } from "./errors.js";
-export { AGGREGATE_FUNCTIONS } from "./functions/aggregates.js";
+export { aggregateFunctions } from "./functions/aggregates.js";
 export type { ActivityRow, FunctionContext, SessionCall } from "./functions/function.js";
 export { functionLibrary } from "./functions/library.js";
 export { TABLE_FUNCTIONS } from "./functions/set-returning.js";
@@ -64,6 +64,7 @@ export {
   type Format,
   type RowEncoder,
 } from "./row-encoder.js";
+export { rowBytes, StatementMemory } from "./statement-memory.js";
 export {
   isSchema,
   SEQUENCES,

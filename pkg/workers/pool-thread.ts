@@ -115,12 +115,23 @@ export class PoolThread {
     });
     port1.on("message", (reply: Reply) => this.#onReply(reply));
     // The port closes before the worker exits, and only after its last reply.
-    port1.on("close", () => this.#fail(workerLost()));
-    this.#worker.on("error", (error) => {
+    const closed = new Promise((resolve) => port1.once("close", resolve));
+    port1.once("close", () => {
+      this.#failure ??= workerLost();
+    });
+    let isOutOfMemory = false;
+    this.#worker.on("error", (error: NodeJS.ErrnoException) => {
+      isOutOfMemory = error.code === "ERR_WORKER_OUT_OF_MEMORY";
       logger.log("error", "query_thread_lost", `[query] Worker thread failed: ${error.message}`);
     });
     this.#exited = new Promise((resolve) => this.#worker.once("exit", () => resolve()));
     void this.#exited.then(() => deps.onExit(this));
+    // Pending calls wait for the exit, because only then is its cause known.
+    void Promise.all([closed, this.#exited]).then(() => {
+      const running = Atomics.load(this.#shared.counters, COUNTER.current);
+      if (isOutOfMemory) this.#remove(running)?.reject(outOfMemory());
+      this.#fail(workerLost());
+    });
   }
 
   get isLost(): boolean {
@@ -330,10 +341,17 @@ export class PoolThread {
 
 function workerLost(): ReplicationError {
   const message =
-    "the transaction's worker thread has ended, because a statement on it ran out of memory or could not be canceled; the transaction was rolled back";
+    "the transaction's worker thread has ended, because another statement on it ran out of memory or could not be canceled; the transaction was rolled back";
+  return new ReplicationError("OVERLOADED", message, { hint: "retry the transaction" });
+}
+
+/** Not retryable: a retry would end another worker, and the transactions on it. */
+function outOfMemory(): ReplicationError {
+  const message =
+    "the statement exhausted the heap of its worker thread; the transaction was rolled back";
   const hint =
-    "retry; if it fails again, process less at once: LIMIT, fewer rows to sort or collect, smaller transactions";
-  return new ReplicationError("OVERLOADED", message, { hint });
+    "process fewer rows at once, or raise the heap limit (--max-old-space-size); keep NORNICDB_QUERY_MEMORY_BYTES well below it";
+  return new ReplicationError("TOO_LARGE", message, { hint });
 }
 
 function leaseAbandoned(): ReplicationError {

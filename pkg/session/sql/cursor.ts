@@ -26,9 +26,13 @@ export class Cursor {
     return this.#source === undefined && this.#bufferedBytes <= SQL_LIMITS.batchBytes;
   }
 
-  /** Reads ahead one batch, and further as long as `needsAll` returns true. */
-  fill(needsAll: () => boolean): void {
-    while ((this.#bufferedBytes < SQL_LIMITS.batchBytes || needsAll()) && this.#readRow());
+  /**
+   * Reads ahead one batch, and further as long as `needsAll` returns true.
+   * @param hold - accounts for each row beyond that batch
+   */
+  fill(needsAll: () => boolean, hold: (message: Buffer) => void): void {
+    while (this.#bufferedBytes < SQL_LIMITS.batchBytes && this.#readRow());
+    while (needsAll() && this.#readRow()) hold(this.#buffered.at(-1) as Buffer);
   }
 
   /** @param rowsMax - 0 for as many as a batch holds */

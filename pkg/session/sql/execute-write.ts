@@ -93,5 +93,6 @@ function run({ view, plans, newName }: WriteContext, request: WriteRequest): Out
     "write" in prepared
       ? runWriting(view, prepared, bound.parameters, newName)
       : runCalling(view, prepared, bound.parameters);
-  return { changes, tag, violation, plan, reads, messages: [...rows].map(encode) };
+  const messages = Array.from(rows, (row) => view.holdMessage(encode(row)));
+  return { changes, tag, violation, plan, reads, messages };
 }

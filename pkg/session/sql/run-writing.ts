@@ -11,10 +11,12 @@ import {
   type PreparedQuery,
   parameterTypes,
   prepareDml,
+  rowBytes,
   SqlError,
   type WriteSet,
   WriteSetBuilder,
 } from "../../sql/index.js";
+import { STORAGE_LIMITS } from "../../storage/index.js";
 import type { View } from "./view.js";
 
 /** What a statement comes to, before anything of it has happened. */
@@ -53,7 +55,7 @@ export function runWriting(
   newName: NewName,
 ): Writing {
   const source = sourceOf(view);
-  const changes = new WriteSetBuilder(source);
+  const changes = new WriteSetBuilder(source, view.memory, STORAGE_LIMITS);
   const { tables } = view.look();
   const newKey = () => newName("");
   const context = { source, changes, parameters: given, newKey, tables };
@@ -91,14 +93,17 @@ export function runCopying(
 
 /** Reads all rows, for what the functions in them do. */
 export function runCalling(view: View, { sql }: PreparedQuery, given: Given): Writing {
-  const rows = [...sourceOf(view).query(sql, given)];
+  const rows = Array.from(sourceOf(view).query(sql, given), (row) => {
+    view.memory.hold(rowBytes(row));
+    return row;
+  });
   return { tag: `SELECT ${rows.length}`, changes: NO_CHANGES, rows };
 }
 
 export function runDefining(view: View, command: DdlCommand, newKeyspace: NewName): Writing {
   const { catalog: relations, tables, schemas } = view.look();
   const source = sourceOf(view);
-  const changes = new WriteSetBuilder(source);
+  const changes = new WriteSetBuilder(source, view.memory, STORAGE_LIMITS);
   const { context } = parameterTypes({ text: view.context, types: [] });
   const world = { relations, tables, schemas, context, source, changes, newKeyspace };
   const tag = executeDdl(command, world);

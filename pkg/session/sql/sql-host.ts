@@ -88,13 +88,15 @@ export class SqlHost {
   }
 
   open(request: OpenRequest): SqlAnswer<SqlBegun> {
-    return this.#inSnapshot(request, (view) => this.#widening(() => this.#open(view, request)));
+    return this.#inSnapshot(request, (view) =>
+      this.#widening(view, () => this.#open(view, request)),
+    );
   }
 
   /** Computes a statement's writes. Outside a transaction they are returned as a command. */
   write(request: WriteRequest): SqlAnswer<SqlWriting> {
     return this.#inSnapshot(request, (view) => {
-      const { summary, writes, messages } = this.#widening(() => this.#write(view, request));
+      const { summary, writes, messages } = this.#widening(view, () => this.#write(view, request));
       const { transaction, cursor: id, environment, cancel } = request;
       if (transaction !== undefined) this.#snapshots.propose(transaction, id, writes);
       const cursor = new Cursor(messages);
@@ -153,6 +155,8 @@ export class SqlHost {
         this.#catalogs.columns.widen(error);
         const hint = "run the statement again: from now on the column holds them";
         throw new SqlError("40001", error.message, { hint });
+      } finally {
+        open.view?.memory.releaseAll();
       }
     });
   }
@@ -189,19 +193,21 @@ export class SqlHost {
         view.enter(request.environment, request.cancel);
         return run(view);
       } finally {
+        view.memory.releaseAll();
         this.#snapshots.leave(view);
       }
     });
   }
 
   /** Repeats an execution until no graph property is wider than its column. No row was sent yet. */
-  #widening<T>(execute: () => T): T {
+  #widening<T>(view: View, execute: () => T): T {
     for (;;) {
       try {
         return execute();
       } catch (error) {
         if (!(error instanceof ColumnTooNarrow) || !this.#catalogs.columns.widen(error))
           throw error;
+        view.memory.releaseAll();
       }
     }
   }
@@ -253,7 +259,10 @@ export class SqlHost {
     const settingChanges = view.withSettingChanges((changes) => {
       try {
         // A statement that changes settings runs to its end, so that the session gets all changes.
-        cursor.fill(() => changes.length > 0);
+        cursor.fill(
+          () => changes.length > 0,
+          (message) => view.holdMessage(message),
+        );
         return changes;
       } catch (error) {
         cursor.close();

@@ -1,6 +1,7 @@
+import type { QueryMemory } from "../../base/index.js";
 import type { Clock, Random } from "../../runtime/index.js";
 import {
-  AGGREGATE_FUNCTIONS,
+  aggregateFunctions,
   CATALOG_COLUMNS_MAX,
   type Catalog,
   type Cell,
@@ -11,6 +12,7 @@ import {
   parseSearchPath,
   propertyFunctions,
   SqlError,
+  StatementMemory,
   TABLE_FUNCTIONS,
   UTF8,
 } from "../../sql/index.js";
@@ -27,6 +29,8 @@ export interface SqlHostParts {
   readonly path: string;
   readonly clock: Clock;
   readonly random: Random;
+  /** Omitted for an inline host, whose plans are bounded. */
+  readonly memory?: QueryMemory | undefined;
   /**
    * Called at each cancellation check. It may run other calls of the host before it returns.
    * @param chars - the size of the table row that was read, if any
@@ -52,11 +56,15 @@ interface SessionSettings {
 }
 
 const MICROS = 1_000n;
+/** The size of a `Buffer` object. */
+const MESSAGE_BYTES = 128;
 
 /** A SQLite connection with its read snapshot, and the state of the statement that runs on it. */
 export class View {
   readonly reader: SqlReader;
   readonly context: FunctionContext;
+  /** Of the call in progress; the host releases it when the call returns. */
+  readonly memory: StatementMemory;
   /** Its statements have bounded plans, and so small results. */
   readonly isInline: boolean;
   readonly #catalogs: Catalogs;
@@ -80,7 +88,9 @@ export class View {
   /** Defined while the running statement can still be executed again. */
   replay: CallReplay | undefined;
 
-  constructor({ path, random, checkpoint, isInline = false }: SqlHostParts, catalogs: Catalogs) {
+  constructor(parts: SqlHostParts, catalogs: Catalogs) {
+    const { path, random, checkpoint, isInline = false } = parts;
+    this.memory = new StatementMemory(parts.memory);
     this.isInline = isInline;
     this.#catalogs = catalogs;
     this.#checkpoint = checkpoint;
@@ -91,7 +101,7 @@ export class View {
         ...functionLibrary(this.context, propertyFunctions()),
         ...rowLockFunctions(() => this.effects?.chosen),
       ],
-      aggregates: AGGREGATE_FUNCTIONS,
+      aggregates: aggregateFunctions(this.memory),
       tables,
       watch: this.watch,
     });
@@ -99,8 +109,15 @@ export class View {
 
   readonly watch = (chars?: number): void => {
     this.#checkCanceled();
+    this.memory.nextRow();
     this.#checkpoint?.(chars);
   };
+
+  /** Counts an encoded row that stays buffered. */
+  holdMessage(message: Buffer): Buffer {
+    this.memory.hold(MESSAGE_BYTES + message.length);
+    return message;
+  }
 
   #checkCanceled(): void {
     const flag = this.#cancel === undefined ? 0 : Atomics.load(this.#cancel, 0);
@@ -201,6 +218,7 @@ export class View {
   #newContext(random: Random): FunctionContext {
     const view = this;
     return {
+      memory: this.memory,
       get now() {
         return BigInt(view.#now().nowMs) * MICROS;
       },

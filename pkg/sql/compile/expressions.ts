@@ -11,6 +11,13 @@ import {
   typeInfo,
 } from "../types/types.js";
 import { assign, type CastContext, cast, decide, shorten, typeOf } from "./casts.js";
+import {
+  meteredArray,
+  meteredDistinct,
+  meteredGroup,
+  meteredInput,
+  meteredWindow,
+} from "./metering.js";
 import { checkSortable, commonType, comparable, compare, operate, sortable } from "./operators.js";
 import { quantifiedSql } from "./quantified.js";
 import type { Scope } from "./scope.js";
@@ -343,7 +350,7 @@ export abstract class ExpressionCompiler {
       throw new SqlError("42601", "subquery must return only one column", { position });
     const type = column.type === "unknown" ? "text" : column.type;
     if (kind === "array-of")
-      return { sql: `(SELECT json_group_array(c1) FROM (${sql}))`, type: `${elementOf(type)}[]` };
+      return { sql: `(SELECT ${meteredArray("c1")} FROM (${sql}))`, type: `${elementOf(type)}[]` };
     // SQLite would take the first of several.
     return { sql: `(SELECT _only_one(c1, count(*)) FROM (SELECT c1 FROM (${sql}) LIMIT 2))`, type };
   }
@@ -411,7 +418,7 @@ export abstract class ExpressionCompiler {
     if (call.within.length > 0) return this.#percentile(call, given, scope, end);
     if (call.isStar && name === "count") return { sql: `count(*)${end}`, type: "int8" };
     const distinct = call.isDistinct ? "DISTINCT " : "";
-    const collected = this.#collected(call, given, { distinct, order, end });
+    const collected = this.#collected(call, given, { distinct, order, filter, end });
     if (collected !== undefined) return collected;
     const { sql, kind, ...value } = resolveCall(name, given, this.context, position);
     if (kind === "scalar")
@@ -440,36 +447,45 @@ export abstract class ExpressionCompiler {
 
   /** Aggregates that put values into a text or a list. */
   #collected(
-    { name, position }: FunctionCall,
+    { name, position, over }: FunctionCall,
     given: readonly Typed[],
-    parts: { readonly distinct: string; readonly order: string; readonly end: string },
+    parts: Readonly<Record<"distinct" | "order" | "filter" | "end", string>>,
   ): Typed | undefined {
-    const { distinct, end } = parts;
+    const { distinct, filter, end } = parts;
     const [first, second] = given;
     if (first === undefined || !COLLECTING.has(name)) return undefined;
     const value = decide(first, "text", this.context);
     const order = parts.order === "" && distinct !== "" ? ` ORDER BY ${value.sql}` : parts.order;
+    const input = (one: Typed): Typed =>
+      distinct === "" ? { ...one, sql: meteredInput(one.sql) } : one;
+    const collect = (aggregate: string, inputs: string): string => {
+      const call = `${aggregate}(${inputs}${order})${end}`;
+      if (over !== null) return meteredWindow(call);
+      return distinct === "" ? meteredGroup(call) : meteredDistinct(call, value.sql, filter);
+    };
     if (name === "string_agg") {
       if (second === undefined || !isText(value.type)) return undefined;
       const separator = decide(second, "text", this.context).sql;
-      if (distinct === "")
-        return { sql: `group_concat(${value.sql}, ${separator}${order})${end}`, type: "text" };
-      const list = `json_group_array(${distinct}${value.sql}${order})${end}`;
+      if (distinct === "") {
+        const between = SHORT_LITERAL.test(separator) ? separator : meteredInput(separator);
+        return { sql: collect("group_concat", `${input(value).sql}, ${between}`), type: "text" };
+      }
+      const list = collect("json_group_array", distinct + value.sql);
       return { sql: `nullif(_items_text(${list}, 'text[]', ${separator}), '')`, type: "text" };
     }
     if (name === "array_agg") {
       if (isArray(value.type)) throw unsupported("Arrays of arrays", position);
-      const list = `json_group_array(${distinct}${value.sql}${order})${end}`;
+      const list = collect("json_group_array", distinct + input(value).sql);
       return { sql: `nullif(${list}, '[]')`, type: `${elementOf(value.type)}[]` };
     }
     if (name.endsWith("_object_agg")) {
       if (second === undefined) return undefined;
-      const item = jsonItem(decide(second, "text", this.context));
-      const key = cast(value, "text", this.context).sql;
-      const sql = `nullif(json_group_object(${key}, ${item}${order})${end}, '{}')`;
+      const item = jsonItem(input(decide(second, "text", this.context)));
+      const key = input(cast(value, "text", this.context)).sql;
+      const sql = `nullif(${collect("json_group_object", `${key}, ${item}`)}, '{}')`;
       return { sql, type: name === "json_object_agg" ? "json" : "jsonb" };
     }
-    const list = `json_group_array(${distinct}${jsonItem(value)}${order})${end}`;
+    const list = collect("json_group_array", distinct + jsonItem(input(value)));
     return { sql: `nullif(${list}, '[]')`, type: name === "json_agg" ? "json" : "jsonb" };
   }
 
@@ -521,6 +537,8 @@ export function direction({ isDescending, nulls }: Ordering): string {
 
 const ROW_OPERATORS = new Set(["=", "<>", "<", "<=", ">", ">="]);
 /** They take a whole row, by the name of its table. */
+/** A separator that is covered by the estimate for its value. */
+const SHORT_LITERAL = /^'[^']{0,8}'$/;
 const OF_ROWS = new Set(["row_to_json", "to_json", "to_jsonb", "json_agg", "jsonb_agg", "count"]);
 const COLLECTING = new Set([
   "string_agg",

@@ -5,6 +5,7 @@ import type { Alias, Expression, Name, Select, Source } from "../parser/ast.js";
 import { unqualifiedName } from "../tables/definition.js";
 import { isNumber, isOid } from "../types/types.js";
 import type { ExpressionCompiler, Query } from "./expressions.js";
+import { meteredArray, meteredGroup, meteredInput } from "./metering.js";
 import type { Relation, Relations } from "./relations.js";
 import { type Field, oneNamed, type Scope, type Table } from "./scope.js";
 import { givesRows, type Rows, rowsOf } from "./table-functions.js";
@@ -175,7 +176,8 @@ function compileLateral(
     const item = `json_extract(${sqlName}.value, '$[${at}]')`;
     return { ...field, sql: field.type === "bytea" ? `unhex(${item})` : item };
   });
-  const list = `(SELECT json_group_array(json_array(${items.join(", ")})) FROM (${unflattened(sql)}))`;
+  const row = meteredInput(`json_array(${items.join(", ")})`);
+  const list = `(SELECT ${meteredGroup(`json_group_array(json(${row}))`)} FROM (${unflattened(sql)}))`;
   const rows = `json_each(${list}) AS ${sqlName}`;
   return single(rows, { ...table, fields, anchor: `${sqlName}.value` });
 }
@@ -291,7 +293,7 @@ function compileBeside(
     const [column, ...others] = columns;
     if (column === undefined || others.length > 0 || column.type === "bytea")
       throw unsupported(`${call.name} beside another function`, call.position);
-    const list = `(SELECT json_group_array(${column.read}) FROM ${sql})`;
+    const list = `(SELECT ${meteredArray(column.read)} FROM ${sql})`;
     return { list, type: column.type };
   });
   const fields = lists.map(({ type }, at) => ({

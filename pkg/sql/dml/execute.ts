@@ -1,4 +1,5 @@
 import { SqlError } from "../errors.js";
+import { rowBytes } from "../statement-memory.js";
 import {
   errorFieldsOf,
   TABLES,
@@ -62,6 +63,8 @@ class DmlExecutor {
   readonly #rowWriter: RowWriter;
   /** Keys of the rows that this statement has inserted or updated. */
   readonly #writtenKeys = new Set<string>();
+  #rowCount = 0;
+  #rowChars = 0;
 
   constructor(write: PreparedWrite, context: DmlContext) {
     this.#write = write;
@@ -89,8 +92,10 @@ class DmlExecutor {
       if (before.has(key as string)) continue;
       const row = withMissingValues(this.#table, splitRow(data as string));
       before.set(key as string, row);
-      if (kind === "update")
-        after.push({ key: key as string, row: this.#set(row, assignedColumns, cells) });
+      const changed = kind === "update" ? this.#set(row, assignedColumns, cells) : undefined;
+      if (changed !== undefined) after.push({ key: key as string, row: changed });
+      this.#count(changed ?? [], true);
+      this.#context.changes.memory.hold(rowBytes(row));
     }
     this.#check(after.map(({ row }) => row));
     // Remove all old rows first, so that an update can swap unique values between rows.
@@ -104,7 +109,11 @@ class DmlExecutor {
   #insert(): readonly Row[] {
     const { assignedColumns, conflict } = this.#write;
     const given: Row[] = [];
-    for (const cells of this.#sourceRows()) given.push(this.#set([], assignedColumns, cells));
+    for (const cells of this.#sourceRows()) {
+      const row = this.#set([], assignedColumns, cells);
+      this.#count(row, conflict === null);
+      given.push(row);
+    }
     this.#check(given);
     const written: Row[] = [];
     for (const row of given) {
@@ -116,6 +125,20 @@ class DmlExecutor {
     }
     this.#rowWriter.enforceForeignKeys();
     return written;
+  }
+
+  /**
+   * Counts a buffered row, so that a statement over an endless source ends at its limit.
+   * @param isWritten - false if ON CONFLICT may still skip the row
+   */
+  #count(row: Row, isWritten: boolean): void {
+    const { changes } = this.#context;
+    if (isWritten) {
+      this.#rowCount += 1;
+      for (const value of row) this.#rowChars += value.length;
+      changes.checkSize(this.#rowCount, this.#rowChars);
+    }
+    changes.memory.hold(rowBytes(row));
   }
 
   #addNew(row: Row): Row {

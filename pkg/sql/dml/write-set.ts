@@ -1,4 +1,6 @@
 import type { TableLock } from "../access/table-locks.js";
+import { SqlError } from "../errors.js";
+import { cellBytes, type StatementMemory } from "../statement-memory.js";
 
 /** A row as the transaction sees it. `data` is null if the row does not exist. */
 export interface VersionedRow {
@@ -93,7 +95,15 @@ export interface RangeGuard {
   readonly version: number;
 }
 
+/** The size limits of one commit. A statement that exceeds them alone fails without running on. */
+export interface WriteLimits {
+  readonly rowStepsMax: number;
+  readonly commandBytesMax: number;
+}
+
 const STEPS_PER_WATCH = 128;
+/** The memory of a recorded row without its data: the key, and the entries of the maps. */
+const ENTRY_BYTES = 192;
 
 /**
  * Collects one statement's writes and its commit preconditions (guards). Reads through the builder
@@ -101,7 +111,9 @@ const STEPS_PER_WATCH = 128;
  * reads and locks on which the error depends.
  */
 export class WriteSetBuilder {
+  readonly memory: StatementMemory;
   readonly #source: RowSource;
+  readonly #limits: WriteLimits;
   readonly #rows = new Map<string, ChangedRow & { readonly before: string | null }>();
   /** The rows that stay in the write set even if their data is unchanged. */
   readonly #intents = new Set<string>();
@@ -117,8 +129,19 @@ export class WriteSetBuilder {
 
   #steps = 0;
 
-  constructor(source: RowSource) {
+  constructor(source: RowSource, memory: StatementMemory, limits: WriteLimits) {
     this.#source = source;
+    this.memory = memory;
+    this.#limits = limits;
+  }
+
+  /** @throws SqlError `54000` if no commit can write so many rows, or characters of row data */
+  checkSize(rows: number, chars = 0): void {
+    const { rowStepsMax, commandBytesMax } = this.#limits;
+    if (rows <= rowStepsMax && chars <= commandBytesMax) return;
+    const limit = rows > rowStepsMax ? `${rowStepsMax} rows` : `${commandBytesMax} bytes`;
+    const message = `the statement writes more than ${limit}, the limit of one transaction`;
+    throw new SqlError("54000", message, { hint: "split the write into several transactions" });
   }
 
   /** Counts one step of work outside SQLite, and regularly passes through a cancellation point. */
@@ -133,6 +156,7 @@ export class WriteSetBuilder {
     const known = this.#rows.get(id) ?? this.#reads.get(id);
     if (known !== undefined) return known.data;
     const { data, version } = this.#source.row(space, key);
+    this.memory.hold(ENTRY_BYTES + cellBytes(data));
     this.#reads.set(id, { space, key, data, version });
     return data;
   }
@@ -140,13 +164,18 @@ export class WriteSetBuilder {
   /** Changes an index entry or a definition. Setting the data that it already has is no write. */
   set(space: string, key: string, data: string | null): void {
     this.step();
-    this.#rows.set(`${space}\0${key}`, { ...this.#currentRow(space, key), data });
+    const { version, before } = this.#currentRow(space, key);
+    // The caller has usually counted the new data, as the rows of its query.
+    const size = this.#rows.size;
+    this.#rows.set(`${space}\0${key}`, { space, key, data, version, before });
+    if (this.#rows.size > size) this.memory.hold(ENTRY_BYTES + (before?.length ?? 0));
   }
 
   /** Writes a table row, whether or not its data changes. */
   write(space: string, key: string, data: string | null): void {
     this.set(space, key, data);
     this.#intents.add(`${space}\0${key}`);
+    this.checkSize(this.#intents.size);
   }
 
   /** Locks a row exclusively without writing it. */

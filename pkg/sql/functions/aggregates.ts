@@ -1,12 +1,7 @@
-import type { Cell } from "../types/arrays.js";
+import type { StatementMemory } from "../statement-memory.js";
 import { addIntervals, packInterval, unpackInterval } from "../types/interval.js";
-
-/** An aggregate function in the form that is registered with SQLite. */
-export interface Aggregate<State = never> {
-  start(): State;
-  step(state: State, value: Cell): State;
-  result(state: State): Cell;
-}
+import type { Aggregate } from "./function.js";
+import { groupMeter } from "./metering.js";
 
 interface VarianceState {
   readonly count: number;
@@ -42,10 +37,13 @@ const sumOfIntervals: Aggregate<string | null> = {
   result: (sum) => sum,
 };
 
-export const AGGREGATE_FUNCTIONS: Readonly<Record<string, Aggregate>> = {
+export const aggregateFunctions = (
+  memory: StatementMemory,
+): Readonly<Record<string, Aggregate>> => ({
+  group: groupMeter(memory) as unknown as Aggregate,
   var_samp: varianceAggregate((one) => variance(one, 1)) as unknown as Aggregate,
   var_pop: varianceAggregate((one) => variance(one, 0)) as unknown as Aggregate,
   stddev_samp: varianceAggregate((one) => root(variance(one, 1))) as unknown as Aggregate,
   stddev_pop: varianceAggregate((one) => root(variance(one, 0))) as unknown as Aggregate,
   sum_interval: sumOfIntervals as unknown as Aggregate,
-};
+});

@@ -1,3 +1,4 @@
+import type { StatementMemory } from "../statement-memory.js";
 import type { Cell } from "../types/arrays.js";
 import type { TextContext } from "../types/text.js";
 
@@ -6,6 +7,13 @@ import type { TextContext } from "../types/text.js";
  * called.
  */
 export type SqlFunction = (...given: readonly never[]) => Cell | boolean | undefined;
+
+/** An aggregate function in the form that is registered with SQLite. */
+export interface Aggregate<State = never> {
+  start(): State;
+  step(state: State, value: Cell): State;
+  result(state: State): Cell;
+}
 
 /**
  * A function call that only the session can perform. It is plain data. The comment of each variant
@@ -60,6 +68,7 @@ export interface FunctionContext extends TextContext {
   readonly processId: number;
   readonly startedMicros: bigint;
   readonly isReplica: boolean;
+  readonly memory: StatementMemory;
   /** The channels that the session listens on. */
   readonly channels: readonly string[];
   readonly settings: ReadonlyMap<string, string>;

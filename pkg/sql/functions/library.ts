@@ -4,6 +4,7 @@ import { checkWellFormed } from "../types/encodings.js";
 import { TIME_FUNCTIONS } from "./datetime.js";
 import type { FunctionContext, SqlFunction } from "./function.js";
 import { JSON_UPDATE_FUNCTIONS } from "./json-updates.js";
+import { metered, meteringFunctions } from "./metering.js";
 import { NUMBER_FUNCTIONS } from "./numbers.js";
 import { patternFunctions } from "./patterns.js";
 import { sessionFunctions, VOLATILE_FUNCTIONS } from "./session-calls.js";
@@ -32,22 +33,29 @@ export function functionLibrary(
     ...JSON_UPDATE_FUNCTIONS,
     ...systemFunctions(context),
     ...sessionFunctions(context),
-    ...patternFunctions(() => context.watch()),
+    ...patternFunctions(() => context.watch(), context.memory),
     stat_activity: () => activityJson(context),
     ...own,
   };
-  return Object.entries(all).map(([name, run]) => {
-    const call = run as (...args: readonly Cell[]) => Cell | boolean | undefined;
+  const meters = Object.entries(meteringFunctions(context.memory)).map(([name, call]) => ({
+    name: `_${name}`,
+    isDeterministic: false,
+    call: call as LibraryFunction["call"],
+  }));
+  const strict = Object.entries(all).map(([name, run]): LibraryFunction => {
+    const unmetered = run as (...args: readonly Cell[]) => Cell | boolean | undefined;
+    const call = metered(name, unmetered, context.memory);
     return {
       name: `_${name}`,
       isDeterministic: !VOLATILE.has(name),
       call: (...args) => {
         for (const one of args) if (one === null) return null;
-        const result = call(...args);
+        const result = call(args);
         if (typeof result === "boolean") return result ? 1n : 0n;
         if (typeof result === "string") checkWellFormed(result);
         return result ?? null;
       },
     };
   });
+  return [...strict, ...meters];
 }

@@ -1,8 +1,9 @@
 import { expect, it } from "vitest";
+import { StatementMemory } from "../statement-memory.js";
 import { patternFunctions } from "./patterns.js";
 
 const call = (name: string, ...args: string[]) =>
-  patternFunctions(() => {})[name]?.(...(args as never[]));
+  patternFunctions(() => {}, new StatementMemory())[name]?.(...(args as never[]));
 
 const SENTENCE = `${"a sentence that goes on and on ".repeat(20)}`;
 
@@ -49,7 +50,7 @@ it("replaces and splits as PostgreSQL does", () => {
 it("can be canceled in a quadratic LIKE and between the matches of a long string", () => {
   const { like, regexp_replace } = patternFunctions(() => {
     throw new Error("canceled");
-  });
+  }, new StatementMemory());
   const text = "a".repeat(300_000);
   expect(() => like?.(...([text, `%${"a".repeat(100_000)}b`] as never[]))).toThrow("canceled");
   expect(() => regexp_replace?.(...([text, "a*b|a", "", "g"] as never[]))).toThrow("canceled");

@@ -1,4 +1,5 @@
 import { SqlError } from "../errors.js";
+import { cellBytes, type StatementMemory } from "../statement-memory.js";
 import { packItems } from "../types/arrays.js";
 import type { SqlFunction } from "./function.js";
 import { type Match, RegularExpression } from "./regular-expression.js";
@@ -101,13 +102,19 @@ const CLASSES: Readonly<Record<string, string>> = {
 const capturesOf = ({ groups }: Match) => (groups.length > 1 ? groups.slice(1) : groups);
 
 /** Replaces each match with the template, in which `\1` to `\9`, `\&` and `\\` are expanded. */
-function replaceMatches(text: string, matches: readonly Match[], template: string): string {
+function replaceMatches(
+  text: string,
+  matches: readonly Match[],
+  template: string,
+  memory: StatementMemory,
+): string {
   let [result, at] = ["", 0];
   for (const { start, end, groups } of matches) {
     const expanded = template.replace(/\\([1-9&\\])/g, (_, name: string) =>
       name === "\\" ? name : (groups[name === "&" ? 0 : Number(name)] ?? ""),
     );
     result += text.slice(at, start) + expanded;
+    memory.checkPeak(cellBytes(result));
     at = end;
   }
   return result + text.slice(at);
@@ -129,7 +136,10 @@ function splitAtMatches(text: string, matches: readonly Match[]): readonly strin
  * LIKE, SIMILAR TO and the regular expression functions.
  * @param watch - a cancellation point
  */
-export function patternFunctions(watch: () => void): Readonly<Record<string, SqlFunction>> {
+export function patternFunctions(
+  watch: () => void,
+  memory: StatementMemory,
+): Readonly<Record<string, SqlFunction>> {
   const find = (text: string, pattern: string, flags: string) => {
     const countMax = flags.includes("g") ? Number.POSITIVE_INFINITY : 1;
     return regularExpression(pattern, flags).matches(text, countMax, watch);
@@ -155,7 +165,7 @@ export function patternFunctions(watch: () => void): Readonly<Record<string, Sql
     regexp_all: (text: string, pattern: string, flags: string) =>
       JSON.stringify(find(text, pattern, flags).map(capturesOf).map(packItems)),
     regexp_replace: (text: string, pattern: string, template: string, flags: string) =>
-      replaceMatches(text, find(text, pattern, flags), template),
+      replaceMatches(text, find(text, pattern, flags), template, memory),
     regexp_split_to_array: (text: string, pattern: string) =>
       packItems(splitAtMatches(text, find(text, pattern, "g"))),
   };

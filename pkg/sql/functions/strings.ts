@@ -5,7 +5,7 @@ import { jsonbText } from "../types/json.js";
 import type { SqlFunction } from "./function.js";
 
 /** Maximum length of a string that a function may produce, in characters. */
-const TEXT_MAX = 16_777_216;
+export const TEXT_MAX = 16_777_216;
 
 function checkLength(count: number): number {
   if (count > TEXT_MAX)

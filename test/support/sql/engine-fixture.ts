@@ -5,7 +5,7 @@ import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
 import type { RowSource } from "../../../pkg/sql/dml/write-set.js";
 import {
   type ActivityRow,
-  AGGREGATE_FUNCTIONS,
+  aggregateFunctions,
   Catalog,
   type Cell,
   type Command,
@@ -24,6 +24,7 @@ import {
   prepareQuery,
   propertyFunctions,
   type SessionCall,
+  StatementMemory,
   TABLE_FUNCTIONS,
   TABLES,
   tableRelation,
@@ -33,7 +34,12 @@ import {
   WriteSetBuilder,
 } from "../../../pkg/sql/index.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
-import { encodeRows, openSqliteStorage, SqlReader } from "../../../pkg/storage/index.js";
+import {
+  encodeRows,
+  openSqliteStorage,
+  SqlReader,
+  STORAGE_LIMITS,
+} from "../../../pkg/storage/index.js";
 import { Entries } from "../../contract/entries.js";
 
 type Parameters = Readonly<Record<string, Cell>>;
@@ -59,6 +65,7 @@ export class EngineFixture {
   readonly #log = new Entries();
   readonly #reader: SqlReader;
   readonly #context: FunctionContext;
+  readonly #memory = new StatementMemory();
   #names = 0;
 
   static async open(): Promise<EngineFixture> {
@@ -75,6 +82,7 @@ export class EngineFixture {
     // The statements under test use no other part of the context.
     const context: Partial<FunctionContext> = {
       encoding: UTF8,
+      memory: this.#memory,
       user: "ann",
       database: "nornic",
       watch,
@@ -87,7 +95,7 @@ export class EngineFixture {
     this.#context = context as FunctionContext;
     this.#reader = new SqlReader(storage.path, {
       functions: functionLibrary(this.#context, propertyFunctions()),
-      aggregates: AGGREGATE_FUNCTIONS,
+      aggregates: aggregateFunctions(this.#memory),
       tables: TABLE_FUNCTIONS,
       watch,
     });
@@ -133,7 +141,7 @@ export class EngineFixture {
   /** Executes a statement without committing it. */
   execute(statement: string | PreparedQuery | PreparedDml, parameters: Parameters = {}): Outcome {
     const { source } = this;
-    const changes = new WriteSetBuilder(source);
+    const changes = new WriteSetBuilder(source, this.#memory, STORAGE_LIMITS);
     const newName = (kind = "") => `${kind}${String(++this.#names).padStart(8, "0")}`;
     const shared = { source, changes, tables: this.#tables };
     try {

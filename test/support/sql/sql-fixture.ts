@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DataRowMessage } from "pg-protocol/dist/messages.js";
 import { Parser } from "pg-protocol/dist/parser.js";
+import type { QueryMemory } from "../../../pkg/base/index.js";
 import { type Receipt, ReplicationError } from "../../../pkg/replication/index.js";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
@@ -53,7 +54,7 @@ const ENVIRONMENT: SqlEnvironment = {
 export type TextRow = readonly (string | null)[];
 
 /** Runs SQL on a real store, in this thread. */
-export async function openSqlFixture(operations: readonly Operation[] = []) {
+export async function openSqlFixture(operations: readonly Operation[] = [], memory?: QueryMemory) {
   const folder = mkdtempSync(join(tmpdir(), "sql-"));
   const storage = await openSqliteStorage({ path: join(folder, "graph.db"), threads: "single" });
   const log = new Entries();
@@ -63,7 +64,12 @@ export async function openSqlFixture(operations: readonly Operation[] = []) {
     return storage.applyBatch([entry]);
   };
   await append(log.level(LEVEL_NEWEST));
-  const host = new SqlHost({ path: storage.path, clock: systemClock, random: systemRandom });
+  const host = new SqlHost({
+    path: storage.path,
+    memory,
+    clock: systemClock,
+    random: systemRandom,
+  });
   const inline = new InlineHost({
     path: storage.path,
     timers: systemTimers,
