@@ -1,20 +1,29 @@
 import { hash } from "node:crypto";
 import type { QueryContext, WriteSet } from "../cypher/index.js";
 import { edgeKey, type GraphSource, nodeKey } from "../storage/index.js";
+import { ID_END, ID_FIRST, RANGE_IDS } from "./id-blocks.js";
 import type { WriteMode } from "./protocol.js";
 
-/** Decimal ids of 16 digits below 2^52: strings and numbers have the same order. */
-const ID_FIRST = 10 ** 15;
-const ID_END = 2 ** 52 - 1;
-
-/** The ids of one statement are consecutive, so that related rows are stored together. */
-export function freshIds(writeSet: WriteSet, random: () => number): QueryContext["newId"] {
-  let next: number | undefined;
+/**
+ * The ids of one statement are consecutive, so that related rows are stored together. A statement
+ * that exhausts its range continues at a random id.
+ */
+export function freshIds(
+  writeSet: Pick<WriteSet, "isTaken">,
+  random: () => number,
+  firstId: number | undefined,
+): QueryContext["newId"] {
+  let next = firstId ?? 0;
+  let end = firstId === undefined ? 0 : firstId + RANGE_IDS;
   return (kind) => {
-    next ??= ID_FIRST + Math.floor(random() * (ID_END - ID_FIRST));
     for (;;) {
-      next = next >= ID_END ? ID_FIRST : next + 1;
-      if (!writeSet.isTaken(kind, String(next))) return String(next);
+      if (next === end) {
+        next = ID_FIRST + Math.floor(random() * (ID_END - RANGE_IDS - ID_FIRST));
+        end = next + RANGE_IDS;
+      }
+      const id = String(next);
+      next += 1;
+      if (!writeSet.isTaken(kind, id)) return id;
     }
   };
 }

@@ -19,7 +19,7 @@ import {
   type SchemaDefinition,
 } from "../storage/index.js";
 import type { LockSet } from "../txn/index.js";
-import { parseStoredMap } from "../values/index.js";
+import { fromStoredMap } from "../values/index.js";
 import { catalogOf } from "./catalog.js";
 import { derivedIds, freshIds } from "./entity-ids.js";
 import { IndexWait } from "./index-wait.js";
@@ -278,10 +278,10 @@ export class HostedTransaction {
     const listing = activities && transactionCatalog(activities, nowMs, terminated);
     return {
       writeSet,
-      parameters: parseStoredMap(JSON.stringify(statement.parameters)),
+      parameters: fromStoredMap(statement.parameters),
       clock: { statement: nanos(nowMs), transaction: nanos(this.#start.startedMs) },
       random,
-      newId: freshIds(writeSet, random),
+      newId: freshIds(writeSet, random, statement.firstId),
       mergedId: writeMode && derivedIds(writeMode, () => this.#latestSnapshot().source, skipped),
       onMerge: (entity) => locks.onMerge(entity),
       lockShared: (entity) => locks.lockShared(entity),

@@ -1,9 +1,10 @@
-import { invariant } from "../base/index.js";
+import { invariant, NO_POSITION, type Position } from "../base/index.js";
 import type { ReadLevel, Replicator } from "../replication/index.js";
 import { type Clock, delay, type Logger, type Random, type Timers } from "../runtime/index.js";
 import type { Service } from "../service/index.js";
 import { GraphSnapshots, readAtBookmark, type SqliteStorage } from "../storage/index.js";
 import type { TransactionManager } from "../txn/index.js";
+import { InlineRunner } from "./inline/inline-runner.js";
 import type { LocalHost } from "./local-host.js";
 import {
   CALLER_SLOT,
@@ -46,26 +47,36 @@ export interface OpenQueriesParts {
 export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
   const { replicator, storage, service, readLevel, clock, timers, random } = parts;
   const host = parts.threads === "worker" ? threadHost(parts) : await localHost(parts);
+  const inline = parts.threads === "worker" ? inlineRunner(parts) : undefined;
+  const isMultiRegion = replicator.mode() === "multi_region";
   const closing = new AbortController();
   let repair = startSchemaRepair(parts, closing.signal)?.then(() => {
     repair = undefined;
   });
   return new Queries({
     host,
+    inline,
     transactions: parts.transactions,
     readLevel,
     idleTimeoutMs: parts.idleTimeoutMs,
-    isMultiRegion: replicator.mode() === "multi_region",
+    isMultiRegion,
     isLeader: () => replicator.isLeader(),
     findRequest: (requestId) => storage.findRequest(requestId),
     read: (level, options) => readAtBookmark(replicator, storage, level, options),
     committed: (at) => storage.committed(at),
-    write: async (operations, options) => {
+    write: async (operations, { requestId, timeoutMs, signal, claim }) => {
       if (repair !== undefined) await Promise.race([repair, delay(timers, REPAIR_WAIT_MS)]);
-      return (await service.write(operations, { ...options, isQuery: true })).receipt;
+      const options = { requestId, timeoutMs, signal, claim, isQuery: true };
+      const { receipt } = await service.write(operations, options);
+      // Between regions, a write can resolve conflicts that its footprint does not describe.
+      if (!isMultiRegion) inline?.commits.record(operations, receipt);
+      return receipt;
     },
     allowsNewer: () => service.allows("note"),
-    onClose: () => closing.abort(),
+    onClose: () => {
+      closing.abort();
+      inline?.close();
+    },
     clock,
     timers,
     random,
@@ -95,6 +106,20 @@ function threadHost({ storage, workers }: OpenQueriesParts): ThreadHost {
   const host = new ThreadHost(workers);
   storage.onRelease(() => host.release());
   return host;
+}
+
+function inlineRunner({ storage, clock, timers }: OpenQueriesParts): InlineRunner {
+  const committed = (at: Position): Promise<Position> => storage.committed(at);
+  const runner = new InlineRunner({ path: storage.path, committed, clock, timers });
+  storage.onRelease(async () => {
+    runner.suspend();
+    // This resolves once the new file is in place. After a failure, workers report the error.
+    committed(NO_POSITION).then(
+      () => runner.resume(),
+      () => {},
+    );
+  });
+  return runner;
 }
 
 /** The engine is loaded where queries run, which for a server is not the thread that starts it. */

@@ -25,6 +25,8 @@ export interface StatementText {
 export interface StatementContext {
   readonly nowMs: number;
   readonly seed: string;
+  /** The start of its range of generated ids. Without one, the start derives from the seed. */
+  readonly firstId?: number | undefined;
   /** Present once the node has the leader's state, which a statement that writes must see. */
   readonly writeMode?: WriteMode | undefined;
   /** For SHOW TRANSACTIONS and TERMINATE TRANSACTIONS: the sessions that the user may see. */
@@ -160,6 +162,9 @@ export interface Shown {
   /** It has seen that there are no more. */
   readonly isWhole: boolean;
 }
+
+/** The calls that an autocommit statement makes if it has no batches and changes no schema. */
+export type StatementHost = Pick<QueryHost, "run" | "replay" | "fetch" | "discard" | "end">;
 
 /** Where queries run: this thread or another. Ids are chosen by the caller. */
 export interface QueryHost {

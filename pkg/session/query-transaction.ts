@@ -21,8 +21,6 @@ export interface TransactionOptions extends PlaceOptions {
   /** `role` if the user may not write in any access mode. */
   readonly readOnly?: boolean | "role" | undefined;
   readonly serializable?: boolean | undefined;
-  /** Autocommit: it is opened for `runAlone`. Only there may a statement commit in batches. */
-  readonly isStatement?: boolean | undefined;
   /** Idempotency key: the transaction takes effect once, however often it is run. */
   readonly requestId?: string | undefined;
   /** The transaction timeout in milliseconds. It does not interrupt a commit in flight. */
@@ -59,8 +57,6 @@ export interface QueryTransaction {
   /** When it times out unless a request arrives, in milliseconds since 1970. */
   readonly expiresMs: number;
   run(text: string, parameters: JsonObject, format: RowFormat): Promise<QueryResult>;
-  /** Runs its only statement, and commits before the first record is returned. */
-  runAlone(text: string, parameters: JsonObject, format: RowFormat): Promise<CommittedResult>;
   /** @returns the bookmark: reads at or after it see the transaction */
   commit(): Promise<Position>;
   /** Safe at any time. Resolves when its locks are free; never rejects. */

@@ -5,6 +5,7 @@ const SEED_WORDS = 9;
 /** Larger numbers are not small integers in V8, and convert to text many times more slowly. */
 const WORD_BITS = 30;
 const BYTES_PER_NUMBER = 7;
+const NO_BYTES = Buffer.alloc(0);
 
 /** 270 random bits. */
 export function newSeed(random: Random): string {
@@ -18,7 +19,7 @@ export function newSeed(random: Random): string {
  * gives the same sequence, so a retry reproduces its statement's UUIDs and ids.
  */
 export function seededNumbers(seed: string): () => number {
-  let block = Buffer.alloc(0);
+  let block = NO_BYTES;
   let counter = 0;
   let offset = 0;
   return () => {

@@ -18,7 +18,7 @@ export interface LifetimeDeps {
   readonly idleTimeoutMs?: number | undefined;
 }
 
-const EMBEDDER: QueryClient = { protocol: "library", user: "", isAdmin: true };
+export const EMBEDDER: QueryClient = { protocol: "library", user: "", isAdmin: true };
 /** A timer may fire this many milliseconds before the clock reaches its deadline. */
 const TIMER_SLACK_MS = 10;
 /** The end of the year 9999, the last time that RFC 3339 can express. */

@@ -25,6 +25,7 @@ import {
   type QueryHost,
   type RowFormat,
   type Started,
+  type StatementHost,
   type StatementText,
   type Summary,
   type TransactionStart,
@@ -47,13 +48,16 @@ import {
   toQueryError,
 } from "./refusals.js";
 import { ClientRows } from "./row-batches.js";
-import { newSeed } from "./seeded.js";
+import type { InlineRunner } from "./inline/inline-runner.js";
+import type { StatementContexts } from "./statement-contexts.js";
 import { settled } from "./settled.js";
 import { type LifetimeDeps, TransactionLifetime } from "./transaction-lifetime.js";
 import { isNewer, withoutNewer } from "./write-set-operations.js";
 
 export interface QueriesParts extends LifetimeDeps {
   readonly host: QueryHost;
+  /** Present if the host is on other threads. */
+  readonly inline?: InlineRunner | undefined;
   readonly transactions: Pick<TransactionManager, "openSession" | "isClusterWide" | "registry">;
   /** The consistency level of transactions that name none. */
   readonly readLevel: ReadLevel;
@@ -78,11 +82,22 @@ interface CommitOptions extends Pick<PlaceOptions, "timeoutMs" | "signal"> {
   readonly claim?: JsonValue | undefined;
 }
 
-export interface OpenTransactionDeps extends QueriesParts {
+/** What the transactions of one node share. */
+export interface SharedState {
+  /** True once locks are known to be cluster-wide, which is final. */
+  hasClusterLocks: boolean;
+  readonly contexts: StatementContexts;
+}
+
+export interface TransactionRequest {
   readonly id: number;
   readonly options: TransactionOptions;
-  /** True once locks are known to be cluster-wide, which is final. */
-  readonly locks: { isClusterWide: boolean };
+  /** Autocommit: it is opened for `runAlone`. Only there may a statement commit in batches. */
+  readonly isStatement: boolean;
+  /** That of the read barrier at BEGIN. */
+  readonly position: Position;
+  /** Replaces the host for a short autocommit write. */
+  readonly inlineWrite: StatementHost | undefined;
   onEnd(): void;
 }
 
@@ -102,7 +117,10 @@ const KEPT_MAX = 32_768;
  * if records that the client has received would differ.
  */
 export class OpenTransaction implements QueryTransaction {
-  readonly #deps: OpenTransactionDeps;
+  readonly #deps: QueriesParts;
+  readonly #shared: SharedState;
+  readonly #own: TransactionRequest;
+  readonly #host: StatementHost;
   readonly #lifetime: TransactionLifetime;
   readonly #startedMs: number;
   readonly #request: IdempotentRequest | undefined;
@@ -127,9 +145,12 @@ export class OpenTransaction implements QueryTransaction {
   /** Fails the call in progress, without waiting for the host. */
   #interrupt: ((error: QueryError) => void) | undefined;
 
-  /** @param position - that of the read barrier at BEGIN */
-  constructor(deps: OpenTransactionDeps, position: Position) {
-    const { options, clock, findRequest } = deps;
+  constructor(deps: QueriesParts, shared: SharedState, own: TransactionRequest) {
+    const { clock, findRequest } = deps;
+    const { options, position } = own;
+    this.#shared = shared;
+    this.#own = own;
+    this.#host = own.inlineWrite ?? deps.host;
     this.#deps = deps;
     this.#position = position;
     this.#hasLeaderState = this.#coversLeader(options.level ?? deps.readLevel);
@@ -138,7 +159,7 @@ export class OpenTransaction implements QueryTransaction {
       this.#request = new IdempotentRequest(options.requestId, findRequest);
     this.#lifetime = new TransactionLifetime(deps, options, (why) => this.#stop(why));
     this.#transaction = this.#lifetime.session.begin();
-    if (!options.isStatement) this.#lifetime.idle(false);
+    if (!own.isStatement) this.#lifetime.idle(false);
   }
 
   get expiresMs(): number {
@@ -149,17 +170,18 @@ export class OpenTransaction implements QueryTransaction {
     return this.#call(() => this.#run({ text, parameters, format }, false));
   }
 
+  /** Runs its only statement, and commits before the first record is returned. */
   runAlone(text: string, parameters: JsonObject, format: RowFormat): Promise<CommittedResult> {
     return this.#call(async () => {
       const result = await this.#run({ text, parameters, format }, true);
       const withOutcome = (error: unknown) => this.#withOutcome(error);
-      return { ...result, bookmark: this.#position, withOutcome };
+      return Object.assign(result, { bookmark: this.#position, withOutcome });
     });
   }
 
   commit(): Promise<Position> {
     return this.#call(async () => {
-      const { host, id } = this.#deps;
+      const [{ host }, { id }] = [this.#deps, this.#own];
       const request = this.#request;
       if (!request?.isCached && (this.#hasWrites || request?.appliedAt !== undefined)) {
         this.#lifetime.startStatement("COMMIT");
@@ -174,11 +196,11 @@ export class OpenTransaction implements QueryTransaction {
 
   rollback(): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
-    const { host, id, options, onEnd } = this.#deps;
+    const { id, options, onEnd } = this.#own;
     // Closing the session cancels it, which must find the transaction ended.
     this.#closing = Promise.resolve();
     this.#closing = this.#lifetime.close();
-    if (this.#isInHost) host.end(id);
+    if (this.#isInHost) this.#host.end(id);
     if (!this.#isProposing) this.#interrupt?.(terminated());
     onEnd();
     options.onEnd?.();
@@ -228,7 +250,7 @@ export class OpenTransaction implements QueryTransaction {
   }
 
   async #run(given: StatementText, isAutocommit: boolean): Promise<QueryResult> {
-    const { host, id } = this.#deps;
+    const [host, { id }] = [this.#host, this.#own];
     const number = this.#statements.length;
     const before = this.#statements.at(-1)?.fingerprint ?? 0;
     const fingerprint = this.#request
@@ -253,8 +275,10 @@ export class OpenTransaction implements QueryTransaction {
 
   /** The read barrier of a statement. In autocommit it is that of BEGIN, which came just before. */
   async #passBarrier(): Promise<void> {
-    const { options, readLevel, committed } = this.#deps;
-    const { isStatement, serializable, readOnly, level = readLevel } = options;
+    const { readLevel, committed } = this.#deps;
+    const { options, isStatement, inlineWrite } = this.#own;
+    const { serializable, readOnly, level = readLevel } = options;
+    if (inlineWrite !== undefined) return;
     if (isStatement) await committed(this.#position);
     else if (serializable && this.#isInHost) return;
     else await this.#barrier(level);
@@ -285,11 +309,11 @@ export class OpenTransaction implements QueryTransaction {
    * @returns undefined if the idempotency cache has the result
    */
   async #start(given: StatementText, fingerprint: number): Promise<Started | undefined> {
-    const { host, id, clock, random, transactions, locks } = this.#deps;
-    const statement = { ...given, nowMs: clock.wallMs(), seed: newSeed(random) };
-    if (locks.isClusterWide) this.#writeMode ??= this.#modeOf(true);
+    const [host, { id }, { transactions }] = [this.#host, this.#own, this.#deps];
+    const statement = this.#shared.contexts.statementOf(given);
+    if (this.#shared.hasClusterLocks) this.#writeMode ??= this.#modeOf(true);
     for (let activities: Parameters<QueryHost["run"]>[1]["activities"]; ; ) {
-      if (this.#statements.length === 0) await this.#request?.lookUp(fingerprint);
+      if (this.#request && this.#statements.length === 0) await this.#request.lookUp(fingerprint);
       if (this.#request?.isCached) return undefined;
       const start = this.#isInHost ? undefined : await this.#describeStart();
       this.#checkOpen();
@@ -311,17 +335,19 @@ export class OpenTransaction implements QueryTransaction {
   }
 
   async #isClusterWide(): Promise<boolean> {
-    const { locks, transactions } = this.#deps;
-    if (!locks.isClusterWide && (await transactions.isClusterWide())) locks.isClusterWide = true;
-    return locks.isClusterWide;
+    const shared = this.#shared;
+    if (!shared.hasClusterLocks && (await this.#deps.transactions.isClusterWide()))
+      shared.hasClusterLocks = true;
+    return shared.hasClusterLocks;
   }
 
   async #describeStart(): Promise<TransactionStart> {
-    const { readOnly = false, isStatement = false, serializable } = this.#deps.options;
+    const { options, isStatement } = this.#own;
+    const { readOnly = false, serializable } = options;
     const { cancelFlag: cancel } = this.#lifetime.session;
-    const start = { readOnly, isStatement, startedMs: this.#startedMs, cancel };
-    if (!serializable) return { ...start, isolation: "read committed" };
-    return { ...start, isolation: (await this.#isClusterWide()) ? "serializable" : "snapshot" };
+    let isolation: TransactionStart["isolation"] = "read committed";
+    if (serializable) isolation = (await this.#isClusterWide()) ? "serializable" : "snapshot";
+    return { readOnly, isStatement, isolation, startedMs: this.#startedMs, cancel };
   }
 
   #terminateOthers(ids: readonly string[]): void {
@@ -389,7 +415,7 @@ export class OpenTransaction implements QueryTransaction {
   }
 
   async #autocommit({ intent, isBatch }: Started): Promise<void> {
-    const { host, id } = this.#deps;
+    const [{ host }, { id }] = [this.#deps, this.#own];
     if (isBatch) await this.#commitBatches(intent as Changes);
     await this.#commit(isBatch ? settled(await host.changes(id)) : (intent as Changes), true);
     this.#isCommitted = true;
@@ -398,7 +424,7 @@ export class OpenTransaction implements QueryTransaction {
 
   /** Each batch of `IN TRANSACTIONS` is a transaction, and stays whatever happens to later ones. */
   async #commitBatches(first: Changes): Promise<void> {
-    const { host, id, committed } = this.#deps;
+    const [{ host, committed }, { id }] = [this.#deps, this.#own];
     if (this.#request !== undefined) throw batchesWithRequestId();
     let batch: Changes | undefined = first;
     const run = async ({ isRetry }: { readonly isRetry: boolean }): Promise<Execution> => {
@@ -469,9 +495,9 @@ export class OpenTransaction implements QueryTransaction {
     operations: readonly Operation[],
     onCommit?: (receipt: Receipt) => void,
   ): Execution {
-    if (operations.length === 0) return { ...toExecution(changes), commit: { propose: undefined } };
+    if (operations.length === 0) return toExecution(changes, { propose: undefined });
     const { signal, timeoutMs = operations.length > LARGE_COMMIT ? LARGE_COMMIT_MS : undefined } =
-      this.#deps.options;
+      this.#own.options;
     const propose = async (claim: JsonValue | undefined): Promise<Receipt> => {
       this.#checkOpen();
       this.#isProposing = true;
@@ -486,7 +512,7 @@ export class OpenTransaction implements QueryTransaction {
       return receipt;
     };
     const reads = changes.reads && { keys: changes.reads, snapshot: changes.snapshot.index };
-    return { ...toExecution(changes), commit: { propose, reads } };
+    return toExecution(changes, { propose, reads });
   }
 
   async #supported(operations: readonly Operation[]): Promise<readonly Operation[]> {
@@ -495,7 +521,8 @@ export class OpenTransaction implements QueryTransaction {
   }
 
   #constraintBuilds(): ConstraintBuilds {
-    const { host, write, committed, timers, options } = this.#deps;
+    const { host, write, committed, timers } = this.#deps;
+    const { options } = this.#own;
     return new ConstraintBuilds({
       host: {
         survey: (constraint) => {
@@ -527,7 +554,7 @@ export class OpenTransaction implements QueryTransaction {
 
   /** @param isAcknowledged - whether the client knows that the latest statement succeeded */
   async #replay(isAcknowledged: boolean, cause: Error | undefined): Promise<Changes> {
-    const { host, id } = this.#deps;
+    const [host, { id }] = [this.#host, this.#own];
     if (this.#batchesCommitted > 0) throw outdated(undefined);
     const shown = this.#statements.map(({ rows }) => rows.shown);
     const replayed = settled(await host.replay(id, isAcknowledged ? shown : shown.slice(0, -1)));
@@ -540,9 +567,10 @@ export class OpenTransaction implements QueryTransaction {
   }
 }
 
-const toExecution = ({ snapshot, locks }: Intent): Execution => ({
+const toExecution = ({ snapshot, locks }: Intent, commit?: Execution["commit"]): Execution => ({
   snapshot: snapshot.index,
   locks,
+  commit,
 });
 
 const violated = (message: string): ReplicationError =>

@@ -19,7 +19,7 @@
  */
 
 export { STORAGE_COMMAND_RULES } from "./coordinator/command-rules.js";
-export { existenceKey, GRAPH_PREDICATES } from "./coordinator/graph-footprint.js";
+export { existenceKey, GRAPH_PREDICATES, graphFootprint } from "./coordinator/graph-footprint.js";
 export { LeaderGate } from "./coordinator/leader-gate.js";
 export { keyspaceKey, rowKey } from "./coordinator/row-footprint.js";
 export { CANCEL, type CancelReason, TransactionError } from "./errors.js";

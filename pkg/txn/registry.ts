@@ -124,12 +124,30 @@ export class Registry {
 
   /** Records a statement that has ended. */
   record(session: RegisteredSession, protocol: Protocol, ms: number, isFailed: boolean): void {
-    const { logger, slowQueryMs } = this.#deps;
     const outcome = isFailed ? "error" : "ok";
+    if (this.#measure(protocol, ms, outcome)) this.#logSlow(session.describe(), ms, outcome);
+  }
+
+  /** Records a statement that succeeded without opening a session. */
+  recordSessionless(client: SessionClient, text: string, ms: number): void {
+    if (this.#measure(client.protocol, ms, "ok"))
+      this.#logSlow({ ...client, id: "", statement: truncateStatement(text) }, ms, "ok");
+  }
+
+  /** @returns whether the statement was slow */
+  #measure(protocol: Protocol, ms: number, outcome: string): boolean {
+    const { slowQueryMs } = this.#deps;
     this.#count.add(1, { protocol, outcome });
     this.#duration.observe(ms / 1_000, { protocol });
-    if (slowQueryMs === 0 || ms < slowQueryMs) return;
-    const { id, user, address, statement } = session.describe();
+    return slowQueryMs > 0 && ms >= slowQueryMs;
+  }
+
+  #logSlow(
+    { id, protocol, user, address, statement }: SessionClient & Pick<Activity, "id" | "statement">,
+    ms: number,
+    outcome: string,
+  ): void {
+    const { logger } = this.#deps;
     const durationMs = Math.round(ms);
     const fields = { session: id, protocol, user, address, durationMs, outcome, statement };
     logger.log("warn", "slow_query", `A statement took ${durationMs / 1_000} s`, fields);

@@ -43,6 +43,7 @@ export { SORT_KEY_BYTES_KEPT, sortKey } from "./sort-key.js";
 export {
   edgeFromStored,
   fromStored,
+  fromStoredMap,
   isUnescaped,
   nodeFromStored,
   normalizeNumbers,

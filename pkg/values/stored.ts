@@ -197,10 +197,14 @@ function plainNumber(map: JsonObject, key: "$float" | "$int"): JsonValue {
   return BigInt(number) === BigInt(map[key] as string) ? number : map;
 }
 
+/** The inverse of `toStoredMap`. */
+export function fromStoredMap(map: JsonObject): ValueMap {
+  return mapFrom(map, Object.keys(map));
+}
+
 /** Parses the stored JSON of an entity's properties. */
 export function parseStoredMap(text: string): ValueMap {
-  const map = JSON.parse(text) as JsonObject;
-  return mapFrom(map, Object.keys(map));
+  return fromStoredMap(JSON.parse(text) as JsonObject);
 }
 
 class StoredProperties implements PropertySource {

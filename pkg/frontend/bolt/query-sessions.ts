@@ -10,7 +10,9 @@ import {
   QueryError,
   type QueryTransaction,
   type QueryResult as RunningResult,
+  type RowFormat,
   type Summary,
+  type TransactionOptions as QueryOptions,
 } from "../../session/index.js";
 import { toStoredMap, type Value, type ValueMap } from "../../values/index.js";
 import { BoltError } from "./failures.js";
@@ -49,6 +51,7 @@ export class QuerySessions implements QueryRunner {
 class Session implements QuerySession {
   readonly #deps: QuerySessionsDeps;
   readonly #client: SessionClient;
+  readonly #format: RowFormat;
   #transaction: QueryTransaction | undefined;
   /** True if the transaction has a request id, which makes a retry idempotent. */
   #hasRequestId = false;
@@ -58,10 +61,15 @@ class Session implements QuerySession {
   constructor(deps: QuerySessionsDeps, client: SessionClient) {
     this.#deps = deps;
     this.#client = client;
+    this.#format = { kind: "packstream", ...client.format };
   }
 
+  readonly #onBegin = (transaction: QueryTransaction): void => {
+    this.#transaction = transaction;
+  };
+
   async begin(options: TransactionOptions): Promise<void> {
-    this.#transaction = await this.#begin(options, false);
+    this.#transaction = await this.#deps.queries.begin(this.#optionsOf(options));
   }
 
   async run(
@@ -70,13 +78,13 @@ class Session implements QuerySession {
     options: TransactionOptions | null,
   ): Promise<QueryResult> {
     const stored = toStoredMap(parameters);
-    const format = { kind: "packstream", ...this.#client.format } as const;
+    const format = this.#format;
     if (options === null)
       return toResult(await this.#redirectOnConflict(this.#current().run(text, stored, format)));
-    this.#transaction = await this.#begin(options, true);
-    const run = this.#transaction.runAlone(text, stored, format);
-    const { bookmark, ...result } = await this.#awaitCommit(run);
-    return toResult(result, toBookmark(bookmark));
+    this.#transaction = undefined;
+    const run = this.#deps.queries.run(text, stored, format, this.#optionsOf(options), this.#onBegin);
+    const result = await this.#awaitCommit(run);
+    return toResult(result, toBookmark(result.bookmark));
   }
 
   async commit(): Promise<string> {
@@ -141,8 +149,7 @@ class Session implements QuerySession {
     throw terminated();
   }
 
-  #begin(options: TransactionOptions, isStatement: boolean): Promise<QueryTransaction> {
-    const { queries } = this.#deps;
+  #optionsOf(options: TransactionOptions): QueryOptions {
     const { timeoutMs, metadata, mode } = options;
     const given = metadata.get("requestId");
     const requestId = typeof given === "string" ? given : undefined;
@@ -153,7 +160,7 @@ class Session implements QuerySession {
       const message = "serializable in the transaction metadata must be true or false";
       throw new BoltError("Neo.ClientError.Statement.ArgumentError", message);
     }
-    return queries.begin({
+    return {
       client: {
         protocol: "bolt",
         user: principal.name,
@@ -168,9 +175,8 @@ class Session implements QuerySession {
       openMsMax: timeoutMs,
       requestId,
       readOnly: principal.role === "read" ? "role" : mode === "read",
-      isStatement,
       signal: this.#abortController.signal,
-    });
+    };
   }
 }
 
@@ -182,9 +188,9 @@ class Session implements QuerySession {
 async function toResult(result: RunningResult, bookmark?: string): Promise<QueryResult> {
   if (result.type === "r") await result.ready();
   const summary = (of: Summary): QuerySummary => ({
-    ...summaryOf(of),
     type: result.type,
     bookmark,
+    ...summaryOf(of),
   });
   return {
     columns: result.columns,

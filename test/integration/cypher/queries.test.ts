@@ -24,7 +24,7 @@ it("a query that exhausts a worker's heap is not retryable, but its bystanders a
     body: { code: "TOO_LARGE", outcome: "not_applied" },
   });
   const bystander = await httpRequest(`${api}/${opened.body.transaction.id}/commit`, "POST", {});
-  expect(bystander.body.errors[0].code).toMatch(/^Neo\.TransientError\./);
+  expect(bystander).toMatchObject({ status: 429, body: { code: "OVERLOADED" } });
   expect((await query("MATCH (t:Thing) RETURN t.n")).body.rows).toEqual([[1]]);
   expect((await node.kill("SIGTERM")).code).toBe(0);
 });
