@@ -1,4 +1,4 @@
-import { invariant } from "../base/index.js";
+import { invariant, type QueryMemory } from "../base/index.js";
 import {
   type CompiledPlan,
   type CypherEngine,
@@ -20,7 +20,7 @@ import {
   type SchemaDefinition,
 } from "../storage/index.js";
 import type { LockSet } from "../txn/index.js";
-import { parseStoredMap } from "../values/index.js";
+import { fromStoredMap } from "../values/index.js";
 import { catalogOf } from "./catalog.js";
 import { derivedIds, freshIds } from "./entity-ids.js";
 import { IndexWait } from "./index-wait.js";
@@ -48,6 +48,7 @@ import { toOperations } from "./write-set-operations.js";
 export interface HostedTransactionDeps {
   readonly engine: CypherEngine;
   readonly snapshots: GraphSnapshots;
+  readonly memory: QueryMemory;
   readonly clock: Clock;
   readonly importDir: string | null;
   checkpoint(): void;
@@ -279,12 +280,12 @@ export class HostedTransaction {
     const listing = activities && transactionCatalog(activities, nowMs, terminated);
     return {
       writeSet,
-      parameters: parseStoredMap(JSON.stringify(statement.parameters)),
+      parameters: fromStoredMap(statement.parameters),
       clock: { statement: nanos(nowMs), transaction: nanos(this.#start.startedMs) },
       random,
       memory: this.#deps.memory,
       changesMax: QUERY_LIMITS.operationsMax,
-      newId: freshIds(writeSet, random),
+      newId: freshIds(writeSet, random, statement.firstId),
       mergedId: writeMode && derivedIds(writeMode, () => this.#latestSnapshot().source, skipped),
       onMerge: (entity) => locks.onMerge(entity),
       lockShared: (entity) => locks.lockShared(entity),

@@ -1,10 +1,17 @@
-import { invariant } from "../base/index.js";
+import { invariant, NO_POSITION, type Position } from "../base/index.js";
 import type { ReadLevel, Replicator } from "../replication/index.js";
 import { type Clock, delay, type Logger, type Random, type Timers } from "../runtime/index.js";
 import type { Service } from "../service/index.js";
 import { GraphSnapshots, readAtBookmark, type SqliteStorage } from "../storage/index.js";
 import type { TransactionManager } from "../txn/index.js";
+import { InlineRunner } from "./inline/inline-runner.js";
 import type { LocalHost } from "./local-host.js";
+import {
+  CALLER_SLOT,
+  createSharedBudgets,
+  openBudgets,
+  type SharedBudgets,
+} from "./memory-budgets.js";
 import { Queries } from "./queries.js";
 import type { QueryPool } from "./query-pool.js";
 import { needsSchemaRepair, repairSchema } from "./schema-repair.js";
@@ -26,6 +33,8 @@ export interface OpenQueriesParts {
   readonly threads: "worker" | "single";
   /** Required with `threads: "worker"`. */
   readonly workers?: QueryPool | undefined;
+  /** Those of `workers`, if given. The default is new budgets with the default limits. */
+  readonly budgets?: SharedBudgets | undefined;
   /** The folder whose files LOAD CSV reads; null: none. */
   readonly importDir: string | null;
   readonly clock: Clock;
@@ -38,26 +47,36 @@ export interface OpenQueriesParts {
 export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
   const { replicator, storage, service, readLevel, clock, timers, random } = parts;
   const host = parts.threads === "worker" ? threadHost(parts) : await localHost(parts);
+  const inline = parts.threads === "worker" ? inlineRunner(parts) : undefined;
+  const isMultiRegion = replicator.mode() === "multi_region";
   const closing = new AbortController();
   let repair = startSchemaRepair(parts, closing.signal)?.then(() => {
     repair = undefined;
   });
   return new Queries({
     host,
+    inline,
     transactions: parts.transactions,
     readLevel,
     idleTimeoutMs: parts.idleTimeoutMs,
-    isMultiRegion: replicator.mode() === "multi_region",
+    isMultiRegion,
     isLeader: () => replicator.isLeader(),
     findRequest: (requestId) => storage.findRequest(requestId),
     read: (level, options) => readAtBookmark(replicator, storage, level, options),
     committed: (at) => storage.committed(at),
-    write: async (operations, options) => {
+    write: async (operations, { requestId, timeoutMs, signal, claim }) => {
       if (repair !== undefined) await Promise.race([repair, delay(timers, REPAIR_WAIT_MS)]);
-      return (await service.write(operations, { ...options, isQuery: true })).receipt;
+      const options = { requestId, timeoutMs, signal, claim, isQuery: true };
+      const { receipt } = await service.write(operations, options);
+      // Between regions, a write can resolve conflicts that its footprint does not describe.
+      if (!isMultiRegion) inline?.commits.record(operations, receipt);
+      return receipt;
     },
     allowsNewer: () => service.allows("note"),
-    onClose: () => closing.abort(),
+    onClose: () => {
+      closing.abort();
+      inline?.close();
+    },
     clock,
     timers,
     random,
@@ -89,15 +108,31 @@ function threadHost({ storage, workers }: OpenQueriesParts): ThreadHost {
   return host;
 }
 
+function inlineRunner({ storage, clock, timers }: OpenQueriesParts): InlineRunner {
+  const committed = (at: Position): Promise<Position> => storage.committed(at);
+  const runner = new InlineRunner({ path: storage.path, committed, clock, timers });
+  storage.onRelease(async () => {
+    runner.suspend();
+    // This resolves once the new file is in place. After a failure, workers report the error.
+    committed(NO_POSITION).then(
+      () => runner.resume(),
+      () => {},
+    );
+  });
+  return runner;
+}
+
 /** The engine is loaded where queries run, which for a server is not the thread that starts it. */
 async function localHost({
   storage,
+  budgets = createSharedBudgets(),
   importDir,
   clock,
   timers,
 }: OpenQueriesParts): Promise<LocalHost> {
   const { LocalHost } = await import("./local-host.js");
-  const snapshots = new GraphSnapshots(storage.path);
+  const { memory, readCache } = openBudgets(budgets, CALLER_SLOT);
+  const snapshots = new GraphSnapshots(storage.path, readCache);
   storage.onRelease(() => snapshots.release());
-  return new LocalHost({ snapshots, clock, timers, importDir });
+  return new LocalHost({ snapshots, memory, clock, timers, importDir });
 }
