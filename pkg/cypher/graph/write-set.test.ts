@@ -1,47 +1,48 @@
 import { describe, expect, it } from "vitest";
-import { MemoryGraph } from "../../../test/support/cypher/memory-graph.js";
 import { Session } from "../../../test/support/cypher/session.js";
-import { type NodeValue, parseStoredMap, type Value } from "../../values/index.js";
+import { TestGraph } from "../../../test/support/cypher/test-graph.js";
+import type { Value } from "../../values/index.js";
 import { CypherEngine, WriteSet } from "../index.js";
+import { CYPHER_LIMITS } from "../limits.js";
 
 const map = (entries: Readonly<Record<string, Value>>) => new Map(Object.entries(entries));
 
-function graphOf(count: number): MemoryGraph {
-  const graph = new MemoryGraph();
-  for (let at = 0; at < count; at += 1) graph.putNode(`n${at}`, ["N"], `{"v":${at}}`);
-  return graph;
-}
-
-function allIds(read: (after: string | undefined) => ReturnType<WriteSet["nodes"]>): string[] {
-  const ids: string[] = [];
-  let after: string | undefined;
-  do {
-    const page = read(after);
-    ids.push(...page.items.map(({ id }) => id));
-    after = page.after;
-  } while (after !== undefined);
-  return ids;
+/** An open transaction on nodes n0, n1 and so on, which all have version 2. */
+function begin(count: number) {
+  const graph = new TestGraph();
+  const ids = Array.from({ length: count }, (_, v) => v);
+  for (let from = 0; from < count; from += 50_000) {
+    const part = ids.slice(from, from + 50_000);
+    graph.apply(
+      part.map((v) => ({ op: "put_node", id: `n${v}`, labels: ["N"], properties: { v } })),
+    );
+  }
+  const session = new Session(new CypherEngine(), graph);
+  const writeSet = new WriteSet(graph.source);
+  const run = (query: string) => {
+    const execution = session.engine.prepare(query).start(session.context(new Map(), writeSet));
+    const rows: (readonly Value[])[] = [];
+    for (let step = execution.advance(); step !== "end"; step = execution.advance())
+      if (step === "row") rows.push(execution.row);
+    return rows;
+  };
+  const writeConcurrently = (id: string, properties: Record<string, number>) => {
+    graph.apply([{ op: "patch_node", id, properties }]);
+    writeSet.rebase(graph.source);
+  };
+  return { writeSet, run, writeConcurrently };
 }
 
 describe("a write set", () => {
-  it("merges its writes into every page", () => {
-    const writeSet = new WriteSet(graphOf(20));
-    writeSet.createNode("n05", ["N"], map({ v: 3 }));
-    writeSet.createNode("zz", ["M"], map({}));
-    writeSet.deleteNode(writeSet.node("n7") as NodeValue);
-    writeSet.patchNode(writeSet.node("n8") as NodeValue, map({}), new Map([["N", false]]));
-    const expected = graphOf(20)
-      .nodes({ limit: 100 })
-      .map(({ id }) => id)
-      .filter((id) => id !== "n7");
-    for (const limit of [1, 3, 100]) {
-      expect(allIds((after) => writeSet.nodes(after, limit))).toEqual(
-        [...expected, "n05", "zz"].sort(),
-      );
-      expect(allIds((after) => writeSet.nodesByLabel("N", after, limit))).toEqual(
-        [...expected, "n05"].filter((id) => id !== "n8").sort(),
-      );
-    }
+  it("merges its writes into scans of several pages", () => {
+    const { run } = begin(40);
+    run("CREATE (:N {v: 100}), (:M {v: 101})");
+    run("MATCH (n {v: 7}) DELETE n");
+    run("MATCH (n {v: 28}) REMOVE n:N");
+    const values = (pattern: string) => run(`MATCH ${pattern} RETURN n.v ORDER BY n.v`).flat();
+    const stored = Array.from({ length: 40 }, (_, v) => v).filter((v) => v !== 7);
+    expect(values("(n)")).toEqual([...stored, 100, 101]);
+    expect(values("(n:N)")).toEqual([...stored.filter((v) => v !== 28), 100]);
   });
 
   it("queries return the same rows for committed and uncommitted data", () => {
@@ -56,14 +57,14 @@ describe("a write set", () => {
     committed.graph.addIndex("P", "k");
     const written = new Session(engine);
     written.graph.addIndex("P", "k");
-    const writeSet = new WriteSet(written.graph);
+    const writeSet = new WriteSet(written.graph.source);
     for (const statement of setup) {
       committed.run(statement);
       const execution = engine.prepare(statement).start(written.context(new Map(), writeSet));
       while (execution.advance() !== "end");
     }
     for (const query of [
-      "MATCH (p:P {k: 5}) RETURN p.i",
+      "MATCH (p:P {k: 5}) RETURN p.i ORDER BY p.i",
       "MATCH (q:Q)-[r]-(p:P) RETURN q.i, r.w, p.i ORDER BY q.i, r.w, p.i",
       "MATCH (p:P {i: 1})-[:R*1..4]->(q) RETURN count(*), count(DISTINCT q)",
       "MATCH (p:P) RETURN count(*)",
@@ -80,57 +81,54 @@ describe("a write set", () => {
   });
 
   it("lists net changes only", () => {
-    const writeSet = new WriteSet(graphOf(5));
-    const node = (id: string) => writeSet.node(id) as NodeValue;
-    writeSet.patchNode(node("n0"), map({ v: 9, x: 1 }), new Map([["M", true]]));
-    writeSet.patchNode(node("n1"), map({ _lock: true }));
-    writeSet.patchNode(node("n1"), map({ _lock: null }));
-    writeSet.deleteNode(node("n2"));
-    writeSet.deleteNode(writeSet.createNode("gone", ["N"], map({})));
-    const made = writeSet.createNode("new", ["N"], map({ a: 1 }));
-    writeSet.patchNode(made, map({ b: 2 }));
+    const { writeSet, run } = begin(5);
+    run("MATCH (n {v: 0}) SET n.v = 9, n.x = 1, n:M");
+    run("MATCH (n {v: 1}) SET n._lock = true REMOVE n._lock");
+    run("MATCH (n {v: 2}) DELETE n");
+    run("CREATE (n:N) DELETE n");
+    run("CREATE (n:N {a: 1}) SET n.b = 2");
     const { nodes } = writeSet.changes();
     expect(nodes.changed).toEqual([
       { id: "n0", properties: map({ v: 9, x: 1 }), labelsAdded: ["M"], labelsRemoved: [] },
     ]);
     expect(nodes.touched).toEqual(["n1"]);
     expect(nodes.deleted).toEqual(["n2"]);
-    expect(nodes.created.map(({ id, properties }) => [id, properties])).toEqual([
-      ["new", map({ a: 1, b: 2 })],
-    ]);
+    expect(nodes.created.map(({ properties }) => properties)).toEqual([map({ a: 1, b: 2 })]);
   });
 
-  it("CY-42 tracks the read set, and whether an entity's content was read", () => {
-    const session = new Session(new CypherEngine(), graphOf(3));
-    const writeSet = new WriteSet(session.graph);
-    const run = (query: string) => {
-      const execution = session.engine.prepare(query).start(session.context(new Map(), writeSet));
-      while (execution.advance() !== "end");
-    };
+  it("CY-42 a write rests on the version at which the entity's content was first read", () => {
+    const { writeSet, run, writeConcurrently } = begin(3);
     run("MATCH (n) WHERE elementId(n) = 'n0' CREATE (n)-[:R]->(:X)");
-    expect(writeSet.readSet.get("n:n0")).toEqual({ version: 0, read: false });
-    run("MATCH (n) WHERE elementId(n) = 'n1' SET n.v = n.v + 1");
-    expect(writeSet.readSet.get("n:n1")?.read).toBe(true);
-    expect(writeSet.readSet.has("n:n2")).toBe(false);
-    expect(new WriteSet(session.graph, { tracking: false }).readSet.size).toBe(0);
+    run("MATCH (n) WHERE elementId(n) = 'n1' RETURN n.v");
+    writeConcurrently("n0", { v: 10 });
+    writeConcurrently("n1", { v: 11 });
+    run("MATCH (n) WHERE elementId(n) IN ['n0', 'n1'] SET n.w = 1");
+    expect(Object.fromEntries(writeSet.readSet)).toEqual({
+      "n:n0": { version: 3 },
+      "n:n1": { version: 2 },
+    });
   });
+
+  it("CY-42 reads beyond the size of the read set still count", () => {
+    const last = `n${CYPHER_LIMITS.readSetMax}`;
+    const { writeSet, run, writeConcurrently } = begin(CYPHER_LIMITS.readSetMax + 1);
+    run("MATCH (n:N) RETURN sum(n.v)");
+    writeConcurrently(last, { v: -1 });
+    run(`MATCH (n) WHERE elementId(n) = '${last}' SET n.w = 1`);
+    const { base } = writeSet.entries.nodes.get(last) ?? {};
+    expect(writeSet.readSet.get(`n:${last}`)?.version).toBeLessThan(base?.version ?? 0);
+  }, 60_000);
 
   it("CY-43 undoes one statement and rebases the others onto a newer snapshot", () => {
-    const older = graphOf(3);
-    const writeSet = new WriteSet(older);
-    writeSet.patchNode(writeSet.node("n0") as NodeValue, map({ mine: 1 }));
+    const { writeSet, run, writeConcurrently } = begin(3);
+    const all = () => run("MATCH (n:N) RETURN properties(n) ORDER BY elementId(n)").flat();
+    run("MATCH (n {v: 0}) SET n.mine = 1");
     const mark = writeSet.mark();
-    writeSet.createNode("x", ["N"], map({}));
-    writeSet.patchNode(writeSet.node("n0") as NodeValue, map({ mine: 2, v: null }));
-    writeSet.deleteNode(writeSet.node("n1") as NodeValue);
+    run("MATCH (a {v: 0}), (b {v: 1}) CREATE (:N) SET a.mine = 2, a.v = null DELETE b");
     writeSet.undoTo(mark);
-    expect(writeSet.node("x")).toBeUndefined();
-    expect(allIds((after) => writeSet.nodes(after, 10))).toEqual(["n0", "n1", "n2"]);
-    expect(writeSet.node("n0")?.properties).toEqual(map({ v: 0, mine: 1 }));
-    const newer = graphOf(3);
-    newer.putNode("n0", ["N"], '{"theirs":3,"v":7}');
-    writeSet.rebase(newer);
-    expect(writeSet.node("n0")?.properties).toEqual(map({ theirs: 3, v: 7, mine: 1 }));
-    expect(parseStoredMap(newer.node("n0")?.properties ?? "{}").has("mine")).toBe(false);
+    expect(all()).toEqual([map({ v: 0, mine: 1 }), map({ v: 1 }), map({ v: 2 })]);
+    writeConcurrently("n0", { theirs: 3, v: 7 });
+    expect(all()[0]).toEqual(map({ theirs: 3, v: 7, mine: 1 }));
+    expect(writeSet.source.node("n0")?.properties).not.toContain("mine");
   });
 });
