@@ -45,7 +45,7 @@ export type {
   PropertyRange,
   PropertyValue,
 } from "../storage/index.js";
-export { DEFINITION_TYPES, OPERATION_FIELDS } from "../storage/index.js";
+export { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../storage/index.js";
 export { Admission } from "./admission.js";
 export { isReadOnlyRequest } from "./auth/access-mode.js";
 export {

@@ -29,7 +29,7 @@ export interface GraphSource {
   propertyKeys(): readonly string[];
   /** Whether any node or edge has the property. Returning false requires a full scan. */
   usesProperty(key: string): boolean;
-  /** Single-property indexes, named or unnamed. */
+  /** Single-property indexes on nodes, named or unnamed. */
   indexes(): readonly SourceIndex[];
   /**
    * Indexes that were created without a name. Property names are escaped as in storage: a leading
@@ -42,7 +42,15 @@ export interface GraphSource {
   filling(): readonly BackfillProgress[];
   /** Statistics of a named index; undefined until its backfill is complete. */
   indexed(name: string): IndexStats | undefined;
-  /** Fully built indexes that support range scans. */
+  /**
+   * The ids of the nodes or relationships that have a key in a named index or constraint, ascending.
+   * None while the index is being backfilled.
+   * @param key - the `valueKey` of the value, or of the list of values for several properties
+   */
+  indexedIds(name: string, key: string, limit: number): readonly string[];
+  /** The format level in effect. A store that has applied no entry will start at the newest. */
+  formatLevel(): number;
+  /** Fully built indexes on nodes that support range scans. */
   orderedIndexes(): readonly OrderedIndex[];
   /** Range scan, ordered by index key and then by node id. */
   nodesByRange(seek: RangeSeek, page: RangePageRequest): RangePage;
@@ -140,9 +148,9 @@ export interface RangePage {
 }
 
 export interface IndexStats {
-  /** Number of indexed nodes. */
-  readonly nodes: number;
-  /** A sample of pairs of node ids whose indexed values are equal. */
+  /** Number of indexed entities. */
+  readonly entries: number;
+  /** A sample of pairs of ids whose indexed values are equal. */
   readonly equal: readonly (readonly [string, string])[];
 }
 

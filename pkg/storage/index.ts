@@ -74,7 +74,18 @@ export { OPERATION_FIELDS } from "./graph/operation-fields.js";
 export { readAtBookmark } from "./graph/queries.js";
 export { inspectOperations, validateOperations } from "./graph/validate.js";
 export type { GraphSource, SourceEdge, SourceNode } from "./graph-source.js";
-export { DEFINITION_TYPES, type SchemaDefinition } from "./index/schema-definition.js";
+export { wrongTypeOf } from "./index/membership.js";
+export { canonicalPropertyType, PROPERTY_TYPES_TEXT } from "./index/property-types.js";
+export {
+  DEFINITION_TYPES,
+  entityOf,
+  hasEntries,
+  INDEX_TYPES,
+  isExtended,
+  type SchemaDefinition,
+  toDefinition,
+} from "./index/schema-definition.js";
+export { duplicateMessage, missingMessage, wrongTypeMessage } from "./index/violation-messages.js";
 export { containsCommand, inspectStore, type StoreInfo, storeProblem } from "./inspect-store.js";
 export { STORAGE_LIMITS } from "./limits.js";
 export {

@@ -1,4 +1,9 @@
-import { DEFINITION_TYPES, DURABILITIES, OPERATION_FIELDS } from "../../service/index.js";
+import {
+  DEFINITION_TYPES,
+  DURABILITIES,
+  INDEX_TYPES,
+  OPERATION_FIELDS,
+} from "../../service/index.js";
 
 /** A JSON Schema, used only for the OpenAPI document. The service validates requests. */
 export type Schema = Readonly<Record<string, unknown>>;
@@ -45,7 +50,13 @@ const FIELDS: Schema = {
   name: string,
 };
 const OWN_FIELDS: { readonly [op in Op]?: Schema } = {
-  create_schema: { type: { enum: DEFINITION_TYPES }, properties: labels },
+  create_schema: {
+    type: { enum: DEFINITION_TYPES },
+    properties: labels,
+    entity: { enum: ["relationship"] },
+    indexType: { enum: INDEX_TYPES },
+    propertyType: string,
+  },
 };
 /**
  * Operations that only queries emit, to detect write conflicts or to cache a result for retries.

@@ -49,6 +49,11 @@ export const FEATURE_LEVELS = {
   clusterLocks: 4,
   /** Concurrent read-modify-writes of a property in two regions conflict, even with equal results. */
   guardedWrites: 4,
+  /**
+   * Indexes and constraints on relationships, property type constraints, and the type of an index.
+   * Constraints are checked in the order of their names.
+   */
+  extendedSchema: 5,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

@@ -3,12 +3,8 @@ import type { Refusal } from "../apply/envelope.js";
 import { isFeatureEnabled } from "../apply/format-level.js";
 import { SLICE_STEPS, type Slices } from "../apply/slices.js";
 import { canonicalText, labelsText } from "../canonical.js";
-import {
-  definitionOf,
-  definitionText,
-  findConstraintViolation,
-  isDefinition,
-} from "../index/definitions.js";
+import { findConstraintViolation } from "../index/constraint-check.js";
+import { definitionOf, definitionText, isDefinition } from "../index/definitions.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import { edgeKey, nodeKey } from "./command-keys.js";
 import type { DecodedCommand } from "./commands.js";
@@ -332,8 +328,8 @@ function createSchema(
   op: Step<"create_schema">,
   version: number,
 ): OperationResult {
-  const { name, type, label, properties } = op;
-  const property = definitionText({ name, type, label, properties });
+  const { name, label } = op;
+  const property = definitionText(op);
   const known = definitionNamed(writeSet, name);
   if (known !== undefined) {
     if (known.label !== label || known.property !== property) {

@@ -1,3 +1,4 @@
+import { EXTENDED_FIELDS } from "../index/schema-definition.js";
 import type { Operation } from "./graph.js";
 
 export interface OperationFields {
@@ -27,6 +28,6 @@ export const OPERATION_FIELDS: Readonly<Record<Operation["op"], OperationFields>
   note: { needs: ["text"], may: [] },
   create_index: { needs: ["label", "property"], may: [] },
   drop_index: { needs: ["label", "property"], may: [] },
-  create_schema: { needs: ["name", "type", "label", "properties"], may: [] },
+  create_schema: { needs: ["name", "type", "label", "properties"], may: EXTENDED_FIELDS },
   drop_schema: { needs: ["name"], may: [] },
 };

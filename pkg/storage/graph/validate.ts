@@ -7,7 +7,7 @@ import {
   LEVEL_NEWEST,
   type LevelFeature,
 } from "../apply/format-level.js";
-import { DEFINITION_TYPES } from "../index/schema-definition.js";
+import { DEFINITION_TYPES, extensionProblem } from "../index/schema-definition.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Operation, Precondition, Properties } from "./graph.js";
 import { OPERATION_FIELDS } from "./operation-fields.js";
@@ -101,7 +101,9 @@ function validateOperation(input: unknown, position: number, budget: Budget): vo
   }
   const { needs, may } = OPERATION_FIELDS[op];
   for (const field of Object.keys(input)) {
-    if (field === "op" || needs.includes(field) || may.includes(field)) continue;
+    if (field === "op" || needs.includes(field)) continue;
+    if (may.includes(field) && (op !== "create_schema" || allows(budget, "extendedSchema")))
+      continue;
     throw invalid(at(field), `is not a field of ${op}`);
   }
   if (op === "create_index" || op === "drop_index") {
@@ -216,12 +218,18 @@ function checkIncrement({ property, by }: Fields, at: At, budget: Budget): void 
   if (!Number.isSafeInteger(by)) throw invalid(at("by"), "must be a whole number up to 2^53 - 1");
 }
 
-function checkSchema({ op, name, type, label, properties }: Fields, at: At, budget: Budget): void {
+function checkSchema(input: Fields, at: At, budget: Budget): void {
+  const { op, name, type, label, properties } = input;
   checkName(name, at, "name", budget);
   if (op === "drop_schema") return;
-  if (!(DEFINITION_TYPES as readonly unknown[]).includes(type)) {
-    throw invalid(at("type"), `must be one of ${DEFINITION_TYPES.join(", ")}`);
-  }
+  const isExtended = isFeatureEnabled("extendedSchema", budget.level);
+  const types: readonly unknown[] = DEFINITION_TYPES.filter(
+    (known) => isExtended || known !== "property_type",
+  );
+  if (!types.includes(type)) throw invalid(at("type"), `must be one of ${types.join(", ")}`);
+  const problem = extensionProblem(input);
+  if (problem !== undefined) throw invalid(at(problem[0]), problem[1]);
+  if (input.indexType === "lookup") return;
   checkName(label, at, "label", budget);
   if (!Array.isArray(properties) || properties.length === 0 || properties.length > 16) {
     throw invalid(at("properties"), "must be a list of 1 to 16 names");

@@ -14,14 +14,14 @@ export interface GraphView {
   index(label: string, property: string): IndexRecord | undefined;
   /** Returns the index records of all named indexes and constraints. */
   definitions(): readonly IndexRecord[];
-  /**
-   * Up to `limit` ids of nodes with this key in a named index or constraint, in ascending order.
-   */
-  nodesWithKey(definition: IndexRecord, key: string, limit: number): readonly string[];
-  /** True if an existing index proves that all nodes satisfy a new constraint, saving a scan. */
+  /** Up to `limit` ids of entities with this key in a named index or constraint, ascending. */
+  idsWithKey(definition: IndexRecord, key: string, limit: number): readonly string[];
+  /** True if an existing index proves that the data satisfies a new constraint, saving a scan. */
   isProvenByIndex(constraint: IndexRecord): boolean;
   /** Nodes with the label and an id greater than `after`, ordered by id. */
   nodesWithLabel(label: string, after: string, limit: number): readonly NodeRecord[];
+  /** Edges of the type with an id greater than `after`, ordered by id. */
+  edgesWithType(type: string, after: string, limit: number): readonly EdgeRecord[];
   /**
    * Versions of up to `limit` nodes that match a `check` operation, which validates an earlier
    * read.

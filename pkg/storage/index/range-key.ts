@@ -1,22 +1,20 @@
 import type { JsonValue } from "../../base/index.js";
 import { fromStored, SORT_KEY_BYTES_KEPT, sortKey } from "../../values/index.js";
 import { definitionOf, isDefinition } from "./definitions.js";
+import { hasEntries } from "./schema-definition.js";
 
 type Index = { readonly label: string; readonly property: string };
 
-/**
- * The properties that make up an index's sort key. Empty if the index only enforces a property
- * existence (NOT NULL) constraint.
- */
+/** The properties that make up an index's sort key. Empty for a definition without entries. */
 export function orderedBy(index: Index): readonly string[] {
   if (!isDefinition(index)) return [index.property];
-  const { type, properties } = definitionOf(index);
-  return type === "exists" ? [] : properties;
+  const definition = definitionOf(index);
+  return hasEntries(definition) ? definition.properties : [];
 }
 
 /**
- * The node's sort key in an index. All properties but the first may be missing.
- * @returns undefined if the node lacks the first property
+ * An entity's sort key in an index. All properties but the first may be missing.
+ * @returns undefined if the entity lacks the first property
  */
 export function rangeKey(
   index: Index,

@@ -6,7 +6,8 @@ import type { GraphStore } from "../graph/graph-rules.js";
 import { matchesEdge } from "../graph/queries.js";
 import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "../graph/records.js";
 import { upToChars } from "../graph/write-set.js";
-import { entryKey, isDefinition } from "../index/definitions.js";
+import { definitionOf, entryKey, isDefinition } from "../index/definitions.js";
+import { scanCovered } from "../index/membership.js";
 import { MemoryTableRows } from "./memory-table-rows.js";
 
 /**
@@ -37,8 +38,8 @@ export class MemoryStore implements GraphStore, AppliedRows {
     return [...this.indexes.values()].filter(isDefinition);
   }
 
-  nodesWithKey(definition: IndexRecord, key: string, limit: number): readonly string[] {
-    return this.nodesWithLabel(definition.label, "", Number.POSITIVE_INFINITY)
+  idsWithKey(definition: IndexRecord, key: string, limit: number): readonly string[] {
+    return [...scanCovered(definitionOf(definition), this)]
       .filter(({ properties }) => entryKey(definition, JSON.parse(properties)) === key)
       .slice(0, limit)
       .map(({ id }) => id);
@@ -51,6 +52,13 @@ export class MemoryStore implements GraphStore, AppliedRows {
   nodesWithLabel(label: string, after: string, limit: number): readonly NodeRecord[] {
     return [...this.nodes.values()]
       .filter(({ id, labels }) => compareUtf8(id, after) > 0 && JSON.parse(labels).includes(label))
+      .sort((a, b) => compareUtf8(a.id, b.id))
+      .slice(0, limit);
+  }
+
+  edgesWithType(type: string, after: string, limit: number): readonly EdgeRecord[] {
+    return [...this.edges.values()]
+      .filter((edge) => edge.type === type && compareUtf8(edge.id, after) > 0)
       .sort((a, b) => compareUtf8(a.id, b.id))
       .slice(0, limit);
   }

@@ -15,6 +15,10 @@ export const existenceKey = (id: string): string => `x:${id}`;
 /** All longer lists share one key, so that an embedding is never serialized and hashed. */
 const KEYED_LIST_ITEMS_MAX = 16;
 
+function keyOfValue(value: JsonValue): string {
+  return Array.isArray(value) && value.length > KEYED_LIST_ITEMS_MAX ? "" : valueKey(value);
+}
+
 /** Property names and values are in their stored form. */
 export const GRAPH_PREDICATES = {
   /** Any write to the graph. */
@@ -32,15 +36,14 @@ export const GRAPH_PREDICATES = {
   label: (label: string): string => `l:${label}`,
   /** A node may gain the label, and its properties are unknown. */
   relabeled: (label: string): string => `r:${label}`,
-  /** A node's property is written or removed. */
+  /** A property of a node or relationship is written or removed. */
   property: (name: string): string => `p:${name}`,
   /** A node's property takes an unknown value. */
   incremented: (name: string): string => `w:${name}`,
   /** A node's property takes this value. A patch names no label, so neither does the key. */
-  value: (name: string, value: JsonValue): string => {
-    const isLong = Array.isArray(value) && value.length > KEYED_LIST_ITEMS_MAX;
-    return `v:${name}\0${isLong ? "" : valueKey(value)}`;
-  },
+  value: (name: string, value: JsonValue): string => `v:${name}\0${keyOfValue(value)}`,
+  /** A relationship's property takes this value. */
+  edgeValue: (name: string, value: JsonValue): string => `ev:${name}\0${keyOfValue(value)}`,
   type: (type: string): string => `t:${type}`,
   /** The node gains a relationship. */
   adjacency: (nodeId: string): string => `a:${nodeId}`,
@@ -81,14 +84,16 @@ function keysOf(operation: Operation): readonly string[] {
       const { id, type, from, to } = operation;
       const replaced = isCreation(operation) ? [] : [P.edgeRemoved];
       const ends = [P.adjacency(from), P.adjacency(to)];
-      return [edgeKey(id), P.edgeAdded, P.type(type), ...ends, ...replaced];
+      return [edgeKey(id), P.edgeAdded, P.type(type), ...ends, ...replaced, ...written(operation)];
     }
     case "delete_edge":
       return [edgeKey(operation.id), P.edgeRemoved];
     case "touch_node":
       return [nodeKey(operation.id)];
     case "patch_edge":
+      return [edgeKey(operation.id), ...written(operation)];
     case "increment_edge":
+      return [edgeKey(operation.id), P.property(operation.property)];
     case "touch_edge":
       return [edgeKey(operation.id)];
     case "create_index":
@@ -102,19 +107,20 @@ function keysOf(operation: Operation): readonly string[] {
   }
 }
 
-type NodeWrite = Extract<Operation, { readonly op: "put_node" | "patch_node" }>;
+type PropertyWrite = Extract<Operation, { readonly op: `${"put" | "patch"}_${string}` }>;
 
-function isCreation({ if: condition }: Pick<NodeWrite, "if">): boolean {
+function isCreation({ if: condition }: Pick<PropertyWrite, "if">): boolean {
   return condition !== undefined && "exists" in condition && !condition.exists;
 }
 
-function written(operation: NodeWrite): string[] {
+function written(operation: PropertyWrite): string[] {
   return [...Object.keys(operation.properties ?? {}).map(P.property), ...valueKeys(operation)];
 }
 
-function valueKeys({ properties = {} }: NodeWrite): string[] {
+function valueKeys({ op, properties = {} }: PropertyWrite): string[] {
+  const predicate = op.endsWith("_node") ? P.value : P.edgeValue;
   return Object.entries(properties).flatMap(([name, value]) =>
-    value === null ? [] : P.value(name, value),
+    value === null ? [] : predicate(name, value),
   );
 }
 
@@ -129,7 +135,7 @@ export function operationLocks(operations: readonly Operation[]): Lock[] {
     if (!("id" in operation)) continue;
     const key = operation.op.endsWith("_node") ? nodeKey(operation.id) : edgeKey(operation.id);
     locks.push({ key, mode: "row exclusive" });
-    if (operation.op === "put_node" || operation.op === "patch_node")
+    if ("properties" in operation)
       for (const value of valueKeys(operation)) locks.push({ key: value, mode: "row exclusive" });
     if (operation.op === "delete_node")
       locks.push({ key: existenceKey(operation.id), mode: "access exclusive" });

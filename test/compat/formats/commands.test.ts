@@ -226,3 +226,68 @@ it("guarded writes of a region keep their bytes at format level 4", async () => 
   const tables = { entity: "SELECT * FROM region_things", change: "SELECT * FROM region_changes" };
   expectFixture("region-guarded-writes", readStored(region.path, tables));
 });
+
+it("definitions of format level 5 and their violations keep their bytes", async () => {
+  const region = await openStateLog((path) => openRegionStorage({ path }));
+  const settings: RegionSettings = {
+    self: EU,
+    others: [US],
+    strategy: "manual",
+    driftMsMax: 1_000,
+  };
+  await region.raiseLevel(5);
+  await region.apply(encodeRegionOperation({ op: "settle", settings }));
+  const cases: Cases = {};
+  const run = recorder(region.apply, cases);
+  const on = { op: "create_schema", label: "T", properties: ["p"] } as const;
+  const entity = "relationship";
+  const edge = (id: string, properties: { p?: number }): Operation => ({
+    op: "put_edge",
+    id,
+    from: "a",
+    to: "a",
+    type: "T",
+    properties,
+  });
+  await run(
+    "definitions",
+    encodeOperations([
+      { ...on, name: "key", type: "key", entity },
+      { ...on, name: "typed", type: "property_type", entity, propertyType: "STRING|INTEGER" },
+      { ...on, name: "text", type: "index", indexType: "text" },
+      { ...on, name: "lookup", type: "index", indexType: "lookup", label: "", properties: [] },
+    ]),
+  );
+  await run("data", encodeOperations([{ op: "put_node", id: "a" }, edge("e", { p: 1 })]));
+  const refused: Record<string, object> = {
+    duplicate: edge("f", { p: 1 }),
+    missing: edge("f", {}),
+    "wrong type": edge("f", { p: 1.5 }),
+    "unknown type": { ...on, name: "x", type: "other" },
+    "unknown entity": { ...on, name: "x", type: "index", entity: "node" },
+    "unknown index type": { ...on, name: "x", type: "index", indexType: "vector" },
+    "constraint with index type": { ...on, name: "x", type: "key", indexType: "text" },
+    "lookup with label": { ...on, name: "x", type: "index", indexType: "lookup" },
+    "lookup with properties": { ...on, name: "x", type: "index", indexType: "lookup", label: "" },
+    "index with property type": { ...on, name: "x", type: "index", propertyType: "STRING" },
+    "unknown property type": { ...on, name: "x", type: "property_type", propertyType: "MAP" },
+    "two typed properties": {
+      ...on,
+      name: "x",
+      type: "property_type",
+      propertyType: "DATE",
+      properties: ["p", "q"],
+    },
+  };
+  for (const [name, operation] of Object.entries(refused)) {
+    const result = await region.apply(encodeOperations([operation as Operation]));
+    cases[name] = result.ok ? "applied" : `${result.code} ${result.message}`;
+  }
+  await region.machine.close();
+  const stored = readStored(region.path, {
+    index: "SELECT label, property, version, hash FROM indexes ORDER BY label, property",
+    entity: "SELECT * FROM region_things",
+    change: "SELECT * FROM region_changes",
+  });
+  expectFixture("extended-schema", { ...cases, ...stored });
+});

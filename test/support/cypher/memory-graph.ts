@@ -253,6 +253,14 @@ export class MemoryGraph implements GraphSource {
     throw new Error("ordered indexes are not supported");
   }
 
+  indexedIds(): readonly [] {
+    return [];
+  }
+
+  formatLevel(): number {
+    return 1;
+  }
+
   indexed(): never {
     throw new Error("named indexes are not supported");
   }

@@ -206,9 +206,10 @@ function resolve({ id, choice }: Step<"resolve">, context: BootstrappedContext):
   const conflict = findConflict(id, session);
   if (conflict === undefined) throw refuse("NOT_FOUND", `there is no open conflict "${id}"`);
   if (isViolation(conflict)) {
+    const entity = conflict.key.startsWith("e:") ? "relationship" : "node";
     throw refuse(
       "INVALID",
-      `conflict "${id}" is a constraint violation and has no side to keep; nothing was changed. Update or delete node "${conflict.key.slice(2)}", or drop the constraint`,
+      `conflict "${id}" is a constraint violation and has no side to keep; nothing was changed. Update or delete ${entity} "${conflict.key.slice(2)}", or drop the constraint`,
     );
   }
   const write = resolveConflict(conflict, choice);

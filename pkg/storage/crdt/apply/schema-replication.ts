@@ -1,8 +1,15 @@
 import type { JsonValue } from "../../../base/index.js";
+import { isFeatureEnabled } from "../../apply/format-level.js";
 import { type IndexRecord, indexId, indexRecord } from "../../graph/records.js";
 import type { WriteSet } from "../../graph/write-set.js";
 import { definitionOf, definitionText, isDefinition } from "../../index/definitions.js";
-import { DEFINITION_TYPES, type SchemaDefinition } from "../../index/schema-definition.js";
+import {
+  DEFINITION_TYPES,
+  extensionProblem,
+  isExtended,
+  type SchemaDefinition,
+  toDefinition,
+} from "../../index/schema-definition.js";
 import type { EntityWrite } from "../merge/write-change.js";
 import type { RegionStore } from "../store/region-store.js";
 
@@ -13,6 +20,7 @@ import type { RegionStore } from "../store/region-store.js";
  * has the key `d:NAME`, an unnamed index `i:["LABEL","PROPERTY"]`.
  */
 type SchemaShape = SchemaDefinition | { readonly label: string; readonly property: string };
+type Fields = Readonly<Record<string, unknown>>;
 
 export function isSchemaKey(key: string): boolean {
   return key.startsWith("d:") || key.startsWith("i:");
@@ -26,17 +34,24 @@ export function schemaKeyOf(index: IndexRecord): string {
  * Whether `shape`, received from another region, is a valid definition of the index or constraint
  * that `key` names.
  */
-export function isShapeOf(key: string, shape: Readonly<Record<string, unknown>>): boolean {
-  const { name, type, label, property, properties } = shape;
+export function isShapeOf(key: string, shape: Fields, level: number): boolean {
+  const { label, property } = shape;
   const isValid =
     "name" in shape
-      ? isName(name) &&
-        DEFINITION_TYPES.some((known) => known === type) &&
-        Array.isArray(properties) &&
-        properties.length > 0 &&
-        properties.every(isName)
-      : isName(property) && !isDefinition({ property });
-  return isValid && isName(label) && keyOfShape(shape as unknown as SchemaShape) === key;
+      ? isValidDefinition(shape, level)
+      : isName(label) && isName(property) && !isDefinition({ property });
+  return isValid && keyOfShape(shape as unknown as SchemaShape) === key;
+}
+
+function isValidDefinition(shape: Fields, level: number): boolean {
+  const { name, type, label, properties, indexType } = shape;
+  if (!isName(name) || !DEFINITION_TYPES.some((known) => known === type)) return false;
+  if (isExtended(shape) && !isFeatureEnabled("extendedSchema", level)) return false;
+  if (extensionProblem(shape) !== undefined) return false;
+  if (indexType === "lookup") return true;
+  return (
+    isName(label) && Array.isArray(properties) && properties.length > 0 && properties.every(isName)
+  );
 }
 
 /**
@@ -99,8 +114,7 @@ function creationOf(index: IndexRecord): EntityWrite {
 
 function shapeOf(index: IndexRecord): SchemaShape {
   if (!isDefinition(index)) return { label: index.label, property: index.property };
-  const { name, type, label, properties } = definitionOf(index);
-  return { name, type, label, properties };
+  return toDefinition(definitionOf(index));
 }
 
 function recordOf(shape: SchemaShape, version: number): IndexRecord {

@@ -96,7 +96,7 @@ function toEntityChange(data: unknown, keys: RegExp, level: number): EntityChang
   check(typeof key === "string" && keys.test(key), "key");
   check(typeof existence === "boolean", "life");
   check(fresh === undefined || typeof fresh === "boolean", "fresh");
-  if (shape !== undefined) checkShape(key, shape);
+  if (shape !== undefined) checkShape(key, shape, level);
   check(fresh !== true || key.startsWith("n:") || shape !== undefined, "shape");
   // Every field is always set: one object shape keeps the code that merges changes monomorphic.
   return {
@@ -118,10 +118,10 @@ function addAll<T>(items: T[], data: unknown, field: string, parse: (item: unkno
   return items;
 }
 
-function checkShape(key: string, shape: unknown): void {
+function checkShape(key: string, shape: unknown, level: number): void {
   const fields = toFields(shape, "shape");
   const { from, to, type } = fields;
-  if (isSchemaKey(key)) check(isShapeOf(key, fields), "shape");
+  if (isSchemaKey(key)) check(isShapeOf(key, fields, level), "shape");
   else for (const part of [from, to, type]) check(typeof part === "string", "shape");
 }
 

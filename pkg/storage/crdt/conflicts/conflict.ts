@@ -56,7 +56,8 @@ export interface Conflict {
     | "edge_end"
     | "increment"
     | "unique_violation"
-    | "not_null_violation";
+    | "not_null_violation"
+    | "type_violation";
   readonly winner: ConflictVersion;
   /**
    * The versions that lost, ranked by the conflict resolution strategy, such as last write wins.

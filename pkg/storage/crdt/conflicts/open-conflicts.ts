@@ -1,5 +1,4 @@
 import type { Session } from "../apply/materialize.js";
-import { isNodeKey } from "../merge/entity.js";
 import { Mark } from "../store/region-store.js";
 import type { Conflict } from "./conflict.js";
 import { violationsOf } from "./constraint-violations.js";
@@ -17,8 +16,7 @@ export const CONFLICT_MARKS = Mark.conflicted | Mark.hidden | Mark.violating;
 export function openConflictsOf(key: string, session: Session): readonly Conflict[] {
   const entity = session.entities.get(key);
   if (entity === undefined) return [];
-  const concurrent = session.state.conflictsOf(entity);
-  return isNodeKey(key) ? [...concurrent, ...violationsOf(key.slice(2), session)] : concurrent;
+  return [...session.state.conflictsOf(entity), ...violationsOf(key, session)];
 }
 
 /**

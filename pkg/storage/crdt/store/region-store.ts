@@ -25,7 +25,7 @@ export const Mark = {
   conflicted: 2,
   /** A live edge that is invisible because an endpoint is deleted. */
   hidden: 4,
-  /** A node that violates a constraint. */
+  /** A node or visible edge that violates a constraint. */
   violating: 8,
 } as const;
 

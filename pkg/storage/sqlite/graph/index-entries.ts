@@ -1,27 +1,29 @@
 import { crc32 } from "node:zlib";
-import { compareUtf8 } from "../../../base/index.js";
+import { compareUtf8, type JsonObject } from "../../../base/index.js";
 import { isFeatureEnabled } from "../../apply/format-level.js";
-import type { IndexRecord, NodeRecord } from "../../graph/records.js";
-import { entryKey } from "../../index/definitions.js";
-import { rangeKey } from "../../index/range-key.js";
+import type { IndexRecord } from "../../graph/records.js";
+import { entryKey, isOnRelationships } from "../../index/definitions.js";
+import type { EntityRecord } from "../../index/membership.js";
+import { orderedBy, rangeKey } from "../../index/range-key.js";
 import { type Connection, limitedBy, type Statement } from "../connection.js";
 import type { BackgroundWork } from "../model.js";
-import { labelKey } from "./tokens.js";
+import { IndexedEntities } from "./indexed-entities.js";
+import { propertiesText } from "./stored-properties.js";
 
 export interface BackfillSizes {
   /**
-   * Maximum number of nodes or index entries that one step of an index backfill processes. Steps
+   * Maximum number of entities or index entries that one step of an index backfill processes. Steps
    * run between writes, so a write waits for at most one step.
    */
   readonly step: number;
   /**
    * Number of index entries that are collected and sorted by key before insertion. If they were
-   * inserted in node order, each entry would dirty a different page.
+   * inserted in id order, each entry would dirty a different page.
    */
   readonly batch: number;
 }
 
-/** Maximum total size, in characters, of the node properties that one backfill step reads. */
+/** Maximum total size, in characters, of the properties that one backfill step reads. */
 const STEP_CHARS = 1024 * 1024;
 
 const SIZES: BackfillSizes = { step: 500, batch: 50_000 };
@@ -39,35 +41,35 @@ interface EntrySet extends Pick<IndexRecord, "label" | "property"> {
 }
 
 /**
- * The backfill progress of each entry set, by its id: the id of the last node indexed, or null when
+ * The backfill progress of each entry set, by its id: the id of the last entity indexed, or null when
  * the backfill is complete. An equality lookup set that is not listed is complete; a range scan set
  * that is not listed has not been built.
  */
 type BackfillCursors = ReadonlyMap<number, string | null>;
 
-function keyOf(set: EntrySet, properties: Properties): string | Buffer | undefined {
+function keyOf(set: EntrySet, properties: JsonObject): string | Buffer | undefined {
   return set.id > 0 ? entryKey(set, properties) : rangeKey(set, properties);
 }
 
 interface Batch {
   readonly set: EntrySet;
-  /** Id of the last node scanned; undefined once all nodes with the label have been scanned. */
+  /** Id of the last entity scanned; undefined once the scan is complete. */
   end: string | undefined;
   /**
-   * Index entries collected by the scan, each encoded as key, NUL, node id, NUL, local key. Keys contain no NUL,
-   * because keys for range scans are hex-encoded.
+   * Index entries collected by the scan, each encoded as key, NUL, id, NUL, local key. Keys
+   * contain no NUL, because keys for range scans are hex-encoded.
    */
   readonly found: string[];
   /** Number of entries in `found` that have been inserted. The scan stops once insertion begins. */
   written: number;
-  /** Nodes modified since they were scanned, which must be indexed again. */
+  /** Entities modified since they were scanned, which must be indexed again. */
   readonly changed: Set<string>;
 }
 
 /**
- * Maintains the entries of all property indexes. A new index on a large label is backfilled
- * incrementally between writes, in node id order. Entries of a dropped index are deleted
- * incrementally too.
+ * Maintains the entries of all property indexes, on nodes and on relationships. A new index on many
+ * entities is backfilled incrementally between writes, in id order. Entries of a dropped index are
+ * deleted incrementally too.
  */
 export class IndexEntries implements BackgroundWork {
   readonly #connection: Connection;
@@ -79,8 +81,12 @@ export class IndexEntries implements BackgroundWork {
   /** Ids of dropped entry sets whose entries have yet to be deleted. */
   #droppedIds: number[] = [];
   #batch: Batch | undefined;
+  readonly #entities = new IndexedEntities((sql) => this.#prepared(sql));
+  readonly #hasEdgesOf: (type: string) => boolean;
 
-  constructor(connection: Connection, sizes = SIZES) {
+  /** @param hasEdgesOf - whether a relationship has the type, including uncommitted ones */
+  constructor(connection: Connection, hasEdgesOf: (type: string) => boolean, sizes = SIZES) {
+    this.#hasEdgesOf = hasEdgesOf;
     this.#connection = connection;
     this.#sizes = sizes;
   }
@@ -141,30 +147,27 @@ export class IndexEntries implements BackgroundWork {
       if (index.id < 0 || this.#cursors.has(-index.id)) continue;
       const set = orderedSet(index);
       this.#sets = [...this.#sets, set];
-      this.#setCursor(set.id, "");
-      if (this.#isSmall(set)) this.complete(set);
+      this.#beginBackfill(set, true);
     }
   }
 
-  /** Whether two nodes have the same key in the index. */
+  /** Whether two entities have the same key in the index. */
   hasDuplicates({ id }: StoredIndex): boolean {
     const sql = `SELECT 1 FROM index_entries WHERE index_id = ?
                  GROUP BY value_key HAVING count(*) > 1 LIMIT 1`;
     return this.#prepared(sql).get(id) !== undefined;
   }
 
-  /** Whether every node with the index's label has an entry in the index. */
-  coversLabel({ id, label }: StoredIndex): boolean {
-    const sql = `SELECT (SELECT count(*) FROM index_entries WHERE index_id = ?)
-                      = (SELECT count(*) FROM node_labels WHERE label = ${labelKey("?")})`;
-    return this.#prepared(sql).pluck().get(id, label) === 1;
+  /** Whether every entity with the index's label or type has an entry in the index. */
+  coversLabel(index: StoredIndex): boolean {
+    const entries = this.#prepared("SELECT count(*) FROM index_entries WHERE index_id = ?");
+    return entries.pluck().get(index.id) === this.#entities.count(index);
   }
 
-  /** @param isGradual - backfill in the background through `step`, unless the label is small */
+  /** @param isGradual - backfill in the background through `step`, unless there is little to scan */
   add(index: StoredIndex, isGradual: boolean): void {
     this.#sets = [...this.#sets, index];
-    this.#setCursor(index.id, "");
-    if (!isGradual || this.#isSmall(index)) this.complete(index);
+    this.#beginBackfill(index, isGradual);
     // Register the index's range scan entries for backfill now. Otherwise the index would be
     // reported as ready before they exist.
     if (isGradual) this.addOrderedSets();
@@ -198,7 +201,7 @@ export class IndexEntries implements BackgroundWork {
     while (!this.isFilled(set)) this.#backfillStep(set);
   }
 
-  /** Rebuilds all entries from the nodes. */
+  /** Rebuilds all entries from the nodes and relationships. */
   rebuild(): void {
     this.#connection.exec("DELETE FROM index_entries");
     this.#droppedIds = [];
@@ -216,24 +219,27 @@ export class IndexEntries implements BackgroundWork {
     else this.#deleteDroppedEntries();
   }
 
+  /** @param localKey - the entity's key in `nodes` or `edges` */
   change(
-    node: number,
+    localKey: number,
     id: string,
-    before: NodeRecord | undefined,
-    after: NodeRecord | undefined,
+    before: EntityRecord | undefined,
+    after: EntityRecord | undefined,
   ): void {
-    if (this.#sets.length === 0) return;
-    const [old, now] = [parsed(before), parsed(after)];
+    const record = after ?? before;
+    if (this.#sets.length === 0 || record === undefined) return;
+    const isEdge = "type" in record;
+    const [old, now] = [before && new IndexedImage(before), after && new IndexedImage(after)];
     for (const set of this.#sets) {
-      const key = old?.labels.includes(set.label) ? keyOf(set, old.properties) : undefined;
-      const next = now?.labels.includes(set.label) ? keyOf(set, now.properties) : undefined;
+      if (isOnRelationships(set) !== isEdge) continue;
+      const [key, next] = [old?.keyIn(set), now?.keyIn(set)];
       const filledTo = this.#cursors.get(set.id) ?? null;
       const isCovered = filledTo === null || compareUtf8(id, filledTo) <= 0;
       if (isCovered && isSameKey(key, next)) continue;
-      // Remove the old entry even if the backfill has not reached this node: a backfill step
+      // Remove the old entry even if the backfill has not reached this entity: a backfill step
       // before a restart may already have inserted it.
       this.#remove(set, id, key);
-      if (isCovered) this.#insert(set, node, id, next);
+      if (isCovered) this.#insert(set, localKey, id, next);
       else if (this.#batch?.set.id === set.id) {
         const { end, changed } = this.#batch;
         if (end === undefined || compareUtf8(id, end) <= 0) changed.add(id);
@@ -241,12 +247,30 @@ export class IndexEntries implements BackgroundWork {
     }
   }
 
+  /** Deletes an entity's entries without knowing its values, for repair. */
+  removeEntity(entity: "node" | "relationship", id: string): void {
+    const remove = this.#prepared("DELETE FROM index_entries WHERE index_id = ? AND node_id = ?");
+    for (const set of this.#sets) {
+      if (isOnRelationships(set) !== (entity === "relationship")) continue;
+      remove.run(set.id, id);
+      if (this.#batch?.set.id === set.id) this.#batch = undefined;
+    }
+  }
+
+  #beginBackfill(set: EntrySet, isGradual: boolean): void {
+    const isEmpty =
+      orderedBy(set).length === 0 || (isOnRelationships(set) && !this.#hasEdgesOf(set.label));
+    this.#setCursor(set.id, isEmpty ? null : "");
+    if (isEmpty) return;
+    if (!isGradual || this.#entities.isScanShorter(set, 2 * this.#sizes.step)) this.complete(set);
+  }
+
   #backfillStep(set: EntrySet): void {
     const end = this.#cursors.get(set.id) as string;
     this.#batch ??= { set, end, found: [], written: 0, changed: new Set() };
     const batch = this.#batch;
     if (batch.end !== undefined && batch.written === 0 && batch.found.length < this.#sizes.batch) {
-      this.#scanNodes(batch, batch.end);
+      this.#scan(batch, batch.end);
     } else if (batch.written < batch.found.length) this.#insertEntries(batch);
     else if (batch.changed.size > 0) this.#catchUp(batch);
     else {
@@ -255,19 +279,16 @@ export class IndexEntries implements BackgroundWork {
     }
   }
 
-  #scanNodes(batch: Batch, after: string): void {
-    const nodes = this.#prepared(
-      `SELECT n.key AS node, n.id, n.properties FROM node_labels l JOIN nodes n ON n.key = l.node
-       WHERE l.label = ${labelKey("?")} AND l.node_id > ? ORDER BY l.node_id`,
-    ).iterate(batch.set.label, after) as Iterable<NodeRecord & { readonly node: number }>;
+  #scan(batch: Batch, after: string): void {
     let [count, chars] = [0, 0];
     batch.end = undefined;
-    for (const { node, id, properties } of nodes) {
-      const key = keyOf(batch.set, JSON.parse(properties));
-      if (typeof key === "string") batch.found.push(`${key}\0${id}\0${node}`);
-      else if (key !== undefined) batch.found.push(`${key.toString("hex")}\0${id}\0${node}`);
+    for (const { key: localKey, id, properties } of this.#entities.scan(batch.set, after)) {
+      const text = properties === null ? "" : propertiesText(properties);
+      const key = properties === null ? undefined : keyOf(batch.set, JSON.parse(text));
+      if (typeof key === "string") batch.found.push(`${key}\0${id}\0${localKey}`);
+      else if (key !== undefined) batch.found.push(`${key.toString("hex")}\0${id}\0${localKey}`);
       count += 1;
-      chars += properties.length;
+      chars += text.length;
       if (count < this.#sizes.step && chars < STEP_CHARS) continue;
       batch.end = id;
       break;
@@ -283,21 +304,18 @@ export class IndexEntries implements BackgroundWork {
       const end = entry.indexOf("\0");
       const last = entry.lastIndexOf("\0");
       const id = entry.slice(end + 1, last);
-      const node = Number(entry.slice(last + 1));
+      const localKey = Number(entry.slice(last + 1));
       const key = entry.slice(0, end);
       if (!changed.has(id))
-        insert.run(set.id, set.id > 0 ? key : Buffer.from(key, "hex"), id, node);
+        insert.run(set.id, set.id > 0 ? key : Buffer.from(key, "hex"), id, localKey);
     }
   }
 
   #catchUp({ changed, set }: Batch): void {
-    const read = this.#prepared("SELECT key, labels, properties FROM nodes WHERE id = ?");
     for (const id of [...changed].slice(0, this.#sizes.step)) {
       changed.delete(id);
-      const row = read.get(id) as (NodeRecord & { readonly key: number }) | undefined;
-      const node = parsed(row);
-      if (row && node?.labels.includes(set.label))
-        this.#insert(set, row.key, id, keyOf(set, node.properties));
+      const entity = this.#entities.one(set, id);
+      if (entity !== undefined) this.#insert(set, entity.key, id, keyOf(set, entity.properties));
     }
   }
 
@@ -311,13 +329,13 @@ export class IndexEntries implements BackgroundWork {
     if (changes < this.#sizes.step) this.#droppedIds.shift();
   }
 
-  #insert(set: EntrySet, node: number, id: string, key: string | Buffer | undefined): void {
+  #insert(set: EntrySet, localKey: number, id: string, key: string | Buffer | undefined): void {
     if (key === undefined) return;
     this.#prepared("INSERT OR IGNORE INTO index_entries VALUES (?, ?, ?, ?)").run(
       set.id,
       key,
       id,
-      node,
+      localKey,
     );
   }
 
@@ -326,12 +344,6 @@ export class IndexEntries implements BackgroundWork {
     this.#prepared(
       "DELETE FROM index_entries WHERE index_id = ? AND value_key = ? AND node_id = ?",
     ).run(set.id, key, id);
-  }
-
-  #isSmall({ label }: EntrySet): boolean {
-    const limit = 2 * this.#sizes.step;
-    const sql = `SELECT count(*) FROM (SELECT 1 FROM node_labels WHERE label = ${labelKey("?")} ${limitedBy("?")})`;
-    return (this.#prepared(sql).pluck().get(label, limit) as number) < limit;
   }
 
   #setCursor(id: number, after: string | null): void {
@@ -380,8 +392,6 @@ export function indexMaintenance(
   };
 }
 
-type Properties = Readonly<Record<string, never>>;
-
 function orderedSet({ id, label, property }: EntrySet): EntrySet {
   return { id: -id, label, property };
 }
@@ -390,10 +400,23 @@ function isSameKey(one: string | Buffer | undefined, other: string | Buffer | un
   return one === other || (Buffer.isBuffer(one) && Buffer.isBuffer(other) && one.equals(other));
 }
 
-function parsed(node: NodeRecord | undefined) {
-  if (node === undefined) return undefined;
-  const labels: readonly string[] = JSON.parse(node.labels);
-  return { labels, properties: JSON.parse(node.properties) as Properties };
+/** A before or after image. Its properties are parsed only if an index covers the entity. */
+class IndexedImage {
+  readonly #text: string;
+  /** The labels of a node, or the type of a relationship. */
+  readonly #names: readonly string[];
+  #properties: JsonObject | undefined;
+
+  constructor(record: EntityRecord) {
+    this.#text = record.properties;
+    this.#names = "type" in record ? [record.type] : JSON.parse(record.labels);
+  }
+
+  keyIn(set: EntrySet): string | Buffer | undefined {
+    if (!this.#names.includes(set.label)) return undefined;
+    this.#properties ??= JSON.parse(this.#text) as JsonObject;
+    return keyOf(set, this.#properties);
+  }
 }
 
 /**
@@ -421,24 +444,29 @@ function decodeCursors(stored: unknown): BackfillCursors | undefined {
  * visible to a reader.
  */
 export interface ReadableEntries extends EntrySet {
-  /** The last indexed node id. Set only during the backfill, when the set cannot serve lookups. */
+  /** The last indexed id. Set only during the backfill, when the set cannot serve lookups. */
   readonly filledTo?: string;
 }
 
 /**
- * Returns the key that the index must currently hold for the node; undefined if the index does not
- * cover the node or the backfill has not reached it.
+ * Returns the key that the index must currently hold for the entity; undefined if the index does
+ * not cover the entity or the backfill has not reached it.
  */
 export function expectedKey(
   entries: ReadableEntries,
-  node: {
+  entity: {
     readonly id: string;
+    /** The labels of a node, or the type of a relationship. */
     readonly labels: readonly string[];
-    readonly properties: Properties;
+    readonly properties: JsonObject;
+    readonly isRelationship?: boolean;
   },
 ): string | Buffer | undefined {
-  const isCovered = node.labels.includes(entries.label) && isBackfilled(entries, node.id);
-  return isCovered ? keyOf(entries, node.properties) : undefined;
+  const isCovered =
+    isOnRelationships(entries) === (entity.isRelationship === true) &&
+    entity.labels.includes(entries.label) &&
+    isBackfilled(entries, entity.id);
+  return isCovered ? keyOf(entries, entity.properties) : undefined;
 }
 
 export function isBackfilled({ filledTo }: ReadableEntries, nodeId: string): boolean {

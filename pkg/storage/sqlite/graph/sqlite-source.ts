@@ -1,4 +1,5 @@
 import { isUnescaped, plainName, storedName } from "../../../values/index.js";
+import { LEVEL_FIRST, LEVEL_NEWEST } from "../../apply/format-level.js";
 import type { EngineState } from "../../apply/state-engine.js";
 import { valueKeyOfText } from "../../canonical.js";
 import { edgeKey, nodeKey } from "../../graph/command-keys.js";
@@ -18,7 +19,7 @@ import type {
   SourceNode,
   ValueSeek,
 } from "../../graph-source.js";
-import { definitionOf, isDefinition } from "../../index/definitions.js";
+import { definitionOf, isDefinition, isOnRelationships } from "../../index/definitions.js";
 import { orderedBy } from "../../index/range-key.js";
 import type { SchemaDefinition } from "../../index/schema-definition.js";
 import { guardRead } from "../../integrity/corruption.js";
@@ -39,14 +40,10 @@ const LABEL_CACHE_MAX = 1_000;
  */
 const DUPLICATES_MAX = 3;
 
-/**
- * Returns the property of a single-property index; undefined for a composite index or an existence
- * constraint.
- */
+/** The property of a single-property index on nodes; undefined for any other definition. */
 function onlyProperty(index: SourceIndex): string | undefined {
-  if (!isDefinition(index)) return index.property;
-  const { type, properties } = definitionOf(index);
-  return type === "exists" || properties.length > 1 ? undefined : properties[0];
+  const properties = isOnRelationships(index) ? [] : orderedBy(index);
+  return properties.length === 1 ? properties[0] : undefined;
 }
 
 /** A `GraphSource` on a SQLite connection. The connection's owner holds the read transaction. */
@@ -124,9 +121,12 @@ export class SqliteSource implements GraphSource {
     { after = "", limit }: PageRequest,
   ): readonly SourceNode[] | undefined {
     const index = this.#declared().find(
-      (one) => one.label === label && onlyProperty(one) === storedName(property),
+      (one) =>
+        one.label === label &&
+        one.filledTo === undefined &&
+        onlyProperty(one) === storedName(property),
     );
-    if (index === undefined || index.filledTo !== undefined) return undefined;
+    if (index === undefined) return undefined;
     return this.#nodes(
       `SELECT n.id, n.labels, n.properties, n.version, n.hash
        FROM index_entries e JOIN nodes n ON n.key = e.key
@@ -205,7 +205,7 @@ export class SqliteSource implements GraphSource {
 
   orderedIndexes(): readonly OrderedIndex[] {
     return this.#entries()
-      .filter(({ id, filledTo }) => id < 0 && filledTo === undefined)
+      .filter((index) => index.id < 0 && index.filledTo === undefined && !isOnRelationships(index))
       .map((index) => ({ id: index.id, label: index.label, properties: orderedBy(index) }))
       .filter(({ properties }) => properties.length > 0 && !properties.some(isUnescaped))
       .map((index) => ({ ...index, properties: index.properties.map(plainName) }));
@@ -258,21 +258,44 @@ export class SqliteSource implements GraphSource {
   }
 
   indexed(name: string): IndexStats | undefined {
-    const index = this.#declared().find(
-      (one) => isDefinition(one) && definitionOf(one).name === name,
-    );
-    if (index === undefined || index.filledTo !== undefined) return undefined;
-    const nodes = "SELECT count(*) FROM index_entries WHERE index_id = ?";
+    const index = this.#filled(name);
+    if (index === undefined) return undefined;
+    const entries = "SELECT count(*) FROM index_entries WHERE index_id = ?";
     const equal = `SELECT min(node_id), max(node_id) FROM index_entries WHERE index_id = ?
                    GROUP BY value_key HAVING count(*) > 1 LIMIT ${DUPLICATES_MAX}`;
     return {
-      nodes: this.#prepared(nodes).pluck().get(index.id) as number,
+      entries: this.#prepared(entries).pluck().get(index.id) as number,
       equal: this.#prepared(equal).raw().all(index.id) as [string, string][],
     };
   }
 
-  #percentOf({ label, filledTo }: ReadableEntries): number {
+  indexedIds(name: string, key: string, limit: number): readonly string[] {
+    const index = this.#filled(name);
+    if (index === undefined) return [];
+    const sql = `SELECT node_id FROM index_entries WHERE index_id = ? AND value_key = ?
+                 ORDER BY node_id ${limitedBy("?")}`;
+    return this.#prepared(sql).pluck().all(index.id, key, limit) as string[];
+  }
+
+  formatLevel(): number {
+    const { state } = this;
+    if (state === undefined || state.position.index === 0) return LEVEL_NEWEST;
+    return state.level ?? LEVEL_FIRST;
+  }
+
+  #filled(name: string): ReadableEntries | undefined {
+    return this.#declared().find(
+      (one) => one.filledTo === undefined && isDefinition(one) && definitionOf(one).name === name,
+    );
+  }
+
+  #percentOf(entries: ReadableEntries): number {
+    const { label, filledTo } = entries;
     if (filledTo === undefined) return 100;
+    if (isOnRelationships(entries)) {
+      const scanned = this.#prepared("SELECT count(*) FROM edges WHERE id <= ?").pluck();
+      return (100 * (scanned.get(filledTo) as number)) / Math.max(1, this.countEdges());
+    }
     const sql = `SELECT count(*) FROM node_labels WHERE label = ${labelKey("?")} AND node_id <= ?`;
     const filled = this.#prepared(sql).pluck().get(label, filledTo) as number;
     return (100 * filled) / Math.max(1, this.countNodes(label));

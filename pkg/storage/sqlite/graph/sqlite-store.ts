@@ -75,7 +75,7 @@ export class SqliteStore implements GraphStore {
 
   constructor(connection: Connection, sizes?: BackfillSizes) {
     this.#connection = connection;
-    this.entries = new IndexEntries(connection, sizes);
+    this.entries = new IndexEntries(connection, (type) => this.#hasEdgesOf(type), sizes);
     this.tableRows = new TableRows(connection);
     this.keyChanges = new KeyChangeWriter(connection);
     this.#tokens = new TokenWriter(connection);
@@ -190,7 +190,7 @@ export class SqliteStore implements GraphStore {
     return this.#indexes.values();
   }
 
-  nodesWithKey(definition: IndexRecord, key: string, limit: number): readonly string[] {
+  idsWithKey(definition: IndexRecord, key: string, limit: number): readonly string[] {
     const index = this.#indexes.get(indexId(definition));
     return this.#prepared(
       `SELECT node_id FROM index_entries WHERE index_id = ? AND value_key = ?
@@ -201,9 +201,10 @@ export class SqliteStore implements GraphStore {
   }
 
   isProvenByIndex(constraint: IndexRecord): boolean {
-    const { type, label, properties } = definitionOf(constraint);
-    const index = [...this.#indexes.values()].find((one) => isIndexOf(one, label, properties));
-    if (index === undefined) return false;
+    const definition = definitionOf(constraint);
+    const { type } = definition;
+    const index = [...this.#indexes.values()].find((one) => isIndexOf(one, definition));
+    if (index === undefined || type === "property_type") return false;
     this.entries.complete(index);
     const isUnique = () => !this.entries.hasDuplicates(index);
     const coversLabel = () => this.entries.coversLabel(index);
@@ -216,6 +217,20 @@ export class SqliteStore implements GraphStore {
        FROM node_labels l JOIN nodes n ON n.key = l.node
        WHERE l.label = ${labelKey("?")} AND l.node_id > ? ORDER BY l.node_id ${limitedBy("?")}`,
     ).all(label, after, limit) as NodeRecord[];
+  }
+
+  edgesWithType(type: string, after: string, limit: number): readonly EdgeRecord[] {
+    if (!this.#hasEdgesOf(type)) return [];
+    const rows = this.#prepared(
+      `SELECT ${EDGE} FROM edges WHERE id > ? AND type = ? ORDER BY id ${limitedBy("?")}`,
+    ).all(after, type, limit) as EdgeRecord[];
+    return rows.map(
+      (row) => this.#readVerified(`e:${row.id}`, () => row, verifyEdge) as EdgeRecord,
+    );
+  }
+
+  #hasEdgesOf(type: string): boolean {
+    return (this.#tokens.find("type", type)?.count ?? 0) > 0;
   }
 
   index(label: string, property: string): IndexRecord | undefined {
@@ -302,6 +317,7 @@ export class SqliteStore implements GraphStore {
   changeEdge(id: string, before: EdgeRecord | undefined, after: EdgeRecord | undefined): void {
     const old = before as StoredEdge | undefined;
     const key = old?.key ?? this.#counters.next("edges");
+    this.entries.change(key, id, before, after);
     this.keyChanges.edge(key);
     if (
       old !== undefined &&
@@ -394,13 +410,14 @@ export class SqliteStore implements GraphStore {
       this.changeIndex(this.#indexes.get(id), undefined);
       if (record?.kind === "i") this.changeIndex(undefined, record.row);
     } else if (kind === "e") {
+      this.entries.removeEntity("relationship", id);
       this.#prepared("DELETE FROM edges WHERE id = ?").run(id);
       if (record?.kind === "e") this.changeEdge(id, undefined, record.row);
     } else {
       // The node keeps its key, to which its relationships refer.
       this.#nodeKeys.set(id, this.#endKey(id));
       this.#prepared("DELETE FROM node_labels WHERE node_id = ?").run(id);
-      this.#prepared("DELETE FROM index_entries WHERE node_id = ?").run(id);
+      this.entries.removeEntity("node", id);
       this.#prepared("DELETE FROM nodes WHERE id = ?").run(id);
       if (record?.kind === "n") this.changeNode(id, undefined, record.row);
     }

@@ -99,6 +99,7 @@ export class SqliteContent implements ContentSource<StoredRecord> {
         .pluck()
         .get(...values) === row.hash;
     if (!pointsToRow(`SELECT hash FROM ${TABLE[kind]} WHERE id = ?`, row.id)) return false;
+    if (kind === "e" && !this.#isIndexed(row, [row.type], true)) return false;
     if (kind === "e") {
       const by = (end: string) =>
         `SELECT hash FROM edges INDEXED BY edges_by_${end} WHERE ${end}_id = ? AND id = ?`;
@@ -113,10 +114,14 @@ export class SqliteContent implements ContentSource<StoredRecord> {
     );
   }
 
-  #isIndexed({ id, properties }: NodeRecord, labels: readonly string[]): boolean {
+  #isIndexed(
+    { id, properties }: NodeRecord | EdgeRecord,
+    labels: readonly string[],
+    isRelationship = false,
+  ): boolean {
     const wanted = this.#allDeclared().filter(({ label }) => labels.includes(label));
     if (wanted.length === 0) return true;
-    const node = { id, labels, properties: JSON.parse(properties) };
+    const node = { id, labels, properties: JSON.parse(properties), isRelationship };
     const entry = this.#prepared(
       "SELECT 1 FROM index_entries WHERE index_id = ? AND value_key = ? AND node_id = ?",
     );
