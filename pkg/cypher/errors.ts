@@ -45,6 +45,7 @@ const STATUS_CODES: Record<ErrorKind, string> = {
 const DETAIL_CODES: Readonly<Record<string, string>> = {
   SchemaExists: "Neo.ClientError.Schema.EquivalentSchemaRuleAlreadyExists",
   ConstraintExists: "Neo.ClientError.Schema.ConstraintAlreadyExists",
+  IndexExists: "Neo.ClientError.Schema.IndexAlreadyExists",
   IndexDropFailed: "Neo.DatabaseError.Schema.IndexDropFailed",
   ProcedureNotFound: "Neo.ClientError.Procedure.ProcedureNotFound",
   DivisionByZero: "Neo.ClientError.Statement.ArithmeticError",

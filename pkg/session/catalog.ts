@@ -1,31 +1,24 @@
 import type { Catalog, CatalogRow } from "../cypher/index.js";
 import type { GraphSource } from "../storage/graph-source.js";
+import { entityOf, hasEntries, type SchemaDefinition } from "../storage/index.js";
 import { plainName, type Value, type ValueMap } from "../values/index.js";
+import { INDEX_PROVIDERS } from "./schema-options.js";
 import { hasSameSchema, isIneffective, type SchemaRule, schemaRules } from "./schema-rules.js";
 
 const CONSTRAINT_TYPES = {
   unique: "UNIQUENESS",
-  exists: "NODE_PROPERTY_EXISTENCE",
-  key: "NODE_KEY",
+  exists: "PROPERTY_EXISTENCE",
+  key: "KEY",
+  property_type: "PROPERTY_TYPE",
 } as const;
 
-const CONSTRAINT_TEXTS = {
-  unique: "IS UNIQUE",
-  exists: "IS NOT NULL",
-  key: "IS NODE KEY",
-} as const;
-
-const PROVIDER = "range-1.0";
-const OPTIONS: ValueMap = new Map<string, Value>([
-  ["indexProvider", PROVIDER],
-  ["indexConfig", new Map()],
-]);
+type ConstraintType = keyof typeof CONSTRAINT_TYPES;
 
 /** What SHOW INDEXES and its relatives list. */
 export function catalogOf(source: GraphSource): Catalog {
   return {
     indexes: () => {
-      const rules = schemaRules(source).filter(({ type }) => type !== "exists");
+      const rules = schemaRules(source).filter((rule) => rule.type === "index" || hasEntries(rule));
       const filling = source.filling();
       const isShown = (rule: SchemaRule) =>
         rule.isNamed || !rules.some((other) => other.isNamed && hasSameSchema(rule, other));
@@ -58,16 +51,9 @@ export function catalogOf(source: GraphSource): Catalog {
   };
 }
 
-interface Named {
-  readonly name: string;
-  readonly label: string;
-  readonly properties: readonly string[];
-}
-
-const shown = ({ name, label, properties }: Named): Named => ({
-  name,
-  label,
-  properties: properties.map(plainName),
+const shown = (definition: SchemaDefinition): SchemaDefinition => ({
+  ...definition,
+  properties: definition.properties.map(plainName),
 });
 
 const FAILED = {
@@ -76,49 +62,76 @@ const FAILED = {
     "An earlier version created it on a property whose name begins with $, and it has no effect. Remove any duplicates and run its CREATE statement again",
 };
 
-/** @param percent - of its nodes that it has; missing: all */
-function indexRow(index: Named, owningConstraint: string | null, percent?: number): CatalogRow {
+/** @param percent - the progress of the backfill; undefined if it is complete */
+function indexRow(
+  index: SchemaDefinition,
+  owningConstraint: string | null,
+  percent?: number,
+): CatalogRow {
+  const { name, indexType = "range" } = index;
+  const isLookup = indexType === "lookup";
+  const type = indexType.toUpperCase();
+  const each = index.entity === undefined ? "EACH labels(n)" : "EACH type(r)";
+  const target = `${pattern(index)} ON ${isLookup ? each : fields(index)}`;
   return {
-    name: index.name,
+    name,
     state: percent === undefined ? "ONLINE" : "POPULATING",
     populationPercent: percent ?? 100,
-    type: "RANGE",
-    entityType: "NODE",
-    labelsOrTypes: [index.label],
-    properties: index.properties,
-    indexProvider: PROVIDER,
+    type,
+    entityType: entityType(index),
+    labelsOrTypes: isLookup ? null : [index.label],
+    properties: isLookup ? null : index.properties,
+    indexProvider: INDEX_PROVIDERS[indexType][0],
     owningConstraint,
-    options: OPTIONS,
+    options: optionsOf(index),
     failureMessage: "",
     createStatement:
-      owningConstraint === null
-        ? `CREATE RANGE INDEX ${quoted(index.name)} FOR ${node(index)} ON (${fields(index)})`
-        : null,
+      owningConstraint === null ? `CREATE ${type} INDEX ${quoted(name)} FOR ${target}` : null,
   };
 }
 
-function constraintRow(
-  constraint: Named,
-  type: keyof typeof CONSTRAINT_TYPES,
-  id: number,
-): CatalogRow {
-  const { name, label, properties } = constraint;
-  const hasIndex = type !== "exists";
-  const rule = `(${fields(constraint)}) ${CONSTRAINT_TEXTS[type]}`;
+function constraintRow(constraint: SchemaDefinition, type: ConstraintType, id: number): CatalogRow {
+  const { name, label, properties, propertyType = null } = constraint;
+  const entity = entityType(constraint);
+  const hasIndex = hasEntries(constraint);
+  const requirement = {
+    unique: "UNIQUE",
+    exists: "NOT NULL",
+    key: `${entity} KEY`,
+    property_type: `:: ${propertyType}`,
+  }[type];
+  const rule = `${pattern(constraint)} REQUIRE ${fields(constraint)} IS ${requirement}`;
+  const prefix = type === "unique" && entity === "NODE" ? "" : `${entity}_`;
   return {
     id,
     name,
-    type: CONSTRAINT_TYPES[type],
-    entityType: "NODE",
+    type: prefix + CONSTRAINT_TYPES[type],
+    entityType: entity,
     labelsOrTypes: [label],
     properties,
     ownedIndex: hasIndex ? name : null,
-    propertyType: null,
-    options: hasIndex ? OPTIONS : null,
-    createStatement: `CREATE CONSTRAINT ${quoted(name)} FOR ${node(constraint)} REQUIRE ${rule}`,
+    propertyType,
+    options: hasIndex ? optionsOf(constraint) : null,
+    createStatement: `CREATE CONSTRAINT ${quoted(name)} FOR ${rule}`,
   };
 }
 
-const quoted = (name: string) => `\`${name.replaceAll("`", "``")}\``;
-const node = ({ label }: Named) => `(n:${quoted(label)})`;
-const fields = ({ properties }: Named) => properties.map((one) => `n.${quoted(one)}`).join(", ");
+function optionsOf({ indexType }: SchemaDefinition): ValueMap {
+  return new Map<string, Value>([
+    ["indexProvider", INDEX_PROVIDERS[indexType ?? "range"][0]],
+    ["indexConfig", new Map()],
+  ]);
+}
+
+const entityType = (definition: SchemaDefinition): string => entityOf(definition).toUpperCase();
+const quoted = (name: string): string => `\`${name.replaceAll("`", "``")}\``;
+
+function pattern({ entity, label }: SchemaDefinition): string {
+  const filter = label === "" ? "" : `:${quoted(label)}`;
+  return entity === undefined ? `(n${filter})` : `()-[r${filter}]-()`;
+}
+
+function fields({ entity, properties }: SchemaDefinition): string {
+  const variable = entity === undefined ? "n" : "r";
+  return `(${properties.map((name) => `${variable}.${quoted(name)}`).join(", ")})`;
+}

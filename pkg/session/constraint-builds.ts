@@ -1,15 +1,21 @@
 import type { Position } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { delay, type Timers } from "../runtime/index.js";
-import type { GraphSource } from "../storage/graph-source.js";
-import type { Operation, SchemaDefinition } from "../storage/index.js";
+import type { GraphSource, PageRequest } from "../storage/graph-source.js";
+import {
+  duplicateMessage,
+  missingMessage,
+  type Operation,
+  type SchemaDefinition,
+  toDefinition,
+} from "../storage/index.js";
 import type { QueryHost, Survey } from "./protocol.js";
 import { settled } from "./settled.js";
 
-/** A label with so many nodes or less is checked when the constraint is applied. */
-const FEW_NODES = 2_000;
+/** A constraint whose check scans at most this many entities is checked when it is applied. */
+const FEW_ENTITIES = 2_000;
 const LOOK_EVERY_MS = 100;
-/** Nodes of a label that are looked at before others have their turn. */
+/** Entities that a scan reads before it yields the thread. */
 const PAGE = 1_000;
 
 /** While it is made ready there is an index of this name, which a repeated statement goes on with. */
@@ -23,8 +29,9 @@ interface BuildParts {
 }
 
 /**
- * A constraint holds from one entry of the log on, at which every node of the label must have been looked
- * at. So its index is filled first, beside other writes, and found to hold; then it takes the index over.
+ * A constraint holds from one log entry on, and applying that entry must validate every entity that it
+ * covers. So its index is backfilled and validated first, beside other writes, and the constraint then
+ * takes the index over. No index can prove a property type, which is validated by a scan.
  */
 export class ConstraintBuilds {
   readonly #parts: BuildParts;
@@ -41,8 +48,11 @@ export class ConstraintBuilds {
   async build(operations: readonly Operation[]): Promise<readonly Operation[]> {
     const all: Operation[] = [];
     for (const operation of operations) {
-      const isConstraint = operation.op === "create_schema" && operation.type !== "index";
-      if (isConstraint && (await this.#build(operation))) {
+      const isProvable =
+        operation.op === "create_schema" &&
+        operation.type !== "index" &&
+        operation.type !== "property_type";
+      if (isProvable && (await this.#build(operation))) {
         all.push({ op: "drop_schema", name: indexNameOf(operation) });
       }
       all.push(operation);
@@ -57,10 +67,9 @@ export class ConstraintBuilds {
     }
   }
 
-  /** @returns false: the label has few nodes, and nothing is there to be taken over */
+  /** @returns false if there are few entities, and no index was built */
   async #build(constraint: SchemaDefinition): Promise<boolean> {
     const { host, write, committed, timers } = this.#parts;
-    const { label, properties } = constraint;
     const name = indexNameOf(constraint);
     for (;;) {
       const found = settled(await host.survey(constraint));
@@ -69,7 +78,12 @@ export class ConstraintBuilds {
       if (found === "holds") return true;
       if (found === "filling") await delay(timers, LOOK_EVERY_MS);
       else if (found === "not-begun") {
-        const index = { op: "create_schema", name, type: "index", label, properties } as const;
+        const index = {
+          op: "create_schema",
+          ...toDefinition(constraint),
+          name,
+          type: "index",
+        } as const;
         await committed(await write([index]));
       } else throw new ReplicationError("CONSTRAINT_VIOLATED", found.broken);
     }
@@ -81,37 +95,43 @@ export async function surveyConstraint(
   constraint: SchemaDefinition,
   pause: () => Promise<void>,
 ): Promise<Survey> {
-  const { label, type, name, properties } = constraint;
+  const { label, type, entity } = constraint;
   const index = indexNameOf(constraint);
+  const count = entity === undefined ? source.countNodes(label) : source.countEdges(label);
   if (!source.definitions().some((one) => one.name === index)) {
-    return source.countNodes(label) <= FEW_NODES ? "few-nodes" : "not-begun";
+    // Finding the relationships of one type scans those of all types.
+    const scanned = entity === undefined || count === 0 ? count : source.countEdges();
+    return scanned <= FEW_ENTITIES ? "few-nodes" : "not-begun";
   }
-  const broken = (why: string) => ({ broken: `constraint "${name}" on ${label}: ${why}` });
   const indexed = source.indexed(index);
   if (indexed === undefined) return "filling";
-  const { nodes, equal } = indexed;
-  if (type !== "exists" && equal.length > 0) {
-    const pairs = equal.map(([one, other]) => `"${one}" and "${other}"`).join(", ");
-    return broken(`nodes ${pairs} have the same ${properties.join(", ")}`);
-  }
-  if (type === "unique" || nodes === source.countNodes(label)) return "holds";
-  const [id, missing] = await findIncomplete(source, constraint, pause);
-  return broken(`node "${id}" has no ${missing}`);
+  const { entries, equal } = indexed;
+  if (type !== "exists" && equal.length > 0) return { broken: duplicateMessage(constraint, equal) };
+  if (type === "unique" || entries === count) return "holds";
+  const broken = await findIncomplete(source, constraint, pause);
+  return broken === undefined ? "holds" : { broken };
 }
 
+/** @returns the message for the first entity that lacks a property */
 async function findIncomplete(
   source: GraphSource,
-  { label, properties }: SchemaDefinition,
+  constraint: SchemaDefinition,
   pause: () => Promise<void>,
-): Promise<readonly [id: string, property: string]> {
-  for (let after = ""; ; ) {
-    const nodes = source.nodesByLabel(label, { after, limit: PAGE });
-    for (const { id, properties: text } of nodes) {
+): Promise<string | undefined> {
+  const { label, properties, entity } = constraint;
+  for (let after: string | undefined = ""; after !== undefined; ) {
+    const page: PageRequest = { after, limit: PAGE };
+    const found =
+      entity === undefined ? source.nodesByLabel(label, page) : source.edges(label, page);
+    for (const { id, properties: text } of found) {
       const values = JSON.parse(text);
-      const missing = properties.find((name) => (values[name] ?? null) === null);
-      if (missing !== undefined) return [id, missing];
+      const missing = properties.find(
+        (name) => !Object.hasOwn(values, name) || values[name] === null,
+      );
+      if (missing !== undefined) return missingMessage(constraint, id, missing);
     }
-    after = nodes.at(-1)?.id ?? after;
+    after = found.at(-1)?.id;
     await pause();
   }
+  return undefined;
 }

@@ -21,10 +21,12 @@ import {
 import type { LockSet } from "../txn/index.js";
 import { parseStoredMap } from "../values/index.js";
 import { catalogOf } from "./catalog.js";
+import { statementConstraints } from "./constrained-entities.js";
 import { derivedIds, freshIds } from "./entity-ids.js";
 import { IndexWait } from "./index-wait.js";
 import { QUERY_LIMITS } from "./limits.js";
 import { csvReader } from "./load-csv.js";
+import { findWrongType } from "./property-type-check.js";
 import type {
   Batch,
   BatchFailure,
@@ -40,7 +42,7 @@ import { seededNumbers } from "./seeded.js";
 import { type Statement, StatementRun, terminated } from "./statement-run.js";
 import type { Steps } from "./steps.js";
 import { transactionCatalog } from "./transaction-catalog.js";
-import { UniqueCheck, uniqueConstraints } from "./unique-values.js";
+import { UniqueCheck } from "./unique-values.js";
 import { WriteLocks } from "./write-locks.js";
 import { toOperations } from "./write-set-operations.js";
 
@@ -60,7 +62,7 @@ class Attempt {
   /** The keys of the derived ids that a MERGE passed over. */
   readonly skipped = new Set<string>();
   writeSet: WriteSet | undefined;
-  /** The unique constraints at the latest statement that wrote. */
+  /** The `statementConstraints` at the latest statement that wrote. */
   constraints: readonly SchemaDefinition[] = [];
 
   get schema(): Operation[] {
@@ -109,7 +111,7 @@ export class HostedTransaction {
       writeSet?.reset(source);
       skipped.clear();
     } else writeSet?.abandonBatch(source);
-    this.#attempt.constraints = uniqueConstraints(source);
+    this.#attempt.constraints = statementConstraints(source);
     yield* run.proceed(failure);
     if (run.isBatch) return this.changes();
     this.#releaseSnapshot();
@@ -198,7 +200,7 @@ export class HostedTransaction {
     attempt.writeSet?.rebase(source);
     attempt.writeSet ??= new WriteSet(source, { tracking });
     const { writeSet, schema: pendingSchema } = attempt;
-    if (prepared.writes) attempt.constraints = uniqueConstraints(source);
+    if (prepared.writes) attempt.constraints = statementConstraints(source);
     const wait = new IndexWait(snapshots, clock);
     const context = this.#context(statement, writeSet, wait, terminated);
     const onFinish = (): readonly Notice[] => {
@@ -230,7 +232,9 @@ export class HostedTransaction {
       return {
         intent: { snapshot, locks: this.#locksOf(latest) },
         isStale: hasStaleWrite(writeSet, latest),
-        violation: uniqueCheck.findViolation(inForce, latest, writeSet.entries, source),
+        violation:
+          findWrongType(inForce, latest) ??
+          uniqueCheck.findViolation(inForce, latest, writeSet.entries, source),
       };
     } finally {
       if (!run.isBatch) this.#releaseSnapshot();

@@ -1,5 +1,5 @@
 import { ReplicationError } from "../replication/index.js";
-import { type Operation, STORAGE_LIMITS } from "../storage/index.js";
+import { FEATURE_LEVELS, isExtended, type Operation, STORAGE_LIMITS } from "../storage/index.js";
 
 const UNPRINTABLE = /[\p{Cc}\p{Cs}]/u;
 const EXCERPT_LENGTH = 32;
@@ -15,9 +15,19 @@ export function explainRefusal(error: unknown, operations: readonly Operation[])
   if (error.code !== "TOO_LARGE" && error.code !== "INVALID") return error;
   const index = /^ops\[(\d+)\]/.exec(error.details.field ?? "")?.[1];
   const operation = operations[Number(index)];
-  const message = operation && describeProblem(operation);
+  const message = operation && (describeLevel(error, operation) ?? describeProblem(operation));
   if (message === undefined) return error;
   return new ReplicationError(error.code, message, error.details, { cause: error });
+}
+
+function describeLevel({ details }: ReplicationError, operation: Operation): string | undefined {
+  if (operation.op !== "create_schema" || !isExtended(operation)) return undefined;
+  if (!details.hint?.includes("upgrade finish")) return undefined;
+  const what =
+    operation.entity === undefined
+      ? "Property type constraints"
+      : "Indexes and constraints on relationships";
+  return `${what} need format level ${FEATURE_LEVELS.extendedSchema}. Once all members are upgraded, run: nornicctl upgrade finish`;
 }
 
 function describeProblem(operation: Operation): string | undefined {
@@ -48,12 +58,12 @@ function namesOf(operation: Operation): readonly Name[] {
       return keysOf(operation.properties);
     case "create_index":
       return [asLabel(operation.label), asKey(operation.property)];
-    case "create_schema":
-      return [
-        asLabel(operation.label),
-        ...operation.properties.map(asKey),
-        ["index or constraint name", operation.name],
-      ];
+    case "create_schema": {
+      const { name, entity, indexType, label, properties } = operation;
+      const subject: Name = [entity === undefined ? "label" : "relationship type", label];
+      const covered = indexType === "lookup" ? [] : [subject, ...properties.map(asKey)];
+      return [...covered, ["index or constraint name", name]];
+    }
     default:
       return [];
   }

@@ -141,6 +141,7 @@ function* schemaGraph(source: GraphSource): Rows {
   const idOf = new Map(labels.map((label, at) => [label, String(-1 - at)]));
   const definitions = source
     .definitions()
+    .filter(({ entity }) => entity === undefined)
     .map((one) => ({ ...one, properties: one.properties.map(plainName) }));
   const indexes = [
     ...source.indexes().map(({ label, property }) => ({ label, properties: [property] })),

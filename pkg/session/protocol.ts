@@ -72,7 +72,7 @@ export interface Started {
   readonly isBatch: boolean;
   /** It wrote an entity that has changed since an earlier statement read it: replay. */
   readonly isStale?: boolean | undefined;
-  /** The message of a unique constraint that it violates. */
+  /** The message of a unique or property type constraint that it violates. */
   readonly violation?: string | undefined;
   /** The ids of the sessions that the caller must terminate. */
   readonly terminated?: readonly string[] | undefined;

@@ -12,7 +12,7 @@ import {
   type Operation,
   openSqliteStorage,
 } from "../storage/index.js";
-import { graphFootprint } from "../txn/coordinator/graph-footprint.js";
+import { GRAPH_PREDICATES, graphFootprint } from "../txn/coordinator/graph-footprint.js";
 import { sortKey } from "../values/index.js";
 import { ReadRecorder } from "./read-recorder.js";
 
@@ -157,4 +157,16 @@ it("reads by id or index value do not intersect writes to other entities", async
   ]);
   expect(read?.keys).toContain("n:a");
   expect(read?.keys.filter((key) => footprint.includes(key))).toEqual([]);
+});
+
+it.each<Operation>([
+  { op: "put_edge", id: "e", from: "a", to: "b", type: "T", properties: { p: 1 } },
+  { op: "patch_edge", id: "e", properties: { p: 1 } },
+  { op: "patch_edge", id: "e", properties: { p: null } },
+  { op: "increment_edge", id: "e", property: "p", by: 1 },
+])("a write of a relationship property intersects readers of that property: %j", (operation) => {
+  const footprint = graphFootprint([operation]);
+  expect(footprint).toContain(GRAPH_PREDICATES.property("p"));
+  expect(footprint).not.toContain(GRAPH_PREDICATES.property("q"));
+  expect(footprint).not.toContain(GRAPH_PREDICATES.value("p", 1));
 });

@@ -119,6 +119,14 @@ export class ReadRecorder implements GraphSource {
     return this.#wholeGraph().indexed(name);
   }
 
+  indexedIds(name: string, key: string, limit: number): readonly string[] {
+    return this.#wholeGraph().indexedIds(name, key, limit);
+  }
+
+  formatLevel(): number {
+    return this.#source.formatLevel();
+  }
+
   indexes(): readonly SourceIndex[] {
     return this.#source.indexes();
   }

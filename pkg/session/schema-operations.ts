@@ -1,7 +1,18 @@
 import { CypherError, type SchemaCommand } from "../cypher/index.js";
-import type { Operation } from "../storage/index.js";
-import { storedName } from "../values/index.js";
+import {
+  hasEntries,
+  isFeatureEnabled,
+  type Operation,
+  type SchemaDefinition,
+} from "../storage/index.js";
 import type { SchemaCounters } from "./protocol.js";
+import {
+  type CreateConstraint,
+  type CreateIndex,
+  constraintDefinition,
+  indexDefinition,
+} from "./schema-definitions.js";
+import { checkOptions } from "./schema-options.js";
 import {
   createOperation,
   dropOperation,
@@ -9,27 +20,21 @@ import {
   isIneffective,
   rebuildOperations,
   type SchemaRule,
-  unnamedIndex,
 } from "./schema-rules.js";
 
 type Rules = readonly SchemaRule[];
-type CreateIndex = Extract<SchemaCommand, { readonly kind: "create-index" }>;
-type CreateConstraint = Extract<SchemaCommand, { readonly kind: "create-constraint" }>;
-
-/** Kinds that only make the same answers quicker: an index by equal values serves them all. */
-const PLAIN_INDEXES: readonly string[] = ["RANGE", "TEXT", "POINT"];
-const CONSTRAINTS: Readonly<Record<string, "unique" | "exists" | "key">> = {
-  UNIQUENESS: "unique",
-  EXISTENCE: "exists",
-  NODE_KEY: "key",
-};
 
 /**
  * An index or constraint as operations for the log; none when there is nothing to do.
+ * @param level - the format level in effect
  * @throws CypherError naming what is not there
  */
-export function schemaOperations(command: SchemaCommand, rules: Rules): readonly Operation[] {
-  if (command.kind === "create-index") return createIndex(command, rules);
+export function schemaOperations(
+  command: SchemaCommand,
+  rules: Rules,
+  level: number,
+): readonly Operation[] {
+  if (command.kind === "create-index") return createIndex(command, rules, level);
   if (command.kind === "create-constraint") return createConstraint(command, rules);
   if (command.kind === "drop-described") return dropDescribed(command.described, rules);
   const { name, ifExists } = command;
@@ -37,7 +42,7 @@ export function schemaOperations(command: SchemaCommand, rules: Rules): readonly
   const named = rules.filter((rule) => rule.name === name);
   const rule = named.findLast(({ type }) => (type === "index") === wantsIndex);
   if (rule !== undefined) return [dropOperation(rule)];
-  const owner = wantsIndex ? named.find(hasIndex) : undefined;
+  const owner = wantsIndex ? named.find(hasEntries) : undefined;
   if (owner !== undefined) throw belongsToConstraint(owner);
   if (ifExists) return [];
   const [what, other] = wantsIndex ? ["index", "CONSTRAINT"] : ["constraint", "INDEX"];
@@ -46,23 +51,15 @@ export function schemaOperations(command: SchemaCommand, rules: Rules): readonly
   throw refused("SchemaNotFound", `There is no ${what} called "${name}"${hint}`);
 }
 
-const hasIndex = ({ type }: SchemaRule): boolean => type !== "exists";
-
 function dropDescribed(described: CreateIndex | CreateConstraint, rules: Rules): Operation[] {
   const { properties } = described;
   const isIndex = described.kind === "create-index";
-  const label = (isIndex ? described.labels[0] : described.label) ?? "";
-  const type = isIndex ? "index" : CONSTRAINTS[described.type];
-  const schema = {
-    name: "",
-    type: "index",
-    label,
-    properties: properties.map(storedName),
-  } as const;
+  const schema = isIndex ? indexDefinition(described) : constraintDefinition(described);
+  const { type, label } = schema;
   const onSchema = rules.filter((rule) => hasSameSchema(rule, schema));
   const rule = onSchema.findLast((one) => one.type === type);
   if (rule !== undefined) return [dropOperation(rule)];
-  const owner = isIndex ? onSchema.find(hasIndex) : undefined;
+  const owner = isIndex ? onSchema.find(hasEntries) : undefined;
   if (owner !== undefined) throw belongsToConstraint(owner);
   const what = isIndex ? "index" : "such constraint";
   throw refused("SchemaNotFound", `There is no ${what} on :${label}(${properties.join(", ")})`);
@@ -91,38 +88,70 @@ export function schemaCounters(
 }
 
 /**
- * The kind of an index is not stored, and a TEXT index beside a RANGE index is legal. An equivalent
- * index is therefore skipped with IF NOT EXISTS, but not rejected without it.
+ * Below format level 5 the type of an index is not stored, and a TEXT index beside a RANGE index is
+ * legal. An equivalent index is then skipped with IF NOT EXISTS, but not rejected without it.
  */
-function createIndex(command: CreateIndex, rules: Rules): readonly Operation[] {
-  const { entity, type, labels, name, ifNotExists } = command;
-  if (type === "LOOKUP") return [];
-  if (entity !== "node" || !PLAIN_INDEXES.includes(type))
-    throw unsupported(`${type} index on ${entity}s`);
-  const [label = ""] = labels;
-  const properties = command.properties.map(storedName);
-  const derived = unnamedIndex(label, command.properties.join("_")).name;
-  const isNamed = name !== undefined || properties.length > 1;
-  const wanted = { name: name ?? derived, type: "index", label, properties, isNamed } as const;
-  const equal = rules.filter((rule) => hasIndex(rule) && hasSameSchema(rule, wanted));
-  const broken = equal.find((rule) => rule.name === wanted.name && isIneffective(rule));
-  if (broken?.type === "index") return rebuildOperations(broken);
-  if (ifNotExists && type === "RANGE" && !equal.every(isIneffective)) return [];
-  if (!isNamed) return [createOperation(wanted)];
+function createIndex(command: CreateIndex, rules: Rules, level: number): readonly Operation[] {
+  const { name, ifNotExists } = command;
+  const asked = indexDefinition(command);
+  checkOptions(command.options, asked);
+  const storesType = isFeatureEnabled("extendedSchema", level);
+  if (!storesType && command.type === "LOOKUP") return [];
+  const hasType = storesType || asked.entity !== undefined;
+  const wanted = toIndexRule(
+    hasType ? asked : indexDefinition({ ...command, type: "RANGE" }),
+    name,
+  );
+  const equal = rules.filter(
+    (rule) => (rule.type === "index" || hasEntries(rule)) && hasSameSchema(rule, wanted),
+  );
+  const own = equal.find((rule) => rule.name === wanted.name && rule.type === "index");
+  if (own !== undefined && isIneffective(own)) return rebuildOperations(own);
+  const existing = own ?? equal.find((rule) => !isIneffective(rule));
+  if (existing !== undefined && (hasType || command.type === "RANGE")) {
+    if (ifNotExists) return [];
+    if (hasType && !(own && isRepeatable(command))) throw equivalentIndex(existing, name);
+    if (hasType && wanted.isNamed) return [];
+  }
+  if (!wanted.isNamed) return [createOperation(wanted)];
   return define(name === undefined ? withFreeName(wanted, rules) : wanted, ifNotExists, rules);
 }
 
+/** `create_index` can express only a range index on one property of nodes, without a name. */
+function toIndexRule(definition: SchemaDefinition, name: string | undefined): SchemaRule {
+  const { entity, indexType, properties } = definition;
+  const isPlain = entity === undefined && indexType === undefined && properties.length === 1;
+  return { ...definition, isNamed: name !== undefined || !isPlain };
+}
+
+/** Applications send these at every start, because all releases have accepted a repetition. */
+function isRepeatable({ name, type, entity, properties }: CreateIndex): boolean {
+  return (
+    name === undefined && (type === "LOOKUP" || (entity === "node" && properties.length === 1))
+  );
+}
+
+function equivalentIndex(existing: SchemaRule, name: string | undefined): CypherError {
+  if (existing.type !== "index") {
+    const message = `The constraint "${existing.name}" already has an equivalent index; add IF NOT EXISTS to accept it`;
+    return refused("ConstraintExists", message);
+  }
+  const isSame = name === undefined || name === existing.name;
+  const message = `There is already an equivalent index called "${existing.name}"; add IF NOT EXISTS to accept it`;
+  return refused(isSame ? "SchemaExists" : "IndexExists", message);
+}
+
 function createConstraint(command: CreateConstraint, rules: Rules): readonly Operation[] {
-  const { entity, label, name, ifNotExists } = command;
-  const type = CONSTRAINTS[command.type];
-  if (entity !== "node" || type === undefined)
-    throw unsupported(`${command.type} constraint on ${entity}s`);
-  const derived = `constraint_${label}_${command.properties.join("_")}_${type}`;
-  const properties = command.properties.map(storedName);
-  const wanted = { name: name ?? derived, type, label, properties, isNamed: true };
-  const equal = rules.find((rule) => rule.type === type && hasSameSchema(rule, wanted));
+  const { name, ifNotExists } = command;
+  const wanted = { ...constraintDefinition(command), isNamed: true };
+  checkOptions(command.options, wanted);
+  const equal = rules.find((rule) => rule.type === wanted.type && hasSameSchema(rule, wanted));
   if (equal === undefined) {
     return define(name === undefined ? withFreeName(wanted, rules) : wanted, ifNotExists, rules);
+  }
+  if (equal.propertyType !== wanted.propertyType) {
+    const message = `The constraint "${equal.name}" already requires the type ${equal.propertyType} of this property; drop it first`;
+    throw refused("ConstraintExists", message);
   }
   if (isIneffective(equal)) return rebuildOperations(equal);
   if (ifNotExists) return [];
@@ -153,11 +182,6 @@ function define(wanted: SchemaRule, ifNotExists: boolean, rules: Rules): readonl
 function belongsToConstraint({ name }: SchemaRule): CypherError {
   const message = `Unable to drop index: Index belongs to constraint: \`${name}\`. DROP CONSTRAINT removes both`;
   return refused("IndexDropFailed", message);
-}
-
-function unsupported(what: string): CypherError {
-  const message = `Not supported: ${what}. There are indexes on nodes, and the constraints IS UNIQUE, IS NOT NULL and IS NODE KEY`;
-  return refused("UnsupportedSchema", message);
 }
 
 function refused(detail: string, message: string): CypherError {

@@ -1,5 +1,5 @@
 import type { GraphSource } from "../storage/graph-source.js";
-import type { Operation, SchemaDefinition } from "../storage/index.js";
+import { type Operation, type SchemaDefinition, toDefinition } from "../storage/index.js";
 import { isUnescaped, plainName, storedName } from "../values/index.js";
 
 /** An index or constraint. Its `properties` are stored names. */
@@ -43,9 +43,10 @@ export function withPending(
   return all;
 }
 
+/** Whether two definitions cover the same entities and properties, with the same index type. */
 export function hasSameSchema(one: SchemaDefinition, other: SchemaDefinition): boolean {
-  const keyOf = ({ label, properties }: SchemaDefinition) =>
-    JSON.stringify([label, ...properties.map(plainName)]);
+  const keyOf = ({ entity, indexType, label, properties }: SchemaDefinition): string =>
+    JSON.stringify([entity, indexType, label, ...properties.map(plainName)]);
   return keyOf(one) === keyOf(other);
 }
 
@@ -63,9 +64,10 @@ export function rebuildOperations(rule: SchemaRule): readonly Operation[] {
   return [dropOperation(rule), createOperation({ ...rule, properties })];
 }
 
-export function createOperation({ isNamed, name, type, label, properties }: SchemaRule): Operation {
+export function createOperation(rule: SchemaRule): Operation {
+  const { isNamed, label, properties } = rule;
   return isNamed
-    ? { op: "create_schema", name, type, label, properties }
+    ? { op: "create_schema", ...toDefinition(rule) }
     : { op: "create_index", label, property: properties[0] as string };
 }
 

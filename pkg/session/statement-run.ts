@@ -69,7 +69,7 @@ export class StatementRun {
     if (command === undefined) this.#execution = prepared.start(context);
     else {
       const rules = withPending(schemaRules(context.writeSet.source), deps.pendingSchema);
-      this.schema = schemaOperations(command, rules);
+      this.schema = schemaOperations(command, rules, context.writeSet.source.formatLevel());
       this.#schemaCounters = schemaCounters(this.schema, rules);
       this.#finish();
     }

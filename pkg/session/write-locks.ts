@@ -1,14 +1,9 @@
 import { hash } from "node:crypto";
-import type { Entries, NodeEntry } from "../cypher/index.js";
+import type { EdgeEntry, Entries, NodeEntry } from "../cypher/index.js";
 import { edgeKey, nodeKey, type SchemaDefinition } from "../storage/index.js";
 import { existenceKey, GRAPH_PREDICATES, type LockMode, type LockSet } from "../txn/index.js";
-import {
-  type EdgeValue,
-  NodeValue,
-  nodeFromStored,
-  storedText,
-  type Value,
-} from "../values/index.js";
+import { type EdgeValue, NodeValue, storedText, type Value } from "../values/index.js";
+import { baseValue } from "./constrained-entities.js";
 import { normalized, uniqueValue } from "./unique-values.js";
 
 type AddLock = (mode: LockMode, key: string) => void;
@@ -54,7 +49,9 @@ export class WriteLocks {
       if (entry.base !== undefined && entry.deleted) add("access exclusive", existenceKey(id));
       for (const constraint of constraints) lockUniqueValues(constraint, entry, add);
     }
-    for (const [id, { base, value }] of written.edges) {
+    for (const [id, entry] of written.edges) {
+      const { base, value } = entry;
+      for (const constraint of constraints) lockUniqueValues(constraint, entry, add);
       if (base !== undefined) add("exclusive", edgeKey(id));
       for (const end of base === undefined ? [value.from, value.to] : []) {
         const isNew = all.nodes.has(end) && all.nodes.get(end)?.base === undefined;
@@ -66,19 +63,23 @@ export class WriteLocks {
   }
 }
 
-/** Locks the values that a node takes or gives up, also if it was created and deleted again. */
-function lockUniqueValues(constraint: SchemaDefinition, entry: NodeEntry, add: AddLock): void {
+/** Locks the values that an entity takes or gives up, also if it was created and deleted again. */
+function lockUniqueValues(
+  constraint: SchemaDefinition,
+  entry: NodeEntry | EdgeEntry,
+  add: AddLock,
+): void {
   const { base, value, deleted } = entry;
-  const hadLabel = base?.labels.includes(constraint.label);
-  const before = base && hadLabel ? uniqueValue(constraint, nodeFromStored(base)) : undefined;
+  const before = uniqueValue(constraint, baseValue(base));
   const after = uniqueValue(constraint, value);
   if (before?.key === after?.key && !deleted) return;
+  const predicate = GRAPH_PREDICATES[constraint.entity === undefined ? "value" : "edgeValue"];
   for (const unique of [before, after]) {
     if (unique === undefined) continue;
     add("exclusive", unique.key);
     // A write outside a transaction knows no constraints: it waits for a locked property value.
     const last = JSON.parse(storedText(unique.values.at(-1) as Value));
-    add("share", GRAPH_PREDICATES.value(constraint.properties.at(-1) as string, last));
+    add("share", predicate(constraint.properties.at(-1) as string, last));
   }
 }
 

@@ -29,10 +29,14 @@ const PORTS = {
 };
 
 /** A standalone node that runs in this thread. */
-async function startNode(folder: string, timers: Timers | undefined) {
+async function startNode(folder: string, timers: Timers | undefined, level: number | undefined) {
   const env = { NORNICDB_DATA_DIR: folder, NORNICDB_CLUSTER_THREADS: "single" };
   const path = join(folder, "graph.db");
   const storage = await openSqliteStorage({ path, threads: "single", timers });
+  if (level !== undefined) {
+    const format = storage.format?.bind(storage);
+    storage.format = async () => ({ level: (await format?.())?.level ?? 1, newest: level });
+  }
   const replicator = createReplicator(loadConfig({ env }).config, storage);
   await replicator.start();
   const transactions = new TransactionManager({ replicator, storage, nodeId: "n1", ...PORTS });
@@ -54,6 +58,7 @@ export async function openQueryFixture({
   procedures,
   checkpoint,
   overrides,
+  level,
 }: {
   importDir?: string | null;
   /** Enables the store's deferred background work, as on a real node. */
@@ -61,9 +66,11 @@ export async function openQueryFixture({
   procedures?: readonly Procedure[];
   checkpoint?: () => void;
   overrides?: Partial<QueriesParts>;
+  /** The format level that the first write selects. Default: the newest. */
+  level?: number;
 } = {}) {
   const folder = mkdtempSync(join(tmpdir(), "query-"));
-  const node = await startNode(folder, timers);
+  const node = await startNode(folder, timers, level);
   const { storage, replicator, transactions, service } = node;
   const snapshots = new GraphSnapshots(storage.path);
   storage.onRelease(() => snapshots.release());

@@ -125,20 +125,35 @@ class StatementParser extends QueryParser {
     const { entity, labels, variable } = this.subject();
     this.expectWord("ON");
     this.acceptWords("EACH");
-    const isLookup = type === "LOOKUP" || this.isWord("LABELS") || this.isWord("TYPE");
+    const isLookup = type === "LOOKUP";
+    if (isLookup && labels.length > 0) {
+      const message = "A LOOKUP index covers all labels or types: remove them from the pattern";
+      throw syntaxError("UnexpectedSyntax", message, at);
+    }
     if (!isLookup && type !== "FULLTEXT" && labels.length !== 1) {
       const message = `A ${type} index takes exactly one label or type: create one index for each`;
       throw syntaxError("UnexpectedSyntax", message, at);
     }
-    const properties = isLookup ? this.lookup() : this.propertyList(variable);
+    const properties = isLookup ? this.lookup(entity, variable) : this.propertyList(variable);
     const options = this.commandOptions();
     return { kind: "create-index", ...head, type, entity, labels, properties, options };
   }
 
-  private lookup(): string[] {
-    this.next();
-    this.nameList();
+  /** Parses `labels(n)` or `type(r)`. */
+  private lookup(entity: Entity, variable: string | undefined): string[] {
+    this.expectWord(entity === "node" ? "LABELS" : "TYPE");
+    this.expectSymbol("(");
+    this.patternVariable(variable, "a variable");
+    this.expectSymbol(")");
     return [];
+  }
+
+  private patternVariable(variable: string | undefined, what: string): void {
+    const at = this.token.start;
+    const name = this.name(what);
+    if (name === variable) return;
+    const message = `Variable \`${name}\` is not defined; the pattern names ${variable ?? "none"}`;
+    throw syntaxError("UndefinedVariable", message, at);
   }
 
   /** Parses Neo4j 3's syntax, `CREATE INDEX ON :Label(property)`. */
@@ -193,12 +208,7 @@ class StatementParser extends QueryParser {
     const close = this.acceptSymbol("(") ? ")" : this.acceptSymbol("[") ? "]" : undefined;
     const properties: string[] = [];
     do {
-      const at = this.token.start;
-      const owner = this.name("a property such as n.name");
-      if (owner !== variable) {
-        const message = `Variable \`${owner}\` is not defined; the pattern names ${variable ?? "none"}`;
-        throw syntaxError("UndefinedVariable", message, at);
-      }
+      this.patternVariable(variable, "a property such as n.name");
       this.expectSymbol(".");
       properties.push(this.name("a property name"));
     } while (close !== undefined && this.acceptSymbol(","));
@@ -244,12 +254,13 @@ class StatementParser extends QueryParser {
     if (this.acceptSymbol("::") || this.acceptWords("TYPED")) {
       return { type: "PROPERTY_TYPE", propertyType: this.typeName() };
     }
-    for (const word of ["NODE", "RELATIONSHIP", "REL"]) this.acceptWords(word);
+    if (entity === "node") this.acceptWords("NODE");
+    else if (!this.acceptWords("RELATIONSHIP")) this.acceptWords("REL");
     if (this.acceptWords("UNIQUE")) return { type: "UNIQUENESS" };
     if (this.acceptWords("KEY")) {
       return { type: entity === "node" ? "NODE_KEY" : "RELATIONSHIP_KEY" };
     }
-    throw this.unexpected("UNIQUE, NODE KEY, NOT NULL or :: with a type");
+    throw this.unexpected(`UNIQUE, ${entity.toUpperCase()} KEY, NOT NULL or :: with a type`);
   }
 
   private commandOptions(): Value | undefined {
