@@ -144,3 +144,18 @@ it("rules that an earlier version stored without the escape are rebuilt or repor
     'constraint "dirty"',
   );
 });
+
+it("a constraint on relationships that is created over HTTP holds over Bolt, and the reverse", async () => {
+  const post = (...commands: readonly object[]) =>
+    httpRequest(`${url()}/commands`, "POST", { commands });
+  const on = { op: "create_schema", entity: "relationship", label: "R", properties: ["p"] };
+  const typed = { ...on, name: "typed", type: "property_type", propertyType: "STRING|INTEGER" };
+  expect((await post(typed, { op: "put_node", id: "n" })).status).toBe(200);
+  expect((await post({ ...typed, name: "map", propertyType: "MAP" })).status).toBe(400);
+  await expect(rows("CREATE ()-[:R {p: 1.0}]->()")).rejects.toMatchObject(VIOLATED);
+  await rows("CREATE CONSTRAINT one FOR ()-[r:R]-() REQUIRE r.p IS UNIQUE");
+  await rows("CREATE ()-[:R {p: 1}]->()");
+  const edge = { op: "put_edge", id: "e", from: "n", to: "n", type: "R", properties: { p: 1 } };
+  expect((await post(edge)).body.code).toBe("CONSTRAINT_VIOLATED");
+  expect(await names("RELATIONSHIP CONSTRAINTS")).toEqual(["one", "typed"]);
+});
