@@ -84,6 +84,49 @@ describe("views", () => {
   });
 });
 
+describe("access paths", () => {
+  /** Only a statement that reads the edge `far` meets its corruption. */
+  beforeEach(async () => {
+    await room.write(node("8", [], {}), node("9", [], {}), {
+      op: "put_edge",
+      id: "far",
+      from: "8",
+      to: "9",
+      type: "KNOWS",
+      properties: { note: "intact" },
+    });
+    corruptRows(room.path, "edges", "properties", "intact", "broken");
+    expect(() => room.show("select id from edges")).toThrow(/is corrupt/);
+  });
+
+  it.each([
+    ["select id from edges where from_id = '1' order by 1", "e1\ne2"],
+    ["select id from edges where '3' = to_id", "e2"],
+    ["select id from edges where from_id = '2' or to_id = '2'", "e1"],
+    ["select id from edges where to_id in ('2', 'unknown', null)", "e1"],
+    ["select id from edges where to_id in (select _id from city)", "e2"],
+    ["select id from edges where (from_id, to_id) = ('1', '3')", "e2"],
+    ["select e.id from city c join edges e on e.to_id = c._id", "e2"],
+    ["select e.id from person p left join edges e on e.to_id = p._id order by 1", "e1\nNULL"],
+    ["select b.id from edges a join edges b using (to_id) where a.id = 'e1'", "e1"],
+    ["select _id from person p where exists (select 1 from edges where to_id = p._id)", "2"],
+    ["select id from (select * from edges) e where to_id = '3'", "e2"],
+    ["with k as (select id, to_id as t from edges) select id from k where t = '3'", "e2"],
+    ["create view v as select to_id, id from edges; select id from v where to_id = '3'", "e2"],
+  ])("%s reads only the edges of those nodes", (text, rows) => {
+    expect(room.show(text)).toBe(rows);
+  });
+});
+
+it("a negated condition on an edge's end is three-valued", () => {
+  const where = (condition: string) => room.show(`select id from edges where ${condition}`);
+  expect(where("not (to_id = 'unknown')")).toBe("e1\ne2");
+  expect(where("not (to_id in ('2', 'unknown'))")).toBe("e2");
+  expect(where("not (to_id in ('2', null))")).toBe("");
+  expect(where("not (to_id in (select null::text))")).toBe("");
+  expect(where("(to_id || '0')::varchar(1) = '2'")).toBe("e1");
+});
+
 /** Statements that would write to the graph or escape to SQLite if they were allowed. */
 const TRICKS = [
   "insert into nodes values ('9')",

@@ -14,6 +14,7 @@ import { httpRequest } from "../harness/http-request.js";
 import { type NornicdOptions, startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
+import { strayLabelEntry } from "../support/stray-label-entry.js";
 import { Clients } from "./support/clients.js";
 import { HaPair } from "./support/ha-pair.js";
 import { Prometheus } from "./support/prometheus.js";
@@ -295,7 +296,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       const sound = await startStandalone("rot");
       await prometheus.waitForScrape("rot-n1");
       await sound.kill("SIGTERM");
-      change(dataDir, "INSERT INTO node_labels VALUES ('New', 'k1')");
+      change(dataDir, strayLabelEntry("New", "k1"));
       const node = await startStandalone("rot");
       await prometheus.waitForAlerts("rot", [
         "NornicDataMended: rot-n1 found and repaired corrupt data",

@@ -1,5 +1,11 @@
 import { SqlError, unsupported } from "../errors.js";
 import { resolveCall } from "../functions/signatures.js";
+import {
+  type KeyedSelect,
+  withKeyEquality,
+  withKeyInList,
+  withKeyInQuery,
+} from "../graph/adjacency.js";
 import type { Expression, FunctionCall, Name, Ordering, Select, Window } from "../parser/ast.js";
 import {
   elementOf,
@@ -21,6 +27,8 @@ import { checkFitsSubquery, evaluatedOnce, isVolatile, perRow } from "./volatile
 export interface Query {
   readonly sql: string;
   readonly columns: readonly Column[];
+  /** The same select for use in FROM, if it returns ends of relationships: it adds their keys. */
+  readonly keyed?: KeyedSelect | undefined;
 }
 
 type Of<K extends Expression["kind"]> = Extract<Expression, { readonly kind: K }>;
@@ -130,14 +138,11 @@ export abstract class ExpressionCompiler {
   #operator({ operator, left, right, position }: Of<"operator">, scope: Scope): Typed {
     if (left?.kind === "row" && right.kind === "row" && ROW_OPERATORS.has(operator))
       return this.#rows(operator, left.items, right.items, scope, position);
-    if (left !== null)
-      return operate(
-        operator,
-        this.compile(left, scope),
-        this.compile(right, scope),
-        this.context,
-        position,
-      );
+    if (left !== null) {
+      const [a, b] = [this.#operand(left, scope), this.#operand(right, scope)];
+      const result = operate(operator, a, b, this.context, position);
+      return operator === "=" ? { ...result, sql: withKeyEquality(result.sql, a, b) } : result;
+    }
     const value = this.compile(right, scope);
     const of = decide(value, "float8", this.context);
     if (operator === "-" && of.type === "interval")
@@ -145,6 +150,16 @@ export abstract class ExpressionCompiler {
     if (operator === "-")
       return operate("-", { sql: "0", type: of.type }, of, this.context, position);
     throw unsupported(`The operator ${operator} before a value`, position);
+  }
+
+  /**
+   * Keeps `nodeKey` only for a bare column, and only where aggregates are not allowed, because the
+   * other operand is repeated in a subquery.
+   */
+  #operand(expression: Expression, scope: Scope): Typed {
+    const value = this.compile(expression, scope);
+    const isIndexable = expression.kind === "column" && scope.place !== null;
+    return isIndexable || value.nodeKey === undefined ? value : { ...value, nodeKey: undefined };
   }
 
   #rows(
@@ -158,12 +173,13 @@ export abstract class ExpressionCompiler {
       throw new SqlError("42601", "unequal number of entries in row expressions", { position });
     const pairs = left.map(
       (item, at) =>
-        [this.compile(item, scope), this.compile(right[at] as Expression, scope)] as const,
+        [this.#operand(item, scope), this.#operand(right[at] as Expression, scope)] as const,
     );
     const compared = (by: string, [a, b]: (typeof pairs)[0]) =>
       compare(by, a, b, this.context, position).sql;
     if (operator === "=" || operator === "<>") {
-      const sql = `(${pairs.map((pair) => compared("=", pair)).join(" AND ")})`;
+      const equalities = pairs.map((pair) => withKeyEquality(compared("=", pair), ...pair));
+      const sql = `(${equalities.join(" AND ")})`;
       return { sql: operator === "=" ? sql : `(NOT ${sql})`, type: "bool" };
     }
     // The first parts that differ decide.
@@ -198,7 +214,7 @@ export abstract class ExpressionCompiler {
       });
       return { sql: `(${isNot ? "NOT " : ""}(${parts.join(" OR ")}))`, type: "bool" };
     }
-    const value = this.compile(of, scope);
+    const value = this.#operand(of, scope);
     const all = items.map((item) => this.compile(item, scope));
     const type = all.reduce<SqlType>((known, item) => {
       const common = commonType(known, item.type);
@@ -207,12 +223,14 @@ export abstract class ExpressionCompiler {
       return compare("=", value, item, this.context, position).type;
     }, value.type);
     const decided = [value, ...all].map((one) => sortable(decide(one, type, this.context)));
-    return { sql: `(${decided[0]} ${word} (${decided.slice(1).join(", ")}))`, type: "bool" };
+    const [left, ...list] = decided;
+    const sql = `(${left} ${word} (${list.join(", ")}))`;
+    return { sql: isNot ? sql : withKeyInList(sql, value, list), type: "bool" };
   }
 
   #inQuery(word: string, of: Expression, select: Select, scope: Scope, position: number): Typed {
     const { sql, columns } = this.subquery(select, scope);
-    const values = (of.kind === "row" ? of.items : [of]).map((item) => this.compile(item, scope));
+    const values = (of.kind === "row" ? of.items : [of]).map((item) => this.#operand(item, scope));
     if (values.length !== columns.length)
       throw new SqlError("42601", `subquery has ${columns.length} columns, not ${values.length}`, {
         position,
@@ -221,7 +239,9 @@ export abstract class ExpressionCompiler {
       comparable("=", value, outputOf(columns, at), this.context, position),
     );
     const [left, right] = [0, 1].map((side) => pairs.map((pair) => pair[side]).join(", "));
-    return { sql: `((${left}) ${word} (SELECT ${right} FROM (${sql})))`, type: "bool" };
+    const membership = `((${left}) ${word} (SELECT ${right} FROM (${sql})))`;
+    if (word !== "IN" || values.length > 1) return { sql: membership, type: "bool" };
+    return { sql: withKeyInQuery(membership, values[0] as Typed, sql), type: "bool" };
   }
 
   #each({ operator, left, right, isAll, position }: Of<"each">, scope: Scope): Typed {

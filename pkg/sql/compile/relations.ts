@@ -9,6 +9,8 @@ export interface Relation extends RelationName {
   readonly sql: string;
   /** Places of the columns, from 1, that find rows without looking at others. */
   readonly keys: readonly number[];
+  /** Positions of the columns that hold a node's id. `sql` gives its local key as `k2` for `c2`. */
+  readonly nodeIds?: readonly number[];
   /** Each row that is looked at can be the last one. */
   readonly isWatched: boolean;
   /** Its number in `pg_class`, which statements know as `tableoid`. */

@@ -20,6 +20,8 @@ export interface Field extends Column {
   readonly isHidden?: boolean;
   /** `tableoid`, which is there when it is named, and not in `*`. */
   readonly isSystem?: boolean;
+  /** See `Typed`. */
+  readonly nodeKey?: string | undefined;
 }
 
 /** One table of a FROM clause. */
@@ -82,8 +84,8 @@ export class Scope {
       const field = scope.#own(path, position);
       if (field === undefined) continue;
       scope.uses.push({ name: path.map(({ text }) => text).join("."), position });
-      const { sql, type, modifiers, scale } = field;
-      return { sql, type, ...(modifiers && { modifiers }), scale };
+      const { sql, type, modifiers, scale, nodeKey } = field;
+      return { sql, type, ...(modifiers && { modifiers }), scale, nodeKey };
     }
     throw this.#unknown(path, position);
   }

@@ -1,5 +1,6 @@
 import { AccessRecorder } from "../access/statement-access.js";
 import { SqlError, unsupported } from "../errors.js";
+import type { KeyedSelect } from "../graph/adjacency.js";
 import type {
   CommonTableExpression,
   Expression,
@@ -71,7 +72,9 @@ export class SelectCompiler extends ExpressionCompiler {
     this.#known = before;
     const words = select.isRecursive ? "WITH RECURSIVE" : "WITH";
     if (named.length === 0) return query;
-    return { ...query, sql: `${words} ${definitionsOf(named, body, query.sql)} ${query.sql}` };
+    const prefix = `${words} ${definitionsOf(named, body, query.sql)}`;
+    const keyed = query.keyed && { ...query.keyed, sql: `${prefix} ${query.keyed.sql}` };
+    return { ...query, sql: `${prefix} ${query.sql}`, keyed };
   }
 
   /** The condition outside sees the rows that come out, and no others. */
@@ -114,12 +117,13 @@ export class SelectCompiler extends ExpressionCompiler {
     isRecursive: boolean,
   ): NamedQuery {
     const sqlName = this.#nextName("q");
-    const add = (columns: readonly Column[]) => {
+    const add = (columns: readonly Column[], nodeIds?: readonly number[]) => {
       const named = columns.map((column, at) => ({
         ...columnOf(alias.columns[at] ?? column.name, column),
         type: column.type === "unknown" ? ("text" as const) : column.type,
       }));
-      this.#known = new Map([...this.#known, [alias.name, { sql: sqlName, columns: named }]]);
+      const known = { sql: sqlName, columns: named, nodeIds };
+      this.#known = new Map([...this.#known, [alias.name, known]]);
     };
     const { body } = select;
     const isOfItself = isRecursive && body.kind === "combined" && body.operator.startsWith("UNION");
@@ -130,13 +134,15 @@ export class SelectCompiler extends ExpressionCompiler {
       this.#known = before;
       add(first.columns);
     }
-    const { sql, columns } = this.select(select, undefined);
+    const { columns, ...query } = this.select(select, undefined);
+    const { sql, nodeIds = [] }: KeyedSelect = query.keyed ?? query;
     if (alias.columns.length > columns.length)
       throw new SqlError("42P10", `WITH query "${alias.name}" has ${columns.length} columns`, {
         position,
       });
-    if (!isOfItself) add(columns);
-    const columnList = columns.map((_, at) => `c${at + 1}`).join(", ");
+    if (!isOfItself) add(columns, nodeIds);
+    const keys = nodeIds.map((at) => `k${at}`);
+    const columnList = [...columns.map((_, at) => `c${at + 1}`), ...keys].join(", ");
     const named = { name: alias.name, sqlName, columnList, sql, materialized };
     return { ...named, isVolatile: !isOfItself && isVolatile(sql) };
   }
@@ -279,8 +285,9 @@ export class SelectCompiler extends ExpressionCompiler {
           })
         : undefined;
     if (postponed !== undefined) return { sql: postponed, columns };
-    if (core.distinct === "all" || core.distinct === "distinct")
-      return { sql: plainSql(core.distinct === "distinct", outputs, parts), columns };
+    if (core.distinct === "all")
+      return { sql: plainSql(false, outputs, parts), columns, keyed: keyedSql(outputs, parts) };
+    if (core.distinct === "distinct") return { sql: plainSql(true, outputs, parts), columns };
     const on = core.distinct.map((by) => {
       const at = placeOf(by, outputs);
       return at === undefined ? this.value(by, scope) : (outputs[at] as Output);
@@ -328,7 +335,7 @@ export class SelectCompiler extends ExpressionCompiler {
       });
     return scope.all(value.of, value.position).map(({ name, sql, ...field }) => {
       if (!scope.groups.has(sql)) scope.uses.push({ name, position: value.position });
-      return { ...columnOf(name, field), sql };
+      return { ...columnOf(name, field), sql, nodeKey: field.nodeKey };
     });
   }
 
@@ -397,6 +404,15 @@ function plainSql(
   const by = parts.order.length === 0 ? "" : ` ORDER BY ${parts.order.join(", ")}`;
   const list = `${isDistinct ? "DISTINCT " : ""}${listOf(outputs)}`;
   return `SELECT ${list}${parts.from}${parts.rest}${by}${parts.end}`;
+}
+
+function keyedSql(outputs: readonly Output[], parts: CoreSql): KeyedSelect | undefined {
+  const nodeIds = outputs.flatMap(({ nodeKey, source }, at) =>
+    nodeKey !== undefined && (source === undefined || source.kind === "column") ? at + 1 : [],
+  );
+  if (nodeIds.length === 0) return undefined;
+  const keys = nodeIds.map((at) => `, ${outputs[at - 1]?.nodeKey} AS k${at}`).join("");
+  return { sql: plainSql(false, outputs, { ...parts, from: keys + parts.from }), nodeIds };
 }
 
 /** `DISTINCT ON`: rows are numbered in each group, by the order of the whole. */

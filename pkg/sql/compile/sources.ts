@@ -1,6 +1,7 @@
 import type { Filter } from "../access/key-predicates.js";
 import type { AccessRecorder } from "../access/statement-access.js";
 import { SqlError, unsupported } from "../errors.js";
+import { type KeyedSelect, withKeyEquality, withNodeKeys } from "../graph/adjacency.js";
 import type { Alias, Expression, Name, Select, Source } from "../parser/ast.js";
 import { unqualifiedName } from "../tables/definition.js";
 import { isNumber, isOid } from "../types/types.js";
@@ -38,8 +39,7 @@ export function restrict(from: From, filter: Filter): void {
 }
 
 /** A select that a WITH names. */
-export interface KnownQuery {
-  readonly sql: string;
+export interface KnownQuery extends KeyedSelect {
   readonly columns: readonly Column[];
 }
 
@@ -113,15 +113,16 @@ function compileSource(
   const alias = parts.nextName();
   if (source.kind === "select") {
     if (source.isLateral) return compileLateral(source, scope, parts);
-    const { sql, columns } = parts.subquery(source.select, scope.outer);
-    const table = tableOf(source.alias, "", columns, alias, source.position);
-    return single(`(${unflattened(sql)}) AS ${alias}`, table);
+    const query = parts.subquery(source.select, scope.outer);
+    const { sql, nodeIds }: KeyedSelect = query.keyed ?? query;
+    const table = tableOf(source.alias, "", query.columns, alias, source.position);
+    return single(`(${unflattened(sql)}) AS ${alias}`, withNodeKeys(table, alias, nodeIds));
   }
   const name = source.path.at(-1) as Name;
   const known = source.path.length === 1 ? parts.named.get(name.text) : undefined;
   if (known !== undefined) {
     const table = tableOf(source.alias, name.text, known.columns, alias, source.position);
-    return single(`${known.sql} AS ${alias}`, table);
+    return single(`${known.sql} AS ${alias}`, withNodeKeys(table, alias, known.nodeIds));
   }
   const relation = parts.relations.find(source.path, source.position);
   parts.recorder.read(relation);
@@ -133,12 +134,13 @@ function compileSource(
       alias,
       source.position,
     );
-    const sql = viewSql(relation.view, parts.view(relation.view.select));
-    return single(`(${unflattened(sql)}) AS ${alias}`, table);
+    const { sql, nodeIds } = viewSql(relation.view, parts.view(relation.view.select));
+    return single(`(${unflattened(sql)}) AS ${alias}`, withNodeKeys(table, alias, nodeIds));
   }
   const { keys, isWatched, columns, sql } = relation;
   const own = tableOf(source.alias, unqualifiedName(relation), columns, alias, source.position);
-  const fields = [...own.fields, ...systemFields(relation, alias)];
+  const keyed = withNodeKeys(own, alias, relation.nodeIds);
+  const fields = [...keyed.fields, ...systemFields(relation, alias)];
   const table = { ...own, fields, keys, primary: relation.table?.primary?.columns };
   const filters = relation.table ? [parts.recorder.occurrence(relation.table, table)] : [];
   return { ...single(`(${sql}) AS ${alias}`, table), isWatched, filters };
@@ -186,13 +188,17 @@ const textOf = (value: string) => `iif(typeof(${value}) = 'text', ${value} || ''
 /** By their names: what the view reads may have got more columns since. */
 function viewSql(
   { outputs }: Exclude<Relation["view"], undefined>,
-  { sql, columns }: Query,
-): string {
+  { sql, columns, keyed }: Query,
+): KeyedSelect {
+  const nodeIds: number[] = [];
   const list = outputs.map((name, at) => {
     const place = columns.findIndex((column) => column.name === name);
-    return `${place < 0 ? "NULL" : `c${place + 1}`} AS c${at + 1}`;
+    const column = `${place < 0 ? "NULL" : `c${place + 1}`} AS c${at + 1}`;
+    if (!keyed?.nodeIds?.includes(place + 1)) return column;
+    nodeIds.push(at + 1);
+    return `${column}, k${place + 1} AS k${at + 1}`;
   });
-  return `SELECT ${list.join(", ")} FROM (${sql})`;
+  return { sql: `SELECT ${list.join(", ")} FROM (${keyed?.sql ?? sql})`, nodeIds };
 }
 
 function tableOf(
@@ -396,5 +402,6 @@ function joinUsing(
     ...table,
     fields: fields.map((field) => (hidden.has(field) ? { ...field, isHidden: true } : field)),
   }));
-  return { tables, conditions: pairs.map(([a, b]) => unpropagated(`${a.sql} = ${b.sql}`)) };
+  const equalities = pairs.map(([a, b]) => withKeyEquality(`${a.sql} = ${b.sql}`, a, b));
+  return { tables, conditions: equalities.map(unpropagated) };
 }

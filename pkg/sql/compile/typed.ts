@@ -12,6 +12,8 @@ export interface Typed {
   readonly modifiers?: readonly number[];
   /** Of a numeric one: how many digits stand behind the point; missing: as many as it needs. */
   readonly scale?: number | undefined;
+  /** For a relationship's `from_id` or `to_id`: the SQLite column with that node's local key. */
+  readonly nodeKey?: string | undefined;
 }
 
 export const quoteText = (text: string) => `'${text.replaceAll("'", "''")}'`;

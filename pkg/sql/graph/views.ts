@@ -24,10 +24,11 @@ const EDGES: Relation = {
   name: "edges",
   columns: columns("id text, from_id text, to_id text, type text, properties jsonb, version int8"),
   sql: `SELECT e.id AS c1, e.from_id AS c2, e.to_id AS c3, e.type AS c4,
-      _properties(e.properties) AS c5, e.version AS c6
+      _properties(e.properties) AS c5, e.version AS c6, e.source AS k2, e.target AS k3
     FROM edges e
     WHERE _sound_edge(e.id, e.from_id, e.to_id, e.type, e.properties, e.version, e.hash)`,
   keys: [1, 2, 3],
+  nodeIds: [2, 3],
   isWatched: true,
   isGraph: true,
 };
@@ -62,6 +63,7 @@ function labelView({ label, properties }: LabelSchema, name: string): Relation {
     column: uniqueName(property.name, taken),
   }));
   const quoted = quoteText(label);
+  const token = `(SELECT key FROM tokens WHERE kind = 'label' AND name = ${quoted})`;
   const reads = named.map(
     ({ name: key, type }, at) =>
       `_property(n.properties, ${quoteText(key)}, ${quoteText(type)}, ${quoted}) AS c${at + 2}`,
@@ -73,7 +75,7 @@ function labelView({ label, properties }: LabelSchema, name: string): Relation {
       ...named.map(({ column, type }) => ({ name: column, type })),
     ],
     sql: `SELECT ${["n.id AS c1", ...reads].join(", ")} FROM nodes n
-      WHERE n.id IN (SELECT node_id FROM node_labels WHERE label = ${quoted}) AND ${VALID_NODE}`,
+      WHERE n.id IN (SELECT node_id FROM node_labels WHERE label = ${token}) AND ${VALID_NODE}`,
     keys: [1],
     isWatched: true,
     isGraph: true,

@@ -7,7 +7,8 @@ export interface GraphView {
   node(id: string): NodeRecord | undefined;
   edge(id: string): EdgeRecord | undefined;
   /**
-   * Up to `limit` distinct edges incident to the node, ordered by id.
+   * Up to `limit` distinct edges incident to the node, ordered by id. If the node has more, they are
+   * those with the lowest ids only if `limit` is above 1 and `charsMax` is finite.
    * @param charsMax - stop after the edge that takes the total size above this many characters
    */
   edgesOf(nodeId: string, limit: number, charsMax?: number): readonly EdgeRecord[];

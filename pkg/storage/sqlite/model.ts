@@ -23,11 +23,6 @@ export interface SqliteModel<Rules extends StateRules> {
   /** DDL for a new file. The tables `meta` and `applied` already exist. */
   readonly tables: string;
   /**
-   * Idempotent DDL for indexes that only speed up reads. It runs on every open, so that files and
-   * snapshots from older versions get them too.
-   */
-  readonly indexes?: string | undefined;
-  /**
    * A model whose files are converted to this model on open, by running the DDL in
    * `growsFrom.tables`. The data and the applied position are kept.
    */

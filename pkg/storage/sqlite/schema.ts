@@ -31,7 +31,7 @@ export interface StoreIdentity {
   readonly rememberedRequestsMax: number;
 }
 
-type Tables = Pick<SqliteModel<StateRules>, "tables" | "indexes" | "growsFrom">;
+type Tables = Pick<SqliteModel<StateRules>, "tables" | "growsFrom">;
 
 /**
  * Creates the schema in an empty file, or checks that an existing file matches `identity`.
@@ -42,11 +42,6 @@ export function prepareSchema(
   identity: StoreIdentity,
   model: Tables,
 ): void {
-  prepareTables(connection, identity, model);
-  if (model.indexes !== undefined) connection.exec(model.indexes);
-}
-
-function prepareTables(connection: Connection, identity: StoreIdentity, model: Tables): void {
   const tables = connection
     .prepare("SELECT count(*) FROM sqlite_schema WHERE type = 'table'")
     .pluck()

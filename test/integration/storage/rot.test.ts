@@ -8,6 +8,7 @@ import { corruptStandalone, makeStore } from "../../harness/faults/corruption.js
 import { httpRequest } from "../../harness/http-request.js";
 import { NORNICCTL, startNornicd } from "../../harness/nornicd.js";
 import { until } from "../../harness/until.js";
+import { strayLabelEntry } from "../../support/stray-label-entry.js";
 
 let folder: string;
 beforeAll(async () => {
@@ -47,7 +48,7 @@ test("DR-10 metrics count a missing entity that no check can identify", async ()
 });
 
 test("DG-6 a write succeeds despite corrupt secondary indexes, and the node keeps running", async () => {
-  const dataDir = corruptCopy("INSERT INTO node_labels VALUES ('New', 'k1')");
+  const dataDir = corruptCopy(strayLabelEntry("New", "k1"));
   const node = await startNornicd({ dataDir });
   try {
     const put = await httpRequest(`${node.url}/nodes/k1`, "PUT", {

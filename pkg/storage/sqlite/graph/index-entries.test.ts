@@ -65,6 +65,7 @@ test("ST-72 a backfill under random writes, failures and restarts equals a synch
     else if (fails) store.reload();
   };
   for (let i = 0; i < 600; i += 1) write();
+  store.flush();
   for (let round = 0; round < 8; round += 1) {
     const indexes = [INDEX, NAMED].map(({ label, property }) => store.index(label, property));
     inTransaction(() => {

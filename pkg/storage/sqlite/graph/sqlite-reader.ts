@@ -28,7 +28,7 @@ import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { readState } from "../schema.js";
 import { allTableRows } from "../tables/table-rows.js";
 import { IndexList } from "./index-entries.js";
-import { labelKey } from "./tokens.js";
+import { labelKey, typeKey } from "./tokens.js";
 
 const NODE = "id, labels, properties, version, hash";
 const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
@@ -82,7 +82,7 @@ export class SqliteReader {
     // The query sorts edge ids rather than whole edge rows, which may be large.
     const side = (column: string) =>
       `SELECT id FROM edges WHERE ${column} = (SELECT key FROM nodes WHERE id = @node) AND id > @after
-       AND (@type IS NULL OR type = @type)`;
+       ${query.type === undefined ? "" : `AND token = ${typeKey("@type")}`}`;
     const sides = { out: ["source"], in: ["target"], both: ["source", "target"] }[query.direction];
     const ids = `${sides.map(side).join(" UNION ")} ORDER BY id ${limitedBy("@limit")}`;
     const sql = `SELECT ${EDGE} FROM edges WHERE id IN (${ids}) ORDER BY id`;

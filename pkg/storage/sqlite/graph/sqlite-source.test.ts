@@ -3,10 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { Entries } from "../../../../test/contract/entries.js";
-import { NO_POSITION } from "../../../base/index.js";
 import type { EdgeFilter, GraphSource, SourceEdge } from "../../graph-source.js";
 import { openSqliteStorage } from "../../open-sqlite-storage.js";
-import { openConnection } from "../connection.js";
 import type { SqliteStorage } from "../sqlite-storage.js";
 import { GraphSnapshots } from "./graph-snapshots.js";
 
@@ -153,23 +151,4 @@ test("ST-42 a restore waits for other connections to close, which then see the n
   expect(() => open.source.node("old")).toThrow();
   open.close();
   expect(await latest((source) => source.nodes({ limit: 9 }).map(({ id }) => id))).toEqual(["old"]);
-});
-
-test("opening an older file creates the edge traversal indexes", async () => {
-  const names = () => {
-    const connection = openConnection(storage.path, "write");
-    const sql = "SELECT name FROM sqlite_schema WHERE name LIKE 'edges_by_%_type' ORDER BY name";
-    const found = connection.prepare(sql).pluck().all();
-    connection.close();
-    return found;
-  };
-  const { path } = storage;
-  await storage.close();
-  const connection = openConnection(path, "write");
-  connection.exec("DROP INDEX edges_by_from_type; DROP INDEX edges_by_to_type");
-  connection.close();
-  expect(names()).toEqual([]);
-  storage = await openSqliteStorage({ path, threads: "single" });
-  expect(names()).toEqual(["edges_by_from_type", "edges_by_to_type"]);
-  expect(await storage.committed(NO_POSITION)).toEqual(NO_POSITION);
 });

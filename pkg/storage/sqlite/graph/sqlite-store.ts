@@ -26,11 +26,12 @@ import { BatchedInsert } from "../batched-insert.js";
 import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { selfRepairRecord } from "../integrity/self-repair-record.js";
 import { TableRows } from "../tables/table-rows.js";
+import { incidentIds } from "./incident-edges.js";
 import { type BackfillSizes, IndexEntries, type StoredIndex } from "./index-entries.js";
 import { KeyChangeWriter } from "./key-changes.js";
 import { KeyCounters } from "./key-counters.js";
 import { linkChecksum } from "./link-checksum.js";
-import { labelKey, TokenWriter } from "./tokens.js";
+import { labelKey, TokenWriter, typeKey } from "./tokens.js";
 
 const EDGE =
   'key, source, token, target, id, from_id AS "from", to_id AS "to", type, properties, version, hash';
@@ -152,10 +153,7 @@ export class SqliteStore implements GraphStore {
   edgesOf(nodeId: string, limit: number, charsMax = Infinity): readonly EdgeRecord[] {
     const node = this.#storedKey(nodeId) ?? null;
     const found = this.#prepared(
-      `SELECT ${EDGE} FROM edges WHERE id IN (
-         SELECT id FROM edges WHERE source = @node UNION SELECT id FROM edges WHERE target = @node
-         ORDER BY id ${limitedBy("@limit")}
-       ) ORDER BY id`,
+      `SELECT ${EDGE} FROM edges WHERE id IN (${incidentIds(limit, charsMax)}) ORDER BY id`,
     ).iterate({ node, limit }) as Iterable<EdgeRecord>;
     return upToChars(found, charsMax).map(
       (row) => this.#readVerified(`e:${row.id}`, () => row, verifyEdge) as EdgeRecord,
@@ -178,6 +176,7 @@ export class SqliteStore implements GraphStore {
     } catch (error) {
       if (!this.selfRepairs || !selfRepairRecord(this.#connection, key)) throw error;
       this.repaired.push(nameOfKey(key));
+      this.keyChanges.reset();
       return key.startsWith("n:") ? (this.node(found.id) as never) : (this.edge(found.id) as never);
     }
   }
@@ -259,11 +258,10 @@ export class SqliteStore implements GraphStore {
   checkedEdges({ node, direction, type }: CheckEdges, limit: number): readonly number[] {
     const ends = { out: "source = @node", in: "target = @node" };
     const at = direction === "both" ? `(${ends.out} OR ${ends.in})` : ends[direction];
-    return this.#prepared(
-      `SELECT version FROM edges WHERE ${at} AND (@type IS NULL OR type = @type) ${limitedBy("@limit")}`,
-    )
+    const ofType = type === undefined ? "" : `AND token = ${typeKey("@type")}`;
+    return this.#prepared(`SELECT version FROM edges WHERE ${at} ${ofType} ${limitedBy("@limit")}`)
       .pluck()
-      .all({ node: this.#storedKey(node) ?? null, type: type ?? null, limit }) as number[];
+      .all({ node: this.#storedKey(node) ?? null, type, limit }) as number[];
   }
 
   /**
@@ -387,15 +385,20 @@ export class SqliteStore implements GraphStore {
     this.#listDefinitions();
   }
 
-  /** Overwrites or deletes a record for repair, without reading the possibly corrupt old one. */
+  /**
+   * Overwrites or deletes a record for repair, without reading the possibly corrupt old one. The
+   * caller must rebuild the derived structures afterwards.
+   */
   replace({ kind, id }: ParsedKey, record: StoredRecord | undefined): void {
+    this.#counters.onDelete();
     if (kind === "t") replaceRow(this.tableRows, id, record);
     else if (kind === "i") {
       this.changeIndex(this.#indexes.get(id), undefined);
       if (record?.kind === "i") this.changeIndex(undefined, record.row);
     } else if (kind === "e") {
-      this.#prepared("DELETE FROM edges WHERE id = ?").run(id);
-      if (record?.kind === "e") this.changeEdge(id, undefined, record.row);
+      const remove = this.#prepared("DELETE FROM edges WHERE id = ? RETURNING key").pluck();
+      const key = (remove.get(id) as number | undefined) ?? this.#counters.next("edges");
+      if (record?.kind === "e") this.#addEdge(key, id, record.row);
     } else {
       // The node keeps its key, to which its relationships refer.
       this.#nodeKeys.set(id, this.#endKey(id));

@@ -19,13 +19,27 @@ export interface Token {
 type TokenRow = Token & { readonly checksum: number };
 
 const SELECT = "SELECT key, kind, name, count, checksum FROM tokens";
+const PUT = "INSERT OR REPLACE INTO tokens VALUES (?, ?, ?, ?, ?)";
 
-export function tokenChecksum({ key, kind, name, count }: Token): number {
+function tokenChecksum({ key, kind, name, count }: Token): number {
   return crc32(`${key}\0${kind}\0${name}\0${count}`);
 }
 
+export function isValidToken(row: TokenRow): boolean {
+  return tokenChecksum(row) === row.checksum;
+}
+
+/** Reads all rows in key order, without verifying them. */
+export function storedTokens(connection: Connection): readonly TokenRow[] {
+  return connection.prepare(`${SELECT} ORDER BY key`).all() as TokenRow[];
+}
+
+export function writeToken(connection: Connection, token: Token): void {
+  connection.prepare(PUT).run(token.key, token.kind, token.name, token.count, tokenChecksum(token));
+}
+
 function verified(row: TokenRow): Token {
-  if (tokenChecksum(row) === row.checksum) return row;
+  if (isValidToken(row)) return row;
   throw corruptionError("the dictionary of labels and types");
 }
 
@@ -52,24 +66,25 @@ export class TokenReader {
 
 /** The writer's copy of the dictionary. Counts reach the table when `save` is called. */
 export class TokenWriter {
-  readonly #reader: TokenReader;
+  readonly #connection: Connection;
   readonly #put: Statement;
   readonly #tokens = { label: new Map<string, Token>(), type: new Map<string, Token>() };
   readonly #changed = new Set<Token>();
   #lastKey = 0;
 
   constructor(connection: Connection) {
-    this.#reader = new TokenReader(connection);
-    this.#put = connection.prepare("INSERT OR REPLACE INTO tokens VALUES (?, ?, ?, ?, ?)");
+    this.#connection = connection;
+    this.#put = connection.prepare(PUT);
   }
 
   reload(): void {
     this.#changed.clear();
     this.#lastKey = 0;
-    for (const kind of ["label", "type"] as const) {
-      const tokens = this.#reader.all(kind);
-      this.#tokens[kind] = new Map(tokens.map((token) => [token.name, token]));
-      for (const { key } of tokens) this.#lastKey = Math.max(this.#lastKey, key);
+    this.#tokens.label.clear();
+    this.#tokens.type.clear();
+    for (const token of storedTokens(this.#connection).map(verified)) {
+      this.#tokens[token.kind].set(token.name, token);
+      this.#lastKey = token.key;
     }
   }
 

@@ -15,12 +15,11 @@ export interface IndexEntryCounts {
 const SECONDARY_INDEXES = [
   ["nodes", "nodes", "id"],
   ["edges", "edges", "id"],
-  ["labels", "node_labels", "label, node_id"],
+  ["labels", "node_labels", "label, node"],
+  ["labels", "node_labels INDEXED BY node_labels_by_id", "label, node_id, node"],
   ["values", "index_entries", "index_id, value_key, node_id"],
-  ["edges", "edges_by_from", "from_id, id"],
-  ["edges", "edges_by_to", "to_id, id"],
-  ["edges", "edges_by_from_type", "from_id, type, to_id, id"],
-  ["edges", "edges_by_to_type", "to_id, type, from_id, id"],
+  ["edges", "edges INDEXED BY edges_out", "source, token, target, key"],
+  ["edges", "edges INDEXED BY edges_in", "target, token, source, key"],
 ] as const;
 
 const SLICE_ENTRIES_MAX = 1_024;
@@ -44,25 +43,24 @@ export function* countOrphanedEntries(
     const entries = byId.get(id as number);
     return entries !== undefined && isBackfilled(entries, node as string);
   };
-  const found = connection.prepare("SELECT type FROM sqlite_schema WHERE name = ?").pluck();
-  for (const [counted, name, columns] of SECONDARY_INDEXES) {
+  // An extra row of a table is also an extra entry in each of its indexes, and counts once.
+  const reported: IndexEntryCounts = { nodes: 0, edges: 0, labels: 0, values: 0 };
+  for (const [counted, from, columns] of SECONDARY_INDEXES) {
     try {
-      const type = found.get(name);
-      // Snapshots from older versions lack some indexes, which are created on open.
-      if (type === undefined) continue;
-      const from = type === "index" ? `edges INDEXED BY ${name}` : name;
       let entries = 0;
       let last: Entry | undefined;
       for (const slice of slicesOf(connection, from, columns)) {
         for (const entry of slice) {
           if (last !== undefined && !follows(last, entry))
-            throw corruptionError(`the key order of ${name}`);
+            throw corruptionError(`the key order of ${from}`);
           last = entry;
         }
         entries += counted === "values" ? slice.filter(isCounted).length : slice.length;
         yield 0;
       }
-      yield Math.abs(entries - expected[counted]);
+      const more = Math.max(0, Math.abs(entries - expected[counted]) - reported[counted]);
+      reported[counted] += more;
+      yield more;
     } catch (error) {
       if (!isCorruption(error)) throw error;
       yield 1;

@@ -5,6 +5,7 @@ import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { Entries } from "../../../../test/contract/entries.js";
 import { VirtualTime } from "../../../../test/support/index.js";
+import { strayLabelEntry } from "../../../../test/support/stray-label-entry.js";
 import { NO_POSITION } from "../../../base/index.js";
 import { Scrubber } from "../../../replication/driver/scrubber.js";
 import { type ContentCheck, isValidContent } from "../../../replication/ports/index.js";
@@ -98,9 +99,7 @@ test("DG-2 a check reports corrupt records, missing records and missing label en
   const missing = await found("DELETE FROM edges");
   expect(missing).toMatchObject({ damagedCount: 0, shards: [expect.any(Number)] });
   expect(await found("DELETE FROM node_labels WHERE node_id = 'a'")).toMatchObject({ lookUps: 1 });
-  expect(isValidContent(await found("DROP INDEX edges_by_to_type"))).toBe(true);
-  const stray = "INSERT INTO node_labels VALUES ('M', 'a')";
-  expect(await found(stray)).toMatchObject({ lookUps: 1 });
+  expect(await found(strayLabelEntry("M", "a"))).toMatchObject({ lookUps: 1 });
   expect((await found("UPDATE applied SET effects = '[]'")).other).toHaveLength(1);
 });
 
@@ -169,7 +168,7 @@ test("DG-2 a check terminates on a table with swapped pages", async () => {
 
 test("DG-6 rebuilds inconsistent secondary indexes when a command hits them", async () => {
   const entries = await fill();
-  change("INSERT INTO node_labels VALUES ('M', 'a')");
+  change(strayLabelEntry("M", "a"));
   const storage = await open();
   const labels = ["L", "M"];
   await storage.applyBatch([entries.command([{ op: "put_node", id: "a", labels }])]);
@@ -205,6 +204,59 @@ test("DG-3 repairs bit flips, retained writes and indexes, but nothing that a ha
     entries.command([{ op: "patch_node", id: "a", properties: { w: 1 } }]),
   ]);
   expect(await storage.getNode("a", NO_POSITION)).toMatchObject({ properties: { v: 1, w: 1 } });
+  await storage.close();
+});
+
+const TOKEN_KEYS = "SELECT key, name FROM tokens ORDER BY key";
+const ENTITY_KEYS = "SELECT key, id FROM nodes UNION ALL SELECT key, id FROM edges";
+
+function select(sql: string): unknown[] {
+  const file = new Database(path);
+  const rows = file.prepare(sql).raw().all();
+  file.close();
+  return rows;
+}
+
+test.each([
+  "UPDATE edges SET source = target",
+  "UPDATE edges SET target = 77",
+  "UPDATE edges SET token = token + 1",
+  "UPDATE edges SET link = link + 1",
+  "UPDATE node_labels SET node = 77 WHERE node_id = 'a'",
+  "UPDATE node_labels SET node_id = 'b' WHERE node_id = 'a'",
+  "UPDATE index_entries SET key = 3 - key",
+  "UPDATE tokens SET count = count + 1",
+  "UPDATE tokens SET checksum = 1",
+])("DG-3 detects and repairs a corrupt derived value, and keeps all keys: %s", async (sql) => {
+  await fill();
+  const keys = [select(TOKEN_KEYS), select(ENTITY_KEYS)];
+  for (const repair of ["mend", "repair"] as const) {
+    const storage = await open();
+    change(sql);
+    const found = await checkOf(storage);
+    expect(found).toMatchObject({ damagedCount: 0, shards: [], other: [] });
+    expect(found.lookUps).toBeGreaterThan(0);
+    if (repair === "mend") await storage.content?.mend?.(found);
+    else await storage.content?.repair([]);
+    expect(isValidContent(await checkOf(storage))).toBe(true);
+    await storage.close();
+    expect([select(TOKEN_KEYS), select(ENTITY_KEYS)]).toEqual(keys);
+    const lastChange = "SELECT length(changes) FROM key_changes ORDER BY sequence DESC LIMIT 1";
+    expect(select(lastChange), "a reset").toEqual([[0]]);
+    change("DELETE FROM key_changes");
+  }
+});
+
+test.each([
+  "UPDATE tokens SET name = 'K' WHERE name = 'L'",
+  "UPDATE tokens SET kind = 'typo' WHERE name = 'T'",
+  "UPDATE tokens SET count = 9",
+])("DG-3 a store with a corrupt token opens repaired: %s", async (sql) => {
+  await fill();
+  change(sql);
+  const storage = await open();
+  expect(isValidContent(await checkOf(storage))).toBe(true);
+  expect((await storage.findNodes({ label: "L", limit: 9 }, NO_POSITION)).items).toHaveLength(2);
   await storage.close();
 });
 

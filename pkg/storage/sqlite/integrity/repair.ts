@@ -11,11 +11,12 @@ import type { Connection } from "../connection.js";
 import type { SqliteStore } from "../graph/sqlite-store.js";
 import type { Repaired } from "../model.js";
 import { keyspaceTable } from "../tables/table-rows.js";
+import { rebuildKeys } from "./rebuild-keys.js";
 import { SqliteContent } from "./sqlite-content.js";
 
 /**
- * Overwrites the given records, recomputes every stored hash, and returns the new record counts and
- * the state digest (the checksum that replicas compare).
+ * Overwrites the given records, recomputes every stored hash, rebuilds the derived structures, and
+ * returns the new record counts and the state digest (the checksum that replicas compare).
  */
 export function repairStore(
   connection: Connection,
@@ -25,6 +26,8 @@ export function repairStore(
   for (const { key, value } of records) {
     store.replace(parseKey(key), fromValue(key, value));
   }
+  store.flush();
+  rebuildKeys(connection);
   const totals = new ContentTotals();
   const counts = { n: 0, e: 0, i: 0, t: 0 };
   for (const slice of new SqliteContent(connection).records()) {
@@ -35,9 +38,10 @@ export function repairStore(
       if (record.row.hash !== hash) setHash(connection, record, hash);
     }
   }
+  store.reload();
+  store.entries.rebuild();
   store.keyChanges.reset();
   store.flush();
-  store.reload();
   return { content: totals.result(), counts: { nodes: counts.n, edges: counts.e } };
 }
 

@@ -32,7 +32,7 @@ const LAYOUTS: Readonly<Record<string, RecordLayout>> = {
     head: "e\0",
     id: "id",
     columns: ["id", "from_id", "to_id", "type", "properties"],
-    indexed: 3,
+    indexed: 1,
   },
   i: {
     table: "indexes",

@@ -4,10 +4,14 @@ import { correctBitFlip } from "../../integrity/bit-flip.js";
 import { isCorruption } from "../../integrity/corruption.js";
 import { isValidRow, matchesChecksums, nextRow } from "../applied-rows.js";
 import { type Connection, openConnection } from "../connection.js";
+import { KeyChangeWriter } from "../graph/key-changes.js";
 import { SqliteStore } from "../graph/sqlite-store.js";
+import { isValidToken, storedTokens } from "../graph/tokens.js";
 import { repairStateRecord } from "../schema.js";
 import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
+import { rebuildKeys } from "./rebuild-keys.js";
 import { selfRepairRecord } from "./self-repair-record.js";
+import { SqliteContent } from "./sqlite-content.js";
 
 /**
  * Repairs the corruption that an integrity check found, using only local data. A record is repaired
@@ -30,15 +34,35 @@ function repairFindings(connection: Connection, found: ContentCheck): readonly s
     if (repairStateRecord(connection)) repaired.push("the applied-state record");
     repaired.push(...repairAppliedRows(connection));
   }
-  for (const key of found.damaged) {
-    if (selfRepairRecord(connection, key)) repaired.push(nameOfKey(key));
-  }
+  const records = found.damaged.filter((key) => selfRepairRecord(connection, key));
+  repaired.push(...records.map(nameOfKey));
   const isGraph = connection.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'node_labels'");
-  if (isGraph.get() !== undefined && found.lookUps > 0) {
+  if (isGraph.get() === undefined) return repaired;
+  if (found.lookUps > 0) {
     rebuildIndexes(connection);
     repaired.push(`${found.lookUps} secondary index entries`);
-  }
+  } else if (!storedTokens(connection).every(isValidToken)) {
+    rebuildIndexes(connection);
+    repaired.push("the dictionary of labels and types");
+  } else if (!areFindable(connection, records)) rebuildIndexes(connection);
+  if (repaired.length > 0) resetKeyChanges(connection);
   return repaired;
+}
+
+/** A conversion or a rebuild may have derived a record's entries while the record was corrupt. */
+function areFindable(connection: Connection, keys: readonly string[]): boolean {
+  const content = new SqliteContent(connection);
+  return keys
+    .filter((key) => key.startsWith("n:") || key.startsWith("e:"))
+    .map((key) => content.record(key))
+    .every((record) => record === undefined || content.isFindable(record));
+}
+
+function resetKeyChanges(connection: Connection): void {
+  const changes = new KeyChangeWriter(connection);
+  changes.reload();
+  changes.reset();
+  changes.save();
 }
 
 /**
@@ -123,12 +147,8 @@ function repairAppliedRow(connection: Connection, lastIndex: number): boolean {
 
 /** Rebuilds every structure that is derived from the nodes, edges and table rows. */
 function rebuildIndexes(connection: Connection): void {
-  connection.exec(`
-    REINDEX nodes;
-    REINDEX edges;
-    DELETE FROM node_labels;
-    INSERT OR IGNORE INTO node_labels SELECT l.value, n.id FROM nodes n, json_each(n.labels) l;
-  `);
+  connection.exec("REINDEX nodes; REINDEX edges");
+  rebuildKeys(connection);
   for (const space of listKeyspaces(connection)) connection.exec(`REINDEX ${keyspaceTable(space)}`);
   new SqliteStore(connection).entries.rebuild();
 }

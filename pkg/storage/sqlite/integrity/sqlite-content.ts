@@ -15,6 +15,7 @@ import type { Connection, Statement } from "../connection.js";
 import { expectedKey, IndexList, type ReadableEntries } from "../graph/index-entries.js";
 import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
 import { countOrphanedEntries, type IndexEntryCounts } from "./check-indexes.js";
+import { KeyCheck } from "./check-keys.js";
 
 const COLUMNS = {
   n: 'rowid AS "rowid", id, labels, properties, version, hash',
@@ -42,6 +43,7 @@ export class SqliteContent implements ContentSource<StoredRecord> {
   readonly #entries: IndexEntryCounts = { nodes: 0, edges: 0, labels: 0, values: 0 };
   /** The indexes and their backfill progress. Cached, because the snapshot does not change. */
   #declared: readonly ReadableEntries[] | undefined;
+  #keyCheck: KeyCheck | undefined;
 
   constructor(connection: Connection) {
     this.#connection = connection;
@@ -72,8 +74,14 @@ export class SqliteContent implements ContentSource<StoredRecord> {
     return row === undefined ? undefined : toRecord(kind, row as Row);
   }
 
-  orphanedEntries(): Iterable<number> {
-    return countOrphanedEntries(this.#connection, this.#entries, this.#allDeclared());
+  *orphanedEntries(): Iterable<number> {
+    yield* countOrphanedEntries(this.#connection, this.#entries, this.#allDeclared());
+    yield this.#keys.wrongTokens();
+  }
+
+  get #keys(): KeyCheck {
+    this.#keyCheck ??= new KeyCheck(this.#connection);
+    return this.#keyCheck;
   }
 
   /**
@@ -99,18 +107,10 @@ export class SqliteContent implements ContentSource<StoredRecord> {
         .pluck()
         .get(...values) === row.hash;
     if (!pointsToRow(`SELECT hash FROM ${TABLE[kind]} WHERE id = ?`, row.id)) return false;
-    if (kind === "e") {
-      const by = (end: string) =>
-        `SELECT hash FROM edges INDEXED BY edges_by_${end} WHERE ${end}_id = ? AND id = ?`;
-      return pointsToRow(by("from"), row.from, row.id) && pointsToRow(by("to"), row.to, row.id);
-    }
+    if (kind === "e") return this.#keys.isLinked(row);
     const labels: readonly string[] = JSON.parse(row.labels);
     this.#entries.labels += labels.length;
-    const entry = this.#prepared("SELECT 1 FROM node_labels WHERE label = ? AND node_id = ?");
-    return (
-      labels.every((label) => entry.get(label, row.id) !== undefined) &&
-      this.#isIndexed(row, labels)
-    );
+    return this.#keys.hasLabelEntries(row.id, labels) && this.#isIndexed(row, labels);
   }
 
   #isIndexed({ id, properties }: NodeRecord, labels: readonly string[]): boolean {
@@ -118,7 +118,8 @@ export class SqliteContent implements ContentSource<StoredRecord> {
     if (wanted.length === 0) return true;
     const node = { id, labels, properties: JSON.parse(properties) };
     const entry = this.#prepared(
-      "SELECT 1 FROM index_entries WHERE index_id = ? AND value_key = ? AND node_id = ?",
+      `SELECT 1 FROM index_entries WHERE index_id = ? AND value_key = ? AND node_id = ?
+       AND key = (SELECT n.key FROM nodes n WHERE n.id = node_id)`,
     );
     const keys = wanted.map((entries) => [entries.id, expectedKey(entries, node)] as const);
     const kept = keys.filter(([, key]) => key !== undefined);

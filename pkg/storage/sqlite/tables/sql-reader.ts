@@ -6,6 +6,7 @@ import { corruptionError, guardRead } from "../../integrity/corruption.js";
 import { rowHash } from "../../tables/row.js";
 import { type Connection, limitedBy, openConnection, type Statement } from "../connection.js";
 import { SqliteSource } from "../graph/sqlite-source.js";
+import { labelKey } from "../graph/tokens.js";
 import { RowOverlay } from "./row-overlay.js";
 
 type SqlValue = bigint | number | string | Uint8Array | null;
@@ -157,7 +158,7 @@ export class SqlReader {
       this.#connection
         .prepare(
           `SELECT n.id, n.labels, n.properties, n.version, n.hash FROM nodes n
-           WHERE n.id IN (SELECT node_id FROM node_labels WHERE label = ? AND node_id > ?)
+           WHERE n.id IN (SELECT node_id FROM node_labels WHERE label = ${labelKey("?")} AND node_id > ?)
              AND _watch(n.id) AND instr(lower(n.properties), ?) ORDER BY n.id ${limitedBy("?")}`,
         )
         .all(label, after, key === "" ? "" : `"${name}":`, max),

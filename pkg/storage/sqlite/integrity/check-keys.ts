@@ -1,0 +1,91 @@
+import type { EdgeRecord } from "../../graph/records.js";
+import { isSqliteCorruption } from "../../integrity/corruption.js";
+import type { Connection, Statement } from "../connection.js";
+import { linkChecksum } from "../graph/link-checksum.js";
+import { isValidToken, storedTokens, type TokenKind } from "../graph/tokens.js";
+
+/** An end whose node is missing must not refer to another node. */
+const refersTo = (key: string, id: string): string =>
+  `coalesce((SELECT key FROM nodes WHERE id = e.${id}) = e.${key},
+            NOT EXISTS (SELECT 1 FROM nodes WHERE key = e.${key}))`;
+
+const isIn = (index: string): string =>
+  `EXISTS (SELECT 1 FROM edges INDEXED BY ${index} WHERE source = e.source AND token = e.token
+           AND target = e.target AND key = e.key AND link = e.link)`;
+
+type Link = [key: number, source: number, token: number, target: number, link: number];
+
+/**
+ * Verifies the local keys of one snapshot against its records: the label entries, the adjacency
+ * columns and indexes, and the dictionary. No record's hash covers them.
+ */
+export class KeyCheck {
+  readonly #connection: Connection;
+  readonly #label: Statement;
+  readonly #link: Statement;
+  readonly #token: Statement;
+  /** The key of each name that a record has used, and the number of those records. */
+  readonly #used = { label: new Map<string, Usage>(), type: new Map<string, Usage>() };
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+    this.#token = connection.prepare("SELECT key FROM tokens WHERE kind = ? AND name = ?").pluck();
+    this.#label = connection.prepare(
+      `SELECT 1 FROM nodes n
+       CROSS JOIN node_labels l ON l.label = @label AND l.node = n.key AND +l.node_id = n.id
+       CROSS JOIN node_labels i INDEXED BY node_labels_by_id
+         ON i.label = @label AND i.node_id = n.id AND i.node = n.key
+       WHERE n.id = @id`,
+    );
+    this.#link = connection
+      .prepare(
+        `SELECT key, source, token, target, link FROM edges e WHERE id = ?
+         AND ${refersTo("source", "from_id")} AND ${refersTo("target", "to_id")}
+         AND ${isIn("edges_out")} AND ${isIn("edges_in")}`,
+      )
+      .raw();
+  }
+
+  hasLabelEntries(id: string, labels: readonly string[]): boolean {
+    return labels.every(
+      (name) => this.#label.get({ label: this.#use("label", name), id }) !== undefined,
+    );
+  }
+
+  isLinked({ id, type }: EdgeRecord): boolean {
+    const found = this.#link.get(id) as Link | undefined;
+    if (found === undefined) return false;
+    const [key, source, token, target, link] = found;
+    return token === this.#use("type", type) && link === linkChecksum(key, source, token, target);
+  }
+
+  /** Counts corrupt and miscounted tokens. Call after every record has been checked. */
+  wrongTokens(): number {
+    try {
+      return storedTokens(this.#connection).filter(
+        (token) =>
+          !isValidToken(token) ||
+          token.count !== (this.#used[token.kind].get(token.name)?.count ?? 0) ||
+          this.#token.get(token.kind, token.name) !== token.key,
+      ).length;
+    } catch (error) {
+      if (isSqliteCorruption(error)) return 1;
+      throw error;
+    }
+  }
+
+  #use(kind: TokenKind, name: string): number | null {
+    let usage = this.#used[kind].get(name);
+    if (usage === undefined) {
+      usage = { key: (this.#token.get(kind, name) as number | undefined) ?? null, count: 0 };
+      this.#used[kind].set(name, usage);
+    }
+    usage.count += 1;
+    return usage.key;
+  }
+}
+
+interface Usage {
+  readonly key: number | null;
+  count: number;
+}
