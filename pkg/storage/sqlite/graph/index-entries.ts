@@ -247,16 +247,6 @@ export class IndexEntries implements BackgroundWork {
     }
   }
 
-  /** Deletes an entity's entries without knowing its values, for repair. */
-  removeEntity(entity: "node" | "relationship", id: string): void {
-    const remove = this.#prepared("DELETE FROM index_entries WHERE index_id = ? AND node_id = ?");
-    for (const set of this.#sets) {
-      if (isOnRelationships(set) !== (entity === "relationship")) continue;
-      remove.run(set.id, id);
-      if (this.#batch?.set.id === set.id) this.#batch = undefined;
-    }
-  }
-
   #beginBackfill(set: EntrySet, isGradual: boolean): void {
     const isEmpty =
       orderedBy(set).length === 0 || (isOnRelationships(set) && !this.#hasEdgesOf(set.label));

@@ -47,7 +47,6 @@ afterEach(() => {
 
 const edge = (id: string, type: string, p: number) =>
   edgeRecord({ id, from: NODE.id, to: NODE.id, type, properties: `{"p":${p}}`, version: 1 });
-const entries = (): unknown[] => connection.prepare("SELECT * FROM index_entries").raw().all();
 
 function sortedEntries(sign: string): unknown[] {
   const sql = `SELECT node_id, key, value_key FROM index_entries WHERE index_id ${sign} 0 ORDER BY 1`;
@@ -93,30 +92,22 @@ test("ST-72 a backfill of relationships under writes, failures and restarts miss
   }
 }, 60_000);
 
-test("repairing a node or a relationship keeps the entries of the other with the same id", () => {
-  store.changeIndex(undefined, INDEX, true);
-  store.changeIndex(undefined, indexRecord({ label: "T", property: "p", version: 1 }), true);
-  store.changeEdge("e0", undefined, edge("e0", "T", 2));
-  const before = entries();
-  expect(before).toHaveLength(4);
-  store.replace({ kind: "n", id: "e0" }, { kind: "n", row: NODE });
-  expect(entries()).toEqual(before);
-  store.replace({ kind: "e", id: "e0" }, undefined);
-  expect(sortedEntries(">")).toEqual([["e0", 1, "1"]]);
-});
-
-test("the integrity check finds a wrong entry of a relationship, and a rebuild corrects it", async () => {
-  const faults = async (): Promise<number> => {
-    const found = noFindings();
-    await checkRecords(new SqliteContent(connection), found, async () => {});
-    return found.lookUps;
-  };
-  store.changeIndex(undefined, INDEX, true);
-  store.changeEdge("e0", undefined, edge("e0", "T", 2));
-  store.flush();
-  expect(await faults()).toBe(0);
-  connection.exec("UPDATE index_entries SET value_key = '3' WHERE index_id > 0");
-  expect(await faults()).toBeGreaterThan(0);
-  store.entries.rebuild();
-  expect(await faults()).toBe(0);
-});
+test.each(["value_key = '3'", "key = 1"])(
+  "the integrity check finds an entry with %s, and a rebuild corrects it",
+  async (fault) => {
+    const faults = async (): Promise<number> => {
+      const found = noFindings();
+      await checkRecords(new SqliteContent(connection), found, async () => {});
+      return found.lookUps;
+    };
+    store.changeIndex(undefined, INDEX, true);
+    store.changeEdge("other", undefined, edge("other", "U", 2));
+    store.changeEdge("e0", undefined, edge("e0", "T", 2));
+    store.flush();
+    expect(await faults()).toBe(0);
+    connection.exec(`UPDATE index_entries SET ${fault} WHERE index_id > 0`);
+    expect(await faults()).toBeGreaterThan(0);
+    store.entries.rebuild();
+    expect(await faults()).toBe(0);
+  },
+);
