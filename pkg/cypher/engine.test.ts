@@ -2,7 +2,14 @@ import { describe, expect, it } from "vitest";
 import { Session } from "../../test/support/cypher/session.js";
 import { canonical } from "../../test/support/cypher/tck-values.js";
 import type { Value } from "../values/index.js";
-import { CypherEngine, CypherError, type Procedure, renderPlan, WriteSet } from "./index.js";
+import {
+  CypherEngine,
+  CypherError,
+  type PlanStep,
+  type Procedure,
+  renderPlan,
+  WriteSet,
+} from "./index.js";
 import { CYPHER_LIMITS } from "./limits.js";
 
 const engine = new CypherEngine();
@@ -168,17 +175,29 @@ describe("execution", () => {
     const session = new Session(engine);
     session.run("CREATE (:A {v: 1})-[:R]->(:B), (:A {v: 2})");
     const { execution } = session.run("EXPLAIN MATCH (a:A) CREATE (b:C) RETURN b");
-    expect(execution.plan.map(({ operator }) => operator)).toEqual(["NodeByLabelScan", "Create"]);
-    expect(session.graph.countNodes("C")).toBe(0);
-    const profile = session.run("PROFILE MATCH (a:A)-[:R]->(b) RETURN a.v");
-    expect(renderPlan(profile.execution.plan).split("\n")).toEqual([
-      "+-----------------+---------+------+",
-      "| Operator        | Details | Rows |",
-      "+-----------------+---------+------+",
-      "| NodeByLabelScan | a:A     | 2    |",
-      "| Expand(All)     | -[:R]-> | 1    |",
-      "| Projection      | a.v     | 1    |",
-      "+-----------------+---------+------+",
+    expect(execution.plan).toMatchObject({
+      operator: "ProduceResults",
+      identifiers: ["b"],
+      children: [
+        {
+          operator: "Create",
+          identifiers: ["a", "b"],
+          children: [{ operator: "NodeByLabelScan" }],
+        },
+      ],
+    });
+    expect(execution.plan).not.toHaveProperty("rows");
+    expect(session.graph.source.countNodes("C")).toBe(0);
+    const { plan } = session.run("PROFILE MATCH (a:A)-[:R]->(b) RETURN a.v").execution;
+    const rowsOf = ({ operator, rows, children: [input] }: PlanStep): string[] => [
+      ...(input ? rowsOf(input) : []),
+      `${operator} ${rows}`,
+    ];
+    expect(rowsOf(plan)).toEqual([
+      "NodeByLabelScan 2",
+      "Expand(All) 1",
+      "Projection 1",
+      "ProduceResults 1",
     ]);
   });
 

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { seededRandom } from "../../test/support/index.js";
 import { openQueryFixture, type QueryFixture } from "../../test/support/query-fixture.js";
+import type { PlanStep } from "../cypher/index.js";
 import { systemTimers } from "../runtime/node/index.js";
 
 let room: QueryFixture;
@@ -77,11 +78,15 @@ it("QU-27 an index changes no query result, for any value type", async () => {
     expect([text, await outcome(text)]).toEqual([text, before[at]]);
 });
 
+const leafOf = (step?: PlanStep): PlanStep =>
+  step?.children[0] ? leafOf(step.children[0]) : step!;
+
 async function planOf(text: string): Promise<string> {
   const format = { kind: "json", jsonFormat: "readable" } as const;
   const result = await room.queries.run(`EXPLAIN ${text}`, {}, format);
   const { summary } = await result.fetch(-1);
-  return `${summary?.plan?.map(({ operator, details }) => `${operator} ${details}`)}`;
+  const { operator, details } = leafOf(summary?.plan);
+  return `${operator} ${details}`;
 }
 
 it("uses an index for comparisons, prefixes, disjunctions, top-N queries and parts of a composite key", async () => {
@@ -92,11 +97,11 @@ it("uses an index for comparisons, prefixes, disjunctions, top-N queries and par
     ["n.a < 3", `${range}(a)`],
     ["2 <= n.a AND n.a < 4", `${range}(a)`],
     ["n.s STARTS WITH 'n19'", `${range}(s)`],
-    ["n.b = 3", `${range}(b, c)`],
+    ["n.b = 3", "NodeIndexSeek n:P(b, c)"],
     ["n.b = 3 AND n.c < -1900", `${range}(b, c)`],
-    ["n.b = 3 AND n.c = -13", `${range}(b, c)`],
+    ["n.b = 3 AND n.c = -13", "NodeIndexSeek n:P(b, c)"],
     ["n.a IN [1, 2]", "NodeIndexSeek n:P(a)"],
-    ["n.a = 1 OR n.s = 'n3'", "NodeIndexSeekAny n:P(a) or n:P(s)"],
+    ["n.a = 1 OR n.s = 'n3'", "NodeIndexSeek n:P(a) or n:P(s)"],
   ]) {
     expect(await planOf(`MATCH (n:P) WHERE ${where} RETURN n`)).toContain(plan);
   }
@@ -107,7 +112,7 @@ it("uses an index for comparisons, prefixes, disjunctions, top-N queries and par
   const format = { kind: "json", jsonFormat: "readable" } as const;
   const result = await room.queries.run(`PROFILE ${first}`, {}, format);
   const { summary } = await result.fetch(-1);
-  expect(summary?.plan?.[0]?.rows).toBeLessThan(10);
+  expect(leafOf(summary?.plan).rows).toBeLessThan(10);
 });
 
 it("a statement can wait for index backfill", async () => {

@@ -11,6 +11,7 @@ import { runtimeError } from "../errors.js";
 import type { ExecutionState } from "../executor/state.js";
 import { CYPHER_LIMITS } from "../limits.js";
 import { ANY, BOOLEAN, INTEGER, LIST, listOf, STRING } from "../types.js";
+import { charactersOf, countCharacters } from "./characters.js";
 import type { FunctionDefinition } from "./definition.js";
 
 const list = { name: "list", kinds: ["list"] } as const;
@@ -37,13 +38,6 @@ function range(values: readonly Value[], run: ExecutionState): Value {
   return [first, Number(end), Number(end) - first].every(Number.isSafeInteger)
     ? Array.from({ length }, (_, at) => first + at * stride)
     : Array.from({ length }, (_, at) => integer(BigInt(start) + BigInt(at) * BigInt(step)));
-}
-
-/** Counts code points without making a list of them. */
-function countCharacters(text: string): number {
-  let count = 0;
-  for (const _ of text) count += 1;
-  return count;
 }
 
 function sizeOf(value: Value): Value {
@@ -106,9 +100,9 @@ export const LIST_FUNCTIONS: readonly FunctionDefinition[] = [
     description: "A list or string in reverse order.",
     parameters: [{ name: "value", kinds: ["list", "string"] }],
     returns: ANY,
-    call: ([value]) =>
+    call: ([value], run) =>
       typeof value === "string"
-        ? [...value].reverse().join("")
+        ? charactersOf(value, run).reverse().join("")
         : [...(value as readonly Value[])].reverse(),
   },
   {

@@ -1,6 +1,9 @@
 import { isList, type Value } from "../../values/index.js";
 import { runtimeError } from "../errors.js";
+import { isLarge } from "../executor/memory.js";
+import type { ExecutionState } from "../executor/state.js";
 import { INTEGER, listOf, STRING, type StaticType } from "../types.js";
+import { charactersOf, countCharacters } from "./characters.js";
 import type { FunctionDefinition, FunctionParameter } from "./definition.js";
 
 const text: FunctionParameter = { name: "text", kinds: ["string"] };
@@ -10,7 +13,7 @@ function define(
   name: string,
   description: string,
   parameters: readonly FunctionParameter[],
-  call: (values: readonly Value[]) => Value,
+  call: FunctionDefinition["call"],
   returns: StaticType = STRING,
 ): FunctionDefinition {
   return { name, category: "String", description, parameters, returns, call };
@@ -26,25 +29,46 @@ function nonNegative(value: Value | undefined, what: string): number {
   throw runtimeError("ArgumentError", "NegativeIntegerArgument", message);
 }
 
-function substring([value, start, length]: readonly Value[]): Value {
-  const characters = [...(value as string)];
+function substring([value, start, length]: readonly Value[], run: ExecutionState): Value {
+  const characters = charactersOf(value as string, run);
   const from = nonNegative(start, "The start of substring()");
   const end =
     length === undefined ? undefined : from + nonNegative(length, "The length of substring()");
   return characters.slice(from, end).join("");
 }
 
-function split([value, separators]: readonly Value[]): Value {
+function split([value, separators]: readonly Value[], run: ExecutionState): Value {
   const all = (isList(separators as Value) ? separators : [separators]) as readonly string[];
-  if (all.includes("")) return [...(value as string)];
+  if (all.includes("")) return charactersOf(value as string, run);
   const escaped = all.map((one) => one.replace(/[.*+?^${}()|[\]\\]/g, "\\$&"));
-  return (value as string).split(new RegExp(escaped.join("|")));
+  const separator = new RegExp(escaped.join("|"), "g");
+  if (isLarge(value as string)) {
+    let parts = 1;
+    while (separator.test(value as string) && separator.lastIndex > 0) parts += 1;
+    run.memory.check(PART_BYTES * parts);
+  }
+  return (value as string).split(separator);
+}
+
+/** A substring and its position in a list. */
+const PART_BYTES = 40;
+
+function replace(values: readonly Value[], run: ExecutionState): Value {
+  const [value, search, by] = values as [string, string, string];
+  if (search === "") return value;
+  if (isLarge(value) || isLarge(by)) {
+    let count = 0;
+    for (let at = value.indexOf(search); at >= 0; at = value.indexOf(search, at + search.length))
+      count += 1;
+    run.memory.check(2 * value.length + count * (PART_BYTES + 2 * by.length));
+  }
+  return value.split(search).join(by);
 }
 
 /** Trims the characters of a set, whitespace by default, from one or both ends. */
 function trim(start: boolean, end: boolean) {
-  return ([value, set]: readonly Value[]): Value => {
-    const characters = [...(value as string)];
+  return ([value, set]: readonly Value[], run: ExecutionState): Value => {
+    const characters = charactersOf(value as string, run);
     const isCut = (character: string | undefined) =>
       character !== undefined &&
       (set === undefined ? /\s/.test(character) : (set as string).includes(character));
@@ -68,7 +92,7 @@ const cut: FunctionParameter = { name: "characters", kinds: ["string"], optional
 
 const upper = onText((value) => value.toUpperCase());
 const lower = onText((value) => value.toLowerCase());
-const length = ([value]: readonly Value[]) => [...(value as string)].length;
+const length = ([value]: readonly Value[]) => countCharacters(value as string);
 
 export const STRING_FUNCTIONS: readonly FunctionDefinition[] = [
   define("toUpper", "A string in upper case.", [text], upper),
@@ -93,10 +117,7 @@ export const STRING_FUNCTIONS: readonly FunctionDefinition[] = [
     "replace",
     "A string with every occurrence of a substring replaced.",
     [text, { name: "search", kinds: ["string"] }, { name: "replacement", kinds: ["string"] }],
-    ([value, search, by]) =>
-      search === ""
-        ? (value as string)
-        : (value as string).split(search as string).join(by as string),
+    replace,
   ),
   define(
     "substring",
@@ -104,14 +125,25 @@ export const STRING_FUNCTIONS: readonly FunctionDefinition[] = [
     [text, count("start"), { ...count("length"), optional: true }],
     substring,
   ),
-  define("left", "The first characters of a string.", [text, count("length")], ([value, size]) =>
-    [...(value as string)].slice(0, nonNegative(size, "The length of left()")).join(""),
+  define(
+    "left",
+    "The first characters of a string.",
+    [text, count("length")],
+    ([value, size], run) =>
+      charactersOf(value as string, run)
+        .slice(0, nonNegative(size, "The length of left()"))
+        .join(""),
   ),
-  define("right", "The last characters of a string.", [text, count("length")], ([value, size]) => {
-    const characters = [...(value as string)];
-    const wanted = nonNegative(size, "The length of right()");
-    return characters.slice(Math.max(0, characters.length - wanted)).join("");
-  }),
+  define(
+    "right",
+    "The last characters of a string.",
+    [text, count("length")],
+    ([value, size], run) => {
+      const characters = charactersOf(value as string, run);
+      const wanted = nonNegative(size, "The length of right()");
+      return characters.slice(Math.max(0, characters.length - wanted)).join("");
+    },
+  ),
   define(
     "split",
     "Splits a string at separators.",

@@ -168,7 +168,9 @@ export class GraphView {
 
   current<E extends Entity>(entity: E): E | undefined {
     const key = this.keyOf(entity);
-    return key === undefined ? undefined : (this.content(entity.kind, key) as E | undefined);
+    if (key !== undefined) return this.content(entity.kind, key) as E | undefined;
+    // A procedure may return an entity that is in no graph.
+    return entity instanceof NodeHandle || entity instanceof EdgeHandle ? undefined : entity;
   }
 
   /** @throws CypherError `EntityNotFound` if the entity has been deleted */

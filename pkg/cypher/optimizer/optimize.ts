@@ -17,7 +17,7 @@ import { topK } from "./top-k.js";
 type Rule = (pipeline: Pipeline) => Pipeline;
 
 /** Applied in this order to the binder's plan. */
-const LOGICAL_RULES = {
+export const LOGICAL_RULES = {
   "push-predicates": pushPredicates,
   "merge-matches": mergeMatches,
   "count-store": countStore,
@@ -25,7 +25,7 @@ const LOGICAL_RULES = {
 } satisfies Record<string, Rule>;
 
 /** Applied in this order once the patterns are planned. */
-const PHYSICAL_RULES = {
+export const PHYSICAL_RULES = {
   "prune-variables": pruneVariables,
   "pruning-expand": pruningExpand,
   "bidirectional-search": bidirectionalSearch,

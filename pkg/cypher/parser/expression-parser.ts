@@ -156,15 +156,18 @@ export abstract class ExpressionParser extends PatternParser {
     while (this.token.kind === "word" && TYPE_WORDS.has(this.token.upper)) {
       name += ` ${this.next().upper}`;
     }
-    if (this.acceptWords("WITH", "TIMEZONE")) name = `ZONED ${name}`;
-    if (this.acceptWords("WITHOUT", "TIMEZONE")) name = `LOCAL ${name}`;
+    const acceptZone = (word: string): boolean => this.acceptWords(word, "TIMEZONE") || this.acceptWords(word, "TIME", "ZONE");
+    if (acceptZone("WITH")) name = `ZONED ${name}`;
+    if (acceptZone("WITHOUT")) name = `LOCAL ${name}`;
     let item: TypeName | undefined;
     if (this.acceptSymbol("<")) {
       item = this.typeName();
       this.expectSymbol(">");
     }
-    const notNull = this.acceptWords("NOT", "NULL") || this.acceptSymbol("!");
-    return { name, item, notNull };
+    const acceptNotNull = (): boolean => this.acceptWords("NOT", "NULL") || this.acceptSymbol("!");
+    let type: TypeName = { name, item, notNull: acceptNotNull() };
+    while (this.acceptWords("LIST") || this.acceptWords("ARRAY")) type = { name: "LIST", item: type, notNull: acceptNotNull() };
+    return type;
   }
 
   private sum(): Expression {
@@ -618,7 +621,7 @@ const TRIMS: Readonly<Record<string, string>> = {
   TRAILING: "rtrim",
 };
 
-const TYPE_WORDS: ReadonlySet<string> = new Set(["TIME", "DATETIME", "VALUE"]);
+const TYPE_WORDS: ReadonlySet<string> = new Set(["TIME", "DATETIME", "TIMESTAMP", "VALUE", "INTEGER"]);
 
 const LITERALS: ReadonlyMap<string, { readonly value: Value }> = new Map<string, { value: Value }>([
   ["NULL", { value: null }],

@@ -9,7 +9,7 @@ import type { Run, Subject, Transaction } from "./subject.js";
 export const QUERIES_PER_SEED = 100;
 
 export interface CheckOptions {
-  readonly open: () => Promise<Subject>;
+  readonly open: (seed: number) => Promise<Subject>;
   /** The first seed. Each seed gives one graph and 100 queries. */
   readonly seed: number;
   readonly queries: number;
@@ -52,7 +52,7 @@ function describeStatement(scenario: Scenario, statement: Statement): string[] {
 
 async function checkSeed(seed: number, queries: number, options: CheckOptions, failures: string[]) {
   const scenario = generateScenario(seed, queries, options.features);
-  const subject = await options.open();
+  const subject = await options.open(seed);
   const replay = `CYPHER_SEED=${seed} CYPHER_QUERIES=${queries} CYPHER_FEATURES=${options.features}`;
   let transaction: Transaction | undefined;
   try {

@@ -1,11 +1,16 @@
 import { describe, expect, it } from "vitest";
+import { RULE_NAMES } from "../../../pkg/cypher/index.js";
+import { CACHES } from "../cypher/test-graph.js";
 import { runsOf, someOf } from "../lane-sampling.js";
 import { check, QUERIES_PER_SEED } from "./check.js";
 import { findDifference, rowCountOf } from "./compare.js";
+import { ENGINE_BUGS } from "./engine-bugs.js";
+import { openEngineSubject } from "./engine-subject.js";
 import { FEATURES, type Feature } from "./generator/source.js";
 import { PLANTED_BUGS } from "./planted-bugs.js";
 import { generateScenario } from "./scenario.js";
 import { openSqliteSubject } from "./sqlite-subject.js";
+import type { Subject } from "./subject.js";
 
 function parseFeatures(list: string | undefined): readonly Feature[] {
   if (list === undefined || list === "all") return FEATURES;
@@ -27,9 +32,22 @@ function integerFrom(variable: string, fallback: number): number {
   return Number(text);
 }
 
+/**
+ * One seed in eight goes through sessions on a node. The others vary the cache, the statistics and
+ * the optimizer: all rules, all but one, or none.
+ */
+function openVaried(seed: number): Promise<Subject> {
+  if (seed % 8 === 0) return openSqliteSubject();
+  const oneOff = RULE_NAMES.map((rule) => [rule]);
+  const disabledRules =
+    seed % 2 === 0 ? [] : [...oneOff, RULE_NAMES][(seed >> 1) % (oneOff.length + 1)]!;
+  const cache = [CACHES.on, CACHES.off, CACHES.tiny, CACHES.on, CACHES.tiny][seed % 5]!;
+  return openEngineSubject({ cache, disabledRules, ...(seed % 7 > 1 && { statisticsSeed: seed }) });
+}
+
 it("the engine agrees with the reference on generated queries", async () => {
   const failures = await check({
-    open: openSqliteSubject,
+    open: openVaried,
     seed: integerFrom("CYPHER_SEED", 1),
     queries: integerFrom("CYPHER_QUERIES", runsOf(48) * QUERIES_PER_SEED),
     features: parseFeatures(process.env.CYPHER_FEATURES),
@@ -101,6 +119,19 @@ describe("the comparison", () => {
 });
 
 describe("planted bugs", () => {
+  it.each(Object.entries(ENGINE_BUGS))("detects that %s", async (_, plant) => {
+    plant();
+    const open = () => openEngineSubject({ cache: CACHES.on });
+    const [failure] = await check({
+      open,
+      seed: 1,
+      queries: 4800,
+      features: FEATURES,
+      failuresMax: 1,
+    });
+    expect(failure).toMatch(/^CYPHER_SEED=/);
+  });
+
   it.each(someOf(Object.entries(PLANTED_BUGS)))("detects that %s", async (_, plant) => {
     const open = async () => plant(await openSqliteSubject());
     const [failure] = await check({ open, seed: 1, queries: 2000, features: [], failuresMax: 1 });

@@ -4,6 +4,7 @@ import type { JsonObject, JsonValue } from "../../../pkg/base/index.js";
 import type { Queries } from "../../../pkg/session/index.js";
 import { allRows, openQueryFixture } from "../query-fixture.js";
 import { isList, type Literal } from "./graph.js";
+import type { Parameters } from "./query.js";
 import type { Cell, Run, Subject, Transaction } from "./subject.js";
 
 const JSON_ROWS = { kind: "json", jsonFormat: "readable" } as const;
@@ -14,19 +15,19 @@ function toJson(value: Literal): JsonValue {
 }
 
 /** The JSON of a path calls its relationships `edges`. */
-function toCell(json: unknown): Cell {
+export function toCell(json: unknown): Cell {
   if (Array.isArray(json)) return json.map(toCell);
   if (json === null || typeof json !== "object" || !("edges" in json)) return json as Cell;
   const { nodes, edges } = json as { nodes: Cell[]; edges: Cell[] };
   return { nodes, relationships: edges };
 }
 
+export const toJsonParameters = (parameters: Parameters): JsonObject =>
+  Object.fromEntries(Object.entries(parameters).map(([name, value]) => [name, toJson(value)]));
+
 function runOn(session: Pick<Awaited<ReturnType<Queries["begin"]>>, "run">): Run {
   return async (text, parameters) => {
-    const json: JsonObject = Object.fromEntries(
-      Object.entries(parameters).map(([name, value]) => [name, toJson(value)]),
-    );
-    const result = await session.run(text, json, JSON_ROWS);
+    const result = await session.run(text, toJsonParameters(parameters), JSON_ROWS);
     return { columns: result.columns, rows: (await allRows(result)).map((row) => row.map(toCell)) };
   };
 }

@@ -42,7 +42,7 @@ export class Session {
       },
       newId: () => {
         this.#ids += 1;
-        return String(this.#ids);
+        return String(10 ** 15 + this.#ids);
       },
       ...this.more,
     };

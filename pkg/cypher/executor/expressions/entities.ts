@@ -44,8 +44,10 @@ export function compileProperty({ target, key }: ExprOf<"property">, c: Compiler
     const value = evaluate(row, run);
     if (!(value instanceof NodeValue || value instanceof EdgeValue))
       return propertyOf(value, key, run);
-    const entity = run.graph.keyOf(value) ?? run.graph.refuseDeleted(value.kind, value.id);
-    return run.graph.property(entity, columns[value.kind](run));
+    const entity = run.graph.keyOf(value);
+    return entity === undefined
+      ? propertyOf(value, key, run)
+      : run.graph.property(entity, columns[value.kind](run));
   };
 }
 
@@ -76,7 +78,7 @@ export function compileHasLabels(
     if (value instanceof EdgeValue) return test([value.type], row, run);
     if (!(value instanceof NodeValue)) throw wrongType("Node or Relationship", value, at);
     const key = run.graph.keyOf(value);
-    const names = key === undefined ? undefined : run.graph.labels(key);
+    const names = key === undefined ? run.graph.living(value).labels : run.graph.labels(key);
     return test(names ?? run.graph.refuseDeleted("node", value.id), row, run);
   };
 }

@@ -58,8 +58,14 @@ export function generateGraph(source: Source): Graph {
 export function generateIndexes(source: Source): string[] {
   if (source.percent(25)) return [];
   const columns = ["n.id", "n.num", "n.str", "n.mix", "n.num, n.str", "n.mix, n.num"];
-  return [...new Set(LABELS)]
-    .flatMap((label) => columns.map((on) => `CREATE INDEX FOR (n:${label}) ON (${on})`))
+  const targets = [
+    ...new Set([
+      ...LABELS.map((label) => `(n:${label})`),
+      ...TYPES.map((type) => `()-[n:${type}]-()`),
+    ]),
+  ];
+  return targets
+    .flatMap((target) => columns.map((on) => `CREATE INDEX FOR ${target} ON (${on})`))
     .filter(() => source.percent(50));
 }
 

@@ -1,0 +1,234 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { Entries } from "../../../test/contract/entries.js";
+import { type SeededRandom, seededRandom } from "../../../test/support/index.js";
+import { byteBudget, type JsonValue } from "../../base/index.js";
+import { parseStoredMap } from "../../values/index.js";
+import {
+  type GraphSnapshot,
+  GraphSnapshots,
+  type GraphSource,
+  LEVEL_NEWEST,
+  type Operation,
+  openSqliteStorage,
+} from "../index.js";
+import { ANY_TYPE, type Links } from "../keyed-graph.js";
+import { KeyedLinks } from "../sqlite/graph/keyed-links.js";
+import { KeyedNodes } from "../sqlite/graph/keyed-records.js";
+import { Page } from "./page.js";
+import type { CacheTuning } from "./read-cache.js";
+
+const VALUES: readonly JsonValue[] = [
+  0,
+  -7,
+  1.5,
+  "x",
+  "y".repeat(900),
+  "z".repeat(5_000),
+  { $float: "NaN" },
+  [1, 2],
+  true,
+];
+const ALL = { limit: 1_000_000 };
+
+async function openStore(bytes: number, tuning: Partial<CacheTuning>) {
+  const folder = mkdtempSync(join(tmpdir(), "cache-"));
+  const storage = await openSqliteStorage({ path: join(folder, "graph.db"), threads: "single" });
+  const budget = byteBudget(bytes);
+  const snapshots = new GraphSnapshots(storage.path, budget, tuning);
+  storage.onRelease(() => snapshots.release());
+  onTestFinished(async () => {
+    snapshots.release();
+    await storage.close();
+    rmSync(folder, { recursive: true });
+  });
+  const log = new Entries();
+  await storage.applyBatch([log.level(LEVEL_NEWEST)]);
+  const apply = async (...operations: readonly Operation[]) => {
+    await storage.applyBatch([log.command(operations)]);
+    await storage.committed(await storage.getWALPosition());
+  };
+  return { storage, snapshots, budget, apply };
+}
+
+function randomOperation(random: SeededRandom): Operation {
+  const [node, edge] = [() => `n${random.below(14)}`, `e${random.below(24)}`];
+  const labels = ["A", "B"].filter(() => random.chance(1, 2));
+  const properties = random.chance(1, 6) ? {} : { p: random.pick(VALUES) };
+  const shape = { from: node(), to: node(), type: random.pick(["T", "U"]), properties };
+  return random.pick<Operation>([
+    { op: "put_node", id: node(), labels, properties },
+    { op: "put_node", id: node(), labels, properties },
+    { op: "put_edge", id: edge, ...shape },
+    { op: "put_edge", id: edge, ...shape },
+    { op: "put_edge", id: edge, ...shape },
+    { op: "patch_edge", id: edge, properties },
+    { op: "delete_edge", id: edge },
+    { op: "delete_node", id: node(), detach: random.chance(1, 2) },
+  ]);
+}
+
+/** The graph as the queries by id give it, which know no cache. */
+function byId(source: GraphSource) {
+  const p = (text: string) => parseStoredMap(text).get("p") ?? null;
+  const edges = source.edges(undefined, ALL);
+  const at = (id: string, near: "from" | "to", far: "from" | "to") =>
+    edges
+      .filter((edge) => edge[near] === id)
+      .map((edge) => [edge.id, edge.type, edge[far], p(edge.properties)]);
+  return source.nodes(ALL).map(({ id, labels, properties }) => ({
+    id,
+    labels,
+    isA: labels.includes("A"),
+    p: p(properties),
+    out: at(id, "from", "to"),
+    in: at(id, "to", "from"),
+    typed: at(id, "from", "to").filter(([, type]) => type === "U").length,
+  }));
+}
+
+function byKey({ keyed }: GraphSource) {
+  const [nodeColumn, edgeColumn] = [keyed.nodes.column("p"), keyed.edges.column("p")];
+  const scan = (label: string | undefined) => {
+    const keys: number[] = [];
+    for (let after: number | undefined = 0; after !== undefined; ) {
+      const page = keyed.scanNodes(label, after, 3);
+      keys.push(...page.keys);
+      after = page.after;
+    }
+    return keys;
+  };
+  const at = (node: number, type: number, isOutgoing: boolean) => {
+    const links: Links = { edges: [], ends: [], from: 0, to: 0, next: undefined };
+    const found = [];
+    do {
+      keyed.links(node, type, isOutgoing, links);
+      for (let index = links.from; index < links.to; index += 1) {
+        const [edge, end] = [links.edges[index]!, links.ends[index]!];
+        expect(
+          isOutgoing ? keyed.between(node, type, end) : keyed.between(end, type, node),
+        ).toContain(edge);
+        found.push([
+          keyed.edges.id(edge),
+          keyed.types(edge)[0],
+          keyed.nodes.id(end),
+          edgeColumn.get(edge),
+        ]);
+      }
+    } while (links.next !== undefined);
+    return found.sort((a, b) => (a[0]! < b[0]! ? -1 : 1));
+  };
+  const labelled = scan("A");
+  const nodes = scan(undefined).map((key) => ({
+    id: keyed.nodes.id(key),
+    labels: keyed.labels(key),
+    isA: labelled.includes(key),
+    p: nodeColumn.get(key),
+    out: at(key, ANY_TYPE, true),
+    in: at(key, ANY_TYPE, false),
+    typed: at(key, keyed.typeKey("U"), true).length,
+  }));
+  return nodes.sort((a, b) => (a.id < b.id ? -1 : 1));
+}
+
+/** Keeps several snapshots open while writes continue, and reads from any of them. */
+async function readBesideWrites(bytes: number, steps: number) {
+  const { snapshots, budget, apply } = await openStore(bytes, {
+    pageSize: 4,
+    missesToCache: 2,
+    missesToBuffer: 5,
+    bufferBytes: 3_000,
+  });
+  const random = seededRandom(`cache ${bytes}`);
+  const open: GraphSnapshot[] = [];
+  for (let step = 0; step < steps; step += 1) {
+    for (let count = random.below(3); count > 0; count -= 1) await apply(randomOperation(random));
+    await apply(randomOperation(random), randomOperation(random));
+    open.push(snapshots.open());
+    const { source } = random.pick(open);
+    expect(byKey(source), `step ${step}`).toEqual(byId(source));
+    while (open.length > random.below(5)) open.splice(random.below(open.length), 1)[0]!.close();
+  }
+  snapshots.release();
+  expect(budget.reserve(bytes) && !budget.reserve(1)).toBe(true);
+}
+
+describe("the read cache", () => {
+  it.each([2 ** 24, 6_000, 0])(
+    "RC-1 every open snapshot reads its own state, with a budget of %i bytes",
+    (bytes) => readBesideWrites(bytes, 300),
+  );
+
+  it("the test above notices if an older snapshot is given newer content", async () => {
+    vi.spyOn(Page.prototype, "isValidAt").mockReturnValue(true);
+    await expect(readBesideWrites(2 ** 24, 300)).rejects.toThrow(/step \d+|to (include|contain)/);
+  });
+
+  const chain = (count: number): Operation[] => [
+    ...Array.from(
+      { length: count },
+      (_, at): Operation => ({
+        op: "put_node",
+        id: `n${at}`,
+        labels: ["A"],
+        properties: { p: at },
+      }),
+    ),
+    ...Array.from(
+      { length: count },
+      (_, at): Operation => ({ op: "put_edge", id: `e${at}`, from: "n0", to: `n${at}`, type: "U" }),
+    ),
+  ];
+
+  it("RC-2 a write patches the cache and does not discard it", async () => {
+    const { snapshots, apply } = await openStore(2 ** 24, { pageSize: 16, missesToCache: 1 });
+    await apply(...chain(200));
+    const check = () => {
+      const snapshot = snapshots.open();
+      expect(byKey(snapshot.source)).toEqual(byId(snapshot.source));
+      snapshot.close();
+    };
+    check();
+    const reads = [
+      vi.spyOn(KeyedNodes.prototype, "visit"),
+      vi.spyOn(KeyedNodes.prototype, "record"),
+      vi.spyOn(KeyedLinks.prototype, "page"),
+      vi.spyOn(KeyedLinks.prototype, "read"),
+    ];
+    await apply(
+      { op: "patch_node", id: "n5", properties: { p: "new" } },
+      { op: "delete_edge", id: "e9" },
+    );
+    check();
+    expect(reads.map(({ mock }) => mock.calls.length)).toEqual([1, 0, 0, 0]);
+  });
+
+  it("RC-3 a restore and a repair empty it", async () => {
+    const { storage, snapshots, apply } = await openStore(2 ** 24, {
+      pageSize: 16,
+      missesToCache: 1,
+    });
+    const valueOf = (id: string) => {
+      const snapshot = snapshots.open();
+      expect(byKey(snapshot.source)).toEqual(byId(snapshot.source));
+      const found = byKey(snapshot.source).find((node) => node.id === id)?.p;
+      snapshot.close();
+      return found;
+    };
+    await apply(...chain(20));
+    const saved = await storage.snapshot();
+    await apply({ op: "patch_node", id: "n5", properties: { p: "later" } });
+    expect(valueOf("n5")).toBe("later");
+    await storage.restore(saved.chunks());
+    await saved.close();
+    expect(valueOf("n5")).toBe(5);
+    const value = { kind: "n", id: "n5", labels: "[]", properties: '{"p":"repaired"}', version: 2 };
+    await storage.content?.repair([
+      { key: "n:n5", value },
+      { key: "e:e3", value: null },
+    ]);
+    expect(valueOf("n5")).toBe("repaired");
+  });
+});

@@ -1,0 +1,76 @@
+/** The engine on a store in memory, with any cache, any optimizer rules and arbitrary statistics. */
+
+import { crc32 } from "node:zlib";
+import { CypherEngine, type RuleName, WriteSet } from "../../../pkg/cypher/index.js";
+import { fromStoredMap, toJson } from "../../../pkg/values/index.js";
+import { Session } from "../cypher/session.js";
+import { type CacheSettings, TestGraph } from "../cypher/test-graph.js";
+import { toCell, toJsonParameters } from "./sqlite-subject.js";
+import type { Run, Subject } from "./subject.js";
+
+export interface EngineSettings {
+  readonly cache: CacheSettings;
+  readonly disabledRules?: readonly RuleName[];
+  /** Small graphs would all get the same plans. A seed replaces each count by an unrelated one. */
+  readonly statisticsSeed?: number;
+}
+
+export async function openEngineSubject({
+  cache,
+  disabledRules = [],
+  statisticsSeed,
+}: EngineSettings): Promise<Subject> {
+  const graph = new TestGraph(cache);
+  const session = new Session(new CypherEngine({ disabledRules }), graph);
+  let indexes = 0;
+  const begin = (tracking: boolean) => {
+    const { source } = graph;
+    if (statisticsSeed !== undefined)
+      source.keyed.statistics.count = (entity, name) =>
+        10 ** (crc32(`${entity} ${name}`, statisticsSeed) % 6);
+    return new WriteSet(source, { tracking });
+  };
+  const runIn =
+    (writeSet: WriteSet): Run =>
+    async (text, parameters) => {
+      const query = session.engine.prepare(text);
+      if (query.command?.kind === "create-index") {
+        const { labels, properties, entity } = query.command;
+        const definition = {
+          name: `i${++indexes}`,
+          type: "index",
+          label: labels[0]!,
+          properties,
+        } as const;
+        graph.apply([
+          { op: "create_schema", ...definition, ...(entity === "relationship" && { entity }) },
+        ]);
+      }
+      if (query.command !== undefined) return { columns: [], rows: [] };
+      const execution = query.start(
+        session.context(fromStoredMap(toJsonParameters(parameters)), writeSet),
+      );
+      const rows = [];
+      for (let step = execution.advance(); step !== "end"; step = execution.advance())
+        if (step === "row")
+          rows.push(execution.row.map((value) => toCell(toJson(value, "readable"))));
+      return { columns: query.columns, rows };
+    };
+  return {
+    async run(text, parameters) {
+      const writeSet = begin(false);
+      const result = await runIn(writeSet)(text, parameters);
+      graph.commit(writeSet);
+      return result;
+    },
+    async begin() {
+      const writeSet = begin(true);
+      return {
+        run: runIn(writeSet),
+        commit: async () => graph.commit(writeSet),
+        rollback: async () => {},
+      };
+    },
+    close: async () => graph.close(),
+  };
+}
