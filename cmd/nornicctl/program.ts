@@ -322,7 +322,9 @@ function addTransactionCommands(program: Command, io: Io, print: Print): void {
 }
 
 function addUpgradeCommands(program: Command, io: Io, print: Print): void {
-  const upgrade = program.command("upgrade").description("shows and finishes a rolling upgrade");
+  const upgrade = program
+    .command("upgrade")
+    .description("shows, finishes and reverts a rolling upgrade");
   upgrade
     .command("status")
     .description("shows the format level and what each member supports; exit 2 if one is too old")
@@ -335,6 +337,12 @@ function addUpgradeCommands(program: Command, io: Io, print: Print): void {
     .action(async (_options, command: Command) =>
       print(await upgradeFinish(clientOf(command, io))),
     );
+  withSettings(upgrade.command("revert"))
+    .description("converts the store of a stopped node back to the layout of older versions")
+    .action(async (options: SettingsOptions) => {
+      const { upgradeRevert, settingsFrom } = await offlineCommands();
+      print(await upgradeRevert(settingsFrom(options, io), io));
+    });
 }
 
 function addStandbyCommands(program: Command, io: Io, print: Print): void {

@@ -123,6 +123,7 @@ export type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storag
 export type { RowOverlay, UncommittedRow, UncommittedSteps } from "./sqlite/tables/row-overlay.js";
 export { type SqlExtensions, SqlReader, type SqlRows } from "./sqlite/tables/sql-reader.js";
 export type { Storage } from "./storage.js";
+export { keepingLayout, revertLayout } from "./store-layout.js";
 export { decodeRows, encodeRows, type RowCommand, type RowStep } from "./tables/row-command.js";
 export { NOTIFICATION_KEYSPACE } from "./tables/row-store.js";
 export { serveSharedWriter } from "./threads/serve-shared-writer.js";

@@ -21,7 +21,7 @@ import { Failure } from "../failure.js";
 import type { CommandResult } from "../output.js";
 import { directoriesOf } from "../settings.js";
 import { RestoreTarget } from "./snapshot/restore-target.js";
-import { openStored } from "./snapshot/save.js";
+import { type StoreAccess, withStored } from "./snapshot/save.js";
 
 const REPAIR = "next: nornicctl damage repair";
 const RESTORE = "next: nornicctl snapshot restore --force FILE";
@@ -29,7 +29,7 @@ const ACCEPT = `${RESTORE}\nor drop the corrupt records: nornicctl damage repair
 
 /** Scans the whole store of a stopped node and lists the corrupt records. */
 export function damageList(loaded: LoadedConfig): Promise<CommandResult> {
-  return withStore(loaded, async (storage) => {
+  return withStore(loaded, "read", async (storage) => {
     const found = await check(storage);
     const next = found.other.length > 0 || !isValidContent(found) ? REPAIR : "";
     return toResult(found, [], next);
@@ -42,7 +42,7 @@ export async function damageRepair(
   acceptLoss: boolean,
 ): Promise<CommandResult> {
   const directories = directoriesOf(loaded);
-  const outcome = await withStore(loaded, async (storage) => {
+  const outcome = await withStore(loaded, "write", async (storage) => {
     let found = await check(storage);
     if (!isValidContent(found)) await storage.content?.mend?.(found);
     found = await check(storage);
@@ -111,6 +111,7 @@ async function edgesAt(storage: SqliteStorage, nodeId: string): Promise<readonly
 
 async function withStore(
   loaded: LoadedConfig,
+  mode: StoreAccess["mode"],
   inspect: (storage: SqliteStorage) => Promise<CommandResult>,
 ): Promise<CommandResult> {
   const directories = directoriesOf(loaded);
@@ -122,12 +123,7 @@ async function withStore(
   }
   const lock = await new RestoreTarget(directories, fileSystem).lock();
   try {
-    const storage = await openStored(path, loaded.config.cluster.clusterId);
-    try {
-      return await inspect(storage);
-    } finally {
-      await storage.close();
-    }
+    return await withStored({ path, clusterId: loaded.config.cluster.clusterId, mode }, inspect);
   } catch (error) {
     if (!(error instanceof StateMachineError && error.code === "STORAGE_DAMAGED")) throw error;
     const next = isLogComplete(directories) ? REPAIR : RESTORE;

@@ -10,4 +10,5 @@ export { report } from "./report.js";
 export { snapshotInfo } from "./snapshot/info.js";
 export { snapshotRestore } from "./snapshot/restore.js";
 export { snapshotSave, snapshotSaveOffline } from "./snapshot/save.js";
+export { upgradeRevert } from "./upgrade-revert.js";
 export { walCut, walInfo, walVerify } from "./wal.js";

@@ -152,9 +152,9 @@ it("ST-61 a file records its format level, and an unsupported level is refused",
     connection.close();
     return value;
   };
-  expect(format()).toBe(1);
+  expect(format()).toBe(201);
   await storage.applyBatch([log.level(2)]);
-  expect(format()).toBe(2);
+  expect(format()).toBe(202);
   expect(() => storage.applyBatch([log.level(LEVEL_NEWEST + 1)])).toThrow(
     "start the newer version",
   );
@@ -163,7 +163,7 @@ it("ST-61 a file records its format level, and an unsupported level is refused",
   expect(await reopened.format?.()).toEqual({ level: 2, newest: LEVEL_NEWEST });
   await reopened.close();
   const connection = openConnection(join(folder, "graph.db"), "write");
-  connection.prepare("UPDATE meta SET value = ? WHERE key = 'format'").run(LEVEL_NEWEST + 1);
+  connection.prepare("UPDATE meta SET value = ? WHERE key = 'format'").run(201 + LEVEL_NEWEST);
   connection.close();
   await expect(openSqlite()).rejects.toThrow(
     `the state has format ${LEVEL_NEWEST + 1}, this program reads 1 to ${LEVEL_NEWEST}`,

@@ -9,6 +9,7 @@ import {
 } from "../integrity/inspect-content.js";
 import { SqliteRows } from "../sqlite/applied-rows.js";
 import type { Connection, Statement } from "../sqlite/connection.js";
+import { TEXT_KEY_LAYOUT } from "../sqlite/layout/versions.js";
 import type { Repaired, SqliteModel } from "../sqlite/model.js";
 import {
   type CatalogueRecord,
@@ -47,6 +48,7 @@ const SLICE_KEYS_MAX = 1_024;
  */
 export const catalogueModel: SqliteModel<CatalogueRules> = {
   name: "objects",
+  layout: TEXT_KEY_LAYOUT,
   tables: TABLES,
   open: (connection) => {
     const store = new SqliteCatalogueStore(connection);

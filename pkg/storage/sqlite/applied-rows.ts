@@ -4,11 +4,22 @@ import type { AppliedRow, AppliedRows } from "../apply/state-engine.js";
 import type { Change, Effect } from "../graph/graph.js";
 import { checkAfter, checkLimit, toChanges } from "../graph/queries.js";
 import { corruptionError, guardRead } from "../integrity/corruption.js";
+import { compressText, expandText } from "./compressed-text.js";
 import type { Connection, Statement } from "./connection.js";
 import { readState } from "./schema.js";
 
 const COLUMNS =
   'first_index AS "firstIndex", last_index AS "lastIndex", requests, results, effects';
+
+/** A row as SQLite returns it. Its checksums cover the expanded texts. */
+interface StoredRow extends Omit<AppliedRow, "results" | "effects"> {
+  readonly results: string | Buffer;
+  readonly effects: string | Buffer;
+}
+
+function expanded(row: StoredRow): AppliedRow {
+  return { ...row, results: expandText(row.results), effects: expandText(row.effects) };
+}
 
 /**
  * The `applied` table, which stores the request ids, results and change stream events (effects) of
@@ -17,6 +28,7 @@ const COLUMNS =
  */
 export class SqliteRows implements AppliedRows {
   readonly #connection: Connection;
+  readonly #encode: (text: string) => string | Buffer;
   readonly #append: Statement;
   readonly #covering: Statement;
   readonly #drop: Statement;
@@ -27,8 +39,10 @@ export class SqliteRows implements AppliedRows {
    */
   #lastRow = 0;
 
-  constructor(connection: Connection) {
+  /** @param compresses - whether long results and effects are written compressed */
+  constructor(connection: Connection, compresses = false) {
     this.#connection = connection;
+    this.#encode = compresses ? compressText : (text) => text;
     this.#append = connection.prepare("INSERT INTO applied VALUES (?, ?, ?, ?, ?)");
     this.#covering = connection.prepare(
       `SELECT ${COLUMNS} FROM applied WHERE last_index >= ? ORDER BY last_index LIMIT 1`,
@@ -51,13 +65,13 @@ export class SqliteRows implements AppliedRows {
 
   appendApplied({ lastIndex, firstIndex, requests, results, effects }: AppliedRow): void {
     const sealed = seal({ requests, results, effects }, this.#lastRow);
-    this.#append.run(lastIndex, firstIndex, sealed, results, effects);
+    this.#append.run(lastIndex, firstIndex, sealed, this.#encode(results), this.#encode(effects));
     this.#lastRow = lastIndex;
   }
 
   appliedRow(index: number): AppliedRow | undefined {
-    const row = this.#covering.get(index) as AppliedRow | undefined;
-    return row && verifyAppliedRow(row);
+    const row = this.#covering.get(index) as StoredRow | undefined;
+    return row && verifyAppliedRow(expanded(row));
   }
 
   /**
@@ -95,7 +109,7 @@ export function* checkedRows(
   // Batches overlap by one row, so that a row lost between two batches is detected.
   let from = -1;
   for (;;) {
-    const rows = slice.all(from) as AppliedRow[];
+    const rows = slice.all(from) as StoredRow[];
     const isEnd = rows.length < SLICE_ROWS_MAX;
     const retained = { floor: Math.max(floor, from), lastRow: isEnd ? lastRow : undefined };
     const verified = [...verifyRows(rows, retained)];
@@ -107,9 +121,10 @@ export function* checkedRows(
 
 /** Returns the first row that ends after log index `after`, without verifying its checksums. */
 export function nextRow(connection: Connection, after: number): AppliedRow | undefined {
-  return connection
+  const row = connection
     .prepare(`SELECT ${COLUMNS} FROM applied WHERE last_index > ? ORDER BY last_index LIMIT 1`)
-    .get(after) as AppliedRow | undefined;
+    .get(after) as StoredRow | undefined;
+  return row && expanded(row);
 }
 
 /**
@@ -130,7 +145,7 @@ export function readChanges<E = Effect>(
       .prepare(`SELECT ${COLUMNS} FROM applied WHERE last_index > ? ORDER BY last_index`)
       .iterate(index);
     const retained = { floor: index, lastRow: state?.lastRow };
-    const verified = verifyRows(rows as IterableIterator<AppliedRow>, retained);
+    const verified = verifyRows(rows as IterableIterator<StoredRow>, retained);
     return toChanges<E>(verified, index, limit, state);
   });
   return guardRead(read);
@@ -224,9 +239,10 @@ interface RetainedRange {
  * Yields each row after verifying its checksums and its link to the previous row.
  * @throws StateMachineError `STORAGE_DAMAGED` for a corrupt or missing row
  */
-function* verifyRows(rows: Iterable<AppliedRow>, { floor, lastRow = 0 }: RetainedRange) {
+function* verifyRows(rows: Iterable<StoredRow>, { floor, lastRow = 0 }: RetainedRange) {
   let last: number | undefined;
-  for (const row of rows) {
+  for (const stored of rows) {
+    const row = expanded(stored);
     const seal = SEAL.exec(verifyAppliedRow(row).requests)?.[3];
     const before = seal === undefined ? undefined : Number(seal);
     if (last !== undefined && row.firstIndex <= last) throw corruptRowError(row);

@@ -20,6 +20,8 @@ export interface SqliteModel<Rules extends StateRules> {
    * refused.
    */
   readonly name: string;
+  /** The version of the layout that `tables` defines. A file in an older one is converted. */
+  readonly layout: number;
   /** DDL for a new file. The tables `meta` and `applied` already exist. */
   readonly tables: string;
   /**

@@ -5,12 +5,18 @@ import { type EngineState, type StateRules, toPosition } from "../apply/state-en
 import { correctBitFlip } from "../integrity/bit-flip.js";
 import { corruptionError } from "../integrity/corruption.js";
 import type { Connection, Statement } from "./connection.js";
+import {
+  decodeFormat,
+  encodeFormat,
+  INTEGER_KEY_LAYOUT,
+  type StoreFormat,
+} from "./layout/versions.js";
 import type { SqliteModel } from "./model.js";
 import { keyspaceTable, listKeyspaces } from "./tables/table-rows.js";
 
 /**
- * Key in the `meta` table of the format level (the version of the command semantics). A release
- * that does not support that level refuses to open the file.
+ * Key in the `meta` table of the layout and the format level (the version of the command
+ * semantics). A release that does not support both refuses to open the file.
  */
 const FORMAT_KEY = "format";
 
@@ -31,7 +37,7 @@ export interface StoreIdentity {
   readonly rememberedRequestsMax: number;
 }
 
-type Tables = Pick<SqliteModel<StateRules>, "tables" | "growsFrom">;
+type Tables = Pick<SqliteModel<StateRules>, "layout" | "tables" | "growsFrom">;
 
 /**
  * Creates the schema in an empty file, or checks that an existing file matches `identity`.
@@ -42,16 +48,12 @@ export function prepareSchema(
   identity: StoreIdentity,
   model: Tables,
 ): void {
-  const tables = connection
-    .prepare("SELECT count(*) FROM sqlite_schema WHERE type = 'table'")
-    .pluck()
-    .get();
-  if (tables === 0) {
+  if (isEmptyFile(connection)) {
     connection.transaction(() => {
       connection.exec(COMMON_TABLES);
       connection.exec(model.tables);
       writeModel(connection, identity.model);
-      writeMeta(connection, FORMAT_KEY, LEVEL_FIRST);
+      writeFormat(connection, { layout: model.layout, level: LEVEL_FIRST });
       writeMeta(connection, "remembered_requests_max", identity.rememberedRequestsMax);
       if (identity.clusterId !== undefined) writeClusterId(connection, identity.clusterId);
     })();
@@ -68,6 +70,21 @@ export function prepareSchema(
     }
     if (identity.clusterId !== undefined) writeClusterId(connection, identity.clusterId);
   })();
+}
+
+export function isEmptyFile(connection: Connection): boolean {
+  return connection.prepare("SELECT 1 FROM sqlite_schema WHERE type = 'table'").get() === undefined;
+}
+
+/** @throws StateMachineError `STORAGE_DAMAGED` if the record is missing: every release stores it */
+export function storedFormat(connection: Connection): StoreFormat {
+  const format = readMeta(connection, FORMAT_KEY);
+  if (!Number.isInteger(format)) throw corruptionError("the store metadata");
+  return decodeFormat(format as number);
+}
+
+export function writeFormat(connection: Connection, format: StoreFormat): void {
+  writeMeta(connection, FORMAT_KEY, encodeFormat(format));
 }
 
 /**
@@ -108,11 +125,12 @@ export function storedModel(connection: Connection): unknown {
 
 /** @returns the reason why the file does not match `identity`, if any */
 function identityProblem(connection: Connection, identity: StoreIdentity): string | undefined {
-  const format = readMeta(connection, FORMAT_KEY);
-  // Every release stores the format level, so a missing one is corruption.
-  if (!Number.isInteger(format)) throw corruptionError("the store metadata");
-  if (Number(format) < LEVEL_FIRST || Number(format) > LEVEL_NEWEST) {
-    return `the state has format ${String(format)}, this program reads ${LEVEL_FIRST} to ${LEVEL_NEWEST}`;
+  const { layout, level } = storedFormat(connection);
+  if (layout > INTEGER_KEY_LAYOUT) {
+    return `the store has layout ${layout}, this program reads up to ${INTEGER_KEY_LAYOUT}; start the newer version, or run its nornicctl upgrade revert`;
+  }
+  if (level < LEVEL_FIRST || level > LEVEL_NEWEST) {
+    return `the state has format ${level}, this program reads ${LEVEL_FIRST} to ${LEVEL_NEWEST}`;
   }
   const model = storedModel(connection);
   if (model !== identity.model) {
@@ -190,7 +208,8 @@ const DIGEST_KEY = "digest";
 export function writeState(connection: Connection, state: EngineState): void {
   const { digest, ...rest } = state;
   const { level = LEVEL_FIRST } = state;
-  if (readMeta(connection, FORMAT_KEY) !== level) writeMeta(connection, FORMAT_KEY, level);
+  const format = storedFormat(connection);
+  if (format.level !== level) writeFormat(connection, { ...format, level });
   const text = JSON.stringify(rest);
   const bytes = Buffer.from(digest);
   writeMeta(connection, STATE_KEY, `${text.slice(0, -1)},"sum":${crc32(bytes, crc32(text))}}`);

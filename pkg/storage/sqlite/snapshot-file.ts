@@ -1,7 +1,7 @@
 import { closeSync, openSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import type { Position } from "../../base/index.js";
+import type { Awaitable, Position } from "../../base/index.js";
 import {
   damageText,
   isValidContent,
@@ -9,13 +9,18 @@ import {
   StateMachineError,
 } from "../../replication/ports/index.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
-import type { StateRules } from "../apply/state-engine.js";
+import { LEVEL_FIRST } from "../apply/format-level.js";
+import type { EngineState, StateRules } from "../apply/state-engine.js";
 import { assertNoCorruption } from "../integrity/corruption.js";
 import type { Pause } from "../integrity/inspect-content.js";
 import { type Connection, openConnection } from "./connection.js";
 import { checkStore } from "./integrity/check-store.js";
+import { convertSnapshot } from "./layout/convert-snapshot.js";
+import { toIntegerKeys } from "./layout/to-integer-keys.js";
+import { toTextKeys } from "./layout/to-text-keys.js";
+import { TEXT_KEY_LAYOUT, TEXT_KEY_LEVEL_MAX } from "./layout/versions.js";
 import type { SqliteModel } from "./model.js";
-import { openProblem, readState, type StoreIdentity, storedModel } from "./schema.js";
+import { openProblem, readState, type StoreIdentity, storedFormat, storedModel } from "./schema.js";
 
 const CHUNK_BYTES = 1024 * 1024;
 
@@ -42,18 +47,30 @@ export function removeLeftovers(path: string): void {
 }
 
 /**
- * Copies the committed state to a new file without blocking the writer, and verifies the copy.
+ * Copies the committed state to a new file without blocking the writer, and verifies the copy. While
+ * the format level admits members that predate the current layout, the copy has their layout.
  * @throws StateMachineError `STORAGE_DAMAGED`, so that corruption does not spread (FC-126)
  */
 export async function copyDatabase(
   connection: Connection,
   target: string,
-  model: Pick<SqliteModel<StateRules>, "check">,
+  model: Pick<SqliteModel<StateRules>, "check" | "layout">,
   pause: Pause,
 ): Promise<Position> {
   rmSync(target, { force: true });
   closeSync(openSync(target, "wx", 0o600));
   connection.prepare("VACUUM INTO ?").run(target);
+  const { position, level = LEVEL_FIRST } = await verifyCopy(target, model, pause);
+  if (model.layout !== TEXT_KEY_LAYOUT && level <= TEXT_KEY_LEVEL_MAX)
+    convertSnapshot(target, toTextKeys);
+  return position;
+}
+
+async function verifyCopy(
+  target: string,
+  model: Pick<SqliteModel<StateRules>, "check">,
+  pause: Pause,
+): Promise<EngineState> {
   const copy = openConnection(target, "write");
   try {
     const state = readState(copy);
@@ -61,7 +78,7 @@ export async function copyDatabase(
       throw new StateMachineError("STORAGE_FAILED", "the store has no committed state yet");
     assertNoCorruption(await checkStore(copy, model, pause));
     copy.pragma("journal_mode = delete");
-    return state.position;
+    return state;
   } finally {
     copy.close();
   }
@@ -105,46 +122,62 @@ export async function receiveSnapshot(
   }
 }
 
+type SnapshotModel = Pick<SqliteModel<StateRules>, "check" | "growsFrom" | "layout">;
+
 /**
- * Verifies a received snapshot. It must come from the same kind of store, or from a kind that is
- * converted on opening, as a plain graph store is converted to a multi-region store.
- * @throws StateMachineError `SNAPSHOT_INVALID` describing the defect
+ * Verifies a received snapshot, and converts it to the model's layout. It must come from the same
+ * kind of store, or from a kind that is converted on opening, as a plain graph store is converted to
+ * a multi-region store.
+ * @throws StateMachineError `SNAPSHOT_INVALID` describing the defect, or `STORAGE_FULL`
  */
 export async function checkSnapshot(
   file: string,
   identity: StoreIdentity,
-  model: Pick<SqliteModel<StateRules>, "check" | "growsFrom">,
+  model: SnapshotModel,
   pause: Pause,
 ): Promise<void> {
-  const problem = await snapshotProblem(file, identity, model, pause);
-  if (problem !== undefined) throw new StateMachineError("SNAPSHOT_INVALID", problem);
+  try {
+    const layout = await withFile(file, (copy) => checkMetadata(copy, identity, model));
+    if (layout < model.layout) convertSnapshot(file, toIntegerKeys);
+    await withFile(file, (copy) => checkContent(copy, model, pause));
+  } catch (error) {
+    const code = error instanceof StateMachineError ? error.code : undefined;
+    if (code === "SNAPSHOT_INVALID" || code === "STORAGE_FULL") throw error;
+    const reason = error instanceof Error ? error.message : String(error);
+    throw invalidSnapshot(`the snapshot is not a database: ${reason}`);
+  }
 }
 
-async function snapshotProblem(
-  file: string,
-  identity: StoreIdentity,
-  { check: checkModel, growsFrom }: Pick<SqliteModel<StateRules>, "check" | "growsFrom">,
-  pause: Pause,
-): Promise<string | undefined> {
+async function withFile<T>(file: string, use: (copy: Connection) => Awaitable<T>): Promise<T> {
+  const copy = openConnection(file, "write");
   try {
-    const copy = openConnection(file, "write");
-    try {
-      const check = copy.pragma("quick_check(1)", { simple: true });
-      if (check !== "ok") return `the snapshot is corrupt: ${String(check)}`;
-      const converts = growsFrom !== undefined && storedModel(copy) === growsFrom.name;
-      const problem = openProblem(copy, identity, growsFrom?.name);
-      if (problem !== undefined) return problem;
-      if (readState(copy) === undefined) return "the snapshot holds no state";
-      const found = await checkStore(copy, converts ? growsFrom : { check: checkModel }, pause);
-      if (!isValidContent(found)) return `the snapshot contains corrupt data: ${damageText(found)}`;
-      copy.pragma("journal_mode = delete");
-      return undefined;
-    } finally {
-      copy.close();
-    }
-  } catch (error) {
-    return `the snapshot is not a database: ${error instanceof Error ? error.message : String(error)}`;
+    return await use(copy);
+  } finally {
+    copy.close();
   }
+}
+
+/** @returns the snapshot's layout */
+function checkMetadata(copy: Connection, identity: StoreIdentity, model: SnapshotModel): number {
+  const check = copy.pragma("quick_check(1)", { simple: true });
+  if (check !== "ok") throw invalidSnapshot(`the snapshot is corrupt: ${String(check)}`);
+  const problem = openProblem(copy, identity, model.growsFrom?.name);
+  if (problem !== undefined) throw invalidSnapshot(problem);
+  if (readState(copy) === undefined) throw invalidSnapshot("the snapshot holds no state");
+  return storedFormat(copy).layout;
+}
+
+async function checkContent(copy: Connection, model: SnapshotModel, pause: Pause): Promise<void> {
+  const { growsFrom } = model;
+  const grows = growsFrom !== undefined && storedModel(copy) === growsFrom.name;
+  const found = await checkStore(copy, grows ? growsFrom : model, pause);
+  if (!isValidContent(found))
+    throw invalidSnapshot(`the snapshot contains corrupt data: ${damageText(found)}`);
+  copy.pragma("journal_mode = delete");
+}
+
+function invalidSnapshot(problem: string): StateMachineError {
+  return new StateMachineError("SNAPSHOT_INVALID", problem);
 }
 
 /**

@@ -27,9 +27,16 @@ import {
 import { changesFloor } from "../graph/queries.js";
 import { isSqliteCorruption } from "../integrity/corruption.js";
 import { areRowsValid, SqliteRows } from "./applied-rows.js";
-import { type Connection, closeWithoutCheckpoint, openConnection } from "./connection.js";
+import { type Connection, closeWithoutCheckpoint } from "./connection.js";
 import { checkExpectedDigest } from "./integrity/repair.js";
-import { repairIndexes, selfRepairFile, selfRepairStore } from "./integrity/self-repair.js";
+import {
+  logRepaired,
+  repairIndexes,
+  selfRepairFile,
+  selfRepairStore,
+} from "./integrity/self-repair.js";
+import { openInCurrentLayout } from "./layout/convert-store.js";
+import { INTEGER_KEY_LAYOUT } from "./layout/versions.js";
 import type { ModelStore, SqliteModel } from "./model.js";
 import {
   assertNothingStored,
@@ -120,12 +127,6 @@ export function openWriter<Rules extends StateRules>(
   }
 }
 
-function logRepaired(logger: Logger, repaired: readonly string[]): void {
-  if (repaired.length === 0) return;
-  const text = "[storage] Repaired corrupt data; check the machine for disk and memory errors";
-  logger.log("warn", "storage_mended", text, { what: repaired.join(", ") });
-}
-
 function trySelfRepair(path: string): readonly string[] {
   try {
     return selfRepairFile(path);
@@ -163,12 +164,12 @@ export class SqliteWriter<Rules extends StateRules> {
 
   constructor(options: WriterOptions<Rules>) {
     this.#options = options;
-    this.#connection = openConnection(options.path, "write");
+    this.#connection = openInCurrentLayout(options);
     try {
       this.#limitSize();
       const { model, identity } = options;
       prepareSchema(this.#connection, identity, model);
-      this.#rows = new SqliteRows(this.#connection);
+      this.#rows = new SqliteRows(this.#connection, model.layout >= INTEGER_KEY_LAYOUT);
       this.#store = model.open(this.#connection);
       const { rules } = this.#store;
       const seed = this.#connection.prepare("SELECT random() & 4294967295").pluck().get() as number;

@@ -53,7 +53,7 @@ import type {
   WriterWorkerData,
 } from "./worker-messages.js";
 
-/** Startup timeout: time for the threads to open the file. */
+/** Startup timeout: time for the threads to open the file. Progress of a conversion restarts it. */
 const START_MS_MAX = 600_000;
 
 /**
@@ -115,6 +115,8 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   /** The first uncaught error of any thread. */
   #threadError: Error | undefined;
   #closing: Promise<void> | undefined;
+  /** Set while the threads open the file. */
+  #cancelTimeout: Cancel | undefined;
 
   protected constructor(options: WorkerStorageOptions) {
     super();
@@ -156,7 +158,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   }
 
   protected async opened(): Promise<this> {
-    const cancelTimeout = this.#startTimeout();
+    this.#startTimeout();
     try {
       // Confirm that the maintenance thread has started before the writer opens the file.
       await this.#maintenance.call("release", []);
@@ -172,7 +174,8 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
       const message = `a storage thread did not start: ${cause.message}`;
       throw new StateMachineError("STORAGE_FAILED", message, { cause });
     } finally {
-      cancelTimeout?.();
+      this.#cancelTimeout?.();
+      this.#cancelTimeout = undefined;
     }
   }
 
@@ -425,6 +428,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     });
     worker.on("message", (line: WorkerLogLine) => {
       this.#options.logger.log(line.level, line.event, line.message, line.fields);
+      if (this.#cancelTimeout !== undefined) this.#startTimeout();
     });
     worker.on("error", (error) => {
       this.#threadError ??= error;
@@ -448,8 +452,9 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     this.#options.onFailure?.(error);
   }
 
-  #startTimeout(): Cancel | undefined {
-    return this.#options.timers?.after(START_MS_MAX, () =>
+  #startTimeout(): void {
+    this.#cancelTimeout?.();
+    this.#cancelTimeout = this.#options.timers?.after(START_MS_MAX, () =>
       this.#onDeath(`the threads did not start within ${START_MS_MAX / 1_000} s`),
     );
   }

@@ -6,6 +6,7 @@ import { encodeSnapshot } from "../../../../pkg/replication/snapshot/index.js";
 import { nodeFileSystem, systemClock } from "../../../../pkg/runtime/node/index.js";
 import {
   isRegionFileError,
+  keepingLayout,
   openRegionStorage,
   openSqliteStorage,
   type SqliteStorage,
@@ -45,13 +46,10 @@ export async function snapshotSaveOffline(
   const lock = await target.lock();
   try {
     const { clusterId } = loaded.config.cluster;
-    const storage = await openStored(path, clusterId);
-    try {
-      const nodeId = target.nodeId() ?? loaded.config.nodeId ?? "unknown";
-      return await saveStorage(storage, { clusterId, nodeId }, file, io);
-    } finally {
-      await storage.close();
-    }
+    const nodeId = target.nodeId() ?? loaded.config.nodeId ?? "unknown";
+    return await withStored({ path, clusterId, mode: "read" }, (storage) =>
+      saveStorage(storage, { clusterId, nodeId }, file, io),
+    );
   } finally {
     lock.release();
   }
@@ -78,11 +76,32 @@ export async function saveStorage(
   }
 }
 
+export interface StoreAccess {
+  readonly path: string;
+  readonly clusterId: string;
+  readonly mode: "read" | "write";
+}
+
+/** Runs `use` on the store of a stopped node, which keeps its layout and its kind. */
+export function withStored<T>(
+  { path, clusterId, mode }: StoreAccess,
+  use: (storage: SqliteStorage) => Promise<T>,
+): Promise<T> {
+  return keepingLayout(path, mode, async (usable) => {
+    const storage = await openStored(usable, clusterId);
+    try {
+      return await use(storage);
+    } finally {
+      await storage.close();
+    }
+  });
+}
+
 /**
  * Opens a store as what it already is: a plain graph store or a multi-region store. Opening a plain
  * graph store as a multi-region store would convert it.
  */
-export async function openStored(path: string, clusterId: string): Promise<SqliteStorage> {
+async function openStored(path: string, clusterId: string): Promise<SqliteStorage> {
   const options = { path, threads: "single", clusterId } as const;
   try {
     return await openSqliteStorage(options);

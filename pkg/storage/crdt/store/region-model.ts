@@ -16,6 +16,7 @@ import { REGION_TABLES, SqliteRegionStore } from "./sqlite-regions.js";
 export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules> {
   return {
     name: "region",
+    layout: graphModel.layout,
     tables: graphModel.tables + REGION_TABLES,
     growsFrom: { ...graphModel, tables: REGION_TABLES },
     hasLargeCommands: true,

@@ -3,6 +3,7 @@ import { checkRecords } from "../../integrity/check-records.js";
 import { inspectContent } from "../../integrity/inspect-content.js";
 import { repairStore } from "../integrity/repair.js";
 import { SqliteContent } from "../integrity/sqlite-content.js";
+import { INTEGER_KEY_LAYOUT } from "../layout/versions.js";
 import type { SqliteModel } from "../model.js";
 import { indexMaintenance } from "./index-entries.js";
 import { SqliteStore } from "./sqlite-store.js";
@@ -11,7 +12,7 @@ import { SqliteStore } from "./sqlite-store.js";
  * A record's hash covers its public id and content. The integer columns are local to the file and
  * derived from the records, as are `tokens`, `node_labels`, `index_entries` and `key_changes`.
  */
-const TABLES = `
+export const GRAPH_TABLES = `
 CREATE TABLE tokens (
   key INTEGER PRIMARY KEY, kind TEXT NOT NULL, name TEXT NOT NULL,
   count INTEGER NOT NULL, checksum INTEGER NOT NULL, UNIQUE (kind, name)
@@ -48,7 +49,8 @@ CREATE TABLE key_changes (
 /** The graph's SQLite schema and rules. */
 export const graphModel: SqliteModel<GraphRules> = {
   name: "graph",
-  tables: TABLES,
+  layout: INTEGER_KEY_LAYOUT,
+  tables: GRAPH_TABLES,
   open: (connection) => {
     const store = new SqliteStore(connection);
     store.selfRepairs = true;

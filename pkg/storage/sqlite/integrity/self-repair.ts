@@ -1,8 +1,12 @@
 import { NO_POSITION } from "../../../base/index.js";
 import { type ContentCheck, nameOfKey } from "../../../replication/ports/index.js";
+import type { Logger } from "../../../runtime/index.js";
 import { correctBitFlip } from "../../integrity/bit-flip.js";
+import { CORRUPT_KEYS_MAX, noFindings } from "../../integrity/check-records.js";
 import { isCorruption } from "../../integrity/corruption.js";
+import { hashOf, keyOf } from "../../integrity/stored-record.js";
 import { isValidRow, matchesChecksums, nextRow } from "../applied-rows.js";
+import { expandText } from "../compressed-text.js";
 import { type Connection, openConnection } from "../connection.js";
 import { KeyChangeWriter } from "../graph/key-changes.js";
 import { SqliteStore } from "../graph/sqlite-store.js";
@@ -12,6 +16,8 @@ import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
 import { rebuildKeys } from "./rebuild-keys.js";
 import { selfRepairRecord } from "./self-repair-record.js";
 import { SqliteContent } from "./sqlite-content.js";
+
+const NO_FINDINGS: ContentCheck = { position: NO_POSITION, shards: [], ...noFindings() };
 
 /**
  * Repairs the corruption that an integrity check found, using only local data. A record is repaired
@@ -70,8 +76,7 @@ function resetKeyChanges(connection: Connection): void {
  * @returns descriptions of the repaired items; empty if the tables themselves are corrupt
  */
 export function repairIndexes(connection: Connection): readonly string[] {
-  const noFindings = { position: NO_POSITION, things: 0, shards: [], damaged: [], damagedCount: 0 };
-  return selfRepairStore(connection, { ...noFindings, lookUps: 1, other: [] }).map(
+  return selfRepairStore(connection, { ...NO_FINDINGS, lookUps: 1 }).map(
     () => "all secondary indexes",
   );
 }
@@ -86,9 +91,8 @@ export function selfRepairFile(path: string): readonly string[] {
     const keys = connection.prepare(`SELECT label || char(0) || property FROM indexes`).pluck();
     const damaged = (keys.all() as string[]).map((id) => `i:${id}`);
     const other = ["it cannot be opened"];
-    const noFindings = { position: NO_POSITION, things: 0, shards: [], lookUps: 0 };
     return selfRepairStore(connection, {
-      ...noFindings,
+      ...NO_FINDINGS,
       damaged,
       damagedCount: damaged.length,
       other,
@@ -96,6 +100,30 @@ export function selfRepairFile(path: string): readonly string[] {
   } finally {
     connection.close();
   }
+}
+
+/**
+ * Verifies the hash of every record in a graph store that is not open, and repairs what it can.
+ * @returns descriptions of the repaired items
+ */
+export function selfRepairRecords(path: string): readonly string[] {
+  const connection = openConnection(path, "write");
+  try {
+    const damaged: string[] = [];
+    for (const slice of new SqliteContent(connection).records())
+      for (const record of slice)
+        if (hashOf(record) !== record.row.hash && damaged.length < CORRUPT_KEYS_MAX)
+          damaged.push(keyOf(record));
+    return selfRepairStore(connection, { ...NO_FINDINGS, damaged, damagedCount: damaged.length });
+  } finally {
+    connection.close();
+  }
+}
+
+export function logRepaired(logger: Logger, repaired: readonly string[]): void {
+  if (repaired.length === 0) return;
+  const text = "[storage] Repaired corrupt data; check the machine for disk and memory errors";
+  logger.log("warn", "storage_mended", text, { what: repaired.join(", ") });
 }
 
 /**
@@ -129,19 +157,27 @@ function repairAppliedRows(connection: Connection): readonly string[] {
 
 const TEXTS = ["requests", "results", "effects"] as const;
 
+/** Searches the columns that are not compressed. The others were too long for the search anyway. */
 function repairAppliedRow(connection: Connection, lastIndex: number): boolean {
-  const sql = `SELECT ${TEXTS.map((name) => `CAST(${name} AS BLOB)`)} FROM applied WHERE last_index = ?`;
-  const parts = connection.prepare(sql).raw().get(lastIndex) as [Buffer, Buffer, Buffer];
+  const columns = TEXTS.map((name) => {
+    const sql = `SELECT ${name}, CAST(${name} AS BLOB) FROM applied WHERE last_index = ?`;
+    const [stored, bytes] = connection.prepare(sql).raw().get(lastIndex) as [unknown, Buffer];
+    return { name, bytes, expanded: Buffer.isBuffer(stored) ? expandText(stored) : undefined };
+  });
   const isRight = () => {
-    const [requests, results, effects] = parts.map((part) => part.toString("utf8"));
+    const [requests, results, effects] = columns.map(
+      ({ bytes, expanded }) => expanded ?? bytes.toString("utf8"),
+    );
     const row = { requests, results, effects } as Record<(typeof TEXTS)[number], string>;
     return matchesChecksums({ ...row, firstIndex: lastIndex, lastIndex });
   };
-  if (!parts.some((part) => correctBitFlip(part, isRight))) return false;
-  const set = TEXTS.map((name) => `${name} = ?`).join(", ");
+  const corrected = columns.find(
+    ({ bytes, expanded }) => expanded === undefined && correctBitFlip(bytes, isRight),
+  );
+  if (corrected === undefined) return false;
   connection
-    .prepare(`UPDATE applied SET ${set} WHERE last_index = ?`)
-    .run(...parts.map((part) => part.toString("utf8")), lastIndex);
+    .prepare(`UPDATE applied SET ${corrected.name} = ? WHERE last_index = ?`)
+    .run(corrected.bytes.toString("utf8"), lastIndex);
   return true;
 }
 
