@@ -76,6 +76,16 @@ describe("views", () => {
     expect(() => room.show("select rarer from person")).toThrow('column "rarer" does not exist');
   });
 
+  it("a float list that is stored in binary reads as any other", async () => {
+    const vector = Array.from({ length: 20 }, (_, at) => 1 / (at + 2));
+    const edge = { op: "put_edge", id: "v", from: "4", to: "4", type: "T" } as const;
+    await room.write(node("4", ["Doc"], { vector }), { ...edge, properties: { vector } });
+    const second = String(1 / 3);
+    expect(room.show("select vector[2] from doc")).toBe(second);
+    expect(room.show("select properties->'vector'->>1 from nodes where id = '4'")).toBe(second);
+    expect(room.show("select properties->'vector'->>1 from edges where id = 'v'")).toBe(second);
+  });
+
   it("SQ-8 a corrupt row fails the statement and is never returned", () => {
     corruptRows(room.path, "nodes", "properties", "Bob", "Bab");
     expect(() => room.show("select name from person")).toThrow(/is corrupt/);

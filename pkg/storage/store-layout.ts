@@ -1,4 +1,3 @@
-import { rmSync } from "node:fs";
 import { ReplicationError } from "../replication/errors.js";
 import { readStore } from "./sqlite/connection.js";
 import { convertInPlace } from "./sqlite/layout/convert-store.js";
@@ -13,7 +12,7 @@ import {
 } from "./sqlite/layout/versions.js";
 import { openFile } from "./sqlite/open-file.js";
 import { isEmptyFile, storedFormat } from "./sqlite/schema.js";
-import { snapshotPath } from "./sqlite/snapshot-file.js";
+import { removeLeftovers, snapshotPath } from "./sqlite/snapshot-file.js";
 
 export interface RevertedStore extends StoreFormat {
   /** False if the store already had the old layout. */
@@ -69,7 +68,7 @@ export async function keepingLayout<T>(
       lock.release();
       return result;
     } finally {
-      for (const side of ["", "-wal", "-shm"]) rmSync(`${copy}${side}`, { force: true });
+      removeLeftovers(path);
     }
   });
 }

@@ -8,12 +8,16 @@ const columns = (text: string): readonly Column[] =>
     return { name, type } as Column;
   });
 
-const VALID_NODE = "_sound_node(n.id, n.labels, n.properties, n.version, n.hash)";
+/** The JSON of a row's properties. The storage keeps those with long float lists as blobs. */
+const json = (row: string): string =>
+  `iif(typeof(${row}.properties) = 'blob', properties_text(${row}.properties), ${row}.properties)`;
+
+const VALID_NODE = `_sound_node(n.id, n.labels, ${json("n")}, n.version, n.hash)`;
 
 const NODES: Relation = {
   name: "nodes",
   columns: columns("id text, labels text[], properties jsonb, version int8"),
-  sql: `SELECT n.id AS c1, n.labels AS c2, _properties(n.properties) AS c3, n.version AS c4
+  sql: `SELECT n.id AS c1, n.labels AS c2, _properties(${json("n")}) AS c3, n.version AS c4
     FROM nodes n WHERE ${VALID_NODE}`,
   keys: [1],
   isWatched: true,
@@ -24,9 +28,9 @@ const EDGES: Relation = {
   name: "edges",
   columns: columns("id text, from_id text, to_id text, type text, properties jsonb, version int8"),
   sql: `SELECT e.id AS c1, e.from_id AS c2, e.to_id AS c3, e.type AS c4,
-      _properties(e.properties) AS c5, e.version AS c6, e.source AS k2, e.target AS k3
+      _properties(${json("e")}) AS c5, e.version AS c6, e.source AS k2, e.target AS k3
     FROM edges e
-    WHERE _sound_edge(e.id, e.from_id, e.to_id, e.type, e.properties, e.version, e.hash)`,
+    WHERE _sound_edge(e.id, e.from_id, e.to_id, e.type, ${json("e")}, e.version, e.hash)`,
   keys: [1, 2, 3],
   nodeIds: [2, 3],
   isWatched: true,
@@ -66,7 +70,7 @@ function labelView({ label, properties }: LabelSchema, name: string): Relation {
   const token = `(SELECT key FROM tokens WHERE kind = 'label' AND name = ${quoted})`;
   const reads = named.map(
     ({ name: key, type }, at) =>
-      `_property(n.properties, ${quoteText(key)}, ${quoteText(type)}, ${quoted}) AS c${at + 2}`,
+      `_property(${json("n")}, ${quoteText(key)}, ${quoteText(type)}, ${quoted}) AS c${at + 2}`,
   );
   return {
     name,

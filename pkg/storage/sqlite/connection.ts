@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import Database from "better-sqlite3";
 import { StateMachineError } from "../../replication/ports/index.js";
+import { definePropertiesText } from "./graph/stored-properties.js";
 import { toStateMachineError } from "./sqlite-error.js";
 
 export type Connection = Database.Database;
@@ -67,6 +68,7 @@ export function openConnection(path: string, mode: "write" | "read"): Connection
         );
       }
     }
+    definePropertiesText(connection);
     return connection;
   } catch (error) {
     connection?.close();

@@ -6,6 +6,7 @@ import { entryKey } from "../../index/definitions.js";
 import { rangeKey } from "../../index/range-key.js";
 import { type Connection, limitedBy, type Statement } from "../connection.js";
 import type { BackgroundWork } from "../model.js";
+import { PROPERTIES } from "./stored-properties.js";
 import { labelKey } from "./tokens.js";
 
 export interface BackfillSizes {
@@ -257,7 +258,7 @@ export class IndexEntries implements BackgroundWork {
 
   #scanNodes(batch: Batch, after: string): void {
     const nodes = this.#prepared(
-      `SELECT n.key AS node, n.id, n.properties FROM node_labels l JOIN nodes n ON n.key = l.node
+      `SELECT n.key AS node, n.id, ${PROPERTIES} FROM node_labels l JOIN nodes n ON n.key = l.node
        WHERE l.label = ${labelKey("?")} AND l.node_id > ? ORDER BY l.node_id`,
     ).iterate(batch.set.label, after) as Iterable<NodeRecord & { readonly node: number }>;
     let [count, chars] = [0, 0];
@@ -291,7 +292,7 @@ export class IndexEntries implements BackgroundWork {
   }
 
   #catchUp({ changed, set }: Batch): void {
-    const read = this.#prepared("SELECT key, labels, properties FROM nodes WHERE id = ?");
+    const read = this.#prepared(`SELECT key, labels, ${PROPERTIES} FROM nodes WHERE id = ?`);
     for (const id of [...changed].slice(0, this.#sizes.step)) {
       changed.delete(id);
       const row = read.get(id) as (NodeRecord & { readonly key: number }) | undefined;

@@ -28,10 +28,11 @@ import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { readState } from "../schema.js";
 import { allTableRows } from "../tables/table-rows.js";
 import { IndexList } from "./index-entries.js";
+import { PROPERTIES, propertiesSql } from "./stored-properties.js";
 import { labelKey, typeKey } from "./tokens.js";
 
-const NODE = "id, labels, properties, version, hash";
-const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
+const NODE = `id, labels, ${PROPERTIES}, version, hash`;
+const EDGE = `id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`;
 
 /**
  * Reads committed graph data. Each call sees one consistent state. Every row read is verified
@@ -106,7 +107,7 @@ export class SqliteReader {
     let bytes = 0;
     for (const key of keys) {
       const table = key.startsWith("n:") ? "nodes" : "edges";
-      const sql = `SELECT octet_length(properties) FROM ${table} WHERE id = ?`;
+      const sql = `SELECT octet_length(${propertiesSql("properties")}) FROM ${table} WHERE id = ?`;
       bytes += (this.#prepared(sql).pluck().get(key.slice(2)) as number | undefined) ?? 0;
     }
     return bytes;
@@ -167,7 +168,7 @@ export class SqliteReader {
     }
     const after = needsFullScan(query) ? "" : decodeCursor(query.cursor);
     const index = this.#usableIndex(query);
-    const node = "n.id, n.labels, n.properties, n.version, n.hash";
+    const node = `n.id, n.labels, ${PROPERTIES}, n.version, n.hash`;
     if (index !== undefined) {
       yield* this.#prepared(
         `SELECT ${node} FROM index_entries e JOIN nodes n ON n.key = e.key

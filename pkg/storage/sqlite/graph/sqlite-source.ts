@@ -25,10 +25,11 @@ import { guardRead } from "../../integrity/corruption.js";
 import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { readState } from "../schema.js";
 import { IndexList, type ReadableEntries } from "./index-entries.js";
+import { PROPERTIES, propertiesSql } from "./stored-properties.js";
 import { labelKey, type TokenKind, TokenReader, typeKey } from "./tokens.js";
 
-const NODE = "id, labels, properties, version, hash";
-const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
+const NODE = `id, labels, ${PROPERTIES}, version, hash`;
+const EDGE = `id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`;
 const FIRST: EdgePageRequest = { limit: 1 };
 /** Size limit of the cache of parsed label lists. A graph has few distinct ones. */
 const LABEL_CACHE_MAX = 1_000;
@@ -110,7 +111,7 @@ export class SqliteSource implements GraphSource {
 
   nodesByLabel(label: string, { after = "", limit }: PageRequest): readonly SourceNode[] {
     return this.#nodes(
-      `SELECT n.id, n.labels, n.properties, n.version, n.hash
+      `SELECT n.id, n.labels, ${PROPERTIES}, n.version, n.hash
        FROM node_labels l JOIN nodes n ON n.key = l.node
        WHERE l.label = ${labelKey("?")} AND l.node_id > ? ORDER BY l.node_id ${limitedBy("?")}`,
       label,
@@ -128,7 +129,7 @@ export class SqliteSource implements GraphSource {
     );
     if (index === undefined || index.filledTo !== undefined) return undefined;
     return this.#nodes(
-      `SELECT n.id, n.labels, n.properties, n.version, n.hash
+      `SELECT n.id, n.labels, ${PROPERTIES}, n.version, n.hash
        FROM index_entries e JOIN nodes n ON n.key = e.key
        WHERE e.index_id = ? AND e.value_key = ? AND e.node_id > ? ORDER BY e.node_id ${limitedBy("?")}`,
       index.id,
@@ -176,14 +177,16 @@ export class SqliteSource implements GraphSource {
   }
 
   propertyKeys(): readonly string[] {
-    const keys = (table: string) => `SELECT k.key FROM ${table} t, json_each(t.properties) k`;
+    const keys = (table: string) =>
+      `SELECT k.key FROM ${table} t, json_each(${propertiesSql("t.properties")}) k`;
     return this.#strings(`${keys("nodes")} UNION ${keys("edges")} ORDER BY 1`).map(plainName);
   }
 
   usesProperty(key: string): boolean {
     // This is a substring search in the stored JSON, so it also matches a key of a nested map.
     const text = `${JSON.stringify(storedName(key))}:`;
-    const has = (table: string) => `EXISTS (SELECT 1 FROM ${table} WHERE instr(properties, @text))`;
+    const has = (table: string) =>
+      `EXISTS (SELECT 1 FROM ${table} WHERE instr(${propertiesSql("properties")}, @text))`;
     const sql = `SELECT ${has("nodes")} OR ${has("edges")}`;
     return this.#prepared(sql).pluck().get({ text }) === 1;
   }
@@ -216,7 +219,7 @@ export class SqliteSource implements GraphSource {
     const afterCursor =
       after === undefined ? "" : `AND (e.value_key, e.node_id) ${sign} (@key, @id)`;
     const rows = this.#prepared(
-      `SELECT n.id, n.labels, n.properties, n.version, n.hash, e.value_key AS key
+      `SELECT n.id, n.labels, ${PROPERTIES}, n.version, n.hash, e.value_key AS key
        FROM index_entries e JOIN nodes n ON n.key = e.key
        WHERE e.index_id = @index AND e.value_key >= @from AND e.value_key < @to ${afterCursor}
        ORDER BY e.value_key ${direction}, e.node_id ${direction} ${limitedBy("@limit")}`,

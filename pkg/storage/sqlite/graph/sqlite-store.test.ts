@@ -7,11 +7,13 @@ import { SqliteContent } from "../integrity/sqlite-content.js";
 import { prepareSchema } from "../schema.js";
 import { graphModel } from "./graph-model.js";
 import { SqliteStore } from "./sqlite-store.js";
+import { definePropertiesText } from "./stored-properties.js";
 
 let connection: Connection;
 let store: SqliteStore;
 beforeEach(() => {
   connection = new Database(":memory:");
+  definePropertiesText(connection);
   const identity = { model: "graph", clusterId: undefined, rememberedRequestsMax: 10 };
   prepareSchema(connection, identity, graphModel);
   store = new SqliteStore(connection);

@@ -31,10 +31,10 @@ import { type BackfillSizes, IndexEntries, type StoredIndex } from "./index-entr
 import { KeyChangeWriter } from "./key-changes.js";
 import { KeyCounters } from "./key-counters.js";
 import { linkChecksum } from "./link-checksum.js";
+import { PROPERTIES, storedProperties } from "./stored-properties.js";
 import { labelKey, TokenWriter, typeKey } from "./tokens.js";
 
-const EDGE =
-  'key, source, token, target, id, from_id AS "from", to_id AS "to", type, properties, version, hash';
+const EDGE = `key, source, token, target, id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`;
 
 interface StoredNode extends NodeRecord {
   readonly key: number;
@@ -82,7 +82,7 @@ export class SqliteStore implements GraphStore {
     this.#tokens = new TokenWriter(connection);
     this.#counters = new KeyCounters(connection);
     this.#getNode = connection
-      .prepare("SELECT key, labels, properties, version, hash FROM nodes WHERE id = ?")
+      .prepare(`SELECT key, labels, ${PROPERTIES}, version, hash FROM nodes WHERE id = ?`)
       .raw();
     this.#addNode = new BatchedInsert(connection, "nodes", 6);
     this.#setNode = connection.prepare(
@@ -211,7 +211,7 @@ export class SqliteStore implements GraphStore {
 
   nodesWithLabel(label: string, after: string, limit: number): readonly NodeRecord[] {
     return this.#prepared(
-      `SELECT n.id, n.labels, n.properties, n.version, n.hash
+      `SELECT n.id, n.labels, ${PROPERTIES}, n.version, n.hash
        FROM node_labels l JOIN nodes n ON n.key = l.node
        WHERE l.label = ${labelKey("?")} AND l.node_id > ? ORDER BY l.node_id ${limitedBy("?")}`,
     ).all(label, after, limit) as NodeRecord[];
@@ -238,7 +238,7 @@ export class SqliteStore implements GraphStore {
     }
     const nodes = this.#connection
       .prepare(
-        `SELECT n.version, n.properties FROM node_labels l JOIN nodes n ON n.key = l.node
+        `SELECT n.version, ${PROPERTIES} FROM node_labels l JOIN nodes n ON n.key = l.node
          WHERE l.label = ${labelKey("?")} ${limitedBy("?")}`,
       )
       .iterate(label, limit + 1) as Iterable<Pick<NodeRecord, "version" | "properties">>;
@@ -288,10 +288,23 @@ export class SqliteStore implements GraphStore {
       this.#nodeKeys.delete(id);
       this.#counters.onDelete();
     } else if (before === undefined) {
-      this.#addNode.add(key, id, after.labels, after.properties, after.version, after.hash);
+      this.#addNode.add(
+        key,
+        id,
+        after.labels,
+        storedProperties(after.properties),
+        after.version,
+        after.hash,
+      );
     } else {
       const { labels, properties, version, hash } = after;
-      const { changes } = this.#setNode.run(labels, properties, version, hash, key);
+      const { changes } = this.#setNode.run(
+        labels,
+        storedProperties(properties),
+        version,
+        hash,
+        key,
+      );
       invariant(changes === 1, "a node is updated through the key it was read with");
     }
   }
@@ -309,7 +322,7 @@ export class SqliteStore implements GraphStore {
     ) {
       // SQLite rewrites every index on a column in the SET list, even if the value is unchanged.
       const sql = "UPDATE edges SET properties = ?, version = ?, hash = ? WHERE key = ?";
-      this.#prepared(sql).run(after.properties, after.version, after.hash, key);
+      this.#prepared(sql).run(storedProperties(after.properties), after.version, after.hash, key);
       return;
     }
     if (old !== undefined) {
@@ -322,7 +335,8 @@ export class SqliteStore implements GraphStore {
   }
 
   #addEdge(key: number, id: string, edge: EdgeRecord): void {
-    const { from, to, type, properties, version, hash } = edge;
+    const { from, to, type, version, hash } = edge;
+    const properties = storedProperties(edge.properties);
     const source = this.#endKey(from);
     const target = this.#endKey(to);
     const token = this.#tokens.add("type", type, 1);

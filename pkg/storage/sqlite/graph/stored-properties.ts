@@ -1,7 +1,92 @@
-/** The value of a `properties` column. */
-export type StoredProperties = string;
+import type Database from "better-sqlite3";
 
-/** The canonical JSON of a `properties` column, which the record's hash covers. */
-export function propertiesText(stored: StoredProperties): string {
-  return stored;
+/**
+ * The value of a `properties` column: canonical JSON, or a blob in which long runs of floats are
+ * binary. The blob is a lossless encoding of the same text, so both have the same hash.
+ *
+ * A blob is the byte `MARKER`, then segments. A segment is a header (u32 text bytes, u16 floats,
+ * u8 bytes per float), UTF-8 text, and the floats, which stand for their JSON, joined by commas.
+ * Numbers are little-endian.
+ */
+export type StoredProperties = string | Uint8Array;
+
+/** JSON never starts with this byte. */
+const MARKER = 1;
+const HEADER_BYTES = 7;
+
+const FLOAT = String.raw`-?\d{1,17}(?:\.\d{1,24}(?:e-\d{1,3})?|e-\d{1,3})`;
+/** From 16 to 4,096 floats. Integers and tagged floats such as 0.0 stay text between two runs. */
+const FLOAT_RUN = new RegExp(`(?<=[[,])${FLOAT}(?:,${FLOAT}){15,4095}(?=[,\\]])`, "g");
+
+/** A shorter text has no run of floats that is worth packing. */
+export const PACKED_CHARS_MIN = 128;
+
+/** Encodes canonical JSON for a `properties` column. */
+export function storedProperties(text: string): string | Buffer {
+  if (text.length < PACKED_CHARS_MIN || !text.includes("[")) return text;
+  const parts: Buffer[] = [];
+  let end = 0;
+  for (const { 0: run, index } of text.matchAll(FLOAT_RUN)) {
+    const floats = run.split(",").map(Number);
+    const width = floats.every((float) => Math.fround(float) === float) ? 4 : 8;
+    const isSmaller = HEADER_BYTES + floats.length * width < run.length;
+    // A run inside a string need not be in canonical form.
+    if (!isSmaller || floats.join(",") !== run) continue;
+    parts.push(segment(text.slice(end, index), floats, width));
+    end = index + run.length;
+  }
+  if (parts.length === 0) return text;
+  return Buffer.concat([Buffer.of(MARKER), ...parts, segment(text.slice(end), [], 8)]);
 }
+
+function segment(text: string, floats: readonly number[], width: 4 | 8): Buffer {
+  const textBytes = Buffer.byteLength(text);
+  const bytes = Buffer.allocUnsafe(HEADER_BYTES + textBytes + floats.length * width);
+  bytes.writeUInt32LE(textBytes, 0);
+  bytes.writeUInt16LE(floats.length, 4);
+  bytes.writeUInt8(width, 6);
+  let at = HEADER_BYTES + bytes.write(text, HEADER_BYTES);
+  for (const float of floats)
+    at = width === 4 ? bytes.writeFloatLE(float, at) : bytes.writeDoubleLE(float, at);
+  return bytes;
+}
+
+export function isPacked(bytes: Uint8Array): boolean {
+  return bytes[0] === MARKER;
+}
+
+/**
+ * The canonical JSON of a `properties` column, which the record's hash covers. A corrupt blob gives
+ * a text that fails the hash, and never an exception.
+ */
+export function propertiesText(stored: StoredProperties): string {
+  if (!(stored instanceof Uint8Array)) return stored;
+  const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.length);
+  if (!isPacked(bytes)) return bytes.toString();
+  let text = "";
+  for (let at = 1; at < bytes.length; ) {
+    if (at + HEADER_BYTES > bytes.length) return "";
+    const floatsAt = at + HEADER_BYTES + bytes.readUInt32LE(at);
+    const width = bytes[at + 6] === 4 ? 4 : 8;
+    const end = floatsAt + bytes.readUInt16LE(at + 4) * width;
+    if (end > bytes.length) return "";
+    text += bytes.toString("utf8", at + HEADER_BYTES, floatsAt);
+    const floats: number[] = [];
+    for (at = floatsAt; at < end; at += width)
+      floats.push(width === 4 ? bytes.readFloatLE(at) : bytes.readDoubleLE(at));
+    text += JSON.stringify(floats).slice(1, -1);
+  }
+  return text;
+}
+
+/** Defines the SQL function that `propertiesSql` calls. */
+export function definePropertiesText(connection: Database.Database): void {
+  connection.function("properties_text", { deterministic: true }, propertiesText as never);
+}
+
+/** An SQL expression for the canonical JSON of a `properties` column. */
+export const propertiesSql = (column: string): string =>
+  `iif(typeof(${column}) = 'blob', properties_text(${column}), ${column})`;
+
+/** A select list item that returns the `properties` column of the only table that has one, as JSON. */
+export const PROPERTIES = `${propertiesSql("properties")} AS properties`;

@@ -3,9 +3,10 @@ import type { JsonValue } from "../../../base/index.js";
 import { canonicalText } from "../../canonical.js";
 import type { GraphEdge, GraphNode } from "../../graph/graph.js";
 import { edgeRecord, nodeRecord } from "../../graph/records.js";
-import { correctBitFlip, differsInOneBit } from "../../integrity/bit-flip.js";
+import { BIT_SEARCH_BYTES_MAX, correctBitFlip, differsInOneBit } from "../../integrity/bit-flip.js";
 import { isValidRow, nextRow } from "../applied-rows.js";
 import type { Connection } from "../connection.js";
+import { isPacked, propertiesText, storedProperties } from "../graph/stored-properties.js";
 import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
 
 /**
@@ -97,10 +98,12 @@ export function selfRepairRecord(connection: Connection, key: string): boolean {
     // would add a duplicate entry. Rebuild the index first.
     if (isKeyChanged) connection.exec(`REINDEX ${table}`);
     const set = columns.map((column) => `${column} = ?`).join(", ");
-    const texts = corrected.parts.map((part) => part.toString("utf8"));
+    const values = corrected.parts.map((part, at) =>
+      columns[at] === "properties" ? storedProperties(propertiesText(part)) : part.toString("utf8"),
+    );
     connection
       .prepare(`UPDATE ${table} SET ${set}, version = ?, hash = ? WHERE rowid = ?`)
-      .run(...texts, corrected.version, corrected.hash, rowid);
+      .run(...values, corrected.version, corrected.hash, rowid);
     return true;
   });
 }
@@ -117,18 +120,24 @@ function correctedRow(
     const version = Number(BigInt(row.version) ^ (1n << BigInt(bit)));
     if (hashOf(layout, { ...row, version }) === row.hash) return { ...row, version };
   }
-  for (const part of row.parts) {
+  for (const [at, part] of row.parts.entries()) {
+    if (hashedBytes(layout, part, at).length > BIT_SEARCH_BYTES_MAX) continue;
     if (correctBitFlip(part, () => hashOf(layout, row) === row.hash)) return row;
   }
   return recoverFromEffects(connection, layout, row);
 }
 
+/** The bytes of a column as the hash covers them. */
+function hashedBytes({ columns }: RecordLayout, part: Buffer, at: number): Buffer {
+  return columns[at] === "properties" && isPacked(part) ? Buffer.from(propertiesText(part)) : part;
+}
+
 function hashOf(
-  { head }: RecordLayout,
+  layout: RecordLayout,
   { parts, version }: Pick<RawRow, "parts" | "version">,
 ): number {
-  const joined = parts.flatMap((part) => [part, ZERO]);
-  const bytes = Buffer.concat([Buffer.from(head), ...joined, Buffer.from(String(version))]);
+  const joined = parts.flatMap((part, at) => [hashedBytes(layout, part, at), ZERO]);
+  const bytes = Buffer.concat([Buffer.from(layout.head), ...joined, Buffer.from(String(version))]);
   return Number.parseInt(hash("sha1", bytes, "hex").slice(0, 12), 16);
 }
 

@@ -55,13 +55,16 @@ function repairFindings(connection: Connection, found: ContentCheck): readonly s
   return repaired;
 }
 
-/** A conversion or a rebuild may have derived a record's entries while the record was corrupt. */
+/**
+ * A conversion or a rebuild may have derived a record's entries while the record was corrupt. A
+ * record whose id was corrected is not found under its reported key.
+ */
 function areFindable(connection: Connection, keys: readonly string[]): boolean {
   const content = new SqliteContent(connection);
   return keys
     .filter((key) => key.startsWith("n:") || key.startsWith("e:"))
     .map((key) => content.record(key))
-    .every((record) => record === undefined || content.isFindable(record));
+    .every((record) => record !== undefined && content.isFindable(record));
 }
 
 function resetKeyChanges(connection: Connection): void {

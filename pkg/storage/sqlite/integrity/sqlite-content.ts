@@ -13,13 +13,14 @@ import { type RowRecord, rowId } from "../../tables/row.js";
 import { SqliteRows } from "../applied-rows.js";
 import type { Connection, Statement } from "../connection.js";
 import { expectedKey, IndexList, type ReadableEntries } from "../graph/index-entries.js";
+import { PROPERTIES } from "../graph/stored-properties.js";
 import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
 import { countOrphanedEntries, type IndexEntryCounts } from "./check-indexes.js";
 import { KeyCheck } from "./check-keys.js";
 
 const COLUMNS = {
-  n: 'rowid AS "rowid", id, labels, properties, version, hash',
-  e: 'rowid AS "rowid", id, from_id AS "from", to_id AS "to", type, properties, version, hash',
+  n: `rowid AS "rowid", id, labels, ${PROPERTIES}, version, hash`,
+  e: `rowid AS "rowid", id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`,
 } as const;
 const TABLE = { n: "nodes", e: "edges" } as const;
 

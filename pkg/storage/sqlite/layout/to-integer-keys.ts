@@ -2,12 +2,22 @@ import { COMPRESSED_BYTES_MIN, compressBytes } from "../compressed-text.js";
 import type { Connection } from "../connection.js";
 import { GRAPH_TABLES } from "../graph/graph-model.js";
 import { defineLinkChecksum, endKey } from "../graph/link-checksum.js";
+import { PACKED_CHARS_MIN, storedProperties } from "../graph/stored-properties.js";
 import { type Token, type TokenKind, writeToken } from "../graph/tokens.js";
 import type { Conversion } from "./copy-tables.js";
 import { INTEGER_KEY_LAYOUT } from "./versions.js";
 
 const compressed = (column: string): string =>
   `iif(octet_length(${column}) < ${COMPRESSED_BYTES_MIN}, ${column}, compress(CAST(${column} AS BLOB)))`;
+
+const PACKED = `iif(octet_length(properties) < ${PACKED_CHARS_MIN}, properties,
+  coalesce(pack(properties), properties))`;
+
+/** Null keeps the stored bytes, which in a corrupt record may not survive decoding as UTF-8. */
+function packed(properties: unknown): Buffer | null {
+  const stored = typeof properties === "string" ? storedProperties(properties) : null;
+  return Buffer.isBuffer(stored) ? stored : null;
+}
 
 /** Converts a graph store to the current layout. An entity's rowid becomes its key. */
 export const toIntegerKeys: Conversion = {
@@ -18,10 +28,11 @@ export const toIntegerKeys: Conversion = {
   fill(connection, copy) {
     const tokens = defineTokens(connection);
     defineLinkChecksum(connection);
+    connection.function("pack", packed);
     connection.function("compress", compressBytes as never);
     copy(
       "nodes",
-      "SELECT rowid, id, labels, properties, version, hash FROM original.nodes WHERE progress()",
+      `SELECT rowid, id, labels, ${PACKED}, version, hash FROM original.nodes WHERE progress()`,
     );
     copy(
       "node_labels",
@@ -32,7 +43,7 @@ export const toIntegerKeys: Conversion = {
     copy(
       "edges",
       `SELECT key, source, token, target, link_checksum(key, source, token, target),
-              id, from_id, to_id, type, properties, version, hash
+              id, from_id, to_id, type, ${PACKED}, version, hash
        FROM (SELECT rowid AS key, ${endKey("from_id")} AS source, use_token('type', type) AS token,
                     ${endKey("to_id")} AS target, *
              FROM original.edges WHERE progress() LIMIT -1 OFFSET 0)`,

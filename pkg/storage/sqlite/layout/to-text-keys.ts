@@ -1,4 +1,5 @@
 import { expandText } from "../compressed-text.js";
+import { definePropertiesText, PROPERTIES } from "../graph/stored-properties.js";
 import type { Conversion } from "./copy-tables.js";
 import { TEXT_KEY_LAYOUT } from "./versions.js";
 
@@ -33,11 +34,12 @@ export const toTextKeys: Conversion = {
   omitted: ["tokens", "key_changes"],
   sizeFactor: 2.5,
   fill(connection, copy) {
+    definePropertiesText(connection);
     connection.function("expand", expandText as never);
     copy("meta", "SELECT * FROM original.meta WHERE progress() AND key NOT GLOB 'last_key_*'");
     copy(
       "nodes",
-      "SELECT id, labels, properties, version, hash FROM original.nodes WHERE progress()",
+      `SELECT id, labels, ${PROPERTIES}, version, hash FROM original.nodes WHERE progress()`,
     );
     copy(
       "node_labels",
@@ -46,7 +48,7 @@ export const toTextKeys: Conversion = {
     );
     copy(
       "edges",
-      `SELECT id, from_id, to_id, type, properties, version, hash
+      `SELECT id, from_id, to_id, type, ${PROPERTIES}, version, hash
        FROM original.edges WHERE progress()`,
     );
     copy(

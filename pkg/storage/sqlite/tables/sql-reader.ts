@@ -6,6 +6,7 @@ import { corruptionError, guardRead } from "../../integrity/corruption.js";
 import { rowHash } from "../../tables/row.js";
 import { type Connection, limitedBy, openConnection, type Statement } from "../connection.js";
 import { SqliteSource } from "../graph/sqlite-source.js";
+import { PROPERTIES, propertiesSql } from "../graph/stored-properties.js";
 import { labelKey } from "../graph/tokens.js";
 import { RowOverlay } from "./row-overlay.js";
 
@@ -157,9 +158,9 @@ export class SqlReader {
     const rows = guardRead(() =>
       this.#connection
         .prepare(
-          `SELECT n.id, n.labels, n.properties, n.version, n.hash FROM nodes n
+          `SELECT n.id, n.labels, ${PROPERTIES}, n.version, n.hash FROM nodes n
            WHERE n.id IN (SELECT node_id FROM node_labels WHERE label = ${labelKey("?")} AND node_id > ?)
-             AND _watch(n.id) AND instr(lower(n.properties), ?) ORDER BY n.id ${limitedBy("?")}`,
+             AND _watch(n.id) AND instr(lower(${propertiesSql("n.properties")}), ?) ORDER BY n.id ${limitedBy("?")}`,
         )
         .all(label, after, key === "" ? "" : `"${name}":`, max),
     ) as NodeRecord[];
