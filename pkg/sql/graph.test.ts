@@ -81,7 +81,7 @@ describe("views", () => {
     const edge = { op: "put_edge", id: "v", from: "4", to: "4", type: "T" } as const;
     await room.write(node("4", ["Doc"], { vector }), { ...edge, properties: { vector } });
     const second = String(1 / 3);
-    expect(room.show("select vector[2] from doc")).toBe(second);
+    expect(room.show("select vector->>1 from doc")).toBe(second);
     expect(room.show("select properties->'vector'->>1 from nodes where id = '4'")).toBe(second);
     expect(room.show("select properties->'vector'->>1 from edges where id = 'v'")).toBe(second);
   });

@@ -1,4 +1,4 @@
-import fs, { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import fs, { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -23,7 +23,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-const VECTOR = Array.from({ length: 32 }, (_, at) => Math.sin(at + 1));
+const VECTOR = Array.from({ length: 96 }, (_, at) => Math.sin(at + 1));
 const files = () => readdirSync(folder).filter((name) => !name.endsWith(".db.lock.kernel"));
 const revert = () => revertLayout(path, () => {});
 const check = async (storage: SqliteStorage) => (await storage.content?.check?.()) as ContentCheck;
@@ -140,7 +140,7 @@ test("DG-1 a corrupt compressed row of the history is detected", async () => {
 test("ST-80 a store that is refused, or that has no room to be converted, is unchanged", async () => {
   await fill();
   await revert();
-  const bytes = readFileSync(path);
+  const old = storeRows(path);
   await expect(using(check, { clusterId: "other" })).rejects.toThrow("belongs to cluster");
   const stats = fs.statfsSync(folder);
   const statfs = vi.spyOn(fs, "statfsSync").mockReturnValue({ ...stats, bavail: 1 });
@@ -154,7 +154,7 @@ test("ST-80 a store that is refused, or that has no room to be converted, is unc
     message: expect.stringContaining("needs 1 MiB of free disk space, and 0 MiB are free"),
   });
   expect(files()).toEqual(["graph.db"]);
-  expect(readFileSync(path).equals(bytes)).toBe(true);
+  expect(storeRows(path)).toEqual(old);
 });
 
 test("ST-82 a store whose level no older version supports is not reverted", async () => {

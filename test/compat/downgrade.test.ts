@@ -30,7 +30,7 @@ async function start(dataDir: string, program?: string): Promise<Nornicd> {
 
 /** Its float list is stored in binary, and its change is long enough to be compressed. */
 async function writeVector(url: string): Promise<void> {
-  const properties = { vector: Array.from({ length: 2_000 }, (_, at) => Math.sin(at + 1)) };
+  const properties = { vector: Array.from({ length: 8_000 }, (_, at) => Math.sin(at + 1)) };
   const { status } = await httpRequest(`${url}/nodes/a-vector`, "PUT", {
     labels: ["L"],
     properties,

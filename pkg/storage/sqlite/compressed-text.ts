@@ -1,10 +1,10 @@
 import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 
 /**
- * Shorter texts are stored as they are: a call of the codec costs more than writing them, and a
- * flipped bit in them can still be corrected.
+ * Shorter texts are stored as they are. Compressing batches of single writes would cost 4 to 5 µs
+ * per write, and the retention window bounds their history anyway. Bulk writes are what fills it.
  */
-export const COMPRESSED_BYTES_MIN = 4_097;
+export const COMPRESSED_BYTES_MIN = 128 * 1024;
 
 /** The length of the text in bytes, little-endian, precedes the Brotli stream. */
 const HEADER_BYTES = 4;

@@ -30,6 +30,7 @@ import type { DecodedCommand } from "../graph/commands.js";
 import type {
   Change,
   EdgeQuery,
+  GraphEdge,
   GraphNode,
   NodeQuery,
   OperationResult,
@@ -256,8 +257,10 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return reader.findNodes(query);
   }
 
-  async findEdges(query: EdgeQuery, atLeast: Position) {
-    return (await this.#readerAt(atLeast)).findEdges(query);
+  async findEdges(query: EdgeQuery, atLeast: Position): Promise<Page<GraphEdge>> {
+    const reader = await this.#readerAt(atLeast);
+    if (reader.isHub(query)) return this.#scanner().call("findEdges", [query]);
+    return reader.findEdges(query);
   }
 
   async storedBytes(keys: readonly string[], atLeast: Position) {

@@ -34,6 +34,9 @@ import { labelKey, typeKey } from "./tokens.js";
 const NODE = `id, labels, ${PROPERTIES}, version, hash`;
 const EDGE = `id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`;
 
+/** Sorting this many edges by id takes a few milliseconds. */
+const SORTED_EDGES_MAX = 2_000;
+
 /**
  * Reads committed graph data. Each call sees one consistent state. Every row read is verified
  * against its hash, and a corrupt row fails the call with `STORAGE_FAILED`.
@@ -76,6 +79,14 @@ export class SqliteReader {
     if (ids !== undefined) return false;
     const isFiltered = where.length + ranges.length > 0;
     return needsFullScan(query) || (isFiltered && this.#usableIndex(query) === undefined);
+  }
+
+  /** Whether `findEdges` has to sort more edges than a point read should. */
+  isHub({ nodeId }: EdgeQuery): boolean {
+    const key = "(SELECT key FROM nodes WHERE id = @nodeId)";
+    const sql = `SELECT 1 FROM edges WHERE source = ${key} UNION ALL
+                 SELECT 1 FROM edges WHERE target = ${key} LIMIT 1 OFFSET ${SORTED_EDGES_MAX}`;
+    return guardRead(() => this.#prepared(sql).get({ nodeId })) !== undefined;
   }
 
   findEdges(query: EdgeQuery): Page<GraphEdge> {

@@ -6,6 +6,7 @@ import type { Connection } from "../connection.js";
 import { SqliteContent } from "../integrity/sqlite-content.js";
 import { prepareSchema } from "../schema.js";
 import { graphModel } from "./graph-model.js";
+import { SqliteReader } from "./sqlite-reader.js";
 import { SqliteStore } from "./sqlite-store.js";
 import { definePropertiesText } from "./stored-properties.js";
 
@@ -67,6 +68,15 @@ test("a list of edges that a size limit can shorten has the lowest ids", () => {
   addEdge("e2", "x", "hub");
   expect(edgeIds("hub", 2, 1_000)).toEqual(["e1", "e2"]);
   expect(edgeIds("hub", 4)).toEqual(["e1", "e2", "e3", "e4"]);
+});
+
+test("a node with more than 2,000 edges in both directions is a hub", () => {
+  const isHub = () => new SqliteReader(connection, 10).isHub({ nodeId: "a", direction: "in", limit: 1 });
+  for (const id of ["a", "b"]) addNode(id);
+  for (let at = 0; at < 2_000; at += 1) addEdge(`e${at}`, "a", "b");
+  expect(isHub()).toBe(false);
+  addEdge("back", "b", "a");
+  expect(isHub()).toBe(true);
 });
 
 test("finding one edge of a hub does not read the others", () => {
