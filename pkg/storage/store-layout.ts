@@ -14,7 +14,7 @@ import { openFile } from "./sqlite/open-file.js";
 import { isEmptyFile, storedFormat } from "./sqlite/schema.js";
 import { removeLeftovers, snapshotPath } from "./sqlite/snapshot-file.js";
 
-export interface RevertedStore extends StoreFormat {
+interface RevertedStore extends StoreFormat {
   /** False if the store already had the old layout. */
   readonly isChanged: boolean;
 }

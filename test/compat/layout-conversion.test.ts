@@ -7,7 +7,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { afterAll, describe, expect, it } from "vitest";
 import { isValidContent } from "../../pkg/replication/ports/index.js";
-import { openRegionStorage, openSqliteStorage, revertLayout, type SqliteStorage } from "../../pkg/storage/index.js";
+import {
+  openRegionStorage,
+  openSqliteStorage,
+  revertLayout,
+  type SqliteStorage,
+} from "../../pkg/storage/index.js";
 import { ROOT } from "../harness/nornicd.js";
 import { RELEASES, unpackReleased } from "../harness/released-files.js";
 import { seededRandom } from "../support/index.js";

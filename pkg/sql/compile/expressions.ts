@@ -1,11 +1,5 @@
 import { SqlError, unsupported } from "../errors.js";
 import { resolveCall } from "../functions/signatures.js";
-import {
-  type KeyedSelect,
-  withKeyEquality,
-  withKeyInList,
-  withKeyInQuery,
-} from "../graph/adjacency.js";
 import type { Expression, FunctionCall, Name, Ordering, Select, Window } from "../parser/ast.js";
 import {
   elementOf,
@@ -16,6 +10,7 @@ import {
   type SqlType,
   typeInfo,
 } from "../types/types.js";
+import { type KeyedSelect, withKeyEquality, withKeyInList, withKeyInQuery } from "./adjacency.js";
 import { assign, type CastContext, cast, decide, shorten, typeOf } from "./casts.js";
 import { checkSortable, commonType, comparable, compare, operate, sortable } from "./operators.js";
 import { quantifiedSql } from "./quantified.js";

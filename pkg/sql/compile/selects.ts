@@ -1,6 +1,5 @@
 import { AccessRecorder } from "../access/statement-access.js";
 import { SqlError, unsupported } from "../errors.js";
-import type { KeyedSelect } from "../graph/adjacency.js";
 import type {
   CommonTableExpression,
   Expression,
@@ -16,6 +15,7 @@ import type {
   Values,
   Window,
 } from "../parser/ast.js";
+import type { KeyedSelect } from "./adjacency.js";
 import { type CastContext, cast } from "./casts.js";
 import { direction, ExpressionCompiler, type Query } from "./expressions.js";
 import { lockedRows, withKeyed } from "./locked-rows.js";

@@ -1,10 +1,10 @@
 import type { Filter } from "../access/key-predicates.js";
 import type { AccessRecorder } from "../access/statement-access.js";
 import { SqlError, unsupported } from "../errors.js";
-import { type KeyedSelect, withKeyEquality, withNodeKeys } from "../graph/adjacency.js";
 import type { Alias, Expression, Name, Select, Source } from "../parser/ast.js";
 import { unqualifiedName } from "../tables/definition.js";
 import { isNumber, isOid } from "../types/types.js";
+import { type KeyedSelect, withKeyEquality, withNodeKeys } from "./adjacency.js";
 import type { ExpressionCompiler, Query } from "./expressions.js";
 import type { Relation, Relations } from "./relations.js";
 import { type Field, oneNamed, type Scope, type Table } from "./scope.js";

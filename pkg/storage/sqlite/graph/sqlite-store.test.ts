@@ -71,7 +71,8 @@ test("a list of edges that a size limit can shorten has the lowest ids", () => {
 });
 
 test("a node with more than 2,000 edges in both directions is a hub", () => {
-  const isHub = () => new SqliteReader(connection, 10).isHub({ nodeId: "a", direction: "in", limit: 1 });
+  const isHub = () =>
+    new SqliteReader(connection, 10).isHub({ nodeId: "a", direction: "in", limit: 1 });
   for (const id of ["a", "b"]) addNode(id);
   for (let at = 0; at < 2_000; at += 1) addEdge(`e${at}`, "a", "b");
   expect(isHub()).toBe(false);

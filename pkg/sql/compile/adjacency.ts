@@ -3,9 +3,9 @@
  * `to_id` therefore gets a redundant condition on the key, which SQLite can look up. An unknown id
  * gives a NULL key, so the conjunction has the value of the equality, also under NOT.
  */
-import type { Table } from "../compile/scope.js";
-import type { Typed } from "../compile/typed.js";
-import { isVolatile } from "../compile/volatile.js";
+import type { Table } from "./scope.js";
+import type { Typed } from "./typed.js";
+import { isVolatile } from "./volatile.js";
 
 type Operand = Pick<Typed, "sql" | "nodeKey">;
 
