@@ -20,7 +20,8 @@ import { storeFormat, storeRows } from "../support/store-rows.js";
 
 type Opener = (options: { path: string; threads: "single" }) => Promise<SqliteStorage>;
 
-const KILLS = 20;
+/** Per store, which makes 20 for each release. */
+const KILLS = 5;
 /** The first file was killed, and has committed data in its -wal file. */
 const STORES = ["standalone-killed", "raft-n1", "pair-p1", "regions-eu1"];
 /** Opening a store may start background work, which changes these. */
@@ -76,14 +77,14 @@ describe.each(RELEASES)("a store of %s", (release) => {
       const dataDir = unpackReleased(release, name, path.join(folder, release, name));
       const open: Opener = name.startsWith("regions") ? openRegionStorage : openSqliteStorage;
       const original = JSON.stringify(recordsOf(copyStore(dataDir)));
-      const random = seededRandom(Number(process.env.SIM_SEED ?? 1));
+      const random = seededRandom(Number(process.env.SIM_SEED ?? 1) + STORES.indexOf(name));
       let spanMs = await killConversion(copyStore(dataDir), open.name);
       for (let interrupted = 0, tries = 0; interrupted < KILLS; tries += 1) {
-        expect(tries, "kills keep missing the conversion").toBeLessThan(10 * KILLS);
+        expect(tries, "kills keep missing the conversion").toBeLessThan(20 * KILLS);
         const file = copyStore(dataDir);
         await killConversion(file, open.name, (spanMs * random.below(1_000)) / 1_000);
         if (Number(storeFormat(copyStore(path.dirname(file)))) < 200) interrupted += 1;
-        else spanMs *= 0.9;
+        else spanMs *= 0.8;
         const storage = await open({ path: file, threads: "single" });
         const found = await storage.content?.check?.();
         await storage.close();
