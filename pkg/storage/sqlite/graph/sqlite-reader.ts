@@ -28,10 +28,14 @@ import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { readState } from "../schema.js";
 import { allTableRows } from "../tables/table-rows.js";
 import { IndexList } from "./index-entries.js";
+import { PROPERTIES, propertiesSql } from "./stored-properties.js";
 import { labelKey, typeKey } from "./tokens.js";
 
-const NODE = "id, labels, properties, version, hash";
-const EDGE = 'id, from_id AS "from", to_id AS "to", type, properties, version, hash';
+const NODE = `id, labels, ${PROPERTIES}, version, hash`;
+const EDGE = `id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`;
+
+/** Sorting this many edges by id takes a few milliseconds. */
+const SORTED_EDGES_MAX = 2_000;
 
 /**
  * Reads committed graph data. Each call sees one consistent state. Every row read is verified
@@ -77,6 +81,14 @@ export class SqliteReader {
     return needsFullScan(query) || (isFiltered && this.#usableIndex(query) === undefined);
   }
 
+  /** Whether `findEdges` has to sort more edges than a point read should. */
+  isHub({ nodeId }: EdgeQuery): boolean {
+    const key = "(SELECT key FROM nodes WHERE id = @nodeId)";
+    const sql = `SELECT 1 FROM edges WHERE source = ${key} UNION ALL
+                 SELECT 1 FROM edges WHERE target = ${key} LIMIT 1 OFFSET ${SORTED_EDGES_MAX}`;
+    return guardRead(() => this.#prepared(sql).get({ nodeId })) !== undefined;
+  }
+
   findEdges(query: EdgeQuery): Page<GraphEdge> {
     checkLimit(query.limit);
     // The query sorts edge ids rather than whole edge rows, which may be large.
@@ -106,7 +118,7 @@ export class SqliteReader {
     let bytes = 0;
     for (const key of keys) {
       const table = key.startsWith("n:") ? "nodes" : "edges";
-      const sql = `SELECT octet_length(properties) FROM ${table} WHERE id = ?`;
+      const sql = `SELECT octet_length(${propertiesSql("properties")}) FROM ${table} WHERE id = ?`;
       bytes += (this.#prepared(sql).pluck().get(key.slice(2)) as number | undefined) ?? 0;
     }
     return bytes;
@@ -167,7 +179,7 @@ export class SqliteReader {
     }
     const after = needsFullScan(query) ? "" : decodeCursor(query.cursor);
     const index = this.#usableIndex(query);
-    const node = "n.id, n.labels, n.properties, n.version, n.hash";
+    const node = `n.id, n.labels, ${PROPERTIES}, n.version, n.hash`;
     if (index !== undefined) {
       yield* this.#prepared(
         `SELECT ${node} FROM index_entries e JOIN nodes n ON n.key = e.key
