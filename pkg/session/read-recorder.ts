@@ -4,7 +4,6 @@ import type {
   EdgePageRequest,
   GraphSource,
   IndexStats,
-  KeyedGraph,
   OrderedIndex,
   PageRequest,
   RangePage,
@@ -15,6 +14,7 @@ import type {
   SourceNode,
   ValueSeek,
 } from "../storage/graph-source.js";
+import type { KeyedGraph } from "../storage/index.js";
 import { edgeKey, nodeKey, type SchemaDefinition } from "../storage/index.js";
 import { existenceKey, GRAPH_PREDICATES as P } from "../txn/index.js";
 import { storedName } from "../values/index.js";

@@ -1,8 +1,9 @@
 import { groupingKey, type Value } from "../../values/index.js";
-import type { Reservation } from "./memory.js";
+import { checkLength, type Reservation } from "./memory.js";
+import { Numbering } from "./numbering.js";
 
 const ENTRY_BYTES = 56;
-/** Two numbers below this combine into one that is exact. A Map has fewer entries. */
+/** Two numbers below this combine into one that is exact. There are never more groups. */
 const PAIR_BASE = 2 ** 26;
 
 /** Numbers the distinct combinations of values from 0, as DISTINCT and grouping tell them apart. */
@@ -11,15 +12,15 @@ export class GroupTable {
   size = 0;
   readonly #memory: Reservation;
   /** For each column, the number of each of its values. */
-  readonly #values: Map<unknown, number>[] = [];
+  readonly #values: Numbering[] = [];
   /** For each column after the first, the number of each combination up to it. */
-  readonly #prefixes: Map<number, number>[] = [];
+  readonly #prefixes: Numbering[] = [];
 
   constructor(width: number, memory: Reservation) {
     this.#memory = memory;
     for (let at = 0; at < width; at += 1) {
-      this.#values.push(new Map());
-      this.#prefixes.push(new Map());
+      this.#values.push(new Numbering());
+      this.#prefixes.push(new Numbering());
     }
   }
 
@@ -29,25 +30,20 @@ export class GroupTable {
     for (let at = 0; at < values.length; at += 1) {
       const value = values[at] as Value;
       const own = this.#intern(
-        this.#values[at] as Map<unknown, number>,
+        this.#values[at] as Numbering,
         typeof value === "number" ? value : groupingKey(value),
       );
       number =
-        at === 0
-          ? own
-          : this.#intern(this.#prefixes[at] as Map<number, number>, number * PAIR_BASE + own);
+        at === 0 ? own : this.#intern(this.#prefixes[at] as Numbering, number * PAIR_BASE + own);
     }
-    if (number === this.size) this.size += 1;
+    if (number === this.size) checkLength(++this.size);
     return number;
   }
 
-  #intern(numbers: Map<unknown, number>, key: ReturnType<typeof groupingKey>): number {
-    let number = numbers.get(key);
-    if (number === undefined) {
-      this.#memory.grow(ENTRY_BYTES + this.#memory.sizeOf(key));
-      number = numbers.size;
-      numbers.set(key, number);
-    }
+  #intern(numbers: Numbering, key: ReturnType<typeof groupingKey>): number {
+    const { size } = numbers;
+    const number = numbers.numberOf(key);
+    if (number === size) this.#memory.grow(ENTRY_BYTES + this.#memory.sizeOf(key));
     return number;
   }
 }

@@ -165,8 +165,8 @@ export class ListBuilder {
   }
 }
 
-function checkLength(length: number): void {
-  if (length <= ITEMS_MAX) return;
+export function checkLength(length: number): void {
+  if (length < ITEMS_MAX) return;
   const message = `A list or an intermediate result has more than ${ITEMS_MAX} items: process it in parts`;
   throw runtimeError("ArgumentError", "MemoryLimit", message);
 }

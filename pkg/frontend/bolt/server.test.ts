@@ -165,7 +165,7 @@ describe("the official driver", () => {
     };
     const routed = driverFor(port, { scheme: "neo4j" }).session();
     await routed.executeWrite((tx) => tx.run("CREATE (n)"));
-    expect(other.runner.graph.countNodes()).toBe(1);
+    expect(other.runner.graph.source.countNodes()).toBe(1);
   });
 });
 
@@ -293,6 +293,6 @@ describe("failures", () => {
     expect(runner.open).toBe(2);
     await server.close();
     await expect(tx.commit()).rejects.toThrow();
-    expect([runner.open, runner.graph.countNodes()]).toEqual([0, 0]);
+    expect([runner.open, runner.graph.source.countNodes()]).toEqual([0, 0]);
   });
 });

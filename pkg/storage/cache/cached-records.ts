@@ -5,7 +5,8 @@ import { PageView } from "./page-view.js";
 import type { ReadCache, RecordTable } from "./read-cache.js";
 import { type Cell, ID, LABELS, RecordPage } from "./record-page.js";
 
-interface Entity {
+/** What the columns are made from. A relationship's labels are its type. */
+export interface Entity {
   readonly id: string;
   readonly labels?: readonly string[];
   readonly properties: string;
@@ -20,7 +21,7 @@ export interface RecordSource<E> {
    * Visits the records of a range of keys; with undefined for one that is corrupt or large.
    * @returns false if the range cannot be read
    */
-  visit(from: Key, to: Key, visitor: (key: Key, entity: E | undefined) => void): boolean;
+  visit(from: Key, to: Key, visitor: (key: Key, entity: Entity | undefined) => void): boolean;
 }
 
 /** A record that was read from the store, with its properties parsed on first use. */
@@ -112,7 +113,7 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     const page = pages[number];
     if (page === undefined) return;
     let cellOf: (column: number) => Cell = () => null;
-    const visitor = (_: Key, entity: E | undefined): void => {
+    const visitor = (_: Key, entity: Entity | undefined): void => {
       const loaded = entity && new Loaded(key, entity);
       cellOf = (column) => this.#cell(loaded, column);
     };
@@ -167,7 +168,7 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
     const known = isCurrent ? view.pages[number] : undefined;
     const page = known ?? new RecordPage(size, isCurrent ? view.validFrom(number) : view.sequence);
     const missing = this.#wanted.filter((one) => page.columns[one] === undefined);
-    const entities: [Key, E | undefined][] = [];
+    const entities: [Key, Entity | undefined][] = [];
     if (
       !this.#source.visit(number * size, (number + 1) * size, (...found) => entities.push(found))
     ) {
@@ -186,7 +187,7 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
   }
 
   /** A value that cannot be decoded must fail only the statements that read it. */
-  #cell(loaded: Loaded<E> | undefined, column: number): Cell {
+  #cell(loaded: Loaded<Entity> | undefined, column: number): Cell {
     try {
       return loaded?.value(column, this.#table.properties);
     } catch {

@@ -4,6 +4,7 @@ import type { LengthRange, StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import { type Operator, PAUSE, perRow, ROW } from "../cursor.js";
 import { Reservation } from "../memory.js";
+import { Numbering } from "../numbering.js";
 import type { ExecutionState } from "../state.js";
 import { adjacencyOf, compileEach, endsOf } from "./expand.js";
 import { KEY_BYTES } from "./key-scan.js";
@@ -33,7 +34,8 @@ export function compilePruningExpand(
     const neighbors = neighborsOf(run);
     // For each node in the order of discovery: its distance, and the first relationship of its path.
     const [nodes, distances, branches] = [[start], [0], [0]];
-    const positions = new Map([[start, 0]]);
+    const positions = new Numbering();
+    positions.numberOf(start);
     let hasStart = min === 0;
     if (hasStart) yield start;
     for (let at = 0; at < nodes.length && (distances[at] as number) < max; at += 1) {
@@ -43,10 +45,10 @@ export function compilePruningExpand(
         if (run.isDue()) yield null;
         if (allows !== undefined && !allows(edge, run)) continue;
         const branch = at === 0 ? edge : (branches[at] as Key);
-        const known = positions.get(end);
-        if (known === undefined) {
+        const known = positions.numberOf(end);
+        if (known === nodes.length) {
           memory.grow(2 * KEY_BYTES);
-          positions.set(end, nodes.push(end) - 1);
+          nodes.push(end);
           distances.push(distance);
           branches.push(branch);
           yield end;

@@ -12,7 +12,7 @@ const NEXT_READ = 2_048;
 /** Building a page cannot be interrupted, so nodes with more relationships are not cached. */
 const PAGE_LINKS_MAX = 500_000;
 
-type Row = [type: number, end: Key, edge: Key, checksum: number, node?: Key];
+type Row = [type: number, end: Key, edge: Key, checksum: number];
 
 /** Reads one adjacency index. The relationships' records are not touched. */
 export class KeyedLinks implements LinkSource {
@@ -20,6 +20,7 @@ export class KeyedLinks implements LinkSource {
   readonly #isOutgoing: boolean;
   readonly #statements: Statement[] = [];
   readonly #sql: readonly string[];
+  readonly #page: Statement;
 
   constructor(connection: Connection, isOutgoing: boolean) {
     this.#connection = connection;
@@ -37,8 +38,14 @@ export class KeyedLinks implements LinkSource {
       select(`${own} = ? AND token = ? AND (${end}, key) > (?, ?)`, NEXT_READ),
       select(`${own} = ? AND ${end} = ?`, -1),
       select(`${own} = ? AND token = ? AND ${end} = ?`, -1),
-      select(`${own} >= ? AND ${own} < ?`, PAGE_LINKS_MAX, `, ${own}`),
     ];
+    // One string costs a quarter of what the binding takes to convert as many rows.
+    this.#page = connection
+      .prepare(
+        `SELECT '[' || group_concat(concat_ws(',', ${own}, token, ${end}, key, link)) || ']'
+         FROM (${select(`${own} >= ? AND ${own} < ?`, PAGE_LINKS_MAX, `, ${own}`)})`,
+      )
+      .pluck();
   }
 
   read(node: Key, type: number, into: Links): void {
@@ -65,40 +72,57 @@ export class KeyedLinks implements LinkSource {
   }
 
   page(from: Key, size: number): ReturnType<LinkSource["page"]> {
-    const rows = unlessCorrupt(() => this.#rows(PAGE, from, [from + size]));
-    if (rows === undefined || rows.length === PAGE_LINKS_MAX) return undefined;
-    const links = linkArrays(
-      rows.length,
-      rows.reduce((max, row) => Math.max(max, row[1], row[2]), 0),
+    const numbers = unlessCorrupt(() =>
+      parseNumbers(this.#page.get(from, from + size) as string | null),
     );
+    const count = (numbers?.length ?? Infinity) / PAGE_FIELDS;
+    if (numbers === undefined || !Number.isInteger(count) || count === PAGE_LINKS_MAX)
+      return undefined;
+    let keyMax = 0;
+    for (const number of numbers) if (number > keyMax) keyMax = number;
+    const links = linkArrays(count, keyMax);
     const offsets = new Int32Array(size + 1);
     let offset = 0;
-    for (let at = 0; at < rows.length; at += 1) {
-      const row = rows[at] as Row;
-      const own = (row[4] as Key) - from;
-      if (own < offset || own >= size) return undefined;
-      while (offset < own) offsets[++offset] = at;
-      links.types[at] = row[0];
-      links.ends[at] = row[1];
-      links.edges[at] = row[2];
+    for (let at = 0, field = 0; at < count; at += 1, field += PAGE_FIELDS) {
+      const node = numbers[field] as Key;
+      const type = numbers[field + 1] as number;
+      const end = numbers[field + 2] as Key;
+      const edge = numbers[field + 3] as Key;
+      const isInOrder = node >= from + offset && node < from + size;
+      if (!isInOrder || this.#checksum(node, type, end, edge) !== numbers[field + 4])
+        return undefined;
+      while (from + offset < node) offsets[++offset] = at;
+      links.types[at] = type;
+      links.ends[at] = end;
+      links.edges[at] = edge;
     }
-    offsets.fill(rows.length, offset + 1);
+    offsets.fill(count, offset + 1);
     return { offsets, links };
   }
 
   #rows(shape: number, node: Key, values: readonly number[]): readonly Row[] {
     this.#statements[shape] ??= this.#connection.prepare(this.#sql[shape] as string).raw();
     const rows = this.#statements[shape].all(node, ...values) as Row[];
-    for (const row of rows) {
-      const own = row.length > 4 ? (row[4] as Key) : node;
-      const checksum = this.#isOutgoing
-        ? linkChecksum(row[2], own, row[0], row[1])
-        : linkChecksum(row[2], row[1], row[0], own);
-      if (checksum !== row[3]) throw corruptionError("an entry of the relationship index");
-    }
-    return rows;
+    if (rows.every((row) => this.#checksum(node, row[0], row[1], row[2]) === row[3])) return rows;
+    throw corruptionError("an entry of the relationship index");
+  }
+
+  #checksum(node: Key, type: number, end: Key, edge: Key): number {
+    return this.#isOutgoing
+      ? linkChecksum(edge, node, type, end)
+      : linkChecksum(edge, end, type, node);
+  }
+}
+
+const PAGE_FIELDS = 5;
+
+function parseNumbers(text: string | null): readonly number[] {
+  try {
+    return JSON.parse(text ?? "[]");
+  } catch (cause) {
+    throw corruptionError("the relationship index", cause);
   }
 }
 
 /** Positions in `#sql`. The statement for one type follows that for all types. */
-const [READ, READ_NEXT, BETWEEN, PAGE] = [0, 2, 4, 6];
+const [READ, READ_NEXT, BETWEEN] = [0, 2, 4];

@@ -1,8 +1,8 @@
-import type { RecordSource } from "../../cache/cached-records.js";
+import type { Entity, RecordSource } from "../../cache/cached-records.js";
+import { contentHash } from "../../canonical.js";
 import { verifyEdge, verifyNode } from "../../graph/records.js";
-import type { SourceNode } from "../../graph-source.js";
 import { corruptionError, guardRead, isCorruption } from "../../integrity/corruption.js";
-import type { Key, KeyedEdge } from "../../keyed-graph.js";
+import type { Key, KeyedEdge, SourceNode } from "../../keyed-graph.js";
 import type { Connection, Statement } from "../connection.js";
 import { linkChecksum } from "./link-checksum.js";
 import { propertiesText, type StoredProperties } from "./stored-properties.js";
@@ -11,58 +11,117 @@ import { propertiesText, type StoredProperties } from "./stored-properties.js";
 const VISITED_BYTES_MAX = 4_096;
 /** Size limit of the cache of parsed label lists. A graph has few distinct ones. */
 const LABEL_LISTS_MAX = 1_000;
+/** In the text of a range, these stand for the content of a record that is left out. */
+const [LARGE, PACKED] = ["large", "packed"];
 
-type Common = [key: Key, properties: StoredProperties, version: number, hash: number, id: string];
+type Common = [properties: StoredProperties, version: number, hash: number, id: string];
 type NodeRow = [...Common, labels: string];
 type EdgeRow = [...Common, from: string, to: string, type: string, Key, number, Key, number];
 
+interface Table {
+  readonly name: string;
+  /** The columns of a row after the common ones. */
+  readonly columns: string;
+  /** What the record's hash covers before its properties. The last part names its labels. */
+  readonly hashed: string;
+  readonly parseLabels: (text: string) => readonly string[];
+}
+
+/** A record as the text that its hash covers: kind, id, …, labels, properties and version. */
+class HashedText implements Entity {
+  constructor(
+    readonly text: string,
+    readonly labels: readonly string[],
+    readonly properties: string,
+  ) {}
+
+  get id(): string {
+    return copyOf(this.text.slice(2, this.text.indexOf("\0", 2)));
+  }
+}
+
+/** A slice would keep the whole text of its range in memory. */
+const copyOf = (slice: string): string => JSON.parse(JSON.stringify(slice));
+
 /** Reads the records of one table by key, and verifies each against its hash. */
-abstract class KeyedRecords<Row extends readonly [...Common, ...unknown[]], Entity>
-  implements RecordSource<Entity>
-{
+abstract class KeyedRecords<Row, Found extends Entity> implements RecordSource<Found> {
+  readonly #table: Table;
   readonly #find: Statement;
   readonly #one: Statement;
   readonly #range: Statement;
   readonly #lists = new Map<string, readonly string[]>();
 
-  constructor(connection: Connection, table: string, columns: string) {
-    const select = (properties: string): string =>
-      `SELECT key, ${properties}, version, hash, id, ${columns} FROM ${table}`;
-    const bounded = `iif(octet_length(properties) <= ${VISITED_BYTES_MAX}, properties, NULL)`;
-    this.#find = connection.prepare(`SELECT key FROM ${table} WHERE id = ?`).pluck();
-    this.#one = connection.prepare(`${select("properties")} WHERE key = ?`).raw();
-    this.#range = connection.prepare(`${select(bounded)} WHERE key >= ? AND key < ?`).raw();
+  constructor(connection: Connection, table: Table) {
+    const { name, columns, hashed } = table;
+    this.#table = table;
+    this.#find = connection.prepare(`SELECT key FROM ${name} WHERE id = ?`).pluck();
+    this.#one = connection
+      .prepare(`SELECT properties, version, hash, id, ${columns} FROM ${name} WHERE key = ?`)
+      .raw();
+    // One string costs a third of what the binding takes to convert as many rows.
+    const content = `CASE WHEN octet_length(properties) > ${VISITED_BYTES_MAX} THEN '${LARGE}'
+      WHEN typeof(properties) <> 'text' THEN '${PACKED}'
+      ELSE concat_ws(char(0), ${hashed}, properties, version) END`;
+    this.#range = connection
+      .prepare(
+        `SELECT group_concat(concat_ws(char(1), key, hash, ${content}), char(1)) FROM ${name} WHERE key >= ? AND key < ?`,
+      )
+      .pluck();
   }
 
   find(id: string): Key | undefined {
     return guardRead(() => this.#find.get(id) as Key | undefined);
   }
 
-  record(key: Key): Entity | undefined {
-    return guardRead(() => {
-      const row = this.#one.get(key) as Row | undefined;
-      return row && this.decode(row);
-    });
+  record(key: Key): Found | undefined {
+    return guardRead(() => this.#read(key));
   }
 
   visit(from: Key, to: Key, visitor: (key: Key, entity: Entity | undefined) => void): boolean {
-    const rows = unlessCorrupt(() => this.#range.all(from, to) as Row[]);
-    if (rows === undefined || rows.some(([key]) => !(key >= from && key < to))) return false;
-    for (const row of rows)
-      visitor(row[0], row[1] === null ? undefined : unlessCorrupt(() => this.decode(row)));
+    const text = unlessCorrupt(() => this.#range.get(from, to) as string | null);
+    if (text === undefined) return false;
+    const fields = text?.split("\u0001") ?? [];
+    const keys = fields.filter((_, at) => at % 3 === 0).map(Number);
+    if (fields.length % 3 !== 0 || !keys.every((key) => key >= from && key < to)) return false;
+    for (const [at, key] of keys.entries()) {
+      const content = fields[3 * at + 2] as string;
+      if (content === PACKED)
+        visitor(
+          key,
+          unlessCorrupt(() => this.#read(key)),
+        );
+      else
+        visitor(
+          key,
+          contentHash(content) === Number(fields[3 * at + 1]) ? this.#parse(content) : undefined,
+        );
+    }
     return true;
   }
 
-  protected abstract decode(row: Row): Entity;
+  protected abstract decode(key: Key, row: Row): Found;
 
   /** Equal lists of names share one array, so that a label test can remember its last result. */
-  protected interned(text: string, parse: (text: string) => readonly string[]): readonly string[] {
+  protected labelsOf(text: string): readonly string[] {
     let names = this.#lists.get(text);
     if (names === undefined) {
-      names = parse(text);
-      if (this.#lists.size < LABEL_LISTS_MAX) this.#lists.set(text, names);
+      const own = copyOf(text);
+      names = this.#table.parseLabels(own);
+      if (this.#lists.size < LABEL_LISTS_MAX) this.#lists.set(own, names);
     }
     return names;
+  }
+
+  #read(key: Key): Found | undefined {
+    const row = this.#one.get(key) as Row | undefined;
+    return row && this.decode(key, row);
+  }
+
+  #parse(text: string): Entity {
+    const version = text.lastIndexOf("\0");
+    const properties = text.lastIndexOf("\0", version - 1);
+    const labels = text.slice(text.lastIndexOf("\0", properties - 1) + 1, properties);
+    return new HashedText(text, this.labelsOf(labels), text.slice(properties + 1, version));
   }
 }
 
@@ -77,39 +136,36 @@ export function unlessCorrupt<T>(read: () => T): T | undefined {
 
 export class KeyedNodes extends KeyedRecords<NodeRow, SourceNode> {
   constructor(connection: Connection) {
-    super(connection, "nodes", "labels");
+    super(connection, {
+      name: "nodes",
+      columns: "labels",
+      hashed: "'n', id, labels",
+      parseLabels: JSON.parse,
+    });
   }
 
-  protected decode([, stored, version, hash, id, text]: NodeRow): SourceNode {
+  protected decode(_: Key, [stored, version, hash, id, labels]: NodeRow): SourceNode {
     const properties = propertiesText(stored);
-    const record = { id, labels: text, properties, version, hash };
-    verifyNode(record);
-    return { id, labels: this.interned(text, JSON.parse), properties, version };
+    verifyNode({ id, labels, properties, version, hash });
+    return { id, labels: this.labelsOf(labels), properties, version };
   }
 }
 
 export class KeyedEdges extends KeyedRecords<EdgeRow, KeyedEdge> {
   constructor(connection: Connection) {
-    super(connection, "edges", "from_id, to_id, type, source, token, target, link");
+    super(connection, {
+      name: "edges",
+      columns: "from_id, to_id, type, source, token, target, link",
+      hashed: "'e', id, from_id, to_id, type",
+      parseLabels: (type) => [type],
+    });
   }
 
-  protected decode(row: EdgeRow): KeyedEdge {
-    const [key, stored, version, hash, id, from, to, type, source, token, target, link] = row;
-    const labels = this.interned(type, (name) => [name]);
-    const edge = {
-      id,
-      from,
-      to,
-      type,
-      labels,
-      properties: propertiesText(stored),
-      version,
-      hash,
-      source,
-      target,
-    };
-    verifyEdge(edge);
+  protected decode(key: Key, row: EdgeRow): KeyedEdge & Entity {
+    const [stored, version, hash, id, from, to, type, source, token, target, link] = row;
+    const properties = propertiesText(stored);
+    verifyEdge({ id, from, to, type, properties, version, hash });
     if (linkChecksum(key, source, token, target) !== link) throw corruptionError(`edge "${id}"`);
-    return edge;
+    return { id, from, to, type, labels: this.labelsOf(type), properties, version, source, target };
   }
 }
