@@ -7,6 +7,7 @@
  * - `BENCH_SECONDS`: the duration of each statement's measurement (2)
  * - `BENCH_CASES`, `BENCH_ENGINES`: regular expressions that select statements (by name or group)
  *   and engines
+ * - `BENCH_COLD=1`: also measures the first execution after a start
  * - `BENCH_TIMEOUT_SECONDS`: the time limit of each engine (900)
  * - `BENCH_KEEP`: a directory that keeps the loaded stores for the next run
  */
@@ -23,6 +24,12 @@ import { type EngineResult, problemsOf, resultTable } from "./support/query-repo
 import { STATEMENTS } from "./support/query-statements.js";
 
 const CURRENT = "this build";
+/** They share one store. */
+const VARIANTS = [
+  { name: CURRENT },
+  { name: "no cache", cacheBytes: 0 },
+  { name: "with writes", writesPerSecond: 200 },
+];
 const BASELINE = "12f5ee3";
 /** Benchmarks run from `dist/bench/test/bench`. */
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
@@ -30,6 +37,7 @@ const PROGRAM = fileURLToPath(new URL("./support/query-process.js", import.meta.
 const PEOPLE = Number(process.env.BENCH_PEOPLE ?? 100_000);
 const SECONDS = Number(process.env.BENCH_SECONDS ?? 2);
 const TIMEOUT_SECONDS = Number(process.env.BENCH_TIMEOUT_SECONDS ?? 900);
+const COLD = process.env.BENCH_COLD === "1";
 const CASES = new RegExp(process.env.BENCH_CASES ?? "");
 const ENGINES = new RegExp(process.env.BENCH_ENGINES ?? "");
 
@@ -39,10 +47,16 @@ function print(lines: readonly string[]): void {
 
 async function selectEngines(directory: string): Promise<EngineSpec[]> {
   const engines: EngineSpec[] = [];
-  if (ENGINES.test(CURRENT)) {
-    const module = new URL("../../pkg/api/index.js", import.meta.url).href;
-    engines.push({ name: CURRENT, kind: "library", module });
-  }
+  const current = {
+    kind: "library",
+    module: new URL("../../pkg/api/index.js", import.meta.url).href,
+  } as const;
+  engines.push(
+    ...VARIANTS.filter(({ name }) => ENGINES.test(name)).map((variant) => ({
+      ...current,
+      ...variant,
+    })),
+  );
   if (ENGINES.test(BASELINE)) {
     const program = await buildReleased(path.join(directory, BASELINE), BASELINE, ROOT);
     const module = new URL("../../pkg/index.js", pathToFileURL(program)).href;
@@ -78,15 +92,30 @@ function runEngine(job: Job): EngineResult {
   };
 }
 
+/** Runs each statement of the group `scan` once, as the first of a new process. */
+function firstRuns(job: Job): [string, Measurement][] {
+  return job.statements
+    .filter(({ group }) => group === "scan")
+    .map((statement) => {
+      const { measurements } = runEngine({ ...job, seconds: 0, statements: [statement] });
+      const name = `first run: ${statement.name}`;
+      return [name, { name, value: measurements.get(statement.name)?.firstMs ?? Number.NaN }];
+    });
+}
+
 /** @throws if this build fails a statement, or returns a result that no other engine confirms */
 function verify([own, ...others]: readonly EngineResult[]): void {
   if (own?.engine !== CURRENT) return;
-  if (problemsOf(own, own).length > 0) throw new Error("This build failed; see above");
+  const variants = others.filter(({ engine }) => VARIANTS.some(({ name }) => name === engine));
+  if ([own, ...variants].some((result) => problemsOf(result, own).length > 0))
+    throw new Error("This build failed; see above");
   for (const [name, { answers = [] }] of own.measurements) {
-    const theirs = others.flatMap(({ measurements }) => {
-      const found = measurements.get(name)?.answers;
-      return found === undefined ? [] : [found];
-    });
+    const theirs = others
+      .filter((other) => !variants.includes(other))
+      .flatMap(({ measurements }) => {
+        const found = measurements.get(name)?.answers;
+        return found === undefined ? [] : [found];
+      });
     const agrees = (other: readonly string[]): boolean =>
       answers.every((answer, run) => answer === (other[run] ?? answer));
     if (theirs.length > 0 && !theirs.some(agrees))
@@ -101,9 +130,15 @@ export async function run(): Promise<void> {
   const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
   try {
     const results = (await selectEngines(directory)).map((engine) => {
-      const store = `${engine.name.replace(" ", "-")}-${PEOPLE}`;
+      const isCurrent = VARIANTS.some(({ name }) => name === engine.name);
+      const store = `${isCurrent ? "this-build" : engine.name}-${PEOPLE}`;
       const dataDir = path.resolve(process.env.BENCH_KEEP ?? directory, store);
-      return runEngine({ engine, dataDir, people: PEOPLE, seconds: SECONDS, statements });
+      const job = { engine, dataDir, people: PEOPLE, seconds: SECONDS, statements };
+      const result = runEngine(job);
+      const hasColdRuns = COLD && (engine.name === CURRENT || engine.name === BASELINE);
+      return hasColdRuns
+        ? { ...result, measurements: new Map([...result.measurements, ...firstRuns(job)]) }
+        : result;
     });
     print([
       `\nQueries: ${PEOPLE} people, ${relationshipCount(PEOPLE)} relationships; median time per statement in ms`,

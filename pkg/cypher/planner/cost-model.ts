@@ -1,6 +1,6 @@
 import type { EntityKind, SearchIndex, Statistics } from "../../storage/keyed-graph.js";
 import { isList } from "../../values/index.js";
-import type { Adjacency, Count, Expr, LengthRange, Pipeline, Step } from "./plan.js";
+import type { Count, Expr, Pipeline, Relationship, Step } from "./plan.js";
 
 /** The relative cost of each kind of work. Testing a predicate on a cached row costs 1. */
 export const COST = {
@@ -78,21 +78,17 @@ export class CostModel {
 
   /**
    * The rows that one start node yields. Relationships of a type are assumed to be spread over the
-   * nodes that the pattern admits as its start.
+   * nodes that the pattern admits as its start, and further steps over those of its larger end. Both
+   * directions then give the same total.
    */
-  degree(
-    { types, direction, range }: Adjacency & { readonly range: LengthRange | undefined },
-    startNodes: number,
-  ): number {
-    const degree = ((direction === "both" ? 2 : 1) * this.rows("edge", types)) / startNodes;
-    if (range === undefined) return degree;
-    let rows = 0;
-    for (
-      let length = range.min;
-      length <= Math.min(range.max, range.min + LENGTHS_ESTIMATED);
-      length += 1
-    )
-      rows += Math.max(degree, 1) ** Math.min(length, 10);
+  degree({ types, direction, range }: Relationship, startNodes: number, endNodes: number): number {
+    const ends = (direction === "both" ? 2 : 1) * this.rows("edge", types);
+    if (range === undefined) return ends / startNodes;
+    const growth = Math.max(1, ends / Math.max(startNodes, endNodes));
+    const longest = Math.min(range.max, range.min + LENGTHS_ESTIMATED);
+    let rows = range.min === 0 ? 1 : 0;
+    for (let length = Math.max(1, range.min); length <= longest; length += 1)
+      rows += (ends / startNodes) * growth ** Math.min(length - 1, 10);
     return rows;
   }
 }

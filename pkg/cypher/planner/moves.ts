@@ -59,7 +59,9 @@ function expansion(
       : { step, cost: REPEATED_ROWS * nodes(far), rows: nodes(far) };
   }
   const degree =
-    connection.kind === "repetition" ? REPEATED_ROWS : model.degree(connection, nodes(near));
+    connection.kind === "repetition"
+      ? REPEATED_ROWS
+      : model.degree(connection, nodes(near), nodes(far));
   const rows = isInto ? Math.min(1, degree / nodes(far)) : degree;
   if (connection.kind === "repetition")
     return {

@@ -136,6 +136,15 @@ it("a pruning expansion reaches the nodes that paths reach, the start too", () =
     }
 });
 
+it.each([
+  ["MATCH (p:Person) WITH p ORDER BY p.id LIMIT 3 WHERE p.id > 2 RETURN count(*)", 1],
+  ["MATCH (p:Person) WITH p SKIP 399 WHERE p.id > 0 AND p.team = 0 RETURN count(*)", 1],
+  ["MATCH (p:Person) WITH p LIMIT 3 MATCH (p) WHERE p.id = 50 RETURN count(*)", 0],
+  ["MATCH (p:Person {id: 1}) OPTIONAL MATCH (p)-->(f) WITH f WHERE f.id = 0 RETURN count(*)", 0],
+])("a predicate is not moved past a limit or into an optional match: %s", (query, count) => {
+  expect(session.run(query).rows).toEqual([[count]]);
+});
+
 it("a predicate that can fail stays behind the clauses that guard it", () => {
   const query =
     "MATCH (p:Person) WITH p WHERE p.team <> 0 MATCH (p)-[:KNOWS]->(:Person {id: 8}) WITH p WHERE 40 / p.team > 0 RETURN count(*)";

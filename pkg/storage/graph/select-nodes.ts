@@ -106,7 +106,8 @@ function coerceBound(bound: Value, value: Value, isUntyped = false): Value {
   }
 }
 
-function numberOf(text: string): Value {
+/** The number that an untyped bound stands for; null if it is none. */
+export function numberOf(text: string): Value {
   if (/^-?\d{1,18}$/.test(text)) return integer(BigInt(text));
   const number = text.trim() === "" ? Number.NaN : Number(text);
   return Number.isNaN(number) ? null : float(number);

@@ -17,6 +17,10 @@ export interface EngineSpec {
   readonly kind: "library" | Peer;
   /** The URL of a build's library, or the path of a peer's entry point. */
   readonly module: string;
+  /** The budget of the read cache, if it is not the default. */
+  readonly cacheBytes?: number;
+  /** Writes to the measured labels and types that run beside the statements. */
+  readonly writesPerSecond?: number;
 }
 
 /** The peers are not dependencies of the project. */
@@ -38,8 +42,11 @@ export function findPeer(peer: Peer, directory: string | undefined): EngineSpec 
   }
 }
 
-export async function openEngine({ kind, module }: EngineSpec, dataDir: string): Promise<Engine> {
-  if (kind === "library") return openLibrary(await import(module), dataDir);
+export async function openEngine(
+  { kind, module, cacheBytes }: EngineSpec,
+  dataDir: string,
+): Promise<Engine> {
+  if (kind === "library") return openLibrary(await import(module), dataDir, cacheBytes);
   if (kind === "ladybug") return openLadybug(requireModule(module), dataDir);
   return openGrafeo(requireModule(module));
 }
@@ -56,14 +63,20 @@ async function loadNodes(query: Query, { people, cities }: SocialGraph): Promise
 }
 
 interface Library {
-  openGraph(options: { dataDir: string }): Promise<{
+  openGraph(options: { dataDir: string; env?: Readonly<Record<string, string>> }): Promise<{
     query(text: string, parameters?: Row): Promise<{ records: readonly Row[] }>;
     close(): Promise<void>;
   }>;
 }
 
-async function openLibrary({ openGraph }: Library, dataDir: string): Promise<Engine> {
-  const database = await openGraph({ dataDir });
+async function openLibrary(
+  { openGraph }: Library,
+  dataDir: string,
+  cacheBytes: number | undefined,
+): Promise<Engine> {
+  const settings =
+    cacheBytes === undefined ? {} : { env: { NORNICDB_READ_CACHE_BYTES: String(cacheBytes) } };
+  const database = await openGraph({ dataDir, ...settings });
   const query: Query = async (text, parameters) => (await database.query(text, parameters)).records;
   const connect = (type: string, label: string): string =>
     `MATCH (a:Person {id: r.source}), (b:${label} {id: r.target})

@@ -1,6 +1,7 @@
 /** Measures one engine, in a process of its own. Takes a `Job` as JSON in its only argument. */
 import { mkdirSync, readdirSync, statSync, writeSync } from "node:fs";
 import path from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { generateGraph, seededRandom } from "./query-dataset.js";
 import { type Engine, type EngineSpec, openEngine, type Row } from "./query-engines.js";
 import type { Statement } from "./query-statements.js";
@@ -18,6 +19,7 @@ export interface Job {
 export interface Measurement {
   readonly name: string;
   readonly value?: number;
+  readonly firstMs?: number;
   /** The results of the first executions. */
   readonly answers?: readonly string[];
   readonly error?: string;
@@ -51,17 +53,20 @@ async function measure(engine: Engine, statement: Statement, job: Job): Promise<
   const timesMs: number[] = [];
   const answers: string[] = [];
   const endMs = performance.now() + job.seconds * 1000;
-  const needsMore = (): boolean => timesMs.length < EXECUTIONS_MIN && (timesMs[0] ?? 0) < SLOW_MS;
+  const needsMore = (): boolean =>
+    timesMs.length < (job.seconds > 0 ? EXECUTIONS_MIN : 1) && (timesMs[0] ?? 0) < SLOW_MS;
   while (needsMore() || performance.now() < endMs) {
     const parameters = Object.fromEntries(
       names.map((name) => [name, Math.floor(random() * job.people)]),
     );
+    // A statement that runs on this thread would otherwise never let the writes' timer fire.
+    if (job.engine.writesPerSecond !== undefined) await setImmediate();
     const startMs = performance.now();
     const rows = await engine.query(text, parameters);
     timesMs.push(performance.now() - startMs);
     if (answers.length < ANSWERS_MAX) answers.push(canonical(rows, text.includes("ORDER BY")));
   }
-  return { name: statement.name, value: median(timesMs), answers };
+  return { name: statement.name, firstMs: timesMs[0] as number, value: median(timesMs), answers };
 }
 
 function directoryBytes(directory: string): number {
@@ -77,11 +82,43 @@ async function load(engine: Engine, people: number): Promise<Measurement> {
   return { name: "load, s", value: (performance.now() - startMs) / 1000 };
 }
 
+/** They change cached nodes and adjacency lists, but no result. */
+const WRITES = [
+  "MATCH (p:Person {id: $i}) SET p.visits = coalesce(p.visits, 0) + 1",
+  "MATCH (p:Person {id: $i})-[k:KNOWS]->(f) WITH p, k, f LIMIT 1 CREATE (p)-[:KNOWS {since: k.since}]->(f) DELETE k",
+] as const;
+
+/** @returns a function that stops the writes, and reports the rate that they reached */
+function startWrites(
+  engine: Engine,
+  perSecond: number,
+  people: number,
+): () => Promise<Measurement> {
+  const random = seededRandom(99);
+  const startMs = performance.now();
+  const pending = new Set<Promise<unknown>>();
+  let count = 0;
+  const timer = setInterval(() => {
+    for (; count < ((performance.now() - startMs) * perSecond) / 1000; count += 1) {
+      const write = engine.query(WRITES[count % 2] as string, { i: Math.floor(random() * people) });
+      pending.add(write);
+      void write.then(() => pending.delete(write));
+    }
+  }, 1000 / perSecond);
+  return async () => {
+    clearInterval(timer);
+    await Promise.all(pending);
+    return { name: "writes per second", value: (1000 * count) / (performance.now() - startMs) };
+  };
+}
+
 async function runJob(job: Job): Promise<void> {
   mkdirSync(job.dataDir, { recursive: true });
   const isEmpty = readdirSync(job.dataDir).length === 0;
   const engine = await openEngine(job.engine, job.dataDir);
   if (isEmpty) report(await load(engine, job.people));
+  const { writesPerSecond } = job.engine;
+  const stopWrites = writesPerSecond && startWrites(engine, writesPerSecond, job.people);
   for (const statement of job.statements) {
     try {
       report(await measure(engine, statement, job));
@@ -89,6 +126,7 @@ async function runJob(job: Job): Promise<void> {
       report({ name: statement.name, error: String(error) });
     }
   }
+  if (stopWrites) report(await stopWrites());
   report({ name: "peak memory, MiB", value: (process.resourceUsage().maxRSS * 1024) / MIB });
   await engine.close();
   report({ name: "on disk, MiB", value: directoryBytes(job.dataDir) / MIB });

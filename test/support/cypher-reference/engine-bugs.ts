@@ -27,12 +27,18 @@ export const ENGINE_BUGS: Readonly<Record<string, () => void>> = {
       rule({ ...pipeline, isSet: true }),
     );
   },
-  "a filter is moved in front of a limit": () => {
+  "a filter is pushed into an OPTIONAL MATCH": () => {
     vi.spyOn(LOGICAL_RULES, "push-predicates").mockImplementation((pipeline) => {
-      const steps = [...pipeline.steps];
-      for (const [at, step] of pipeline.steps.entries())
-        if (step.op === "filter" && steps[at - 1]?.op === "limit")
-          steps.splice(at - 1, 2, step, steps[at - 1]!);
+      const steps: Step[] = [];
+      for (const step of pipeline.steps) {
+        const last = steps.at(-1);
+        if (step.op !== "filter" || last?.op !== "optional") steps.push(step);
+        else
+          steps.splice(-1, 1, {
+            op: "optional",
+            body: { ...last.body, steps: [...last.body.steps, step] },
+          });
+      }
       return { ...pipeline, steps };
     });
   },

@@ -33,6 +33,8 @@ export async function openEngineSubject({
   const runIn =
     (writeSet: WriteSet): Run =>
     async (text, parameters) => {
+      // This store fills its indexes at once.
+      if (text === "CALL db.awaitIndexes()") return { columns: [], rows: [] };
       const query = session.engine.prepare(text);
       if (query.command?.kind === "create-index") {
         const { labels, properties, entity } = query.command;

@@ -8,6 +8,7 @@ import { type GraphSource, LEVEL_NEWEST, type Operation } from "../../../pkg/sto
 import { DigestSums } from "../../../pkg/storage/integrity/digest-sums.js";
 import { graphModel } from "../../../pkg/storage/sqlite/graph/graph-model.js";
 import { SqliteSource } from "../../../pkg/storage/sqlite/graph/sqlite-source.js";
+import { definePropertiesText } from "../../../pkg/storage/sqlite/graph/stored-properties.js";
 import { prepareSchema, writeState } from "../../../pkg/storage/sqlite/schema.js";
 import { parseStoredMap, storedText } from "../../../pkg/values/index.js";
 
@@ -38,7 +39,9 @@ function emptyDatabase(): Database.Database {
     );
     template = connection.serialize();
   }
-  return new Database(template);
+  const connection = new Database(template);
+  definePropertiesText(connection);
+  return connection;
 }
 
 /** The real store in an in-memory database, written without a log. It has one snapshot, the latest. */

@@ -1,5 +1,4 @@
 import type { ForkedTerm, LogIndex, NewHistory, Position } from "../../../base/index.js";
-import { valueKey } from "../../canonical.js";
 import type {
   Change,
   EdgeQuery,
@@ -27,6 +26,7 @@ import { readChanges } from "../applied-rows.js";
 import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { readState } from "../schema.js";
 import { allTableRows } from "../tables/table-rows.js";
+import { chooseIndex, type IndexAccess } from "./find-access.js";
 import { IndexList } from "./index-entries.js";
 import { PROPERTIES, propertiesSql } from "./stored-properties.js";
 import { labelKey, typeKey } from "./tokens.js";
@@ -36,6 +36,12 @@ const EDGE = `id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version
 
 /** Sorting this many edges by id takes a few milliseconds. */
 const SORTED_EDGES_MAX = 2_000;
+
+/**
+ * Each page of a range sorts all its entries by id. With this many, a scan of the label fills a
+ * page sooner.
+ */
+const SORTED_MAX = 5_000;
 
 /**
  * Reads committed graph data. Each call sees one consistent state. Every row read is verified
@@ -181,10 +187,16 @@ export class SqliteReader {
     const index = this.#usableIndex(query);
     const node = `n.id, n.labels, ${PROPERTIES}, n.version, n.hash`;
     if (index !== undefined) {
-      yield* this.#prepared(
-        `SELECT ${node} FROM index_entries e JOIN nodes n ON n.key = e.key
-         WHERE e.index_id = ? AND e.value_key IN (?, ?) AND e.node_id > ? ORDER BY e.node_id`,
-      ).iterate(index.id, ...index.keys, after) as IterableIterator<NodeRecord>;
+      const entries = `SELECT e.key FROM index_entries e WHERE ${index.where} AND e.node_id > ? ORDER BY e.node_id`;
+      // Only keys are sorted, because nodes may be large.
+      const keys = this.#prepared(entries)
+        .pluck()
+        .iterate(...index.parameters, after);
+      const read = this.#prepared(`SELECT ${NODE} FROM nodes WHERE key = ?`);
+      for (const key of keys) {
+        const found = read.get(key) as NodeRecord | undefined;
+        if (found !== undefined) yield found;
+      }
     } else if (query.label !== undefined) {
       yield* this.#prepared(
         `SELECT ${node} FROM node_labels l JOIN nodes n ON n.key = l.node
@@ -204,21 +216,18 @@ export class SqliteReader {
     }
   }
 
-  #usableIndex(
-    query: NodeQuery,
-  ): { readonly id: number; readonly keys: readonly [string, string] } | undefined {
-    if (query.label === undefined) return undefined;
-    const { label, where = [] } = query;
-    if (where.length === 0) return undefined;
+  #usableIndex(query: NodeQuery): IndexAccess | undefined {
+    const { label, where = [], ranges = [] } = query;
+    if (label === undefined || where.length + ranges.length === 0) return undefined;
     this.#indexes ??= new IndexList(this.#connection);
-    const indexes = this.#indexes
-      .all()
-      .filter((one) => one.label === label && one.id > 0 && one.filledTo === undefined);
-    for (const { property, value, or = value } of where) {
-      const index = indexes.find((one) => one.property === property);
-      if (index !== undefined) return { id: index.id, keys: [valueKey(value), valueKey(or)] };
-    }
-    return undefined;
+    const index = chooseIndex(query, this.#indexes.all());
+    if (index === undefined || index.isInIdOrder || needsFullScan(query)) return index;
+    const sql = `SELECT count(*) FROM (SELECT 1 FROM index_entries e WHERE ${index.where} LIMIT ${SORTED_MAX})`;
+    return (this.#prepared(sql)
+      .pluck()
+      .get(...index.parameters) as number) < SORTED_MAX
+      ? index
+      : undefined;
   }
 
   /** Runs `body` in one read transaction. */
