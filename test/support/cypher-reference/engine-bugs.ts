@@ -42,6 +42,15 @@ export const ENGINE_BUGS: Readonly<Record<string, () => void>> = {
       return { ...pipeline, steps };
     });
   },
+  "a filter is moved in front of a limit": () => {
+    vi.spyOn(LOGICAL_RULES, "push-predicates").mockImplementation((pipeline) => {
+      const steps = [...pipeline.steps];
+      for (const [at, step] of pipeline.steps.entries())
+        if (step.op === "filter" && steps[at - 1]?.op === "limit")
+          steps.splice(at - 1, 2, step, steps[at - 1]!);
+      return { ...pipeline, steps };
+    });
+  },
   "a cached record survives a write": () => {
     vi.spyOn(CachedRecords.prototype, "refresh").mockImplementation(() => {});
   },

@@ -10,8 +10,9 @@ import {
   propertyPredicate,
   variable,
 } from "./expressions.js";
+import { matchClause } from "./match.js";
 import { chain, declare, startMatch } from "./patterns.js";
-import { projection } from "./projections.js";
+import { paging, projection } from "./projections.js";
 import { namesOf, type Scope, type Source } from "./source.js";
 
 const matchOf = (where: Expression | undefined, ...chains: Chain[]): Match => ({
@@ -38,6 +39,30 @@ export function indexQuery(source: Source): SingleQuery {
   const key = tested.kind === "property" ? tested : property("n", source.pick(KEYS));
   const orderBy = [{ key, descending: source.percent(50) }];
   return { clauses, result: { ...result, orderBy, limit: source.pick([1, 2, 3]) } };
+}
+
+/** Predicate pushdown: a filter after WITH, which must stop at a limit and at an optional match. */
+export function pushdownQuery(source: Source): SingleQuery {
+  const first = matchOf(undefined, { first: { variable: "n" }, steps: [] });
+  const outer: Scope = new Map([["n", "node"]]);
+  const [second, scope] = source.percent(70)
+    ? matchClause(source, outer, source.percent(60))
+    : [undefined, outer];
+  const page = source.percent(40) ? paging(source, scope, false) : { orderBy: [] };
+  const where = propertyPredicate(
+    source,
+    scope,
+    source.pick(namesOf(scope, "node", "relationship")),
+  );
+  const filter = {
+    kind: "with",
+    projection: { distinct: false, star: true, items: [], ...page },
+    where,
+  } as const;
+  return {
+    clauses: [first, ...(second ? [second] : []), filter],
+    result: projection(source, scope, true)[0],
+  };
 }
 
 /** Hash joins: two patterns without a common variable, and an equality between them. */

@@ -3,7 +3,7 @@
 import type { Clause, Expression, Query, SingleQuery } from "../query.js";
 import { condition, entityLists, valueList } from "./expressions.js";
 import { type Generated, matchClause } from "./match.js";
-import { indexQuery, joinQuery, reachabilityQuery } from "./optimizer-shapes.js";
+import { indexQuery, joinQuery, pushdownQuery, reachabilityQuery } from "./optimizer-shapes.js";
 import { paging, plainItem, projection } from "./projections.js";
 import type { Scope, Source, Type } from "./source.js";
 
@@ -68,6 +68,7 @@ export function readQuery(source: Source): Query {
     [3, () => queryOf(indexQuery(source))],
     [2, () => queryOf(joinQuery(source))],
     [2, () => queryOf(reachabilityQuery(source))],
+    [3, () => queryOf(pushdownQuery(source))],
     [1, () => union(source)],
   );
 }
