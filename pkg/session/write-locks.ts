@@ -46,7 +46,11 @@ export class WriteLocks {
    */
   of(written: Entries, all: Entries, constraints: readonly SchemaDefinition[]): LockSet {
     const locks = new Map<LockMode, Set<string>>();
-    const add: AddLock = (mode, key) => locks.set(mode, (locks.get(mode) ?? new Set()).add(key));
+    const add: AddLock = (mode, key) => {
+      const keys = locks.get(mode);
+      if (keys === undefined) locks.set(mode, new Set([key]));
+      else keys.add(key);
+    };
     for (const key of this.#shared) add("share", key);
     for (const [id, entry] of written.nodes) {
       const key = entry.base === undefined ? this.#mergedNodes.get(id) : nodeKey(id);

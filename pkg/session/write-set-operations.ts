@@ -115,12 +115,12 @@ export function withoutNewer(operations: readonly Operation[]): readonly Operati
   });
 }
 
+const ABSENT: Precondition = { exists: false };
+
 function createNode({ id, labels, properties }: NodeValue): Operation {
-  const content = { labels, properties: toStoredMap(properties) };
-  return { op: "put_node", id, ...content, if: { exists: false } };
+  return { op: "put_node", id, labels, properties: toStoredMap(properties), if: ABSENT };
 }
 
 function createEdge({ id, from, to, type, properties }: EdgeValue): Operation {
-  const content = { from, to, type, properties: toStoredMap(properties) };
-  return { op: "put_edge", id, ...content, if: { exists: false } };
+  return { op: "put_edge", id, from, to, type, properties: toStoredMap(properties), if: ABSENT };
 }

@@ -231,7 +231,7 @@ function putEdge(
   const before = writeSet.edge(op.id);
   checkExpected("edge", op.id, before, expect);
   for (const end of [op.from, op.to]) {
-    if (writeSet.node(end) === undefined) {
+    if (!writeSet.hasEndNode(end)) {
       throw refuse("CONFLICT", `edge "${op.id}" needs node "${end}", which does not exist`);
     }
   }

@@ -6,6 +6,8 @@ import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "./r
 export interface GraphView {
   node(id: string): NodeRecord | undefined;
   edge(id: string): EdgeRecord | undefined;
+  /** A faster test than `node` for the end of a new edge. */
+  hasEndNode?(id: string): boolean;
   /**
    * Up to `limit` distinct edges incident to the node, ordered by id.
    * @param charsMax - stop after the edge that takes the total size above this many characters
@@ -57,8 +59,13 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
   #increments: Map<string, Map<string, number>> | undefined;
   /** Size of all before and after images, in characters. */
   chars = 0;
-  /** Ids of changed edges, by their old and new endpoints. */
+  /** Ids of changed edges, by their old and new endpoints. Built when a node is first deleted. */
   #edgesByNode: Map<string, Set<string>> | undefined;
+  /** Ids that the store lacks. A creation looks its id up twice, first for its precondition. */
+  #absentNodes: Set<string> | undefined;
+  #absentEdges: Set<string> | undefined;
+  /** The same holds for a guarded update, but records are too large to keep more than one. */
+  #lastNode: NodeRecord | undefined;
 
   constructor(base: GraphView) {
     this.base = base;
@@ -90,12 +97,26 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
 
   node(id: string): NodeRecord | undefined {
     const change = this.nodes.get(id);
-    return change === undefined ? this.base.node(id) : change.after;
+    if (change !== undefined) return change.after;
+    if (this.#lastNode?.id === id) return this.#lastNode;
+    if (this.#absentNodes?.has(id)) return undefined;
+    this.#lastNode = this.base.node(id);
+    if (this.#lastNode === undefined) this.#absentNodes = (this.#absentNodes ?? new Set()).add(id);
+    return this.#lastNode;
+  }
+
+  hasEndNode(id: string): boolean {
+    if (this.nodes.has(id) || this.base.hasEndNode === undefined) return this.node(id) !== undefined;
+    return this.base.hasEndNode(id);
   }
 
   edge(id: string): EdgeRecord | undefined {
     const change = this.edges.get(id);
-    return change === undefined ? this.base.edge(id) : change.after;
+    if (change !== undefined) return change.after;
+    if (this.#absentEdges?.has(id)) return undefined;
+    const edge = this.base.edge(id);
+    if (edge === undefined) this.#absentEdges = (this.#absentEdges ?? new Set()).add(id);
+    return edge;
   }
 
   index(label: string, property: string): IndexRecord | undefined {
@@ -104,7 +125,11 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
   }
 
   edgesOf(nodeId: string, limit: number, charsMax?: number): readonly EdgeRecord[] {
-    const changedEdges = this.#edgesByNode?.get(nodeId);
+    if (this.#edgesByNode === undefined) {
+      this.#edgesByNode = new Map();
+      for (const [id, { before, after }] of this.edges) this.#touchEnds(id, before, after);
+    }
+    const changedEdges = this.#edgesByNode.get(nodeId);
     const hidden = changedEdges?.size ?? 0;
     const found = this.base
       .edgesOf(nodeId, limit + hidden, charsMax)
@@ -129,11 +154,7 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
     this.#edges ??= new Map();
     this.chars += set(this.#edges, id, known, after, edgeChars);
     if (after === undefined) this.#increments?.delete(edgeKey(id));
-    for (const edge of [known, after]) {
-      if (edge === undefined) continue;
-      this.#touch(edge.from, id);
-      this.#touch(edge.to, id);
-    }
+    if (this.#edgesByNode !== undefined) this.#touchEnds(id, known, after);
   }
 
   addIncrement(key: string, property: string, by: number): void {
@@ -146,6 +167,14 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
     const index = after ?? known;
     this.#indexes ??= new Map();
     if (index !== undefined) set(this.#indexes, indexId(index), known, after, () => 0);
+  }
+
+  #touchEnds(id: string, before: EdgeRecord | undefined, after: EdgeRecord | undefined): void {
+    for (const edge of [before, after]) {
+      if (edge === undefined) continue;
+      this.#touch(edge.from, id);
+      this.#touch(edge.to, id);
+    }
   }
 
   #touch(nodeId: string, edgeId: string): void {

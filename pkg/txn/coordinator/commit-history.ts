@@ -1,5 +1,5 @@
 import { TXN_LIMITS } from "../limits.js";
-import { conflictsWith, LOCK_MODES, type Lock, modeBit } from "../locks/lock-modes.js";
+import { conflictsWith, LOCK_MODES, type Lock } from "../locks/lock-modes.js";
 
 /** For each key, the last commit that held it, per lock mode. */
 type Generation = Map<string, number[]>;
@@ -56,7 +56,7 @@ function lastIn(generation: Generation, { key, mode }: Lock): number {
   const byMode = generation.get(key);
   if (byMode === undefined) return 0;
   let last = 0;
-  for (const [at, held] of LOCK_MODES.entries())
-    if (conflictsWith(mode, modeBit(held))) last = Math.max(last, byMode[at] as number);
+  for (let at = 0; at < byMode.length; at += 1)
+    if (conflictsWith(mode, 1 << at)) last = Math.max(last, byMode[at] as number);
   return last;
 }

@@ -35,6 +35,10 @@ import { labelKey, TokenWriter } from "./tokens.js";
 const EDGE =
   'key, source, token, target, id, from_id AS "from", to_id AS "to", type, properties, version, hash';
 
+const GET_EDGE = `SELECT ${EDGE} FROM edges WHERE id = ?`;
+/** About 12 MiB. */
+const END_KEYS_MAX = 131_072;
+
 interface StoredNode extends NodeRecord {
   readonly key: number;
 }
@@ -63,6 +67,8 @@ export class SqliteStore implements GraphStore {
   readonly #counters: KeyCounters;
   /** The keys of the nodes that the open transaction has read or written, by id. */
   #nodeKeys = new Map<string, number>();
+  /** The keys of verified nodes that new edges have ended at, by id. It outlasts commits. */
+  #endKeys = new Map<string, number>();
   readonly #connection: Connection;
   readonly #statements = new Map<string, Statement>();
   /** Declared indexes by `indexId`. */
@@ -94,6 +100,7 @@ export class SqliteStore implements GraphStore {
   /** Reloads cached state from the database after a rollback. */
   reload(): void {
     this.#nodeKeys = new Map();
+    this.#endKeys = new Map();
     this.#tokens.reload();
     this.#counters.reload();
     this.keyChanges.reload();
@@ -120,6 +127,16 @@ export class SqliteStore implements GraphStore {
     return this.#readVerified(`n:${id}`, () => this.#readNode(id), verifyNode);
   }
 
+  /** An edge does not depend on its ends' content, so each end is read and verified only once. */
+  hasEndNode(id: string): boolean {
+    if (this.#endKeys.has(id)) return true;
+    const node = this.node(id) as StoredNode | undefined;
+    if (node === undefined) return false;
+    if (this.#endKeys.size >= END_KEYS_MAX) this.#endKeys = new Map();
+    this.#endKeys.set(id, node.key);
+    return true;
+  }
+
   #readNode(id: string): StoredNode | undefined {
     const found = this.#getNode.get(id) as [number, string, string, number, number] | undefined;
     if (found === undefined) return undefined;
@@ -141,11 +158,11 @@ export class SqliteStore implements GraphStore {
 
   /** The key of a relationship's end. If the node is yet to be written, reserves one for it. */
   #endKey(id: string): number {
-    return this.#storedKey(id) ?? this.#newKey(id);
+    return this.#endKeys.get(id) ?? this.#storedKey(id) ?? this.#newKey(id);
   }
 
   edge(id: string): EdgeRecord | undefined {
-    const get = this.#prepared(`SELECT ${EDGE} FROM edges WHERE id = ?`);
+    const get = this.#prepared(GET_EDGE);
     return this.#readVerified(`e:${id}`, () => get.get(id) as EdgeRecord, verifyEdge);
   }
 
@@ -288,6 +305,7 @@ export class SqliteStore implements GraphStore {
     if (after === undefined) {
       this.#prepared("DELETE FROM nodes WHERE key = ?").run(key);
       this.#nodeKeys.delete(id);
+      this.#endKeys.delete(id);
       this.#counters.onDelete();
     } else if (before === undefined) {
       this.#addNode.add(key, id, after.labels, after.properties, after.version, after.hash);
@@ -399,6 +417,7 @@ export class SqliteStore implements GraphStore {
     } else {
       // The node keeps its key, to which its relationships refer.
       this.#nodeKeys.set(id, this.#endKey(id));
+      this.#endKeys.delete(id);
       this.#prepared("DELETE FROM node_labels WHERE node_id = ?").run(id);
       this.#prepared("DELETE FROM index_entries WHERE node_id = ?").run(id);
       this.#prepared("DELETE FROM nodes WHERE id = ?").run(id);
