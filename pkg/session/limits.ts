@@ -7,8 +7,8 @@ export const QUERY_LIMITS = {
   inlineParameterCharsMax: 16 * 1024,
   /** A statement on the calling thread that needs more memory restarts on a worker. */
   inlineMemoryBytes: 1024 * 1024,
-  /** After a statement has held the calling thread longer, its next executions go to a worker. */
-  inlineMsMax: 20,
+  /** A statement that takes longer on the calling thread twice in a row goes to a worker for a while. */
+  inlineMsMax: 5,
   /** Rows leave in parts of about this size. */
   batchBytes: 64 * 1024,
   /** Rows that a statement may keep ready: all of one that writes, the rest of a forgotten one. */

@@ -54,6 +54,7 @@ export async function openQueryFixture({
   timers,
   procedures,
   checkpoint,
+  inline,
   overrides,
 }: {
   importDir?: string | null;
@@ -61,6 +62,8 @@ export async function openQueryFixture({
   timers?: Timers;
   procedures?: readonly Procedure[];
   checkpoint?: () => void;
+  /** Runs short statements outside `host`, which then stands for the workers. */
+  inline?: (storage: { readonly path: string }) => QueriesParts["inline"];
   overrides?: Partial<QueriesParts>;
 } = {}) {
   const folder = mkdtempSync(join(tmpdir(), "query-"));
@@ -89,6 +92,7 @@ export async function openQueryFixture({
   const queries = new Queries({
     ...PORTS,
     host,
+    inline: inline?.(storage),
     transactions,
     readLevel: "ONE",
     isMultiRegion: false,

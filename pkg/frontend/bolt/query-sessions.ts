@@ -58,6 +58,9 @@ class Session implements QuerySession {
   /** Aborts the current transaction, including one that is still being opened. */
   #abortController = new AbortController();
 
+  /** Requests in progress, which may be waiting on the signal. */
+  #unfinished = 0;
+
   constructor(deps: QuerySessionsDeps, client: SessionClient) {
     this.#deps = deps;
     this.#client = client;
@@ -69,7 +72,7 @@ class Session implements QuerySession {
   };
 
   async begin(options: TransactionOptions): Promise<void> {
-    this.#transaction = await this.#deps.queries.begin(this.#optionsOf(options));
+    this.#transaction = await this.#abortable(this.#deps.queries.begin(this.#optionsOf(options)));
   }
 
   async run(
@@ -115,7 +118,7 @@ class Session implements QuerySession {
    */
   async #redirectOnConflict<T>(work: Promise<T>): Promise<T> {
     try {
-      return await work;
+      return await this.#abortable(work);
     } catch (error) {
       const isRetryable = error instanceof QueryError && error.isTransient;
       if (!isRetryable || !this.#client.isRouted) throw error;
@@ -128,6 +131,15 @@ class Session implements QuerySession {
     }
   }
 
+  async #abortable<T>(request: Promise<T>): Promise<T> {
+    this.#unfinished += 1;
+    try {
+      return await request;
+    } finally {
+      this.#unfinished -= 1;
+    }
+  }
+
   async rollback(): Promise<void> {
     const transaction = this.#transaction;
     this.#transaction = undefined;
@@ -135,8 +147,11 @@ class Session implements QuerySession {
   }
 
   reset(): Promise<void> {
-    this.#abortController.abort(terminated());
-    this.#abortController = new AbortController();
+    // Drivers send RESET after every statement, and an abort costs more than a point query.
+    if (this.#unfinished > 0) {
+      this.#abortController.abort(terminated());
+      this.#abortController = new AbortController();
+    }
     return this.rollback();
   }
 

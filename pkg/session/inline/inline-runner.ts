@@ -120,9 +120,11 @@ export class InlineRunner {
     const started = runWhole(transaction, statement);
     const ms = clock.monotonicMs() - startMs;
     this.#busyMs += ms;
-    if (started === undefined || ms > QUERY_LIMITS.inlineMsMax) profile.onTooLong();
-    else profile.onShort();
-    if (started === undefined) return undefined;
+    if (started === undefined) {
+      profile.onTooLong();
+      return undefined;
+    }
+    profile.onCompleted(ms);
     const { snapshot, reads } = started.intent as Changes;
     this.#visible = snapshot;
     const isCurrent =

@@ -21,6 +21,7 @@ export class StatementProfile {
   /** Executions that go to a worker before the next attempt. */
   #skips = 0;
   #backoff = 0;
+  #wasSlow = false;
 
   constructor(writes: boolean) {
     this.writes = writes;
@@ -33,8 +34,12 @@ export class StatementProfile {
     return false;
   }
 
-  onShort(): void {
-    this.#backoff = Math.max(0, this.#backoff - 1);
+  /** One slow execution proves nothing, because the system may have descheduled the thread. */
+  onCompleted(ms: number): void {
+    const isSlow = ms > QUERY_LIMITS.inlineMsMax;
+    if (!isSlow) this.#backoff = Math.max(0, this.#backoff - 1);
+    else if (this.#wasSlow) this.onTooLong();
+    this.#wasSlow = isSlow;
   }
 
   onTooLong(): void {
