@@ -144,7 +144,7 @@ async function compareOneNode(
       servers: [server],
       workload: boltWorkload(server.listening.bolt as string, kind),
     }));
-    await compare({ name: `Bolt ${kind}`, limit: 1, subjects });
+    await compare({ name: `Bolt ${kind}`, limit: 0.5, subjects });
   }
 }
 
