@@ -204,7 +204,7 @@ export class HostedTransaction {
     const context = this.#context(statement, writeSet, wait, terminated);
     const onFinish = (): readonly Notice[] => {
       // The lookups for warnings are not part of the read set.
-      const notices = prepared.notices({ ...this.#latestSnapshot(), isClean: writeSet.isClean });
+      const notices = prepared.notices({ isClean: writeSet.isClean, ...this.#latestSnapshot() });
       // The snapshot of a write stays open for its constraint check.
       if (!prepared.writes) this.#releaseSnapshot();
       return isolation === "snapshot" ? [...notices, NOT_SERIALIZABLE] : notices;
@@ -286,7 +286,7 @@ export class HostedTransaction {
       onMerge: (entity) => locks.onMerge(entity),
       lockShared: (entity) => locks.lockShared(entity),
       isFilling: (index, secondsMax) => wait.isFilling(index, secondsMax),
-      catalog: { ...catalogOf(writeSet.source), ...listing },
+      catalog: Object.assign(catalogOf(writeSet.source), listing),
       checkCancelled: () => {
         this.#deps.checkpoint();
         this.#checkCanceled();

@@ -7,7 +7,7 @@ export const QUERY_LIMITS = {
   inlineParameterCharsMax: 16 * 1024,
   /** A statement on the calling thread that needs more memory restarts on a worker. */
   inlineMemoryBytes: 1024 * 1024,
-  /** A statement that takes longer on the calling thread twice in a row goes to a worker for a while. */
+  /** A statement that takes longer on the calling thread five times in a row moves to a worker. */
   inlineMsMax: 5,
   /** Rows leave in parts of about this size. */
   batchBytes: 64 * 1024,

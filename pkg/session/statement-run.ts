@@ -144,8 +144,8 @@ export class StatementRun {
   }
 
   #take(): Batch {
-    const batch = this.#kept.shift() ?? this.#writer.take();
-    return { ...batch, summary: this.#kept.length === 0 ? this.#summary : undefined };
+    const { rows, ends } = this.#kept.shift() ?? this.#writer.take();
+    return { rows, ends, summary: this.#kept.length === 0 ? this.#summary : undefined };
   }
 
   /**

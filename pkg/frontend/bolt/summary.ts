@@ -39,15 +39,24 @@ export function summaryFields(
   return fields;
 }
 
-/** Converts counter names to Bolt's kebab case: `nodesCreated` becomes `nodes-created`. */
+const kebabNames = new Map<string, string>();
+
+/** `nodesCreated` becomes `nodes-created`. */
+function kebabCase(name: string): string {
+  let converted = kebabNames.get(name);
+  if (converted === undefined) {
+    converted = name.replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`);
+    kebabNames.set(name, converted);
+  }
+  return converted;
+}
+
 function statsOf(counters: QuerySummary["counters"]): ValueMap {
   const stats = new Map<string, Value>();
-  for (const [name, count] of Object.entries(counters))
-    if (count > 0)
-      stats.set(
-        name.replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`),
-        count,
-      );
+  for (const name in counters) {
+    const count = counters[name] as number;
+    if (count > 0) stats.set(kebabCase(name), count);
+  }
   if (stats.size > 0) stats.set("contains-updates", true);
   return stats;
 }

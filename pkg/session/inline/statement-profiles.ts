@@ -10,6 +10,7 @@ import type { StatementText, StatementType } from "../protocol.js";
 const NEEDS_WORKER = /=~|\b(?:csv|call|show|terminate|apoc)\b/i;
 
 const PROFILES_MAX = 1_000;
+const SLOW_RUNS_MAX = 5;
 const SKIPS_MIN = 8;
 const SKIPS_MAX = 1_024;
 /** The size that any parameter value counts as, beside its characters. */
@@ -21,7 +22,7 @@ export class StatementProfile {
   /** Executions that go to a worker before the next attempt. */
   #skips = 0;
   #backoff = 0;
-  #wasSlow = false;
+  #slowRuns = 0;
 
   constructor(writes: boolean) {
     this.writes = writes;
@@ -36,10 +37,9 @@ export class StatementProfile {
 
   /** One slow execution proves nothing, because the system may have descheduled the thread. */
   onCompleted(ms: number): void {
-    const isSlow = ms > QUERY_LIMITS.inlineMsMax;
-    if (!isSlow) this.#backoff = Math.max(0, this.#backoff - 1);
-    else if (this.#wasSlow) this.onTooLong();
-    this.#wasSlow = isSlow;
+    this.#slowRuns = ms > QUERY_LIMITS.inlineMsMax ? this.#slowRuns + 1 : 0;
+    if (this.#slowRuns >= SLOW_RUNS_MAX) this.onTooLong();
+    else this.#backoff = Math.max(0, this.#backoff - 1);
   }
 
   onTooLong(): void {

@@ -189,8 +189,11 @@ export class LockOwner implements LeaseHolder {
   ): Promise<R> {
     const { service, lease, session } = this.#deps;
     const owner = this.#number ?? lease.nextOwner();
-    const name = { lease: lease.id, owner, term: this.#term, session };
-    const receipt = await service.commit({ ...name, ...claim, locks: toLockSet(locks) }, propose);
+    const term = this.#term;
+    const receipt = await service.commit(
+      { lease: lease.id, owner, term, session, ...claim, locks: toLockSet(locks) },
+      propose,
+    );
     this.#forget(() => true);
     this.#isLost = false;
     this.#detach();
