@@ -9,8 +9,8 @@ import type { RowFormat, StatementText, TransactionStart } from "./protocol.js";
 import type { CommittedResult, QueryTransaction, TransactionOptions } from "./query-transaction.js";
 import { terminated } from "./refusals.js";
 import { StatementContexts } from "./statement-contexts.js";
-import { EMBEDDER } from "./transaction-lifetime.js";
 import { OpenTransaction, type QueriesParts, type SharedState } from "./transaction.js";
+import { EMBEDDER } from "./transaction-lifetime.js";
 
 /** An inline read returns before anything could cancel it. */
 const NEVER_CANCELED = new Int32Array(1);
@@ -62,7 +62,8 @@ export class Queries {
         if (result !== undefined) return result;
       }
       const writes = profile?.writes && !options.readOnly;
-      const host = inline && writes ? new InlineWrite(this.#parts, inline, profile, position) : undefined;
+      const host =
+        inline && writes ? new InlineWrite(this.#parts, inline, profile, position) : undefined;
       transaction = this.#begin(options, true, position, host);
     } finally {
       this.#opening -= 1;

@@ -14,6 +14,7 @@ import { ConstraintBuilds } from "./constraint-builds.js";
 import { QueryError } from "./error.js";
 import { execute, toBatchFailure } from "./execution.js";
 import { type FindRequest, IdempotentRequest, reconcileDuplicate } from "./idempotent-request.js";
+import type { InlineRunner } from "./inline/inline-runner.js";
 import { explainRefusal } from "./operation-refusals.js";
 import { afterCommit } from "./outcome.js";
 import {
@@ -48,9 +49,8 @@ import {
   toQueryError,
 } from "./refusals.js";
 import { ClientRows } from "./row-batches.js";
-import type { InlineRunner } from "./inline/inline-runner.js";
-import type { StatementContexts } from "./statement-contexts.js";
 import { settled } from "./settled.js";
+import type { StatementContexts } from "./statement-contexts.js";
 import { type LifetimeDeps, TransactionLifetime } from "./transaction-lifetime.js";
 import { isNewer, withoutNewer } from "./write-set-operations.js";
 

@@ -8,11 +8,11 @@ import {
 import {
   type Queries,
   QueryError,
-  type QueryTransaction,
-  type QueryResult as RunningResult,
-  type RowFormat,
-  type Summary,
   type TransactionOptions as QueryOptions,
+  type QueryTransaction,
+  type RowFormat,
+  type QueryResult as RunningResult,
+  type Summary,
 } from "../../session/index.js";
 import { toStoredMap, type Value, type ValueMap } from "../../values/index.js";
 import { BoltError } from "./failures.js";
@@ -85,7 +85,13 @@ class Session implements QuerySession {
     if (options === null)
       return toResult(await this.#redirectOnConflict(this.#current().run(text, stored, format)));
     this.#transaction = undefined;
-    const run = this.#deps.queries.run(text, stored, format, this.#optionsOf(options), this.#onBegin);
+    const run = this.#deps.queries.run(
+      text,
+      stored,
+      format,
+      this.#optionsOf(options),
+      this.#onBegin,
+    );
     const result = await this.#awaitCommit(run);
     return toResult(result, toBookmark(result.bookmark));
   }

@@ -2,7 +2,13 @@ import { NO_POSITION, type Position } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
 import type { HostedTransaction } from "../hosted-transaction.js";
 import { QUERY_LIMITS } from "../limits.js";
-import type { Changes, Started, StatementText, StatementType, TransactionStart } from "../protocol.js";
+import type {
+  Changes,
+  Started,
+  StatementText,
+  StatementType,
+  TransactionStart,
+} from "../protocol.js";
 import type { Statement } from "../statement-run.js";
 import type { InlineEngine } from "./inline-engine.js";
 import { RecentCommits } from "./recent-commits.js";
@@ -65,7 +71,9 @@ export class InlineRunner {
     if (this.#engine === undefined) await this.#load();
     while (this.#busyMs > QUERY_LIMITS.sliceMs) await this.#nextTurn();
     if (this.#visible.index < position.index) {
-      const outcome = this.commits.covers(this.#visible, position) ? this.#run(request, true) : STALE;
+      const outcome = this.commits.covers(this.#visible, position)
+        ? this.#run(request, true)
+        : STALE;
       if (outcome !== STALE) return outcome;
       await this.#deps.committed(position);
     }
@@ -116,7 +124,9 @@ export class InlineRunner {
     const { statement, start, profile, position } = request;
     const { clock } = this.#deps;
     const startMs = clock.monotonicMs();
-    const transaction = this.#engine.begin(mayBeStale ? { ...start, isolation: "serializable" } : start);
+    const transaction = this.#engine.begin(
+      mayBeStale ? { ...start, isolation: "serializable" } : start,
+    );
     const started = runWhole(transaction, statement);
     const ms = clock.monotonicMs() - startMs;
     this.#busyMs += ms;

@@ -37,7 +37,12 @@ export class InlineWrite implements StatementHost {
   #isOnWorker = false;
   #hasEnded = false;
 
-  constructor(deps: InlineWriteDeps, runner: InlineRunner, profile: StatementProfile, position: Position) {
+  constructor(
+    deps: InlineWriteDeps,
+    runner: InlineRunner,
+    profile: StatementProfile,
+    position: Position,
+  ) {
     this.#deps = deps;
     this.#runner = runner;
     this.#profile = profile;

@@ -106,7 +106,8 @@ export class WriteSet implements Pick<GraphView, "node" | "edge" | "edgesOf" | "
   }
 
   hasEndNode(id: string): boolean {
-    if (this.nodes.has(id) || this.base.hasEndNode === undefined) return this.node(id) !== undefined;
+    if (this.nodes.has(id) || this.base.hasEndNode === undefined)
+      return this.node(id) !== undefined;
     return this.base.hasEndNode(id);
   }
 
