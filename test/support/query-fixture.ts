@@ -58,6 +58,7 @@ export async function openQueryFixture({
   timers,
   procedures,
   checkpoint,
+  inline,
   overrides,
   level,
 }: {
@@ -66,6 +67,8 @@ export async function openQueryFixture({
   timers?: Timers;
   procedures?: readonly Procedure[];
   checkpoint?: () => void;
+  /** Runs short statements outside `host`, which then stands for the workers. */
+  inline?: (storage: { readonly path: string }) => QueriesParts["inline"];
   overrides?: Partial<QueriesParts>;
   /** The format level that the first write selects. Default: the newest. */
   level?: number;
@@ -96,6 +99,7 @@ export async function openQueryFixture({
   const queries = new Queries({
     ...PORTS,
     host,
+    inline: inline?.(storage),
     transactions,
     readLevel: "ONE",
     isMultiRegion: false,

@@ -8,11 +8,11 @@ import {
 import {
   type Queries,
   QueryError,
-  type QueryTransaction,
-  type QueryResult as RunningResult,
-  type RowFormat,
-  type Summary,
   type TransactionOptions as QueryOptions,
+  type QueryTransaction,
+  type RowFormat,
+  type QueryResult as RunningResult,
+  type Summary,
 } from "../../session/index.js";
 import { float, toStoredMap, type Value, type ValueMap } from "../../values/index.js";
 import { BoltError } from "./failures.js";
@@ -58,6 +58,9 @@ class Session implements QuerySession {
   /** Aborts the current transaction, including one that is still being opened. */
   #abortController = new AbortController();
 
+  /** Requests in progress, which may be waiting on the signal. */
+  #unfinished = 0;
+
   constructor(deps: QuerySessionsDeps, client: SessionClient) {
     this.#deps = deps;
     this.#client = client;
@@ -69,7 +72,7 @@ class Session implements QuerySession {
   };
 
   async begin(options: TransactionOptions): Promise<void> {
-    this.#transaction = await this.#deps.queries.begin(this.#optionsOf(options));
+    this.#transaction = await this.#abortable(this.#deps.queries.begin(this.#optionsOf(options)));
   }
 
   async run(
@@ -82,7 +85,13 @@ class Session implements QuerySession {
     if (options === null)
       return toResult(await this.#redirectOnConflict(this.#current().run(text, stored, format)));
     this.#transaction = undefined;
-    const run = this.#deps.queries.run(text, stored, format, this.#optionsOf(options), this.#onBegin);
+    const run = this.#deps.queries.run(
+      text,
+      stored,
+      format,
+      this.#optionsOf(options),
+      this.#onBegin,
+    );
     const result = await this.#awaitCommit(run);
     return toResult(result, toBookmark(result.bookmark));
   }
@@ -115,7 +124,7 @@ class Session implements QuerySession {
    */
   async #redirectOnConflict<T>(work: Promise<T>): Promise<T> {
     try {
-      return await work;
+      return await this.#abortable(work);
     } catch (error) {
       const isRetryable = error instanceof QueryError && error.isTransient;
       if (!isRetryable || !this.#client.isRouted) throw error;
@@ -128,6 +137,15 @@ class Session implements QuerySession {
     }
   }
 
+  async #abortable<T>(request: Promise<T>): Promise<T> {
+    this.#unfinished += 1;
+    try {
+      return await request;
+    } finally {
+      this.#unfinished -= 1;
+    }
+  }
+
   async rollback(): Promise<void> {
     const transaction = this.#transaction;
     this.#transaction = undefined;
@@ -135,8 +153,11 @@ class Session implements QuerySession {
   }
 
   reset(): Promise<void> {
-    this.#abortController.abort(terminated());
-    this.#abortController = new AbortController();
+    // Drivers send RESET after every statement, and an abort costs more than a point query.
+    if (this.#unfinished > 0) {
+      this.#abortController.abort(terminated());
+      this.#abortController = new AbortController();
+    }
     return this.rollback();
   }
 

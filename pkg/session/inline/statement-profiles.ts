@@ -10,6 +10,7 @@ import type { StatementText, StatementType } from "../protocol.js";
 const NEEDS_WORKER = /=~|\b(?:csv|call|show|terminate|apoc)\b/i;
 
 const PROFILES_MAX = 1_000;
+const SLOW_RUNS_MAX = 5;
 const SKIPS_MIN = 8;
 const SKIPS_MAX = 1_024;
 /** The size that any parameter value counts as, beside its characters. */
@@ -21,6 +22,7 @@ export class StatementProfile {
   /** Executions that go to a worker before the next attempt. */
   #skips = 0;
   #backoff = 0;
+  #slowRuns = 0;
 
   constructor(writes: boolean) {
     this.writes = writes;
@@ -33,8 +35,11 @@ export class StatementProfile {
     return false;
   }
 
-  onShort(): void {
-    this.#backoff = Math.max(0, this.#backoff - 1);
+  /** One slow execution proves nothing, because the system may have descheduled the thread. */
+  onCompleted(ms: number): void {
+    this.#slowRuns = ms > QUERY_LIMITS.inlineMsMax ? this.#slowRuns + 1 : 0;
+    if (this.#slowRuns >= SLOW_RUNS_MAX) this.onTooLong();
+    else this.#backoff = Math.max(0, this.#backoff - 1);
   }
 
   onTooLong(): void {
