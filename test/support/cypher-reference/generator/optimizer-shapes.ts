@@ -1,6 +1,6 @@
 /** Generates the query shapes that optimizers treat specially, which random clauses rarely form. */
 
-import type { Chain, Expression, Item, Match, SingleQuery } from "../query.js";
+import type { Chain, Clause, Expression, Item, Match, SingleQuery } from "../query.js";
 import { KEYS, LABELS } from "./data.js";
 import {
   binary,
@@ -54,11 +54,11 @@ export function pushdownQuery(source: Source): SingleQuery {
     scope,
     source.pick(namesOf(scope, "node", "relationship")),
   );
-  const filter = {
+  const filter: Clause = {
     kind: "with",
     projection: { distinct: false, star: true, items: [], ...page },
     where,
-  } as const;
+  };
   return {
     clauses: [first, ...(second ? [second] : []), filter],
     result: projection(source, scope, true)[0],
