@@ -18,13 +18,13 @@ export function orderKey(value: Value): Buffer {
 
 /**
  * The index keys of all entities that can satisfy the predicates, and possibly of others.
- * @param valueOf - evaluates a seek's value
+ * @param evaluate - evaluates a seek's value
  * @returns undefined if no entity can
  */
-export function keyRange(plan: IndexRange, valueOf: (seek: Seek) => Value): KeyRange | undefined {
+export function keyRange(plan: IndexRange, evaluate: (seek: Seek) => Value): KeyRange | undefined {
   let prefix: Buffer = Buffer.alloc(0);
   for (const seek of plan.equal) {
-    const wanted = valueOf(seek);
+    const wanted = evaluate(seek);
     if (wanted === null) return undefined;
     const { key, isExact } = keyOf(wanted);
     prefix = Buffer.concat([prefix, key]);
@@ -33,7 +33,7 @@ export function keyRange(plan: IndexRange, valueOf: (seek: Seek) => Value): KeyR
   const isInOrder = prefix.length + ORDER_BYTES <= SORT_KEY_BYTES_KEPT;
   let { from, to } = prefix.length === 0 ? ALL : { from: prefix, to: behind(prefix) };
   for (const bound of plan.bounds) {
-    const wanted = valueOf(bound);
+    const wanted = evaluate(bound);
     if (wanted === null && bound.how !== "any") return undefined;
     const range = boundRange(bound, wanted, prefix);
     if (Buffer.compare(range.from, from) > 0) from = range.from;

@@ -34,9 +34,9 @@ function pushInto(steps: Step[], given: Expr): boolean {
       return true;
     }
     if (step.op === "projection") {
-      const valueOf = (part: Expr | Pipeline): Expr | undefined =>
+      const definitionOf = (part: Expr | Pipeline): Expr | undefined =>
         step.assignments.find(({ variable }) => variable === part)?.value;
-      predicate = transform(predicate, valueOf);
+      predicate = transform(predicate, definitionOf);
       if (!isInfallibleTest(predicate)) return false;
     } else if (step.op === "optional" || step.op === "unwind") {
       if (uses(step.op === "unwind" ? [step.variable] : step.body.outputs)) return false;

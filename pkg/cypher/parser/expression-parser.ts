@@ -156,7 +156,8 @@ export abstract class ExpressionParser extends PatternParser {
     while (this.token.kind === "word" && TYPE_WORDS.has(this.token.upper)) {
       name += ` ${this.next().upper}`;
     }
-    const acceptZone = (word: string): boolean => this.acceptWords(word, "TIMEZONE") || this.acceptWords(word, "TIME", "ZONE");
+    const acceptZone = (word: string): boolean =>
+      this.acceptWords(word, "TIMEZONE") || this.acceptWords(word, "TIME", "ZONE");
     if (acceptZone("WITH")) name = `ZONED ${name}`;
     if (acceptZone("WITHOUT")) name = `LOCAL ${name}`;
     let item: TypeName | undefined;
@@ -166,7 +167,8 @@ export abstract class ExpressionParser extends PatternParser {
     }
     const acceptNotNull = (): boolean => this.acceptWords("NOT", "NULL") || this.acceptSymbol("!");
     let type: TypeName = { name, item, notNull: acceptNotNull() };
-    while (this.acceptWords("LIST") || this.acceptWords("ARRAY")) type = { name: "LIST", item: type, notNull: acceptNotNull() };
+    while (this.acceptWords("LIST") || this.acceptWords("ARRAY"))
+      type = { name: "LIST", item: type, notNull: acceptNotNull() };
     return type;
   }
 
@@ -621,7 +623,13 @@ const TRIMS: Readonly<Record<string, string>> = {
   TRAILING: "rtrim",
 };
 
-const TYPE_WORDS: ReadonlySet<string> = new Set(["TIME", "DATETIME", "TIMESTAMP", "VALUE", "INTEGER"]);
+const TYPE_WORDS: ReadonlySet<string> = new Set([
+  "TIME",
+  "DATETIME",
+  "TIMESTAMP",
+  "VALUE",
+  "INTEGER",
+]);
 
 const LITERALS: ReadonlyMap<string, { readonly value: Value }> = new Map<string, { value: Value }>([
   ["NULL", { value: null }],

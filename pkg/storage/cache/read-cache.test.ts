@@ -210,7 +210,7 @@ describe("the read cache", () => {
       pageSize: 16,
       missesToCache: 1,
     });
-    const valueOf = (id: string) => {
+    const lookUp = (id: string) => {
       const snapshot = snapshots.open();
       expect(byKey(snapshot.source)).toEqual(byId(snapshot.source));
       const found = byKey(snapshot.source).find((node) => node.id === id)?.p;
@@ -220,15 +220,15 @@ describe("the read cache", () => {
     await apply(...chain(20));
     const saved = await storage.snapshot();
     await apply({ op: "patch_node", id: "n5", properties: { p: "later" } });
-    expect(valueOf("n5")).toBe("later");
+    expect(lookUp("n5")).toBe("later");
     await storage.restore(saved.chunks());
     await saved.close();
-    expect(valueOf("n5")).toBe(5);
+    expect(lookUp("n5")).toBe(5);
     const value = { kind: "n", id: "n5", labels: "[]", properties: '{"p":"repaired"}', version: 2 };
     await storage.content?.repair([
       { key: "n:n5", value },
       { key: "e:e3", value: null },
     ]);
-    expect(valueOf("n5")).toBe("repaired");
+    expect(lookUp("n5")).toBe("repaired");
   });
 });

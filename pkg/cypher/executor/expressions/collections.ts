@@ -62,9 +62,9 @@ function compileMapProjection(
   { target, own, entries }: ExprOf<"map-projection">,
   c: Compiler,
 ): Evaluate {
-  const [stored, valueOf] = [c.stored(target), c.expression(own)];
+  const [stored, evaluate] = [c.stored(target), c.expression(own)];
   const build = compileMap(entries, c, (row, run) => {
-    const source = valueOf(row, run);
+    const source = evaluate(row, run);
     if (isMap(source)) return source;
     if (source instanceof NodeValue) return run.graph.living(source).properties;
     if (source instanceof EdgeValue) return run.graph.current(source)?.properties ?? [];

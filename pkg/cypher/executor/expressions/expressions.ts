@@ -71,12 +71,12 @@ export function compileExpression(expression: Expr, c: Compiler): Evaluate {
 }
 
 function compileParameter({ name, at }: ExprOf<"parameter">, c: Compiler): Evaluate {
-  const valueOf = c.local((run) => {
+  const lookUp = c.local((run) => {
     const value = run.context.parameters.get(name);
     if (value === undefined) throw missingParameter(name, at);
     return value;
   });
-  return (_row, run) => valueOf(run);
+  return (_row, run) => lookUp(run);
 }
 
 function compileIs(
