@@ -2,7 +2,6 @@ import fs, { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { Entries } from "../../test/contract/entries.js";
 import { storeFormat, storeRows } from "../../test/support/store-rows.js";
@@ -11,6 +10,7 @@ import { type ContentCheck, isValidContent } from "../replication/ports/index.js
 import { LEVEL_NEWEST } from "./apply/format-level.js";
 import type { Operation } from "./graph/graph.js";
 import { openSqliteStorage } from "./open-sqlite-storage.js";
+import { openConnection } from "./sqlite/connection.js";
 import { TEXT_KEY_LEVEL_MAX } from "./sqlite/layout/versions.js";
 import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
 import { keepingLayout, revertLayout } from "./store-layout.js";
@@ -71,7 +71,7 @@ async function contentOf(storage: SqliteStorage) {
 }
 
 function change(sql: string): void {
-  const file = new Database(path);
+  const file = openConnection(path, "write");
   file.exec(sql);
   file.close();
 }
