@@ -107,7 +107,8 @@ test("ST-28 ST-29 a crash during a restore leaves either the old or the new stat
   }
   expect(outcome.old).toBeGreaterThan(10);
   expect(outcome.new).toBeGreaterThan(2);
-  const renamed = calls.indexOf("renameSync");
+  // An earlier rename only replaces the received file by its converted copy.
+  const renamed = calls.lastIndexOf("renameSync");
   expect(calls.lastIndexOf("rmSync done", renamed)).toBeLessThan(
     calls.lastIndexOf("fsyncSync done", renamed),
   );
