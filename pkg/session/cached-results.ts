@@ -6,6 +6,7 @@
 
 import { crc32 } from "node:zlib";
 import type { JsonObject, JsonValue } from "../base/index.js";
+import type { PlanStep } from "../cypher/index.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Batch, RowFormat, StatementType, Summary } from "./protocol.js";
 
@@ -39,7 +40,17 @@ interface StoredResult {
     | { readonly kind: "packstream"; readonly elementIds: boolean; readonly utc: boolean };
   readonly rows: string;
   readonly ends: readonly number[];
-  readonly summary: Summary | undefined;
+  readonly summary: StoredSummary | undefined;
+}
+
+type StoredSummary = Omit<Summary, "plan"> & { readonly plan?: readonly StoredStep[] | undefined };
+
+/** A stored plan lists its operators in execution order, without the root and the estimates. */
+interface StoredStep {
+  readonly operator: string;
+  readonly details: string;
+  readonly children: readonly StoredStep[];
+  readonly rows?: number | undefined;
 }
 
 /** Longer results are not cached. */
@@ -61,7 +72,8 @@ export function encodeNote(
 }
 
 function encodeResult(result: CachedResult): StoredResult {
-  const { columns, type, rows, ends, summary } = result;
+  const { columns, type, rows, ends } = result;
+  const summary = result.summary && { ...result.summary, plan: encodePlan(result.summary.plan) };
   const format: StoredResult["format"] =
     result.format.kind === "json"
       ? { kind: "json", face: result.format.jsonFormat }
@@ -70,12 +82,43 @@ function encodeResult(result: CachedResult): StoredResult {
 }
 
 function decodeResult(stored: StoredResult): CachedResult {
-  const { columns, type, rows, ends, summary } = stored;
+  const { columns, type, rows, ends } = stored;
+  const summary = stored.summary && {
+    ...stored.summary,
+    plan: stored.summary.plan && decodePlan(stored.summary.plan, columns),
+  };
   const format: RowFormat =
     stored.format.kind === "json"
       ? { kind: "json", jsonFormat: stored.format.face }
       : stored.format;
   return { fingerprint: stored.asked, columns, type, format, rows, ends, summary };
+}
+
+function encodePlan(root: PlanStep | undefined): StoredStep[] | undefined {
+  if (root === undefined) return undefined;
+  const encode = ({ operator, details, children, rows }: PlanStep): StoredStep => ({
+    operator,
+    details,
+    children: children.map(encode),
+    rows,
+  });
+  const steps: StoredStep[] = [];
+  for (let step = root.children[0]; step !== undefined; step = step.children[0])
+    steps.unshift(encode({ ...step, children: step.children.slice(1) }));
+  return steps;
+}
+
+function decodePlan(steps: readonly StoredStep[], columns: readonly string[]): PlanStep {
+  const decode = ({ rows, ...step }: StoredStep, input: readonly PlanStep[]): PlanStep => ({
+    ...step,
+    identifiers: [],
+    estimatedRows: rows ?? 0,
+    ...(rows !== undefined && { rows }),
+    children: [...input, ...step.children.map((child) => decode(child, []))],
+  });
+  const input = steps.reduce<PlanStep[]>((below, step) => [decode(step, below)], []);
+  const root = { operator: "ProduceResults", details: columns.join(", "), children: [] };
+  return decode({ ...root, rows: steps.at(-1)?.rows }, input);
 }
 
 /** @param result - the outcome of a command, from the idempotency cache */
