@@ -12,6 +12,7 @@ import {
   type Operation,
   openSqliteStorage,
 } from "../storage/index.js";
+import { ANY_TYPE, type KeyedGraph, type Links } from "../storage/keyed-graph.js";
 import { GRAPH_PREDICATES, graphFootprint } from "../txn/coordinator/graph-footprint.js";
 import { sortKey } from "../values/index.js";
 import { ReadRecorder } from "./read-recorder.js";
@@ -24,6 +25,14 @@ const VALUES: readonly JsonValue[] = [0, 1, { $float: "1.0" }, "x", [1]];
 const SCHEMA: readonly Operation[] = [
   { op: "create_index", label: "A", property: "p" },
   { op: "create_schema", name: "both", type: "index", label: "B", properties: ["p", "q"] },
+  {
+    op: "create_schema",
+    name: "edges",
+    type: "index",
+    entity: "relationship",
+    label: "T",
+    properties: ["p"],
+  },
 ];
 
 type Read = readonly [name: string, read: (source: GraphSource) => unknown];
@@ -54,6 +63,62 @@ function allReads(): Read[] {
         const seek = { index, from: sortKey(1), to: sortKey(3), isDescending: false };
         return source.nodesByRange(seek, page).nodes;
       }, label);
+  }
+  return [...reads, ...keyedReads()];
+}
+
+/** The reads of the query executor. Results name entities by id, because keys are local. */
+function keyedReads(): Read[] {
+  const reads: Read[] = [];
+  const add = (read: (graph: KeyedGraph) => unknown, ...values: unknown[]) =>
+    reads.push([`${read} ${values}`, (source) => read(source.keyed)]);
+  const edgeIds = (graph: KeyedGraph, keys: readonly number[]) =>
+    keys.map((key) => graph.edges.id(key));
+  for (const id of NODES)
+    add((graph) => {
+      const key = graph.nodes.find(id);
+      return key && [graph.labels(key), graph.nodes.column("p").get(key) === null];
+    }, id);
+  for (const id of EDGES)
+    add((graph) => {
+      const key = graph.edges.find(id);
+      return key && [graph.types(key), graph.edges.column("p").get(key) === null];
+    }, id);
+  for (const label of [...LABELS, undefined])
+    add((graph) => graph.scanNodes(label, 0, 10).keys.map((key) => graph.nodes.id(key)), label);
+  for (const type of [...TYPES, undefined]) {
+    const typeKey = (graph: KeyedGraph) => (type === undefined ? ANY_TYPE : graph.typeKey(type));
+    add((graph) => {
+      const { keys } = graph.scanEdges(type, 0, 10);
+      return keys.map((key, at) => (at % 3 === 0 ? graph.edges : graph.nodes).id(key));
+    }, type);
+    add((graph) => {
+      const [source, target] = [graph.nodes.find("a"), graph.nodes.find("b")];
+      return source && target && edgeIds(graph, graph.between(source, typeKey(graph), target));
+    }, type);
+    for (const isOutgoing of [true, false])
+      add(
+        (graph) => {
+          const node = graph.nodes.find("a");
+          const links: Links = { edges: [], ends: [], from: 0, to: 0, next: undefined };
+          if (node !== undefined) graph.links(node, typeKey(graph), isOutgoing, links);
+          return edgeIds(graph, Array.from(links.edges).slice(links.from, links.to));
+        },
+        type,
+        isOutgoing,
+      );
+  }
+  for (const label of ["A", "T"]) {
+    const search = (graph: KeyedGraph, isRange: boolean) => {
+      const index = graph.statistics.indexes.find((one) => one.label === label);
+      if (index === undefined) throw new Error(`no index on ${label}`);
+      const seek = { index: -index.id, from: sortKey(1), to: sortKey(3), isDescending: false };
+      const { keys } = isRange
+        ? graph.range(index, seek, undefined, 10)
+        : graph.seek(index, "1", undefined, 10);
+      return keys.map((key) => (label === "A" ? graph.nodes : graph.edges).id(key));
+    };
+    for (const isRange of [true, false]) add((graph) => search(graph, isRange), label, isRange);
   }
   return reads;
 }

@@ -136,6 +136,7 @@ export interface SourceEdge {
  * `SORT_KEY_BYTES_KEPT`, so the scan returns a superset and the caller must recheck.
  */
 export interface RangeSeek {
+  /** The id of the ordered entries, which is the negated id of their index. */
   readonly index: number;
   readonly from: Uint8Array;
   /** Exclusive upper bound. */
