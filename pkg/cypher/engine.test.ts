@@ -46,6 +46,28 @@ describe("execution", () => {
     expect(execution.advance()).toBe("end");
   });
 
+  it.each([
+    "MATCH (a:K {i: 1}) RETURN COUNT { (a)-[*]-() }",
+    "MATCH (a:K {i: 1}) RETURN size([p = (a)-[*]-() | length(p)])",
+    "WITH range(1, 200000) AS l RETURN size([x IN l WHERE any(y IN l WHERE y = -x)])",
+    "WITH range(1, 200000) AS l RETURN size([x IN l WHERE x IN l])",
+    "WITH range(1, 200000) AS l RETURN reduce(a = 0, x IN l | reduce(b = a, y IN l | b + 1))",
+  ])("CY-30 a long expression reaches checkpoints: %s", (query) => {
+    const session = new Session(engine);
+    session.run("UNWIND range(1, 12) AS i CREATE (:K {i: i})");
+    session.run("MATCH (a:K), (b:K) WHERE a.i < b.i CREATE (a)-[:R]->(b)");
+    // More than one per 1,000 items of the outer list, so the inner work must count too.
+    let checkpoints = 300;
+    const checkCancelled = () => {
+      if (--checkpoints === 0) throw new Error("cancelled");
+    };
+    const context = { ...session.context(new Map()), checkCancelled };
+    const execution = engine.prepare(query).start(context);
+    expect(() => {
+      while (execution.advance() !== "end") checkCancelled();
+    }).toThrow("cancelled");
+  });
+
   it("CY-30 a long expression checks for cancellation", () => {
     const cancelled = new CypherError("Cancelled", "Cancelled", "cancelled");
     const session = new Session(engine, undefined, {

@@ -84,9 +84,10 @@ function explainPipeline({ steps }: Pipeline, profile: Profile): PlanStep {
 
 const isCorrelated = (step: Step): boolean => "variable" in step && variablesIn(step).size > 1;
 
+const list = <T>(items: readonly T[], show: (item: T) => string): string =>
+  items.map(show).join(", ");
+
 function describeStep(step: Step): readonly [operator: string, details: string] {
-  const list = <T>(items: readonly T[], show: (item: T) => string): string =>
-    items.map(show).join(", ");
   const assigned = ({ variable, value }: Assignment): string =>
     describe(value) === nameOf(variable)
       ? nameOf(variable)
@@ -133,6 +134,28 @@ function describeStep(step: Step): readonly [operator: string, details: string] 
         step.results.length === 0 ? "TransactionForeach" : "TransactionApply",
         `IN TRANSACTIONS OF ${describe(step.size)} ROWS ON ERROR ${step.onError.toUpperCase()}`,
       ];
+    case "procedure":
+      return ["ProcedureCall", step.name];
+    case "load-csv":
+      return ["LoadCSV", nameOf(step.variable)];
+    case "show":
+      return [
+        step.target === "TERMINATIONS"
+          ? "TerminateTransactions"
+          : `Show${step.target[0]}${step.target.slice(1).toLowerCase()}`,
+        "",
+      ];
+    case "optional":
+      return ["Optional", ""];
+    case "union":
+      return ["Union", ""];
+    default:
+      return describeWriteStep(step) ?? describePatternStep(step);
+  }
+}
+
+function describeWriteStep(step: Step): readonly [operator: string, details: string] | undefined {
+  switch (step.op) {
     case "create":
     case "merge":
       return [
@@ -156,23 +179,8 @@ function describeStep(step: Step): readonly [operator: string, details: string] 
       ];
     case "foreach":
       return ["Foreach", describe(step.list)];
-    case "procedure":
-      return ["ProcedureCall", step.name];
-    case "load-csv":
-      return ["LoadCSV", nameOf(step.variable)];
-    case "show":
-      return [
-        step.target === "TERMINATIONS"
-          ? "TerminateTransactions"
-          : `Show${step.target[0]}${step.target.slice(1).toLowerCase()}`,
-        "",
-      ];
-    case "optional":
-      return ["Optional", ""];
-    case "union":
-      return ["Union", ""];
     default:
-      return describePatternStep(step);
+      return undefined;
   }
 }
 

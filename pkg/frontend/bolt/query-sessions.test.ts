@@ -97,7 +97,11 @@ describe("Bolt over real transactions", () => {
     expect(session.lastBookmarks()[0]).toMatch(/^nb1:/);
     expect(fixture.entries).toHaveLength(2);
     const plan = (await session.run("EXPLAIN MATCH (n:Person) RETURN n")).summary.plan;
-    expect((plan || undefined)?.operatorType.length).toBeGreaterThan(0);
+    expect(plan).toMatchObject({
+      operatorType: expect.stringMatching(/^ProduceResults/),
+      identifiers: ["n"],
+      children: [{ operatorType: expect.stringMatching(/^NodeByLabelScan/), identifiers: ["n"] }],
+    });
   });
 
   it("metadata selects SERIALIZABLE, and is listed with the user and the connection", async () => {

@@ -140,7 +140,7 @@ it("ST-79 a full disk between slices rolls back the whole batch", () => {
   const before = small.digest();
   let nodes = 0;
   expect(() => {
-    for (const _ of slicesOf(small, [log.command(puts(3_000, 1))]))
+    for (const _ of slicesOf(small, [log.command(puts(9_000, 1))]))
       nodes = small.rules.counts.nodes;
   }).toThrow(expect.objectContaining({ code: "STORAGE_FULL" }));
   expect(nodes).toBeGreaterThan(SLICE_STEPS);
