@@ -551,9 +551,9 @@ export function direction({ isDescending, nulls }: Ordering): string {
 }
 
 const ROW_OPERATORS = new Set(["=", "<>", "<", "<=", ">", ">="]);
-/** They take a whole row, by the name of its table. */
 /** A separator that is covered by the estimate for its value. */
 const SHORT_LITERAL = /^'[^']{0,8}'$/;
+/** They take a whole row, by the name of its table. */
 const OF_ROWS = new Set(["row_to_json", "to_json", "to_jsonb", "json_agg", "jsonb_agg", "count"]);
 const COLLECTING = new Set([
   "string_agg",
