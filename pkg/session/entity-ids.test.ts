@@ -6,7 +6,7 @@ import { seededNumbers } from "./seeded.js";
 
 const EMPTY = { isTaken: () => false };
 
-it("gives consecutive statements rising, disjoint ranges, and starts anew after a restart", () => {
+it("gives consecutive statements rising, disjoint ranges, and resets after a restart", () => {
   const blocks = new IdBlocks(systemRandom);
   const [first, second] = [blocks.nextRange(), blocks.nextRange()];
   expect(second).toBe(first + RANGE_IDS);

@@ -17,11 +17,10 @@ import {
   walDirectory,
 } from "../../../pkg/wiring/index.js";
 import { EXIT } from "../../exit-codes.js";
-import { Failure } from "../failure.js";
 import type { CommandResult } from "../output.js";
 import { directoriesOf } from "../settings.js";
-import { RestoreTarget } from "./snapshot/restore-target.js";
 import { type StoreAccess, withStored } from "./snapshot/save.js";
+import { lockStoppedStore } from "./stopped-store.js";
 
 const REPAIR = "next: nornicctl damage repair";
 const RESTORE = "next: nornicctl snapshot restore --force FILE";
@@ -114,14 +113,7 @@ async function withStore(
   mode: StoreAccess["mode"],
   inspect: (storage: SqliteStorage) => Promise<CommandResult>,
 ): Promise<CommandResult> {
-  const directories = directoriesOf(loaded);
-  const path = databaseFile(directories);
-  const fileSystem = nodeFileSystem();
-  if (!fileSystem.exists(path)) {
-    const next = "pass the node's data directory with --data-dir";
-    throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
-  }
-  const lock = await new RestoreTarget(directories, fileSystem).lock();
+  const { directories, path, lock } = await lockStoppedStore(loaded);
   try {
     return await withStored({ path, clusterId: loaded.config.cluster.clusterId, mode }, inspect);
   } catch (error) {

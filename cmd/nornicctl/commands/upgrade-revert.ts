@@ -1,24 +1,13 @@
 import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/index.js";
 import { revertLayout } from "../../../pkg/storage/index.js";
-import { databaseFile } from "../../../pkg/wiring/index.js";
 import { EXIT } from "../../exit-codes.js";
-import { Failure } from "../failure.js";
 import type { Io } from "../io.js";
 import { type CommandResult, table } from "../output.js";
-import { directoriesOf } from "../settings.js";
-import { RestoreTarget } from "./snapshot/restore-target.js";
+import { lockStoppedStore } from "./stopped-store.js";
 
 /** Converts the store of a stopped node back to the layout that older versions read. */
 export async function upgradeRevert(loaded: LoadedConfig, io: Io): Promise<CommandResult> {
-  const directories = directoriesOf(loaded);
-  const path = databaseFile(directories);
-  const fileSystem = nodeFileSystem();
-  if (!fileSystem.exists(path)) {
-    const next = "pass the node's data directory with --data-dir";
-    throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
-  }
-  const lock = await new RestoreTarget(directories, fileSystem).lock();
+  const { directories, path, lock } = await lockStoppedStore(loaded);
   try {
     const { layout, level, isChanged } = await revertLayout(path, (rows, total) =>
       io.progress(`converted ${rows} of ${total} rows`),
