@@ -13,13 +13,15 @@ import type {
   StateMachine,
 } from "../../replication/ports/index.js";
 import type { FileLock } from "../../runtime/index.js";
+import { systemClock } from "../../runtime/node/index.js";
 import type { CachedRequest, Outcome, Prepared, StateRules } from "../apply/state-engine.js";
 import type { Change } from "../graph/graph.js";
 import { checkApplied, toLaggingError } from "../graph/queries.js";
 import { ignoreCorruption } from "../integrity/corruption.js";
 import { readChanges } from "./applied-rows.js";
 import { type Connection, openConnection } from "./connection.js";
-import { ContentView, SCRUB_PAUSE_MS } from "./integrity/content-view.js";
+import { ContentView } from "./integrity/content-view.js";
+import { hasOutgrownStore, scrubPace } from "./integrity/scrub-pace.js";
 import { latestRegionLog } from "./region-log.js";
 import {
   checkSnapshot,
@@ -70,7 +72,7 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     const scrubView = new ContentView(
       model,
       path,
-      timers && ((run) => void timers.after(SCRUB_PAUSE_MS, run)),
+      timers && scrubPace({ clock: systemClock, timers, isUrgent: () => hasOutgrownStore(path) }),
     );
     this.#scrubView = scrubView;
     this.content = {

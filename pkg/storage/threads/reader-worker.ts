@@ -1,11 +1,12 @@
 import { workerData } from "node:worker_threads";
 import type { LogIndex, Position } from "../../base/index.js";
 import type { ContentQuery } from "../../replication/ports/index.js";
-import { systemTimers } from "../../runtime/node/index.js";
+import { systemClock, systemTimers } from "../../runtime/node/index.js";
 import type { EdgeQuery, NodeQuery } from "../graph/graph.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";
 import type { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
-import { ContentView, SCRUB_PAUSE_MS } from "../sqlite/integrity/content-view.js";
+import { ContentView } from "../sqlite/integrity/content-view.js";
+import { hasOutgrownStore, scrubPace } from "../sqlite/integrity/scrub-pace.js";
 import { readState } from "../sqlite/schema.js";
 import { copyDatabase } from "../sqlite/snapshot-file.js";
 import { toStateMachineError } from "../sqlite/sqlite-error.js";
@@ -26,8 +27,14 @@ const view = new ContentView(threadModel(settings), settings.path, (run) => syst
  * A separate read snapshot for scrubs (background corruption checks), so that they do not replace
  * the snapshot that is being compared with another replica.
  */
-const scrubView = new ContentView(threadModel(settings), settings.path, (run) =>
-  systemTimers.after(SCRUB_PAUSE_MS, run),
+const scrubView = new ContentView(
+  threadModel(settings),
+  settings.path,
+  scrubPace({
+    clock: systemClock,
+    timers: systemTimers,
+    isUrgent: () => hasOutgrownStore(settings.path),
+  }),
 );
 
 function opened(): Connection {

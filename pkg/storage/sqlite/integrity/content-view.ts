@@ -11,8 +11,6 @@ import type { SqliteModel } from "../model.js";
 import { readState } from "../schema.js";
 import { checkStore } from "./check-store.js";
 
-/** Pause between the steps of a scrub (a background integrity check). A step takes about 1 ms. */
-export const SCRUB_PAUSE_MS = 4;
 /**
  * Page cache of the scan connection. Small, because a scan reads most pages once and the thread
  * never releases cache memory.
