@@ -11,7 +11,7 @@ import { seededRandom } from "../../../pkg/simulation/index.js";
 import { startNornicd } from "../../harness/nornicd.js";
 import { PostgresProcess } from "../../harness/peers/postgres-process.js";
 import { requires } from "../../harness/prerequisites.js";
-import { judge, outcomeOf } from "../../support/sql/differential/compare.js";
+import { isFoldedAway, judge, outcomeOf } from "../../support/sql/differential/compare.js";
 import { TIME_ZONES } from "../../support/sql/differential/grammar.js";
 import { StatementGenerator } from "../../support/sql/differential/statements.js";
 import { schema } from "../../support/sql/differential/values.js";
@@ -57,7 +57,7 @@ it("SQ-1 generated statements get PostgreSQL's rows and types, its error class, 
   timeout: 300_000 + 50 * COUNT,
 }, async () => {
   const clients = [await startOurs(), await startPostgres()] as const;
-  const counts = { answered: 0, unsupported: 0, rejected: 0, different: 0 };
+  const counts = { answered: 0, unsupported: 0, rejected: 0, listed: 0, different: 0 };
   const findings = [];
   for (let first = 0; first < COUNT; first += ROUND) {
     const random = seededRandom(`${SEED}/${first}`);
@@ -72,7 +72,9 @@ it("SQ-1 generated statements get PostgreSQL's rows and types, its error class, 
         outcomeOf(clients[0], text),
         outcomeOf(clients[1], text),
       ]);
-      const verdict = judge(statement, ours, theirs);
+      let verdict = judge(statement, ours, theirs);
+      if (verdict === "different" && (await isFoldedAway(clients[1], text, ours)))
+        verdict = "listed";
       counts[verdict] += 1;
       if (verdict === "different" || verdict === "unsupported")
         findings.push({ verdict, at, zone, text, ours, theirs });

@@ -7,11 +7,43 @@ export type Outcome =
   | { readonly code: string; readonly message: string }
   | { readonly types: readonly number[]; readonly rows: readonly Row[] };
 
-/** `answered` and `unsupported` apply to statements for which PostgreSQL returns rows. */
-export type Verdict = "answered" | "unsupported" | "rejected" | "different";
+/**
+ * `answered` and `unsupported` apply to statements for which PostgreSQL returns rows. `listed` is a
+ * difference that the SQL guide lists.
+ */
+export type Verdict = "answered" | "unsupported" | "rejected" | "listed" | "different";
 
-/** Listed among the differences in the SQL guide. */
-const ALSO_ACCEPTED = /^cannot cast type (small|big)int to boolean$/;
+const NUMBERS = "(smallint|integer|bigint|numeric|real|double precision)\\[\\]";
+
+/**
+ * The row "also accepted" of the differences in the SQL guide, as PostgreSQL's message and the text
+ * of the statement. Version 0.2.0 accepted these statements.
+ */
+const ALSO_ACCEPTED: readonly (readonly [message: RegExp, text?: RegExp])[] = [
+  [/^cannot cast type (small|big)int to boolean$/],
+  [/^function to_hex\(smallint\) is not unique$/],
+  [new RegExp(`^operator does not exist: ${NUMBERS} ([<=>]+|&&|@>|<@) ${NUMBERS}$`)],
+  [/^operator does not exist: [\w ]+ \S+ [\w ]+\[\]$/, /(ANY|ALL) \(\(\(SELECT /],
+];
+
+const isAlsoAccepted = (text: string, message: string): boolean =>
+  ALSO_ACCEPTED.some(
+    ([ofMessage, ofText]) => ofMessage.test(message) && ofText?.test(text) !== false,
+  );
+
+/**
+ * The row "unspecified order": PostgreSQL's planner replaced the whole result with NULL, because
+ * one operand is a NULL constant, and never evaluated the operand that failed here.
+ */
+export async function isFoldedAway(
+  postgres: pg.Client,
+  text: string,
+  ours: Outcome,
+): Promise<boolean> {
+  if (!("code" in ours) || !ours.code.startsWith("22")) return false;
+  const plan = await outcomeOf(postgres, `EXPLAIN (VERBOSE, COSTS OFF) ${text}`);
+  return "rows" in plan && /^Result\n +Output: NULL::[\w [\]]+$/.test(plan.rows.join("\n"));
+}
 
 const AS_TEXT = { getTypeParser: () => (text: string) => text };
 
@@ -55,7 +87,8 @@ export function judge(statement: Generated, ours: Outcome, theirs: Outcome): Ver
     const isSame = "code" in theirs && theirs.code.slice(0, 2) === ours.code.slice(0, 2);
     return isSame ? "rejected" : "different";
   }
-  if ("code" in theirs) return ALSO_ACCEPTED.test(theirs.message) ? "rejected" : "different";
+  if ("code" in theirs)
+    return isAlsoAccepted(statement.text, theirs.message) ? "listed" : "different";
   const print = ({ types, rows }: typeof ours) => {
     const lines = rows.map((row) =>
       JSON.stringify(
