@@ -120,6 +120,7 @@ class PostgresProtocol {
     readonly number: number;
     readonly pendingChannels: ReadonlySet<string>;
     readonly settings: SettingsState;
+    readonly portals: readonly Portal[];
   }[] = [];
   /** The LISTEN channels now in effect. Changes stay in `#pendingChannels` until the commit. */
   #listening: ReadonlySet<string> = new Set();
@@ -846,6 +847,7 @@ class PostgresProtocol {
         number,
         pendingChannels: this.#pendingChannels,
         settings: this.#settings.state,
+        portals: [...this.#portals.values()],
       });
       return yield* send(commandComplete(tag));
     }
@@ -857,6 +859,9 @@ class PostgresProtocol {
     if (kind === "rollback-to") {
       this.#pendingChannels = found.pendingChannels;
       this.#settings.restore(found.settings);
+      for (const [cursor, portal] of this.#portals)
+        if (portal.statement?.action.kind === "declare" && !found.portals.includes(portal))
+          yield* this.#closePortal(cursor);
     } else this.#settings.release(found.settings);
     this.#savepoints.length = kind === "release" ? at : at + 1;
     this.#state = "T";

@@ -12,8 +12,10 @@ import { PostgresError } from "./failures.js";
 
 const READ_ONLY_DEFAULT = "default_transaction_read_only";
 const READ_ONLY = "transaction_read_only";
-const ISOLATION_DEFAULT = "default_transaction_isolation";
 const ISOLATION = "transaction_isolation";
+const DEFERRABLE = "transaction_deferrable";
+/** The settings that belong to one transaction. Each has a `default_` setting. */
+const CHARACTERISTICS: readonly string[] = [ISOLATION, READ_ONLY, DEFERRABLE];
 
 /** The parameters whose values are sent in ParameterStatus messages. */
 const REPORTED: readonly string[] = [
@@ -77,7 +79,7 @@ export class Settings {
 
   /** @param given - server-provided values, such as `server_version`, by name */
   constructor(given: Values) {
-    this.#defaults = new Map([[ISOLATION, builtIn(ISOLATION)]]);
+    this.#defaults = new Map([ISOLATION, DEFERRABLE].map((key) => [key, builtIn(key)]));
     for (const [name, value] of given) this.#defaults.set(name.toLowerCase(), value);
   }
 
@@ -93,7 +95,7 @@ export class Settings {
     const { session, local } = this.#state;
     const value = local.get(key) ?? session.get(key);
     if (value !== undefined) return value;
-    if (key === ISOLATION) return this.#committed.get(ISOLATION_DEFAULT);
+    if (key === ISOLATION || key === DEFERRABLE) return this.#committed.get(`default_${key}`);
     if (key !== READ_ONLY) return undefined;
     // `default_transaction_read_only = off` lets a follower forward writes to the leader. It takes
     // effect at once, even in the open transaction.
@@ -176,7 +178,7 @@ export class Settings {
    */
   get characteristics(): Values {
     return new Map(
-      [ISOLATION, READ_ONLY].flatMap((key) => {
+      CHARACTERISTICS.flatMap((key) => {
         const value = this.#clientValue(key);
         return value === undefined ? [] : [[key, value] as const];
       }),
@@ -221,7 +223,7 @@ export class Settings {
    */
   set(name: string, value: string | null, { isLocal = false, hasSavepoint = false } = {}): void {
     const key = name.toLowerCase();
-    const isCharacteristic = key === ISOLATION || key === READ_ONLY;
+    const isCharacteristic = CHARACTERISTICS.includes(key);
     // No transaction exists during startup, so an isolation level or read-only mode given then sets
     // the session default instead.
     if (isCharacteristic && this.#startup === undefined) {
@@ -229,7 +231,7 @@ export class Settings {
       return;
     }
     const newValue = canonicalSetting(name, value, this.#get(key)) ?? this.#startup?.get(key);
-    if (isCharacteristic) this.#checkChange(key, newValue, hasSavepoint);
+    if (isCharacteristic && key !== DEFERRABLE) this.#checkChange(key, newValue, hasSavepoint);
     if (!this.#defaults.has(key)) this.#defaults.set(key, builtIn(key));
     const { session, local } = this.#state;
     if (isCharacteristic) this.restore({ session, local: changed(local, key, newValue) });
@@ -262,7 +264,7 @@ export class Settings {
   }
 
   resetAll(): void {
-    const kept = [...this.#state.local].filter(([key]) => key === ISOLATION || key === READ_ONLY);
+    const kept = [...this.#state.local].filter(([key]) => CHARACTERISTICS.includes(key));
     this.restore({ session: this.#startup ?? NONE, local: new Map(kept) });
   }
 

@@ -12,6 +12,7 @@ import {
 import { lastValueOf, type Sequence, sequencesOf } from "../tables/sequence.js";
 import { type SqlType, typeInfo, typeNamed, typeOfOid } from "../types/types.js";
 import { ACTIVITY_SQL, ACTIVITY_TABLE } from "./activity.js";
+import { UNSUPPORTED_CATALOGS } from "./columns.js";
 import {
   constraintDefinition,
   identifier,
@@ -155,7 +156,10 @@ export class Catalog implements Relations, Naming {
         position,
         hint: "find lock waits with pg_stat_activity and pg_blocking_pids(pid)",
       });
-    const isCatalog = schema === "pg_catalog" || schema === "information_schema";
+    const isCatalog =
+      schema === undefined
+        ? UNSUPPORTED_CATALOGS.includes(name.text)
+        : schema === "pg_catalog" || schema === "information_schema";
     if (isCatalog) throw new SqlError("0A000", `${full}: not supported`, { position });
     throw new SqlError("42P01", `relation "${full}" does not exist`, {
       position,

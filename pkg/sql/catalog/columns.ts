@@ -1,6 +1,14 @@
+/** Catalogs that are rejected, because an empty one would be a wrong answer. */
+export const UNSUPPORTED_CATALOGS: readonly string[] = [
+  "pg_cursors",
+  "pg_prepared_statements",
+  "pg_timezone_abbrevs",
+  "pg_timezone_names",
+];
+
 /**
- * The columns of the system catalogs, with the names, order and types of PostgreSQL 15. Most of
- * these catalogs are always empty.
+ * The columns of the system catalogs, with the names, order and types of PostgreSQL 15. Many are
+ * empty, because they describe objects that cannot exist here.
  */
 export const CATALOG_COLUMNS = `
 information_schema.administrable_role_authorizations: grantee name, role_name name, is_grantable
@@ -169,16 +177,6 @@ information_schema.sequences: sequence_catalog name, sequence_schema name, seque
   data_type varchar, numeric_precision int4, numeric_precision_radix int4, numeric_scale int4,
   start_value varchar, minimum_value varchar, maximum_value varchar, increment varchar,
   cycle_option varchar
-information_schema.sql_features: feature_id varchar, feature_name varchar, sub_feature_id
-  varchar, sub_feature_name varchar, is_supported varchar, is_verified_by varchar, comments
-  varchar
-information_schema.sql_implementation_info: implementation_info_id varchar,
-  implementation_info_name varchar, integer_value int4, character_value varchar, comments
-  varchar
-information_schema.sql_parts: feature_id varchar, feature_name varchar, is_supported varchar,
-  is_verified_by varchar, comments varchar
-information_schema.sql_sizing: sizing_id int4, sizing_name varchar, supported_value int4,
-  comments varchar
 information_schema.table_constraints: constraint_catalog name, constraint_schema name,
   constraint_name name, table_catalog name, table_schema name, table_name name, constraint_type
   varchar, is_deferrable varchar, initially_deferred varchar, enforced varchar, nulls_distinct
@@ -221,10 +219,6 @@ information_schema.user_mapping_options: authorization_identifier name, foreign_
   name, foreign_server_name name, option_name name, option_value varchar
 information_schema.user_mappings: authorization_identifier name, foreign_server_catalog name,
   foreign_server_name name
-information_schema.view_column_usage: view_catalog name, view_schema name, view_name name,
-  table_catalog name, table_schema name, table_name name, column_name name
-information_schema.view_routine_usage: table_catalog name, table_schema name, table_name name,
-  specific_catalog name, specific_schema name, specific_name name
 information_schema.view_table_usage: view_catalog name, view_schema name, view_name name,
   table_catalog name, table_schema name, table_name name
 information_schema.views: table_catalog name, table_schema name, table_name name,
@@ -279,8 +273,6 @@ pg_catalog.pg_constraint: oid oid, conname name, connamespace oid, contype char,
   oid[], conppeqop oid[], conffeqop oid[], confdelsetcols int2[], conexclop oid[], conbin text
 pg_catalog.pg_conversion: oid oid, conname name, connamespace oid, conowner oid, conforencoding
   int4, contoencoding int4, conproc regproc, condefault bool
-pg_catalog.pg_cursors: name text, statement text, is_holdable bool, is_binary bool,
-  is_scrollable bool, creation_time timestamptz
 pg_catalog.pg_database: oid oid, datname name, datdba oid, encoding int4, datlocprovider char,
   datistemplate bool, datallowconn bool, datconnlimit int4, datfrozenxid int8, datminmxid int8,
   dattablespace oid, datcollate text, datctype text, daticulocale text, datcollversion text,
@@ -338,8 +330,6 @@ pg_catalog.pg_policies: schemaname name, tablename name, policyname name, permis
   name[], cmd text, qual text, with_check text
 pg_catalog.pg_policy: oid oid, polname name, polrelid oid, polcmd char, polpermissive bool,
   polroles oid[], polqual text, polwithcheck text
-pg_catalog.pg_prepared_statements: name text, statement text, prepare_time timestamptz,
-  parameter_types regtype[], from_sql bool, generic_plans int8, custom_plans int8
 pg_catalog.pg_prepared_xacts: transaction int8, gid text, prepared timestamptz, owner name,
   database name
 pg_catalog.pg_proc: oid oid, proname name, pronamespace oid, proowner oid, prolang oid, procost
@@ -542,8 +532,6 @@ pg_catalog.pg_subscription_rel: srsubid oid, srrelid oid, srsubstate char, srsub
 pg_catalog.pg_tables: schemaname name, tablename name, tableowner name, tablespace name,
   hasindexes bool, hasrules bool, hastriggers bool, rowsecurity bool
 pg_catalog.pg_tablespace: oid oid, spcname name, spcowner oid, spcacl text[], spcoptions text[]
-pg_catalog.pg_timezone_abbrevs: abbrev text, utc_offset interval, is_dst bool
-pg_catalog.pg_timezone_names: name text, abbrev text, utc_offset interval, is_dst bool
 pg_catalog.pg_transform: oid oid, trftype oid, trflang oid, trffromsql regproc, trftosql regproc
 pg_catalog.pg_trigger: oid oid, tgrelid oid, tgparentid oid, tgname name, tgfoid oid, tgtype
   int2, tgenabled char, tgisinternal bool, tgconstrrelid oid, tgconstrindid oid, tgconstraint

@@ -2,7 +2,7 @@
 import { sequenceCallsIn } from "../tables/sequence.js";
 import { CATALOG_OIDS, GRAPH_EXTENSION_OID, PG_CATALOG_OID, USER_OID } from "./oids.js";
 import type { CatalogSource } from "./source.js";
-import { columnDefaults } from "./table-objects.js";
+import { columnDefaults, supportingIndex } from "./table-objects.js";
 import type { Row } from "./tables.js";
 
 type Address = readonly [catalog: string, oid: number, column?: number];
@@ -68,6 +68,20 @@ export function* dependencies(source: CatalogSource): Iterable<Row> {
     if (view.isGraph)
       yield dependency(["pg_class", oid], ["pg_extension", GRAPH_EXTENSION_OID], "e");
   yield* viewDependencies(source, oids);
+  yield* keyDependencies(source);
+}
+
+/** An index belongs to its key, and a foreign key needs the index that it references. */
+function* keyDependencies({ objects }: CatalogSource): Iterable<Row> {
+  for (const object of objects.filter(({ kind }) => kind === "constraint")) {
+    const index = supportingIndex(object, objects);
+    if (index === undefined) continue;
+    const [own, other] = [
+      ["pg_constraint", object.oid],
+      ["pg_class", index.oid],
+    ] as const;
+    yield object.foreign ? dependency(own, other, "n") : dependency(other, own, "i");
+  }
 }
 
 function* viewDependencies(

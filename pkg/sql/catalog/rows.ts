@@ -41,6 +41,7 @@ import {
   usedColumns,
 } from "./table-objects.js";
 import type { Row } from "./tables.js";
+import { constraintTables, elementTypes, viewTables } from "./usage-rows.js";
 
 type Rows = (source: CatalogSource) => Iterable<Row>;
 
@@ -383,6 +384,14 @@ export const CATALOG_ROWS: Readonly<Record<string, Rows>> = {
   "information_schema.constraint_column_usage": usedColumns,
   "information_schema.referential_constraints": references,
   "information_schema.check_constraints": checks,
+  "information_schema.constraint_table_usage": constraintTables,
+  "information_schema.view_table_usage": viewTables,
+  "information_schema.element_types": elementTypes,
+  "information_schema.column_udt_usage": informationColumns,
+  "information_schema.enabled_roles": ({ user }) => [{ role_name: user }],
+  "information_schema.information_schema_catalog_name": (source) => [
+    { catalog_name: source.database },
+  ],
   ...Object.fromEntries(
     ["stat_all_tables", "stat_user_tables", "statio_all_tables", "statio_user_tables"].map(
       (name) => [`pg_catalog.pg_${name}`, tableNames],

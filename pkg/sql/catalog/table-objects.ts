@@ -164,13 +164,20 @@ function typeOfConstraint({ isPrimary, isUnique, foreign }: TableObject) {
 
 const ACTION_LETTERS = { none: "a", restrict: "r", cascade: "c", null: "n" };
 
+/** The index of a key, or the one that a foreign key references. */
+export const supportingIndex = (
+  constraint: TableObject,
+  objects: readonly TableObject[],
+): TableObject | undefined =>
+  constraint.foreign
+    ? referencedIndex(constraint, objects)
+    : objects.find((one) => isIndex(one) && one.index === constraint.index);
+
 export function* constraints({ objects, views, schemas }: CatalogSource): Iterable<Row> {
   for (const object of objects.filter(isConstraint)) {
     const { foreign } = object;
     const parent = views.find(({ view }) => view.name === foreign?.parent);
-    const index = foreign
-      ? referencedIndex(object, objects)
-      : objects.find((one) => isIndex(one) && one.index === object.index);
+    const index = supportingIndex(object, objects);
     yield {
       oid: object.oid,
       conname: object.name,
@@ -180,6 +187,7 @@ export function* constraints({ objects, views, schemas }: CatalogSource): Iterab
       conrelid: object.tableOid,
       conindid: index?.oid ?? 0,
       conislocal: true,
+      coninhcount: 0,
       connoinherit: object.expression === undefined,
       conkey: JSON.stringify(attributeNumbers(object)),
       ...(foreign && {

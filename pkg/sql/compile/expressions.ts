@@ -336,8 +336,26 @@ export abstract class ExpressionCompiler {
     const wanted = typeOf(type);
     return placed(position, () => {
       if (of.kind === "array" && of.items.length === 0) return { sql: literal("[]"), type: wanted };
-      return shorten(cast(this.compile(of, scope), wanted, this.context), type);
+      const value =
+        of.kind === "array" && isArray(wanted)
+          ? this.#castItems(of, wanted, scope)
+          : this.compile(of, scope);
+      return shorten(cast(value, wanted, this.context), type);
     });
+  }
+
+  /** `ARRAY[…]::type[]` casts each item, so the items need no common type of their own. */
+  #castItems(
+    { items, position }: { readonly items: readonly Expression[]; readonly position: number },
+    wanted: SqlType,
+    scope: Scope,
+  ): Typed {
+    const values = items.map((item) =>
+      item.kind === "array" ? this.#castItems(item, wanted, scope) : this.compile(item, scope),
+    );
+    const type = values.some((value) => isArray(value.type)) ? wanted : elementOf(wanted);
+    const cells = values.map((value) => cast(value, type, this.context));
+    return arrayConstructor(cells, this.context, position);
   }
 
   #assigned({ of, column, position }: Of<"assigned">, scope: Scope): Typed {

@@ -15,6 +15,12 @@ it.each([
   ["SELECT to_tsvector('a')", "to_tsvector(unknown)"],
   ["SELECT btrim('a'::bytea, 'b'::bytea)", "btrim(bytea, bytea)"],
   ["SELECT 'a'::text @@ 'b'::text", "operator text @@ text"],
+  ["SELECT tsquery('a')", "tsquery(unknown)"],
+  ["SELECT currval('s')", "currval(unknown)"],
+  ["SELECT * FROM pg_cursors", "pg_cursors"],
+  ["SELECT * FROM information_schema.sql_features", "sql_features"],
+  ["SHOW max_stack_depth", "parameter max_stack_depth"],
+  ["SELECT DISTINCT ON (id) unnest(ARRAY[n]) FROM t ORDER BY id", "after DISTINCT ON"],
   ["SELECT NULL::pg_lsn", "type pg_lsn"],
   ["SELECT ctid FROM t", "system column ctid"],
   ["SELECT t FROM t", "A row as a value"],
@@ -30,6 +36,12 @@ it.each([
   expect(() => database.run(text)).toThrow(
     expect.objectContaining({ code: "0A000", message: expect.stringContaining(feature) }),
   );
+});
+
+it("accepts a number of days as a RANGE offset, like version 0.2.0", () => {
+  const days = "(VALUES (date '2024-02-28'), ('2024-02-29'), ('2024-03-02')) v(d)";
+  const counts = database.show(`SELECT count(*) OVER (ORDER BY d RANGE 1 PRECEDING) FROM ${days}`);
+  expect(counts).toBe("1\n2\n1");
 });
 
 it.each([

@@ -34,7 +34,7 @@ export function missingFunction(
     .map((one) => one.slice(name.length).match(/[\w[\]]+/g) ?? []);
   const exists =
     overloads.length === 0
-      ? has(builtins.FUNCTIONS, name)
+      ? has(builtins.FUNCTIONS, name) || (types.length === 1 && has(builtins.TYPES, name))
       : overloads.some((parameters) => accepts(parameters, types));
   const signature = `${name}(${types.map(titleOf).join(", ")})`;
   const hint = "SELECT proname FROM pg_proc lists the supported functions";
@@ -72,5 +72,6 @@ const OTHER_TYPES = "citext hstore ltree vector serial bigserial smallserial";
 export function missingType(name: string, position: number): SqlError {
   if ([builtins.TYPES, OTHER_TYPES].some((list) => has(list, name.replace(/^_/, ""))))
     return unsupported(`The type ${name}`, position);
-  return new SqlError("42704", `type "${name}" does not exist`, { position });
+  const hint = "user-defined types and the row types of tables are not supported";
+  return new SqlError("42704", `type "${name}" does not exist`, { position, hint });
 }

@@ -58,6 +58,7 @@ export interface Table {
     readonly query: Sql;
     readonly keys: readonly Sql[];
     readonly indexed?: IndexedColumns | undefined;
+    readonly rowKey?: string | undefined;
   };
   /** Places of the columns of its primary key, from 0. */
   readonly primary?: readonly number[] | undefined;

@@ -6,11 +6,12 @@ import { type SelectClauses, selectSql } from "./clauses.js";
 import { distinctRows, firstOfEach } from "./duplicates.js";
 import type { ExpressionCompiler, Query } from "./expressions.js";
 import { withIndexScans } from "./index-scan.js";
+import { materializeUnindexed } from "./join-indexes.js";
 import { labelOf } from "./labels.js";
 import { checkSortable, sortable } from "./operators.js";
 import type { Scope } from "./scope.js";
 import { withSetFunctions } from "./set-functions.js";
-import { type From, materializeUnindexed, restrict } from "./sources.js";
+import { type From, restrict } from "./sources.js";
 import {
   type Block,
   clausesOf,

@@ -49,7 +49,11 @@ export function withSetFunctions(block: Block, nextAlias: () => string): Block {
     });
   const [first] = calls;
   if (first === undefined) return block;
-  if (block.distinctOn.length > 0) throw unsupported("Set-returning functions with DISTINCT ON");
+  // Under an ORDER BY, PostgreSQL calls the functions after DISTINCT ON, unless a key needs one.
+  const keys = [...block.order.map((key) => key.sql), ...block.distinctOn];
+  const isPostponed = block.order.length > 0 && !keys.some((key) => hasTrait(key, TRAIT.set));
+  if (block.distinctOn.length > 0 && isPostponed)
+    throw unsupported("Set-returning functions after DISTINCT ON", undefined, "use a subquery");
   const alias = nextAlias();
   const isSingle = calls.length === 1;
   const column = (at: number) =>

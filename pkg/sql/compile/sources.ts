@@ -6,6 +6,7 @@ import { isNumber, isOid } from "../types/types.js";
 import { type KeyedSelect, withNodeKeys } from "./adjacency.js";
 import { aggregateCall, selectSql } from "./clauses.js";
 import type { ExpressionCompiler, Query } from "./expressions.js";
+import { leftJoinLookups } from "./join-indexes.js";
 import { joinUsing } from "./join-using.js";
 import { meteredGroup, meteredInput } from "./metering.js";
 import type { Relation, Relations } from "./relations.js";
@@ -16,14 +17,11 @@ import {
   call as callSql,
   columnRef,
   EMPTY,
-  isSameSql,
   list,
   literal,
   NULL,
   outputName,
-  rewrite,
   type Sql,
-  someNode,
   sql,
   verbatim,
 } from "./tree.js";
@@ -110,24 +108,6 @@ export function compileFrom(sources: readonly Source[], scope: Scope, parts: Sou
   return all;
 }
 
-/**
- * Unless an equality can use an index, SQLite would rescan a flattened relation for each row of the
- * preceding ones. A LIMIT prevents flattening, so it materializes the rows and indexes them.
- */
-export function materializeUnindexed({ sql: from, items }: From, where: readonly Sql[]): Sql {
-  const isIndexed = (keys: readonly Sql[]) => {
-    const isKey = (operand: Sql) => keys.some((key) => isSameSql(key, operand));
-    const isLookup = ({ kind, value, children }: Sql) =>
-      kind === "operator" && value === "=" && children.some(isKey);
-    return [from, ...where].some((clause) => someNode(clause, isLookup));
-  };
-  const scanned = items
-    .slice(1)
-    .flatMap(({ stored }) => (stored === undefined || isIndexed(stored.keys) ? [] : stored.query));
-  if (scanned.length === 0) return from;
-  return rewrite(from, (node) => (scanned.includes(node) ? sql`${node} LIMIT -1` : undefined));
-}
-
 const hasOuterRight = (source: Source): boolean =>
   source.kind === "join" &&
   (source.join === "right" || source.join === "full" || hasOuterRight(source.left));
@@ -173,11 +153,12 @@ function compileSource(
     const { sql: rows, nodeIds } = viewSql(relation.view, parts.view(relation.view.select));
     return single(sql`(${unflattened(rows)})`, alias, withNodeKeys(table, alias, nodeIds));
   }
-  const { keys, isWatched, indexed } = relation;
+  const { keys, isWatched, indexed, rowKey } = relation;
   const stored = {
     query: verbatim(relation.sql),
     keys: keys.map((key) => columnRef(alias, `c${key}`)),
     indexed,
+    rowKey,
   };
   const own = tableOf(source.alias, unqualifiedName(relation), columns, alias, source.position);
   const keyed = withNodeKeys(own, alias, relation.nodeIds);
@@ -296,6 +277,7 @@ function compileCall(
     sql: rows,
     columns,
     ordinality,
+    hasNamedColumn,
   } = givesRows(call.name)
     ? rowsOf(
         call.name,
@@ -311,9 +293,13 @@ function compileCall(
     });
   const fields: Field[] = columns.map(({ type, name, read }, at) => {
     // A function of one column gives it the name of the table.
-    const own = columns.length === 1 ? (alias?.name ?? name) : name;
+    const own = columns.length === 1 && !hasNamedColumn ? (alias?.name ?? name) : name;
     return { name: names[at] ?? own, type, sql: sql`(${columnRef(sqlName, read)})` };
   });
+  // The alias alone is the value too, but is not part of `*`.
+  const [first] = fields as [Field];
+  if (hasNamedColumn && alias && names.length === 0 && alias.name !== first.name)
+    fields.push({ ...first, name: alias.name, isSystem: true });
   if (hasOrdinality) {
     const name = names[columns.length] ?? "ordinality";
     fields.push({ name, type: "int8", sql: sql`(${columnRef(sqlName, ordinality)})` });
@@ -389,6 +375,8 @@ function compileJoin(
   // An outer join tests ON before WHERE, so its cancellation points belong in ON. The first table
   // has no ON clause; a function, which can be endless, gets one from a join with a single row.
   const on = [...(isEnclosed || join.join === "left" ? right.watches : []), ...conditions];
+  if (join.join === "left" && join.right.kind !== "join")
+    on.push(...leftJoinLookups(right.items[0] as Table, conditions));
   const leftSql =
     isEnclosed && join.left.kind === "call"
       ? sql`${left.sql} JOIN (SELECT 1) ON ${left.watches[0] as Sql}`

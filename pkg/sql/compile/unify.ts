@@ -5,9 +5,12 @@ import { commonType } from "./operators.js";
 import type { Sql } from "./tree.js";
 import type { Typed } from "./typed.js";
 
-/** `text` and `varchar` convert to each other implicitly, so the first one wins. */
-export const resolvedType = (first: SqlType, second: SqlType): SqlType | undefined =>
-  first === "varchar" && isText(second) && second !== "name" ? first : commonType(first, second);
+/** `text` converts implicitly to `varchar` and `name`, and back, so the first one wins. */
+export function resolvedType(first: SqlType, second: SqlType): SqlType | undefined {
+  if (first === "name" && isText(second)) return first;
+  if (first === "varchar" && isText(second)) return second === "name" ? second : first;
+  return commonType(first, second);
+}
 
 /**
  * Casts the alternatives of a construct such as CASE to their common type.

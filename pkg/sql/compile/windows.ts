@@ -97,6 +97,8 @@ function rangeType([key, ...others]: readonly Typed[], offset: Typed, position: 
   if (key === undefined || others.length > 0)
     throw invalid("RANGE with an offset requires exactly one ORDER BY column", position);
   if (key.type === "numeric" && distance(offset.type, "numeric") !== undefined) return "numeric";
+  // Version 0.2.0 accepted a number of days, or of microseconds.
+  if (/^(date|time)/.test(key.type) && isInteger(offset.type)) return "int8";
   const type = isInteger(key.type) ? "int8" : "float8";
   const isNumber = isInteger(key.type) || key.type.startsWith("float");
   if (isNumber && distance(offset.type, type) !== undefined) return type;

@@ -1,4 +1,5 @@
 import { typeOf } from "../compile/casts.js";
+import { distance } from "../compile/coercion.js";
 import { SqlError, unsupported } from "../errors.js";
 import type { ColumnSpec, ConstraintSpec, IndexOptions, Name, TypeRef } from "../parser/ast.js";
 import { parseExpression } from "../parser/commands.js";
@@ -248,6 +249,10 @@ export function checkComparable(
   const kind = (type: SqlType | undefined) =>
     type?.replace(/^int[248]$/, "int").replace("varchar", "text");
   if (kind(own?.type) === kind(other?.type)) return;
+  if (own && other && distance(own.type, other.type) !== undefined) {
+    const [from, to] = [own, other].map(({ type }) => typeInfo(type).displayName);
+    throw unsupported(`A foreign key from ${from} to ${to}`, position, "use one type for both");
+  }
   const message = `foreign key constraint cannot be implemented: columns "${own?.name}" and "${other?.name}" are of incompatible types`;
   throw new SqlError("42804", message, { position });
 }

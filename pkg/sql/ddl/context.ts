@@ -2,7 +2,7 @@ import type { Catalog } from "../catalog/catalog.js";
 import type { CastContext } from "../compile/casts.js";
 import { resolveWritable } from "../dml/compile.js";
 import type { RowSource, WriteSetBuilder } from "../dml/write-set.js";
-import { SqlError } from "../errors.js";
+import { SqlError, unsupported } from "../errors.js";
 import type { DropCommand, Name } from "../parser/ast.js";
 import {
   indexesOf,
@@ -171,7 +171,9 @@ export const wrongKind = (name: string, kind: string, position: number) =>
   new SqlError("42809", `"${name}" is not ${kind === "index" ? "an" : "a"} ${kind}`, { position });
 
 export const undefinedSchema = (name: string, position: number) =>
-  new SqlError("3F000", `schema "${name}" does not exist`, { position });
+  name === "pg_temp"
+    ? unsupported("Temporary objects", position)
+    : new SqlError("3F000", `schema "${name}" does not exist`, { position });
 
 export const undefinedColumn = (column: string, { name }: TableDefinition, position: number) =>
   new SqlError("42703", `column "${column}" of relation "${name}" does not exist`, { position });

@@ -2,7 +2,7 @@ import { inStoredView, type Relations } from "../compile/relations.js";
 import { SqlError, unsupported } from "../errors.js";
 import type { AlterAction, Select } from "../parser/ast.js";
 import { prepareQuery } from "../prepare.js";
-import type { TableDefinition, VersionedTable } from "../tables/definition.js";
+import { primaryKeyOf, type TableDefinition, type VersionedTable } from "../tables/definition.js";
 import { tableRelation } from "../tables/relation.js";
 import { type DdlContext, dependentObjects } from "./context.js";
 import { dropRelations } from "./drop.js";
@@ -18,6 +18,7 @@ export function checkDependentViews(
   ddl: DdlContext,
 ): void {
   const { kind, position } = step;
+  if (kind === "drop-constraint") checkGroupingViews(table, step, ddl);
   if (
     kind !== "rename" &&
     kind !== "rename-column" &&
@@ -42,7 +43,23 @@ export function checkDependentViews(
   dropRelations(views, true, ddl);
 }
 
-/** A view uses a column if its query fails, or lacks an output, without it. */
+/** A view that groups by a primary key may select the other columns of its table. */
+function checkGroupingViews(
+  table: TableDefinition,
+  { name, isCascade }: Extract<AlterAction, { readonly kind: "drop-constraint" }>,
+  ddl: DdlContext,
+): void {
+  if (primaryKeyOf(table)?.name !== name) return;
+  const unique = table.unique.filter((one) => one.name !== name);
+  const after = { ...table, primary: null, unique };
+  const views = ddl.tables.filter(
+    (one) => one.view?.dependencies.includes(table.name) && isBrokenBy(one, after, ddl),
+  );
+  if (views.length > 0 && !isCascade)
+    throw dependentObjects(`constraint ${name} on table ${table.name}`, `view ${views[0]?.name}`);
+  if (views.length > 0) dropRelations(views, true, ddl);
+}
+
 function usesColumn(
   view: VersionedTable,
   table: TableDefinition,
@@ -50,9 +67,14 @@ function usesColumn(
   ddl: DdlContext,
 ): boolean {
   const columns = table.columns.map((one) => (one.name === column ? { ...one, name: "\0" } : one));
+  return isBrokenBy(view, { ...table, columns }, ddl);
+}
+
+/** Whether a view's query fails, or lacks an output, with this definition of a table. */
+function isBrokenBy(view: VersionedTable, table: TableDefinition, ddl: DdlContext): boolean {
   const find: Relations["find"] = (path, position) => {
     const found = ddl.relations.find(path, position);
-    return found.table?.name === table.name ? tableRelation({ ...table, columns }, false) : found;
+    return found.table?.name === table.name ? tableRelation(table, false) : found;
   };
   const select = viewRelation(view).view?.select as Select;
   try {

@@ -14,6 +14,8 @@ afterAll(() => sql.close());
 const CASES = `
 CREATE TYPE mood AS ENUM ('sad') | enums
 CREATE TEMP TABLE u (a int) | Temporary
+CREATE TABLE pg_temp.u (a int) | Temporary
+CREATE TABLE u (a numeric PRIMARY KEY, b int REFERENCES u) | foreign key from integer to numeric
 CREATE MATERIALIZED VIEW m AS SELECT 1 | Materialized views
 CREATE TABLE u AS SELECT 1 | AS
 CREATE TABLE u (a, b) AS SELECT 1, 2 | AS

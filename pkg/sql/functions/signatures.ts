@@ -157,7 +157,9 @@ pg_ts_template_is_visible(oid) bool = ($1 IS NOT NULL)
 pg_statistics_obj_is_visible(oid) bool = ($1 IS NOT NULL)
 pg_get_viewdef(oid) text
 pg_get_viewdef(oid, bool) text = _pg_get_viewdef($1)
-pg_get_viewdef(text) text = _pg_get_viewdef(_to_regclass($1))
+pg_get_viewdef(oid, int4) text = _pg_get_viewdef($1)
+pg_get_viewdef(text) text = _pg_get_viewdef(_from_text($1, 'regclass'))
+pg_get_viewdef(text, bool) text = _pg_get_viewdef(_from_text($1, 'regclass'))
 pg_get_expr(text, oid) text = $1
 pg_get_expr(text, oid, bool) text = $1
 pg_get_indexdef(oid) text = _part_text($1, 0)

@@ -1,6 +1,7 @@
 import { DATABASE_OWNER_OID } from "../catalog/oids.js";
 import { SqlError } from "../errors.js";
 import { withoutParentheses } from "../parser/lexer.js";
+import { missingParameter } from "../settings/postgres-parameters.js";
 import { modifierText } from "../types/modifiers.js";
 import { typeInfo, typeOfOid } from "../types/types.js";
 import { POSTGRES_VERSION } from "../version.js";
@@ -69,7 +70,7 @@ export function systemFunctions(context: FunctionContext): Readonly<Record<strin
     const value = context.settings.get(name.toLowerCase());
     if (value !== undefined) return value;
     if (isMissingOk === 1n) return null;
-    throw new SqlError("42704", `unrecognized configuration parameter "${name}"`);
+    throw missingParameter(name);
   };
   return {
     now: () => context.now,

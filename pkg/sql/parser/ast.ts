@@ -530,7 +530,7 @@ export interface CopyIn extends Located {
  * setting's name and its value.
  */
 export type TransactionModes = readonly (readonly [
-  setting: "transaction_isolation" | "transaction_read_only",
+  setting: "transaction_isolation" | "transaction_read_only" | "transaction_deferrable",
   value: string,
 ])[];
 

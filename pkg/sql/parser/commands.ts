@@ -176,9 +176,9 @@ class CommandParser extends DdlParser {
         const level = ISOLATION_LEVELS.find((one) => this.takeWord(...one.split(" ")));
         if (level === undefined) throw this.unexpected();
         modes.push(["transaction_isolation", level]);
-      } else if (this.takeWord("not", "deferrable") || this.takeWord("deferrable")) {
-        // DEFERRABLE is accepted and ignored: taking a snapshot never waits here.
-      } else return modes;
+      } else if (this.takeWord("not", "deferrable")) modes.push(["transaction_deferrable", "off"]);
+      else if (this.takeWord("deferrable")) modes.push(["transaction_deferrable", "on"]);
+      else return modes;
     }
   }
 

@@ -14,6 +14,7 @@ import {
   restricted,
   string,
 } from "./parameter.js";
+import { missingParameter } from "./postgres-parameters.js";
 import { canonicalDateStyle, canonicalTimeZone } from "./temporal.js";
 
 export const ISOLATION_LEVELS: readonly string[] = [
@@ -180,7 +181,7 @@ export function canonicalSetting(
     if (CUSTOM_NAME.test(key)) return value;
     if (key.includes("."))
       throw new SqlError("42602", `invalid configuration parameter name "${name}"`);
-    throw new SqlError("42704", `unrecognized configuration parameter "${name}"`);
+    throw missingParameter(name);
   }
   if (parameter.parse !== undefined) return value === null ? null : parameter.parse(value, current);
   // Drivers send some constants back with the value that they expect.

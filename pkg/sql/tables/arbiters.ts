@@ -28,17 +28,21 @@ export function arbitersOf(
   const asSet = (keys: readonly string[]) => [...new Set(keys)].sort().join();
   const keys = asSet(on.keys.map(canonical));
   const given = on.where === null ? [] : conjunctsOf(on.where).map(canonical);
-  const found = known.filter((index) => {
+  const candidates = known.filter((index) => {
     const own = indexKeysOf(index).map(({ value }) =>
       typeof value === "number" ? String(value) : canonical(parseExpression(value)),
     );
-    const required = index.where === undefined ? [] : conjunctsOf(parseExpression(index.where));
-    return asSet(own) === keys && required.every((one) => given.includes(canonical(one)));
+    return asSet(own) === keys;
+  });
+  const found = candidates.filter(({ where }) => {
+    const required = where === undefined ? [] : conjunctsOf(parseExpression(where));
+    return required.every((one) => given.includes(canonical(one)));
   });
   if (found.length > 0) return found;
   const message =
     "there is no unique or exclusion constraint matching the ON CONFLICT specification";
-  throw new SqlError("42P10", message, { position });
+  const hint = candidates[0] && `repeat the index's predicate: WHERE ${candidates[0].where}`;
+  throw new SqlError("42P10", message, { position, hint });
 }
 
 const conjunctsOf = (condition: Expression): readonly Expression[] =>

@@ -51,7 +51,11 @@ const ROW_COLUMNS: readonly Column[] = [
  * snapshot
  */
 export function tableRelation(table: TableDefinition, isChanged: boolean): Relation {
-  return relationOf(table, isChanged, { hiddenColumnSql: [], hiddenColumns: [], lockFilter: "" });
+  // SQLite materializes and indexes the union with uncommitted rows itself.
+  const rowKey = isChanged || table.columns.length === 0 ? undefined : "row_key";
+  const hiddenColumnSql = rowKey === undefined ? [] : [`r.key AS ${rowKey}`];
+  const parts = { hiddenColumnSql, hiddenColumns: [], lockFilter: "" };
+  return { ...relationOf(table, isChanged, parts), rowKey };
 }
 
 /**

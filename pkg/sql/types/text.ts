@@ -159,8 +159,15 @@ function withoutPadding(text: string): string {
 
 function oidFrom(text: string, type: BaseType, context: TextContext): bigint {
   if (/^\s*\d+\s*$/.test(text)) return BigInt(text);
+  if (type === "oid" && /^\s*[+-]\d+\s*$/.test(text)) return signedOid(BigInt(text.trim()));
   if (type === "oid") throw invalidInput(text, "oid");
   return BigInt(context.oidOf(type, text));
+}
+
+/** A negative `integer` is reinterpreted. */
+function signedOid(value: bigint): bigint {
+  if (value >= -(2n ** 31n) && value < 2n ** 32n) return BigInt.asUintN(32, value);
+  throw new SqlError("22003", `value "${value}" is out of range for type oid`);
 }
 
 /** Accepts PostgreSQL's boolean spellings and their unambiguous prefixes. */
