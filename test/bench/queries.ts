@@ -29,6 +29,8 @@ const VARIANTS = [
   { name: CURRENT },
   { name: "no cache", cacheBytes: 0 },
   { name: "with writes", writesPerSecond: 200 },
+  { name: "warm", warmsUp: true },
+  { name: "warm+writes", warmsUp: true, writesPerSecond: 200 },
 ];
 const BASELINE = "12f5ee3";
 /** Benchmarks run from `dist/bench/test/bench`. */

@@ -21,6 +21,8 @@ export interface EngineSpec {
   readonly cacheBytes?: number;
   /** Writes to the measured labels and types that run beside the statements. */
   readonly writesPerSecond?: number;
+  /** Runs all statements once without measuring them, and without writes. */
+  readonly warmsUp?: boolean;
 }
 
 /** The peers are not dependencies of the project. */

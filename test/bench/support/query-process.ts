@@ -117,7 +117,8 @@ async function runJob(job: Job): Promise<void> {
   const isEmpty = readdirSync(job.dataDir).length === 0;
   const engine = await openEngine(job.engine, job.dataDir);
   if (isEmpty) report(await load(engine, job.people));
-  const { writesPerSecond } = job.engine;
+  const { writesPerSecond, warmsUp } = job.engine;
+  if (warmsUp) for (const statement of job.statements) await measure(engine, statement, job);
   const stopWrites = writesPerSecond && startWrites(engine, writesPerSecond, job.people);
   for (const statement of job.statements) {
     try {
