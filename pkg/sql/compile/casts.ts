@@ -31,6 +31,18 @@ export function typeOf({ name, isArray: isList, position }: TypeRef): SqlType {
   return isList || isListName ? `${type}[]` : type;
 }
 
+/** @throws SqlError `0A000` if the name is that of a table, whose rows are a type in PostgreSQL */
+export function rejectRowType({ name, position }: TypeRef, { text }: CastContext): void {
+  if (typeNamed(name.replace(/^_/, "")) !== undefined) return;
+  try {
+    text.oidOf("regclass", `"${name.replaceAll('"', '""')}"`);
+  } catch (error) {
+    if (error instanceof SqlError) return;
+    throw error;
+  }
+  throw unsupported(`The row type of ${name}`, position);
+}
+
 /** A numeric constant has the narrowest of `integer`, `bigint` and `numeric` that holds it. */
 export function numberLiteral(text: string): Typed {
   if (/^-?\d+$/.test(text)) {

@@ -5,7 +5,16 @@ import { elementOf, isArray, type SqlType, typeInfo, typeNamed } from "../types/
 import { type KeyedSelect, withKeyEquality, withKeyInList, withKeyInQuery } from "./adjacency.js";
 import { aggregateSql, isAggregateOnly } from "./aggregates.js";
 import { arrayConstructor, arrayOfQuery, flattened, subscript } from "./arrays.js";
-import { assign, type CastContext, cast, decide, numberLiteral, shorten, typeOf } from "./casts.js";
+import {
+  assign,
+  type CastContext,
+  cast,
+  decide,
+  numberLiteral,
+  rejectRowType,
+  shorten,
+  typeOf,
+} from "./casts.js";
 import type { SortKey } from "./clauses.js";
 import { rowAsJson } from "./json-constructors.js";
 import { missingFunction } from "./missing.js";
@@ -333,6 +342,7 @@ export abstract class ExpressionCompiler {
   }
 
   #cast({ of, type, position }: Of<"cast">, scope: Scope): Typed {
+    rejectRowType(type, this.context);
     const wanted = typeOf(type);
     return placed(position, () => {
       if (of.kind === "array" && of.items.length === 0) return { sql: literal("[]"), type: wanted };

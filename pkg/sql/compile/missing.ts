@@ -72,6 +72,5 @@ const OTHER_TYPES = "citext hstore ltree vector serial bigserial smallserial";
 export function missingType(name: string, position: number): SqlError {
   if ([builtins.TYPES, OTHER_TYPES].some((list) => has(list, name.replace(/^_/, ""))))
     return unsupported(`The type ${name}`, position);
-  const hint = "user-defined types and the row types of tables are not supported";
-  return new SqlError("42704", `type "${name}" does not exist`, { position, hint });
+  return new SqlError("42704", `type "${name}" does not exist`, { position });
 }

@@ -1,4 +1,4 @@
-import { typeOf } from "../compile/casts.js";
+import { type CastContext, rejectRowType, typeOf } from "../compile/casts.js";
 import { distance } from "../compile/coercion.js";
 import { SqlError, unsupported } from "../errors.js";
 import type { ColumnSpec, ConstraintSpec, IndexOptions, Name, TypeRef } from "../parser/ast.js";
@@ -56,11 +56,15 @@ const SERIALS: Readonly<Record<string, string>> = {
 export function newColumn(
   { name, type, collation }: ColumnSpec,
   constraints: readonly ConstraintSpec[],
-  { newKeyspace }: Pick<ConstraintContext, "newKeyspace">,
+  {
+    newKeyspace,
+    context,
+  }: Pick<ConstraintContext, "newKeyspace"> & { readonly context: CastContext },
 ): TableColumn {
   const own = constraints.filter((one) => "column" in one && one.column === name);
   const identity = own.find((one) => one.kind === "identity");
   const serial = SERIALS[type.name];
+  if (serial === undefined) rejectRowType(type, context);
   const hasSequence = identity !== undefined || serial !== undefined;
   const defaults = own.flatMap((one) => (one.kind === "default" ? [one.expression] : []));
   if (serial !== undefined && type.isArray) throw unsupported("Arrays of serial", type.position);
