@@ -64,6 +64,7 @@ module.exports = {
       txn,
       "^pkg/workers/",
     ]),
+    layer("transfer", "^pkg/transfer/", [base, runtime, values, "^pkg/csv/", ports, storage]),
     layer("workers", "^pkg/workers/", [base, "^pkg/runtime/", replication, storage, txn]),
     layer("txn", txn, [base, runtime, replication, storage]),
     layer("storage", "^pkg/storage/", [base, runtime, ports, values, fulltext], {
@@ -96,6 +97,7 @@ module.exports = {
       service,
       values,
       "^pkg/(session|txn)/index",
+      "^pkg/transfer/database",
     ]),
     {
       name: "frontends-are-independent",

@@ -3,7 +3,7 @@ import { connectionReason } from "../../pkg/runtime/node/index.js";
 import { readText } from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
 import { causeText, Failure } from "./failure.js";
-import { request } from "./http-request.js";
+import { type RequestOptions, request } from "./http-request.js";
 import { printable } from "./printable.js";
 
 /** Default request timeout; after it the node counts as unreachable. */
@@ -49,6 +49,8 @@ export interface CallOptions {
   readonly timeoutMs?: number;
 }
 
+export type SendOptions = Pick<RequestOptions, "method" | "headers" | "body" | "signal">;
+
 /** HTTP API client that tries the endpoints in order until one responds. */
 export class Client {
   readonly #endpoints: readonly URL[];
@@ -86,6 +88,28 @@ export class Client {
       if (body === null) throw notNornicd(endpoint, path);
       return bytesOf(body, endpoint);
     });
+  }
+
+  /**
+   * Sends a request to one endpoint only, and returns a response of any status. After a failure to
+   * connect, the next request goes to the next endpoint.
+   */
+  async send(path: string, options: SendOptions): Promise<Response> {
+    const endpoint = this.#current ?? this.#endpoints[0]!;
+    const headers = { ...this.#headers, ...options.headers };
+    try {
+      const url = new URL(path.slice(1), endpoint);
+      return await request(url, { ...options, headers, trust: this.#ca, keepsAlive: true });
+    } catch (error) {
+      const failure = unreachable(this.endpoint, networkReason(error), error);
+      if (endpoint === (this.#current ?? this.#endpoints[0])) this.useNextEndpoint();
+      throw failure;
+    }
+  }
+
+  useNextEndpoint(): void {
+    const at = this.#endpoints.indexOf(this.#current ?? this.#endpoints[0]!);
+    this.#current = this.#endpoints[(at + 1) % this.#endpoints.length];
   }
 
   async #requestAny<T>(path: string, options: CallOptions, read: Read<T>): Promise<T> {
@@ -303,7 +327,7 @@ const HINTS: Readonly<Record<string, string>> = {
   COMMIT_UNKNOWN: "check whether it took effect before you retry: nornicctl status",
 };
 
-function hintFor(code: string, isRetryable: boolean): string {
+export function hintFor(code: string, isRetryable: boolean): string {
   if (code === "UNAUTHENTICATED" || code === "FORBIDDEN") {
     return "pass credentials with --token or NORNICDB_TOKEN: a token, or user:password";
   }

@@ -1,6 +1,7 @@
 import { ConfigError, renderProblems } from "../../pkg/config/index.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import { LogError, StateMachineError } from "../../pkg/replication/ports/index.js";
+import { type DatabaseError, TransferError } from "../../pkg/transfer/errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 
 /** A failed subcommand: exit code, stable error code, cause and next step. */
@@ -65,6 +66,11 @@ const SYSTEM_HINTS: Readonly<Record<string, string>> = {
   EMFILE: "raise the open file limit: ulimit -n 65536",
 };
 
+const TRANSFER_EXITS: Readonly<Record<string, ExitCode>> = {
+  USAGE: EXIT.usage,
+  UNREACHABLE: EXIT.unreachable,
+};
+
 /** Converts any error to a code, a cause and a next step. */
 export function toFailure(error: unknown): Failure {
   if (error instanceof Failure) return error;
@@ -73,6 +79,11 @@ export function toFailure(error: unknown): Failure {
     const next = "correct these settings, then nornicctl config check";
     const text = renderProblems(error.problems);
     return new Failure(EXIT.configuration, "BAD_CONFIGURATION", text, next, options);
+  }
+  if (error instanceof TransferError) {
+    const { kind } = (error.cause ?? error) as Partial<DatabaseError>;
+    const exit = TRANSFER_EXITS[error.code] ?? (kind === "transient" ? EXIT.tryAgain : EXIT.failed);
+    return new Failure(exit, error.code, error.message, error.hint || "nornicctl status", options);
   }
   if (error instanceof LogError) {
     const next = error.details.hint ?? LOG_HINTS[error.code];

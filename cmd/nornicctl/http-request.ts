@@ -3,7 +3,7 @@ import * as https from "node:https";
 import { Readable } from "node:stream";
 
 export interface RequestOptions {
-  readonly method?: "GET" | "POST";
+  readonly method?: "GET" | "POST" | "DELETE";
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
   readonly signal: AbortSignal;
@@ -12,6 +12,8 @@ export interface RequestOptions {
    * verification, and is used only to probe what listens on a port.
    */
   readonly trust?: string | "anyone" | undefined;
+  /** Reuses connections, through the default agent. */
+  readonly keepsAlive?: boolean | undefined;
 }
 
 /** Statuses for which the `Response` constructor requires a null body. */
@@ -21,11 +23,12 @@ const REDIRECTS: readonly unknown[] = [301, 302, 303, 307, 308];
 
 /** Replaces `fetch`, which has no option for a custom CA. Redirects are errors. */
 export function request(url: URL, options: RequestOptions): Promise<Response> {
-  const { method = "GET", headers, body, signal, trust } = options;
+  const { method = "GET", headers, body, signal, trust, keepsAlive } = options;
+  const agent = keepsAlive ? undefined : false;
   const send = url.protocol === "https:" ? https.request : http.request;
   const trusted = trust === "anyone" ? { rejectUnauthorized: false } : trust && { ca: trust };
   return new Promise((resolve, reject) => {
-    const sent = send(url, { method, headers, signal, agent: false, ...trusted }, (response) => {
+    const sent = send(url, { method, headers, signal, agent, ...trusted }, (response) => {
       const { statusCode: status = 0 } = response;
       if (REDIRECTS.includes(status)) {
         response.destroy();

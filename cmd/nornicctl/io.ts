@@ -19,6 +19,8 @@ export interface Io {
   err(text: string): void;
   /** Replaces the progress line. Does nothing unless standard error is a terminal. */
   progress(text: string): void;
+  /** Whether `progress` shows anything. */
+  readonly showsProgress?: boolean | undefined;
   /** Standard input. */
   readonly input?: NodeJS.ReadableStream | undefined;
   readonly terminal?: Terminal | undefined;
@@ -44,6 +46,7 @@ export function processIo(): Io {
     env: process.env,
     onExit: (work) => void process.once("exit", work),
     input: stdin,
+    showsProgress: stderr.isTTY,
     columns: () => (stdout.isTTY ? stdout.columns : undefined),
     terminal: stdin.isTTY && stdout.isTTY ? { input: stdin, output: stdout } : undefined,
     out: (text) => {

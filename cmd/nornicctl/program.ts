@@ -45,6 +45,7 @@ import {
 import { failoverPause, failoverResume, promote, switchOver } from "./commands/standby.js";
 import { history, lag, status, verify } from "./commands/status.js";
 import { signalTransaction, transactionList } from "./commands/transactions.js";
+import { addTransferCommands } from "./commands/transfer/options.js";
 import { upgradeFinish, upgradeStatus } from "./commands/upgrade.js";
 import { Failure, toFailure } from "./failure.js";
 import type { Io } from "./io.js";
@@ -136,6 +137,7 @@ function buildProgram(io: Io, print: Print): Command {
   addNodeCommands(program, io, print);
   addCypher(program, io);
   addSql(program, io);
+  addTransferCommands(program, io, print);
   addMemberCommands(program, io, print);
   addStandbyCommands(program, io, print);
   addTransactionCommands(program, io, print);

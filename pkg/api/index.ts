@@ -112,6 +112,17 @@ export {
   type StateReadOptions,
 } from "../state-machine/index.js";
 export {
+  type BadRow,
+  type ExportOptions,
+  type ExportResult,
+  type ExportTarget,
+  type ImportOptions,
+  type ImportResult,
+  type ImportSource,
+  type Progress as TransferProgress,
+  TransferError,
+} from "../transfer/index.js";
+export {
   type ConfigSources,
   type CreateReplicatorOptions,
   createReplicator,

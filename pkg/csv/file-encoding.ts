@@ -4,35 +4,46 @@ import { EncodingError } from "./errors.js";
 
 const SAVE_AS = 'save the file as UTF-8 (in a spreadsheet: "CSV UTF-8")';
 
+export interface TextOptions {
+  /** A label of the WHATWG Encoding Standard. A byte-order mark overrides it. */
+  readonly encoding?: string | undefined;
+  /** The advice in the message of an `EncodingError`. */
+  readonly remedy?: string | undefined;
+}
+
 /**
- * Decodes a file in UTF-8, or in UTF-16 with a byte-order mark.
+ * Decodes a file, by default from UTF-8, or from UTF-16 with a byte-order mark.
  * @throws EncodingError for invalid bytes; nothing is replaced by U+FFFD
  */
-export function* decodeFileText(chunks: Iterable<Uint8Array>): Generator<string> {
+export function* decodeFileText(
+  chunks: Iterable<Uint8Array>,
+  { encoding: given = "utf-8", remedy = SAVE_AS }: TextOptions = {},
+): Generator<string> {
   let encoding: string | undefined;
   let decoder = new TextDecoder("utf-8", { fatal: true });
   for (const chunk of chunks) {
     if (encoding === undefined) {
-      encoding = detectEncoding(chunk);
-      decoder = new TextDecoder(encoding, { fatal: true });
+      decoder = new TextDecoder(markedEncoding(chunk) ?? given, { fatal: true });
+      encoding = decoder.encoding;
     }
-    const zero = encoding === "utf-8" ? chunk.indexOf(0) : -1;
+    const zero = encoding.startsWith("utf-16") ? -1 : chunk.indexOf(0);
     if (zero >= 0) {
       const lines = countLineEndings(Buffer.from(chunk).toString("latin1"), 0, zero);
-      const reason = `is binary, or in UTF-16 without a byte-order mark: ${SAVE_AS}`;
+      const reason = `is binary, or in UTF-16 without a byte-order mark: ${remedy}`;
       throw new EncodingError(lines, reason);
     }
-    yield decodeChunk(decoder, encoding, chunk);
+    yield decodeChunk(decoder, chunk, remedy);
   }
-  yield decodeChunk(decoder, encoding ?? "utf-8", undefined);
+  yield decodeChunk(decoder, undefined, remedy);
 }
 
-function detectEncoding([first, second, third, fourth]: Uint8Array): string {
+function markedEncoding([first, second, third, fourth]: Uint8Array): string | undefined {
   const isLittleEndian = first === 0xff && second === 0xfe;
   if (isLittleEndian && third === 0 && fourth === 0)
     throw new EncodingError(0, `is in UTF-32: ${SAVE_AS}`);
   if (isLittleEndian) return "utf-16le";
-  return first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
+  if (first === 0xef && second === 0xbb && third === 0xbf) return "utf-8";
+  return first === 0xfe && second === 0xff ? "utf-16be" : undefined;
 }
 
 /**
@@ -40,18 +51,15 @@ function detectEncoding([first, second, third, fourth]: Uint8Array): string {
  * @param chunk - undefined at the end of the file, to flush the decoder
  * @throws EncodingError for invalid bytes
  */
-function decodeChunk(
-  decoder: TextDecoder,
-  encoding: string,
-  chunk: Uint8Array | undefined,
-): string {
+function decodeChunk(decoder: TextDecoder, chunk: Uint8Array | undefined, remedy: string): string {
+  const { encoding } = decoder;
   try {
     return chunk === undefined ? decoder.decode() : decoder.decode(chunk, { stream: true });
   } catch {
     const text =
       chunk === undefined ? "" : new TextDecoder(encoding).decode(skipContinuationBytes(chunk));
     const lines = countLineEndings(text, 0, Math.max(0, text.indexOf("\uFFFD")));
-    throw new EncodingError(lines, `is not ${encoding.toUpperCase()} text: ${SAVE_AS}`);
+    throw new EncodingError(lines, `is not ${encoding.toUpperCase()} text: ${remedy}`);
   }
 }
 

@@ -5,12 +5,13 @@
  * escaped and which field is null. The records do not depend on where the input is split into chunks.
  * Input that would be misread raises a `CsvError` with its line number.
  *
- * `LOAD CSV` passes the bytes of a file through `decodeFileText`, `decodeRecords` and `csvRows`. `COPY`
+ * `LOAD CSV` passes the bytes of a file through `decompress`, `decodeFileText`, `decodeRecords` and `csvRows`. `COPY`
  * converts from the client encoding itself and calls only `decodeRecords`.
  */
 
-export { type CsvRecord, decodeRecords } from "./decoder.js";
+export { type CsvRecord, countLineEndings, decodeRecords } from "./decoder.js";
 export type { Dialect } from "./dialect.js";
-export { CsvError } from "./errors.js";
+export { CsvError, EncodingError } from "./errors.js";
 export { decodeFileText } from "./file-encoding.js";
+export { decompress } from "./gzip.js";
 export { csvRows } from "./rows.js";

@@ -24,6 +24,14 @@ import type {
   PropertyRange,
   PropertyValue,
 } from "../storage/index.js";
+import type {
+  ExportOptions,
+  ExportResult,
+  ExportTarget,
+  ImportOptions,
+  ImportResult,
+  ImportSource,
+} from "../transfer/index.js";
 import {
   fromPlain,
   type Plain,
@@ -32,6 +40,7 @@ import {
   type ValueMap,
   withStoredNames,
 } from "../values/index.js";
+import { type EmbeddedDeps, transferDeps } from "./embedded-database.js";
 import { fieldsOf, type PlainRecord, toRecords } from "./plain-rows.js";
 
 /** The result of a query. Each record is an object keyed by column name. */
@@ -107,6 +116,7 @@ export interface GraphDeps {
   readonly service: Service;
   readonly queries: Queries;
   readonly replicator: Replicator;
+  readonly localSql?: EmbeddedDeps["localSql"];
   readonly boltUrl: string | null;
   readonly httpUrl?: string | null;
   readonly sqlUrl?: string | null;
@@ -331,6 +341,26 @@ export class Graph implements AsyncDisposable {
         if (!isTransient || attempts === TRANSACTION_ATTEMPTS_MAX) throw error;
       }
     }
+  }
+
+  /**
+   * Imports a file, whose extension selects the format, or CSV files. An interrupted import is
+   * resumed by repeating the call.
+   * @throws TransferError
+   */
+  async import(source: ImportSource, options?: ImportOptions): Promise<ImportResult> {
+    const { importData } = await import("../transfer/import/import-data.js");
+    return importData(transferDeps(this.#deps), source, options);
+  }
+
+  /**
+   * Exports everything, or the result of `options.query`, at one log position.
+   * @throws TransferError
+   */
+  async export(target: ExportTarget, options: ExportOptions = {}): Promise<ExportResult> {
+    const { exportData } = await import("../transfer/export/export-data.js");
+    const parameters = options.parameters && toStored(options.parameters);
+    return exportData(transferDeps(this.#deps), target, { ...options, parameters });
   }
 
   health(): Promise<Health> {

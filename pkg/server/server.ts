@@ -27,6 +27,7 @@ import {
 import { clusterActions, nodeActions, pairActions, regionActions } from "./admin-actions.js";
 import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
+import { LocalSql } from "./local-sql.js";
 import type { Monitoring } from "./monitoring.js";
 
 /** A handle on a running database node or witness (a failover arbiter that stores no data). */
@@ -59,7 +60,7 @@ export async function startServer(
   loaded: Config,
   parent: Logger,
   options: ServerOptions = {},
-): Promise<RunningServer & Pick<Components, "replicator" | "service" | "queries">> {
+): Promise<RunningServer & Pick<Components, "replicator" | "service" | "queries" | "localSql">> {
   const monitoring = loaded.http.enabled
     ? new (await import("./monitoring.js")).Monitoring()
     : null;
@@ -144,6 +145,7 @@ interface Components extends Pick<PreparedNode, "replicator" | "storage"> {
   readonly transactions: TransactionManager;
   readonly queries: Queries;
   readonly workers: QueryPool;
+  readonly localSql: LocalSql;
   readonly monitor: ReturnType<Monitoring["start"]> | undefined;
   readonly addresses: FrontEndAddresses;
   readonly failed: Promise<string>;
@@ -189,24 +191,22 @@ async function openComponents(
     adminActions: nodeActions(replicator),
     ...(config.mode === "standalone" ? {} : clusterDeps(config, replicator)),
   });
+  const readLevel = config.cluster.readConsistency;
+  const sessionDeps = { replicator, storage, service, readLevel, workers, transactions, ...ports };
   const queries = await openQueries({
-    replicator,
-    storage,
-    service,
-    readLevel: config.cluster.readConsistency,
-    threads: config.cluster.threads,
-    workers,
+    ...sessionDeps,
     ...shared,
+    threads: config.cluster.threads,
     idleTimeoutMs: config.query.idleTimeoutMs,
-    transactions,
-    ...ports,
   });
+  const localSql = new LocalSql(sessionDeps);
   const addresses = new FrontEndAddresses(replicator, systemTimers);
   opened.push(
     () => transactions.close(),
     () => queries.close(),
     () => addresses.close(),
     () => service.close(),
+    () => localSql.close(),
   );
   return {
     replicator,
@@ -215,6 +215,7 @@ async function openComponents(
     transactions,
     queries,
     workers,
+    localSql,
     monitor,
     addresses,
     failed,
@@ -236,19 +237,9 @@ async function startSql(
   tls: HttpTls | undefined,
 ) {
   if (!config.sql.enabled) return null;
-  const { replicator, storage, service, transactions, workers } = components;
+  const { replicator, service, localSql } = components;
   const ports = { clock: systemClock, timers: systemTimers, logger };
-  const readLevel = config.cluster.readConsistency;
-  return listenSql(config, {
-    replicator,
-    storage,
-    service,
-    transactions,
-    workers,
-    readLevel,
-    tls,
-    ...ports,
-  });
+  return listenSql(config, { replicator, service, sql: localSql.engine(), tls, ...ports });
 }
 
 /**
@@ -310,6 +301,7 @@ async function listenHttp(
     service: components.service,
     queries: components.queries,
     registry: components.transactions.registry,
+    dump: (options) => components.localSql.dump(options),
     boltUrl: publicUrl(config, config.bolt, components.boltUrl),
     sqlUrl: publicUrl(config, config.sql, components.sqlUrl),
     address: config.http.address,

@@ -41,6 +41,16 @@ export function catalogOf(source: GraphSource): Catalog {
   };
 }
 
+/** The Cypher statement that creates an index or constraint. */
+export function createStatementOf(definition: SchemaDefinition): string {
+  const { type } = definition;
+  const row =
+    type === "index"
+      ? indexRow(shown(definition), null)
+      : constraintRow(shown(definition), type, 0);
+  return row.createStatement as string;
+}
+
 const shown = (definition: SchemaDefinition): SchemaDefinition => ({
   ...definition,
   properties: definition.properties.map(plainName),

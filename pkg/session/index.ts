@@ -28,6 +28,7 @@ export {
   type TIMEOUTS,
   UTF8,
 } from "../sql/index.js";
+export { createStatementOf } from "./catalog.js";
 export { type DatabaseName, databaseNamed } from "./databases.js";
 export { QueryError } from "./error.js";
 export { QUERY_LIMITS } from "./limits.js";

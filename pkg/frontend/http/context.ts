@@ -1,6 +1,7 @@
 import type { Awaitable } from "../../base/index.js";
 import type { Logger, Random, Timers } from "../../runtime/index.js";
 import type { Service } from "../../service/index.js";
+import type { DumpOptions } from "../../transfer/database.js";
 import type { Registry } from "../../txn/index.js";
 import type { OriginGuard } from "../socket/index.js";
 import type { ClientAddressOf } from "./client-address.js";
@@ -14,6 +15,8 @@ export interface HttpContext {
   readonly service: Service;
   /** The sessions of this node. Without it, the routes that list and stop them are not served. */
   readonly registry?: Registry | undefined;
+  /** Streams an export of the whole store. Without it, `/export` is not served. */
+  readonly dump?: ((options: DumpOptions) => AsyncIterable<string>) | undefined;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;

@@ -36,6 +36,7 @@ export interface HttpServerDeps extends OriginPolicy {
   /** Enables the Cypher routes, such as `/query`. */
   readonly queries?: Queries | undefined;
   readonly registry?: HttpContext["registry"];
+  readonly dump?: HttpContext["dump"];
   /** The listen address. Port 0 selects a free port. */
   readonly address: Address;
   readonly timers: Timers;
@@ -117,6 +118,7 @@ class FastifyHttpServer implements HttpServer {
     this.#context = {
       service,
       registry: deps.registry,
+      dump: deps.dump,
       timers,
       random,
       logger,

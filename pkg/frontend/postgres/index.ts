@@ -13,5 +13,6 @@
  * - Notifications are delivered only between transactions.
  */
 
+export { PostgresConnection } from "./connection.js";
 export { POSTGRES_LIMITS, type PostgresLimits } from "./limits.js";
 export { PostgresServer, type PostgresServerDeps } from "./server.js";

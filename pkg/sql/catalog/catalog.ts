@@ -20,6 +20,7 @@ import {
   qualifiedName,
   viewText,
 } from "./deparse.js";
+import { EXPORT_SCHEMA, exportRelation } from "./export-relations.js";
 import { ARRAY_FUNCTION_OIDS, CATALOG_OIDS, PG_CATALOG_OID, PUBLIC_OID } from "./oids.js";
 import { CATALOG_ROWS, descriptions } from "./rows.js";
 import { sequenceRelation, sequencesViewSql } from "./sequence-rows.js";
@@ -149,6 +150,8 @@ export class Catalog implements Relations, Naming {
       schema === undefined ? [...searchPath, "pg_catalog"] : [schema],
     );
     if (found !== undefined) return found;
+    const exported = schema === EXPORT_SCHEMA && exportRelation(name.text, this.#source());
+    if (exported) return exported;
     const full = path.map(({ text }) => text).join(".");
     if (name.text === "pg_locks" && (schema ?? "pg_catalog") === "pg_catalog")
       throw new SqlError("0A000", "pg_locks: not supported", {

@@ -25,6 +25,17 @@ const json = (row: string): string =>
 
 const VALID_NODE = `_sound_node(n.id, n.labels, ${json("n")}, n.version, n.hash)`;
 
+const VALID_EDGE = `_sound_edge(e.id, e.from_id, e.to_id, e.type, ${json("e")}, e.version, e.hash)`;
+
+/** Each entity as a line of an export, with its properties as they are stored. */
+export const STORED_NODES = `SELECT '{"type":"node","id":' || json_quote(n.id) || ',"labels":' || n.labels
+    || ',"properties":' || ${json("n")} || '}' AS c1
+  FROM nodes n WHERE ${VALID_NODE}`;
+export const STORED_EDGES = `SELECT '{"type":"relationship","id":' || json_quote(e.id)
+    || ',"label":' || json_quote(e.type) || ',"start":{"id":' || json_quote(e.from_id)
+    || '},"end":{"id":' || json_quote(e.to_id) || '},"properties":' || ${json("e")} || '}' AS c1
+  FROM edges e WHERE ${VALID_EDGE}`;
+
 const NODES: Relation = {
   name: "nodes",
   columns: columns("id text, labels text[], properties jsonb, version int8"),
@@ -40,8 +51,7 @@ const EDGES: Relation = {
   columns: columns("id text, from_id text, to_id text, type text, properties jsonb, version int8"),
   sql: `SELECT e.id AS c1, e.from_id AS c2, e.to_id AS c3, e.type AS c4,
       _properties(${json("e")}) AS c5, e.version AS c6, e.source AS k2, e.target AS k3
-    FROM edges e
-    WHERE _sound_edge(e.id, e.from_id, e.to_id, e.type, ${json("e")}, e.version, e.hash)`,
+    FROM edges e WHERE ${VALID_EDGE}`,
   keys: [1, 2, 3],
   nodeIds: [2, 3],
   isWatched: true,

@@ -4,9 +4,11 @@ import type { ServerTls } from "../../frontend/socket/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import { systemRandom } from "../../runtime/node/index.js";
 import type { Service } from "../../service/index.js";
-import type { OpenSqlParts } from "../../session/index.js";
+import type { OpenSqlParts, Sql } from "../../session/index.js";
 
-export interface SqlListenerDeps extends OpenSqlParts {
+export interface SqlListenerDeps
+  extends Pick<OpenSqlParts, "replicator" | "clock" | "timers" | "logger"> {
+  readonly sql: Sql;
   readonly service: Service;
   readonly tls: ServerTls | undefined;
 }
@@ -22,13 +24,11 @@ export interface ListeningSql extends Pick<PostgresServer, "reloadTls" | "close"
  */
 export async function listenSql(config: Config, deps: SqlListenerDeps): Promise<ListeningSql> {
   // Loaded on demand: most nodes do not serve SQL.
-  const [{ PostgresServer }, { openSql }, { POSTGRES_VERSION }] = await Promise.all([
+  const [{ PostgresServer }, { POSTGRES_VERSION }] = await Promise.all([
     import("../../frontend/postgres/index.js"),
-    import("../../session/index.js"),
     import("../../sql/index.js"),
   ]);
-  const { service, tls, clock, timers, logger } = deps;
-  const sql = openSql(deps);
+  const { sql, service, tls, clock, timers, logger } = deps;
   const server = new PostgresServer({
     sql,
     authenticator: service.authenticator,
@@ -47,10 +47,7 @@ export async function listenSql(config: Config, deps: SqlListenerDeps): Promise<
     return {
       url: `postgresql://${formatHostPort(address)}`,
       reloadTls: (renewed) => server.reloadTls(renewed),
-      close: async () => {
-        await server.close();
-        await sql.close();
-      },
+      close: () => server.close(),
     };
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;

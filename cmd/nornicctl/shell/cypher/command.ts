@@ -1,5 +1,9 @@
 import { homedir } from "node:os";
 import path from "node:path";
+import {
+  CypherStatementSplitter,
+  type ShellInput,
+} from "../../../../pkg/transfer/script/cypher-splitter.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Client, type ClientOptions } from "../../client.js";
 import { Failure } from "../../failure.js";
@@ -10,7 +14,6 @@ import type { Format } from "../printers.js";
 import { BoltConnection } from "./bolt-connection.js";
 import { CypherSession } from "./cypher-session.js";
 import { runShell } from "./repl.js";
-import { CypherStatementSplitter, type ShellInput } from "./statement-splitter.js";
 
 export interface CypherOptions extends ClientOptions {
   readonly format: Format;

@@ -1,4 +1,5 @@
 import type { Plan, ProfiledPlan, ResultSummary } from "neo4j-driver";
+import type { ShellInput } from "../../../../pkg/transfer/script/cypher-splitter.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { table } from "../../output.js";
@@ -8,7 +9,6 @@ import { nameText, valueText } from "../values.js";
 import type { BoltConnection } from "./bolt-connection.js";
 import type { Names } from "./completion.js";
 import { parseParameter } from "./parameters.js";
-import type { ShellInput } from "./statement-splitter.js";
 
 /** Output is buffered up to this size. */
 const OUTPUT_BUFFER_CHARS = 65_536;

@@ -1,4 +1,8 @@
 import { createInterface, type Interface } from "node:readline";
+import {
+  CypherStatementSplitter,
+  type ShellInput,
+} from "../../../../pkg/transfer/script/cypher-splitter.js";
 import type { Failure } from "../../failure.js";
 import type { Terminal } from "../../io.js";
 import { HISTORY_LINES_MAX, type History } from "../history.js";
@@ -6,7 +10,6 @@ import { watchEncoding } from "../input-encoding.js";
 import type { BoltConnection } from "./bolt-connection.js";
 import { complete } from "./completion.js";
 import type { CypherSession } from "./cypher-session.js";
-import { CypherStatementSplitter, type ShellInput } from "./statement-splitter.js";
 
 export interface ShellDeps {
   readonly session: CypherSession;

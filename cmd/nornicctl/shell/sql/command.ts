@@ -1,17 +1,20 @@
 import { homedir } from "node:os";
 import path from "node:path";
 import { createInterface } from "node:readline";
-import { readText } from "../../../../pkg/wiring/index.js";
+import {
+  type SqlStatement,
+  SqlStatementSplitter,
+} from "../../../../pkg/transfer/script/sql-splitter.js";
 import { EXIT } from "../../../exit-codes.js";
-import { Client, type ClientOptions } from "../../client.js";
+import type { ClientOptions } from "../../client.js";
 import { Failure } from "../../failure.js";
 import type { Io, Terminal } from "../../io.js";
 import { History } from "../history.js";
 import { checkArguments, scriptLines, watchEncoding } from "../input-encoding.js";
 import type { Format } from "../printers.js";
+import { discoverSql } from "./discovery.js";
 import { ResultPrinter } from "./result-printer.js";
-import { type SqlAddress, SqlConnection } from "./sql-connection.js";
-import { type SqlStatement, SqlStatementSplitter } from "./statement-splitter.js";
+import { SqlConnection } from "./sql-connection.js";
 
 export interface SqlOptions extends ClientOptions {
   readonly format: Format;
@@ -29,12 +32,8 @@ export async function sql(
   onError: (failure: Failure) => void,
 ): Promise<void> {
   checkArguments([text]);
-  const { addresses, isSecure } = await addressOf(options, io);
-  const caFile = options.caFile ?? io.env.NORNICDB_CA_FILE;
   const connection = await SqlConnection.open({
-    addresses,
-    token: options.token ?? io.env.NORNICDB_TOKEN,
-    trust: caFile ? readText(caFile, "--ca-file") : isSecure || undefined,
+    ...(await discoverSql(options, io)),
     onNotice: (notice) => io.err(notice),
   });
   const run: Run = async (statement) => {
@@ -64,56 +63,6 @@ export async function sql(
 }
 
 type Run = (statement: SqlStatement) => Promise<void>;
-
-const POSTGRES = /^postgres(ql)?:\/\//;
-
-/** `--endpoint` may be a PostgreSQL URL; otherwise the SQL port is discovered over HTTP. */
-async function addressOf(
-  options: ClientOptions,
-  io: Io,
-): Promise<{ readonly addresses: readonly SqlAddress[]; readonly isSecure: boolean }> {
-  const given = options.endpoint ?? io.env.NORNICDB_ENDPOINT;
-  if (given !== undefined && POSTGRES.test(given)) return parsePostgresUrl(given);
-  const client = new Client(options, io.env);
-  const { sql: url } = await client.json("/");
-  if (typeof url === "string" && URL.canParse(url)) {
-    // Keep the host name that the user gave: the node's advertised one may be unreachable.
-    const { hostname, protocol } = new URL(client.endpoint);
-    const port = Number(new URL(url).port);
-    return { addresses: [{ host: bare(hostname), port }], isSecure: protocol === "https:" };
-  }
-  throw new Failure(
-    EXIT.failed,
-    "NO_SQL",
-    `${client.endpoint} has no SQL listener, which this command needs`,
-    "start the node with NORNICDB_SQL_ENABLED=true, or use another node: --endpoint postgresql://HOST:PORT",
-  );
-}
-
-const bare = (hostname: string) => hostname.replace(/^\[|\]$/g, "");
-
-/** Parses a libpq-style URL such as `postgresql://a:5432,b:5432?sslmode=require`. */
-function parsePostgresUrl(given: string) {
-  const [, list = "", rest = ""] = /^\w+:\/\/([^/?]*)(.*)$/.exec(given) ?? [];
-  const addresses = list.split(",").map((text) => {
-    const url = `http://${text}`;
-    if (text === "" || text.includes("@") || !URL.canParse(url))
-      throw new Failure(
-        EXIT.usage,
-        "USAGE",
-        `endpoint ${JSON.stringify(text)}: not an address`,
-        "set --endpoint to postgresql://HOST:PORT[,HOST:PORT], and pass the user with --token",
-      );
-    const { hostname, port } = new URL(url);
-    return { host: bare(hostname), port: Number(port || DEFAULT_PORT) };
-  });
-  return {
-    addresses,
-    isSecure: /[?&]sslmode=(require|verify-ca|verify-full)\b/.test(rest),
-  };
-}
-
-const DEFAULT_PORT = 5432;
 
 function inputLines({ input }: Io): AsyncIterable<string> {
   if (input !== undefined) return scriptLines(input, { keepsCarriageReturns: true });

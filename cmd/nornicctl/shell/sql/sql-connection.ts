@@ -156,9 +156,9 @@ const TEXT_TYPES = {
   getTypeParser: () => (text: string) => text,
 } as unknown as pg.CustomTypesConfig;
 
-function configOf(
+export function configOf(
   { host, port }: SqlAddress,
-  { token, trust }: SqlConnectionOptions,
+  { token, trust }: Pick<SqlConnectionOptions, "token" | "trust">,
 ): pg.ClientConfig {
   const colon = token?.indexOf(":") ?? -1;
   const [user, password] =

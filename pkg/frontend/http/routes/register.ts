@@ -5,6 +5,7 @@ import { addNeo4jRoutes } from "../neo4j/routes.js";
 import { addAdminRoutes } from "./admin.js";
 import { addChangeRoutes } from "./changes.js";
 import { addCypherRoutes } from "./cypher.js";
+import { addExportRoute } from "./export.js";
 import { addGraphRoutes } from "./graph.js";
 import { addHealthRoutes } from "./health.js";
 import { addTransactionRoutes } from "./transactions.js";
@@ -27,6 +28,7 @@ export function addRoutes(app: FastifyInstance, context: HttpContext, queries?: 
     addNeo4jRoutes(app, context, queries);
   }
   addChangeRoutes(app, context);
+  if (context.dump !== undefined) addExportRoute(app, context, context.dump);
   addHealthRoutes(app, context);
   addAdminRoutes(app, context);
   if (context.registry !== undefined) addTransactionRoutes(app, context, context.registry);

@@ -14,6 +14,8 @@ const BEGINS = /(?<![\w$])[eE]'|['"`;]|\/\*|--[^\r]*|(?<![\w$])\$(?:[\p{L}_][\p{
  */
 export class SqlStatementSplitter {
   #text = "";
+  /** Whether the text has more than blanks and line comments. Testing the text would be quadratic. */
+  #hasCode = false;
   #begin = 1;
   #line = 0;
   /** The closing delimiter of the open string, identifier or comment. */
@@ -21,7 +23,7 @@ export class SqlStatementSplitter {
 
   /** True while a statement is incomplete. */
   get isOpen(): boolean {
-    return this.#text.trim() !== "";
+    return this.#hasCode;
   }
 
   /** @returns the statements that this line completes, without semicolons */
@@ -40,27 +42,33 @@ export class SqlStatementSplitter {
       if (this.#end !== undefined) {
         if (!token.startsWith("\\")) this.#end = undefined;
       } else if (token === ";") {
-        this.#text += line.slice(from, at - 1);
+        this.#append(line.slice(from, at - 1));
         from = at;
         statements.push(...this.end());
       } else this.#end = endOf(token);
     }
-    this.#text += `${line.slice(from)}\n`;
+    this.#append(`${line.slice(from)}\n`);
     return statements;
   }
 
   /** Flushes the pending statement, which needs no semicolon at the end of the input. */
   end(): readonly SqlStatement[] {
-    const statement = { text: this.#text.trimEnd(), line: this.#begin };
+    const statements = this.#hasCode ? [{ text: this.#text.trimEnd(), line: this.#begin }] : [];
     this.clear();
-    return statement.text.trim() === "" ? [] : [statement];
+    return statements;
   }
 
   /** Discards the incomplete statement. */
   clear(): void {
     this.#text = "";
+    this.#hasCode = false;
     this.#end = undefined;
     this.#begin = Math.max(1, this.#line);
+  }
+
+  #append(part: string): void {
+    this.#text += part;
+    this.#hasCode ||= /\S/.test(part.replace(/--[^\r\n]*/g, ""));
   }
 }
 

@@ -24,12 +24,16 @@ export class CypherStatementSplitter {
   #state: LexerState = "code";
   #text = "";
   #oneLine = "";
+  /** Whether `#oneLine` has more than blanks. Testing it at each line would be quadratic. */
+  #hasCode = false;
+  /** The lines of a `:param` command whose brackets are still open. */
+  #command: { readonly lines: string[]; depth: number } | undefined;
   #begin = 1;
   #line = 0;
 
   /** True while a statement is incomplete. */
   get isOpen(): boolean {
-    return this.#oneLine.trim() !== "" || this.#state !== "code";
+    return this.#hasCode || this.#state !== "code" || this.#command !== undefined;
   }
 
   /** The incomplete statement, for tab completion. */
@@ -42,8 +46,16 @@ export class CypherStatementSplitter {
     this.#line += 1;
     if (!this.isOpen) {
       this.#restart();
-      const text = line.trim();
-      if (text.startsWith(":")) return [{ kind: "command", text, oneLine: text, line: this.#line }];
+      // `:auto` asks for an autocommit transaction, which a statement has anyway.
+      line = line.replace(/^\s*:auto\s/, "");
+      if (/^\s*:/.test(line)) this.#command = { lines: [], depth: 0 };
+    }
+    if (this.#command !== undefined) {
+      const { lines } = this.#command;
+      if (/^\s*:params?\s+(\{|\S+\s*=>)/.test(lines[0] ?? line))
+        this.#command.depth += depthOf(line);
+      lines.push(line);
+      return this.#command.depth > 0 ? [] : this.end();
     }
     const inputs: ShellInput[] = [];
     let at = 0;
@@ -61,10 +73,11 @@ export class CypherStatementSplitter {
 
   /** Flushes the pending statement, which needs no semicolon at the end of the input. */
   end(): readonly ShellInput[] {
-    const oneLine = this.#oneLine.trim();
+    const lines = this.#command?.lines;
+    const oneLine = (lines?.join(" ") ?? this.#oneLine).trim();
     const input = {
-      kind: "statement",
-      text: this.#text.trimEnd(),
+      kind: lines === undefined ? "statement" : "command",
+      text: lines?.join("\n").trim() ?? this.#text.trimEnd(),
       oneLine,
       line: this.#begin,
     } as const;
@@ -81,6 +94,8 @@ export class CypherStatementSplitter {
     this.#state = "code";
     this.#text = "";
     this.#oneLine = "";
+    this.#hasCode = false;
+    this.#command = undefined;
     this.#begin = Math.max(1, this.#line);
   }
 
@@ -102,7 +117,9 @@ export class CypherStatementSplitter {
     this.#text += isEnd ? part.slice(0, -1) : part;
     if (before === "code") {
       const isDropped = isComment || isEnd;
-      this.#oneLine += isDropped ? part.slice(0, part.length - token.length) : part;
+      const code = isDropped ? part.slice(0, part.length - token.length) : part;
+      this.#oneLine += code;
+      this.#hasCode ||= /\S/.test(code);
       if (token === "/*") this.#state = "comment";
       else if (token === "'" || token === '"' || token === "`") this.#state = token;
     } else if (before === "comment") {
@@ -112,4 +129,10 @@ export class CypherStatementSplitter {
       if (token === before) this.#state = "code";
     }
   }
+}
+
+/** The brackets that a line opens, less those that it closes. */
+function depthOf(line: string): number {
+  const code = line.replace(/'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|`[^`]*`|\/\/.*/g, "");
+  return code.replace(/[^{[]/g, "").length - code.replace(/[^}\]]/g, "").length;
 }

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { CypherStatementSplitter } from "./statement-splitter.js";
+import { CypherStatementSplitter } from "./cypher-splitter.js";
 
 function read(text: string) {
   const reader = new CypherStatementSplitter();

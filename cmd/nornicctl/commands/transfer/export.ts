@@ -1,0 +1,84 @@
+import type { JsonObject, JsonValue } from "../../../../pkg/base/index.js";
+import { exportData } from "../../../../pkg/transfer/export/export-data.js";
+import type { Database, ExportOptions, ExportTarget } from "../../../../pkg/transfer/index.js";
+import { fromPlain, storedName, toStored } from "../../../../pkg/values/index.js";
+import { EXIT } from "../../../exit-codes.js";
+import type { ClientOptions } from "../../client.js";
+import { Failure } from "../../failure.js";
+import type { Io } from "../../io.js";
+import { type CommandResult, table } from "../../output.js";
+import { printableLines } from "../../printable.js";
+import { parseParameter } from "../../shell/cypher/parameters.js";
+import { checkArguments } from "../../shell/input-encoding.js";
+import { showProgress } from "./progress.js";
+import { connectRemote } from "./remote-database.js";
+
+interface Flags extends ExportOptions, ClientOptions {
+  readonly json?: boolean;
+  readonly param: readonly string[];
+  readonly consistency?: ExportOptions["level"];
+  readonly nodes?: string;
+  readonly relationships?: string;
+}
+
+export async function runExport(
+  file: string | undefined,
+  flags: Flags,
+  io: Io,
+): Promise<CommandResult> {
+  checkArguments([flags.query, flags.sql, ...flags.param]);
+  const target = targetOf(file, flags);
+  const deps = await connectRemote(flags, io);
+  const writeStandardOutput =
+    io.outBytes ??
+    (async (bytes: Uint8Array) => io.out(printableLines(Buffer.from(bytes).toString())));
+  const result = await exportData({ ...deps, writeStandardOutput }, target, {
+    ...flags,
+    level: flags.consistency,
+    parameters: await parametersOf(flags.param, deps.database),
+    onProgress: showProgress(io, flags.json === true),
+  });
+  const { nodes, relationships, rows, position, warnings } = result;
+  const counts = Object.entries(
+    rows > 0 && nodes === 0 ? { rows } : { nodes, relationships, ...(rows > 0 && { rows }) },
+  );
+  const text = table([
+    ["file", typeof target === "string" ? target : `${target.nodes}, ${target.relationships}`],
+    ...(position === undefined ? [] : [["position", String(position.index)]]),
+    ...counts.map(([name, count]) => [name, count.toLocaleString("en-US")]),
+    ...warnings.map((warning) => ["note", warning]),
+  ]);
+  return { exit: EXIT.ok, json: result, text, toStderr: file === "-" };
+}
+
+function targetOf(file: string | undefined, { nodes, relationships }: Flags): ExportTarget {
+  if (file !== undefined && nodes === undefined && relationships === undefined) return file;
+  if (
+    file === undefined &&
+    nodes !== undefined &&
+    relationships !== undefined &&
+    nodes !== relationships
+  )
+    return { nodes, relationships };
+  const message = "name one file, or two with --nodes and --relationships";
+  throw new Failure(EXIT.usage, "USAGE", message, "nornicctl export graph.jsonl");
+}
+
+/** @returns the parameters in the stored form; undefined if there are none */
+async function parametersOf(
+  given: readonly string[],
+  database: Database,
+): Promise<JsonObject | undefined> {
+  const parameters: Record<string, JsonValue> = {};
+  for (const parameter of given.map(parseParameter)) {
+    const name = storedName(parameter.name);
+    if ("value" in parameter) parameters[name] = toStored(fromPlain(parameter.value, name));
+    else
+      for await (const { rows } of database.read(
+        { text: `RETURN ${parameter.expression}`, parameters },
+        {},
+      ))
+        for (const [value = null] of rows) parameters[name] = value;
+  }
+  return given.length === 0 ? undefined : parameters;
+}

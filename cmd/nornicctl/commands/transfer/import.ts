@@ -1,0 +1,125 @@
+import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { importData } from "../../../../pkg/transfer/import/import-data.js";
+import type {
+  BadRow,
+  ImportOptions,
+  ImportResult,
+  ImportSource,
+} from "../../../../pkg/transfer/index.js";
+import { EXIT } from "../../../exit-codes.js";
+import type { ClientOptions } from "../../client.js";
+import { Failure } from "../../failure.js";
+import type { Io } from "../../io.js";
+import { type CommandResult, table } from "../../output.js";
+import { printableLines } from "../../printable.js";
+import type { FileGroup } from "./options.js";
+import { countText, showProgress } from "./progress.js";
+import { connectRemote } from "./remote-database.js";
+
+type Flags = ImportOptions & ClientOptions & { readonly json?: boolean };
+
+/** A dry run, and a run that skips them, lists all bad rows. */
+const LISTED_BEFORE_FAILING = 20;
+
+export async function runImport(
+  file: string | undefined,
+  groups: readonly FileGroup[],
+  flags: Flags,
+  io: Io,
+): Promise<CommandResult> {
+  const { json = false, dryRun, skipBadRows } = flags;
+  let listed = 0;
+  const onBadRow = (row: BadRow) => {
+    listed += 1;
+    const text = printableLines(`${row.file}: line ${row.line}: ${row.reason}\n`);
+    if (json) return;
+    if (dryRun) io.out(text);
+    else if (skipBadRows || listed <= LISTED_BEFORE_FAILING) io.err(text);
+  };
+  const readsInput = file === "-" || groups.some((group) => group.file.includes("-"));
+  const directory = readsInput ? mkdtempSync(join(tmpdir(), "nornicctl-")) : "";
+  const copy = join(directory, "standard input");
+  try {
+    const source = sourceOf(file, groups, (path) => (path === "-" ? copy : path));
+    const deps = await connectRemote(flags, io);
+    // An import reads its input several times.
+    if (readsInput) await pipeline(io.input ?? [], createWriteStream(copy));
+    const result = await importData(deps, source, {
+      ...flags,
+      onBadRow,
+      onProgress: showProgress(io, json),
+    });
+    const exit = dryRun && result.badRowCount > 0 ? EXIT.problemFound : EXIT.ok;
+    return { exit, json: result, text: resultText(result) };
+  } finally {
+    if (readsInput) rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+function sourceOf(
+  file: string | undefined,
+  groups: readonly FileGroup[],
+  resolve: (path: string) => string,
+): ImportSource {
+  const usage = (message: string) =>
+    new Failure(EXIT.usage, "USAGE", message, "nornicctl import --help");
+  const [first, second] = groups;
+  if (first === undefined && file === undefined)
+    throw usage("name a file, or pass --nodes, --relationships or --table");
+  if (first === undefined) return resolve(file as string);
+  if (groups.some(({ kind }) => kind === "table")) {
+    const files = [...first.file, ...(file === undefined ? [] : [file])].map(resolve);
+    if (second !== undefined) throw usage("--table takes an import of its own");
+    if (files.length === 0) throw usage("--table needs a file");
+    return { table: first.name as string, file: files, header: first.header };
+  }
+  if (file !== undefined) throw usage(`${file} cannot be combined with --nodes or --relationships`);
+  const of = (kind: FileGroup["kind"]) =>
+    groups
+      .filter((group) => group.kind === kind)
+      .map((group) => ({
+        ...group,
+        file: group.file.map(resolve),
+        properties: group.properties
+          ?.split(",")
+          .map((name) => name.trim())
+          .filter(Boolean),
+      }));
+  return {
+    nodes: of("nodes").map((group) => ({
+      ...group,
+      labels: group.name?.split(":").filter(Boolean),
+    })),
+    relationships: of("relationships").map((group) => ({ ...group, type: group.name })),
+  };
+}
+
+function resultText(result: ImportResult): string {
+  const { dryRun, schema, statements, rows, badRowCount, warnings } = result;
+  const number = (count: number) => count.toLocaleString("en-US");
+  const entities = (name: "nodes" | "relationships") => {
+    const { created, unchanged, kept, replaced } = result[name];
+    const parts = [
+      `${number(created)} ${dryRun ? "to create" : "created"}`,
+      replaced > 0 && `${number(replaced)} ${dryRun ? "to replace" : "replaced"}`,
+      unchanged > 0 && `${number(unchanged)} already present`,
+      kept > 0 && `${number(kept)} kept with other content`,
+    ];
+    return [name, parts.filter(Boolean).join(", ")];
+  };
+  const lines = [
+    entities("nodes"),
+    entities("relationships"),
+    schema > 0 && ["schema", countText(schema, "index or constraint", "indexes and constraints")],
+    statements > 0 && ["statements", number(statements)],
+    rows > 0 && ["table rows", number(rows)],
+    badRowCount > 0 && ["bad rows", `${number(badRowCount)}${dryRun ? "" : " skipped"}`],
+    ...warnings.map((warning) => ["note", warning]),
+  ];
+  return (
+    table(lines.filter((line) => line !== false)) + (dryRun ? "dry run: nothing was written\n" : "")
+  );
+}

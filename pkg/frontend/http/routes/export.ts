@@ -1,0 +1,63 @@
+import type { FastifyInstance } from "fastify";
+import type { HttpContext } from "../context.js";
+import { orRevocation } from "../principal.js";
+import { toProblem, toReplicationError } from "../problem.js";
+import { enumParam } from "../query-string.js";
+import { readOptions } from "../request-options.js";
+import { ResponseStream } from "../response-stream.js";
+import { addRoute, type RouteCall } from "../route.js";
+import { READ_QUERY } from "../schemas.js";
+import { withoutSocketTimeout } from "../statements.js";
+
+type Dump = NonNullable<HttpContext["dump"]>;
+
+const PARTS = ["graph", "tables"] as const;
+
+export function addExportRoute(app: FastifyInstance, context: HttpContext, dump: Dump): void {
+  addRoute(app, context, {
+    method: "GET",
+    url: "/export",
+    tag: "graph",
+    role: "read",
+    summary: "Stream the graph, its schema and the tables at one log position",
+    description: 'JSON Lines. The last line has the type "end", or an `error` member.',
+    query: { only: { enum: PARTS }, ...READ_QUERY },
+    responses: { 200: { type: "string" } },
+    responseTypes: ["application/x-ndjson"],
+    handle: (call) => withoutSocketTimeout(call, context, () => stream(context, call, dump)),
+  });
+}
+
+async function stream(context: HttpContext, call: RouteCall, dump: Dump): Promise<void> {
+  const { request, reply, query } = call;
+  const read = readOptions(context, request, query);
+  const only = enumParam(query, "only", PARTS);
+  let out: ResponseStream | undefined;
+  try {
+    for await (const text of dump({ ...read, only })) {
+      read.signal?.throwIfAborted();
+      context.closing.throwIfAborted();
+      out ??= begin(context, call);
+      if (!(await out.write(text))) return;
+    }
+  } catch (error) {
+    if (out === undefined) throw error;
+    const cause = toReplicationError(orRevocation(context, reply.request, error), false);
+    await out.write(`{"error":${JSON.stringify(toProblem(cause, context.httpOf))}}\n`);
+  }
+  out?.end();
+}
+
+function begin({ limits, timers, service }: HttpContext, { reply }: RouteCall): ResponseStream {
+  reply.hijack();
+  const options = { stallMs: limits.streamStallMs, heartbeatMs: 0, heartbeat: "" };
+  const out = new ResponseStream(reply.raw, timers, options);
+  for (const [name, value] of Object.entries(reply.getHeaders()))
+    if (value !== undefined) reply.raw.setHeader(name, value);
+  reply.raw.writeHead(200, {
+    "content-type": "application/x-ndjson; charset=utf-8",
+    "cache-control": "no-store",
+    "nornic-served-by": service.nodeId,
+  });
+  return out;
+}

@@ -1,0 +1,59 @@
+import { Duplex } from "node:stream";
+import { POSTGRES_LIMITS, PostgresConnection } from "../frontend/postgres/index.js";
+import { Authenticator } from "../service/index.js";
+import type { Sql } from "../session/index.js";
+import { POSTGRES_VERSION } from "../sql/index.js";
+import type { SqlClient } from "../transfer/database.js";
+import { connectSql } from "../transfer/sql-client.js";
+import type { LocalSqlDeps } from "./local-sql.js";
+
+/** Speaks the PostgreSQL protocol over a pipe, so that session settings and COPY work as over TCP. */
+export function connectInMemory(sql: Sql, deps: LocalSqlDeps): Promise<SqlClient> {
+  const { replicator, clock, timers, random, logger } = deps;
+  const [client, server] = duplexPair();
+  new PostgresConnection(server, {
+    sql,
+    authenticator: new Authenticator({ kind: "none" }, clock, logger),
+    isReplica: async () => !replicator.isLeader(),
+    isLeader: () => replicator.isLeader(),
+    version: POSTGRES_VERSION,
+    clock,
+    timers,
+    random,
+    logger,
+    limits: POSTGRES_LIMITS,
+    startedMs: clock.wallMs(),
+    processId: 1 + random.below(2 ** 30),
+    remote: "",
+    onAuthenticated: () => {},
+  });
+  const socket = Object.assign(client, {
+    connect: () => timers.soon(() => client.emit("connect")),
+    setNoDelay: () => {},
+  });
+  return connectSql({ stream: () => socket, user: "nornic", password: "", ssl: false });
+}
+
+/** Each side reads what the other writes. Requests alternate with responses, which bounds the buffers. */
+function duplexPair(): readonly [Duplex, Duplex] {
+  const side = (other: () => Duplex) =>
+    new Duplex({
+      allowHalfOpen: false,
+      read: () => {},
+      write: (chunk, _encoding, done) => {
+        queueMicrotask(() => other().push(chunk));
+        done();
+      },
+      final: (done) => {
+        queueMicrotask(() => other().push(null));
+        done();
+      },
+      destroy: (error, done) => {
+        queueMicrotask(() => other().destroy());
+        done(error);
+      },
+    });
+  const first: Duplex = side(() => second);
+  const second: Duplex = side(() => first);
+  return [first, second];
+}

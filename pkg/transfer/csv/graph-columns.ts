@@ -1,0 +1,89 @@
+/** Decides from the header and the options which columns hold ids, labels, types and properties. */
+import { inputError, shown } from "../errors.js";
+import type { EntityKind } from "../import/graph-input.js";
+import type { NodeFiles, RelationshipFiles } from "../options.js";
+import type { CsvTable } from "./csv-table.js";
+import { findColumn, type GraphHeader, type HeaderColumn, type Role } from "./graph-header.js";
+import { looseName } from "./id-groups.js";
+
+export interface GraphColumns {
+  readonly kinds: readonly EntityKind[];
+  readonly id?: HeaderColumn | undefined;
+  /** The group of an endpoint is undefined until it has been found. */
+  readonly start?: HeaderColumn | undefined;
+  readonly end?: HeaderColumn | undefined;
+  readonly type?: HeaderColumn | undefined;
+  readonly labels: readonly HeaderColumn[];
+  readonly properties: readonly HeaderColumn[];
+}
+
+const ENDPOINT_NAMES = {
+  from: /^(from|source|start|src)(node)?(id)?$/,
+  to: /^(to|target|end|dst|dest|destination)(node)?(id)?$/,
+};
+
+/** @param kind - undefined if the header decides */
+export function assignColumns(
+  table: CsvTable,
+  { columns, style }: GraphHeader,
+  spec: NodeFiles & RelationshipFiles,
+  kind: EntityKind | undefined,
+): GraphColumns {
+  const withRole = (role: Role) => columns.find((one) => one.role === role);
+  const fail = (message: string, hint: string) => inputError(table.path, message, hint);
+  const named = (name: string, flag: string) => {
+    const column = findColumn(columns, name);
+    if (column !== undefined) return column;
+    throw fail(
+      `it has no column ${shown(name)}, only ${table.names.join(", ")}`,
+      `correct ${flag}`,
+    );
+  };
+  const properties = (used: readonly (HeaderColumn | undefined)[]) =>
+    spec.properties?.map((name) => named(name, "--properties")) ??
+    columns.filter(({ name, at }) => name !== "" && !used.some((one) => one?.at === at));
+  const labels = columns.filter(({ role }) => role === "LABEL");
+  if (kind === undefined && style === "plain")
+    throw fail(
+      "its header does not say whether it holds nodes, relationships or rows",
+      `pass --nodes Label=${table.path}, --relationships TYPE=${table.path} or --table NAME`,
+    );
+  if (kind === "node" || (kind === undefined && withRole("START_ID") === undefined)) {
+    if (withRole("START_ID"))
+      throw fail("its header has :START_ID", "import it with --relationships");
+    const [label = ""] = spec.labels ?? [];
+    const usual = ["id", `${label}id`].map((one) =>
+      columns.find(({ name }) => looseName(name) === looseName(one)),
+    );
+    const plain =
+      spec.id === undefined ? (usual[0] ?? usual[1]) : spec.id && named(spec.id, "--id");
+    const id =
+      (spec.id === undefined && withRole("ID")) || (plain ? { ...plain, group: label } : undefined);
+    return { kinds: ["node"], id, labels, properties: properties([]) };
+  }
+  const endpoint = (side: "from" | "to", role: Role): HeaderColumn => {
+    const given = spec[side];
+    const [, group, name = ""] =
+      (findColumn(columns, given ?? "") ? undefined : /^([^:]*):(.*)$/s.exec(given ?? "")) ?? [];
+    if (given !== undefined)
+      return { ...named(group === undefined ? given : name, `--${side}`), group };
+    const column =
+      withRole(role) ?? columns.find((one) => ENDPOINT_NAMES[side].test(looseName(one.name)));
+    if (column !== undefined) return column;
+    throw fail(
+      `none of its columns is :${role} or ${shown(side)}`,
+      `name it with --${side} [Label:]COLUMN`,
+    );
+  };
+  const [start, end] = [endpoint("from", "START_ID"), endpoint("to", "END_ID")];
+  const type =
+    withRole("TYPE") ?? (spec.type === undefined ? findColumn(columns, "type") : undefined);
+  if (type === undefined && spec.type === undefined)
+    throw fail("it has no column :TYPE", `name the type: --relationships TYPE=${table.path}`);
+  const id = withRole("ID");
+  const kinds =
+    kind === undefined && id !== undefined
+      ? (["node", "relationship"] as const)
+      : (["relationship"] as const);
+  return { kinds, id, start, end, type, labels, properties: properties([start, end, type]) };
+}

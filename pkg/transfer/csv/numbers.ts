@@ -1,0 +1,22 @@
+/** Numbers as people write them, with a decimal point or comma, and with digit groups. */
+
+export type Decimal = "." | ",";
+
+const SPACES = "\u00a0\u202f\u2009'’";
+const grammar = (decimal: string, group: string) =>
+  new RegExp(
+    String.raw`^[-−+]?(?:(?:\d+|[1-9]\d{0,2}(?:[${group}${SPACES}]\d{3})+|[1-9]\d{0,2}(?: \d{3})+(?=[${decimal}]))(?:[${decimal}]\d+)?|[${decimal}]\d+)(?:[eE][-+]?\d+)?$`,
+  );
+const GRAMMARS = { ".": grammar(".", ","), ",": grammar(",", ".") };
+
+export const isNumber = (text: string, decimal: Decimal): boolean => GRAMMARS[decimal].test(text);
+
+/** @returns the number in JSON's notation; undefined if the text is not one */
+export function normalizeNumber(text: string, decimal: Decimal): string | undefined {
+  if (!isNumber(text, decimal)) return undefined;
+  const ungrouped = text.replace(decimal === "." ? /[^-−+.\deE]/g : /[^-−+,\deE]/g, "");
+  return ungrouped.replace(",", ".").replace("−", "-").replace(/^\+/, "");
+}
+
+/** Stands for a missing value in a column that does not hold text. */
+export const NULL_MARKER = /^(\\N|null|n\/a|#n\/a|na)$/i;

@@ -1,0 +1,73 @@
+/** Why an import or export failed. Errors of the node keep the node's code. */
+export class TransferError extends Error {
+  override readonly name: string = "TransferError";
+
+  /** @param hint - the next step */
+  constructor(
+    readonly code: string,
+    message: string,
+    readonly hint: string,
+    options?: ErrorOptions,
+  ) {
+    super(message, options);
+  }
+}
+
+/**
+ * - `refused`: nothing was written, and the same request would fail again.
+ * - `transient`: nothing was written, and a retry may succeed.
+ * - `unknown`: the write may have taken effect.
+ */
+export type FailureKind = "refused" | "transient" | "unknown";
+
+export class DatabaseError extends TransferError {
+  constructor(
+    readonly kind: FailureKind,
+    code: string,
+    message: string,
+    hint = "",
+    /** PostgreSQL's CONTEXT field. */
+    readonly context = "",
+  ) {
+    super(code, message, hint);
+  }
+}
+
+const TRANSIENT_CODES: ReadonlySet<string> = new Set([
+  "OVERLOADED",
+  "SHUTTING_DOWN",
+  "NOT_LEADER",
+  "NO_LEADER",
+  "NO_QUORUM",
+  "NO_STANDBY",
+  "LAGGING",
+  "KEY_BLOCKED",
+  "READ_ONLY",
+  "Neo.ClientError.Cluster.NotALeader",
+]);
+
+/** @param code - an error code of the node, or a Neo4j status code */
+export function databaseError(code: string, message: string, outcome: unknown, hint = "") {
+  const isTransient = TRANSIENT_CODES.has(code) || code.startsWith("Neo.TransientError.");
+  const mayHaveWritten = outcome !== undefined && outcome !== "not_applied";
+  const kind = mayHaveWritten ? "unknown" : isTransient ? "transient" : "refused";
+  return new DatabaseError(kind, code, message, hint);
+}
+
+export const isRefusal = (error: unknown): error is DatabaseError =>
+  error instanceof DatabaseError && error.kind === "refused";
+
+export const usageError = (message: string, hint: string) =>
+  new TransferError("USAGE", message, hint);
+
+/** The file cannot be read in its format, or can be read in more than one way. */
+export const inputError = (file: string, message: string, hint: string) =>
+  new TransferError("BAD_INPUT", `${file}: ${message}`, hint);
+
+/** Thrown while a record is converted. The message is the reason for which the record is bad. */
+export class RecordError extends Error {}
+
+const SHOWN_CHARS_MAX = 60;
+
+export const shown = (text: string): string =>
+  JSON.stringify(text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)}…` : text);

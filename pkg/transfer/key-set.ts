@@ -1,0 +1,137 @@
+import { readSync, writeSync } from "node:fs";
+import { TRANSFER_LIMITS } from "./limits.js";
+import { openScratchFile, type ScratchFile } from "./scratch-file.js";
+
+/** A page holds a count and 85 hashes of three words each. */
+const PAGE_WORDS = 256;
+const PAGE_BYTES = PAGE_WORDS * 4;
+const SLOTS = 85;
+const ENTRIES_MAX = 80;
+
+/**
+ * A set of strings in bounded memory: a hash table of pages, which are cached in a direct-mapped
+ * buffer and otherwise kept in a temporary file. It stores 95-bit hashes, so among a billion keys
+ * a collision has a probability of about 10^-11.
+ */
+export class KeySet {
+  readonly #words: Int32Array;
+  /** For each frame of the buffer, the page that it holds. */
+  readonly #pageOf: Int32Array;
+  readonly #isDirty: Uint8Array;
+  #pages = 1;
+  #file: ScratchFile | undefined;
+  #a = 0;
+  #b = 0;
+  #c = 0;
+
+  /** @param memoryBytes - a power of two */
+  constructor(memoryBytes: number = TRANSFER_LIMITS.keySetBytes) {
+    const frames = memoryBytes / PAGE_BYTES;
+    this.#words = new Int32Array(frames * PAGE_WORDS);
+    this.#pageOf = Int32Array.from({ length: frames }, (_, frame) => frame);
+    this.#isDirty = new Uint8Array(frames);
+  }
+
+  /** @param space - separates kinds of keys, without the cost of concatenating a prefix */
+  has(space: number, key: string): boolean {
+    this.#hash(space, key);
+    return this.#words[this.#find(this.#a, this.#b, this.#c) + 2] !== 0;
+  }
+
+  /** @returns false if the key was present */
+  add(space: number, key: string): boolean {
+    if (this.has(space, key)) return false;
+    while (this.#words[this.#load(this.#a & (this.#pages - 1))] === ENTRIES_MAX) this.#grow();
+    this.#insert(this.#a, this.#b, this.#c);
+    return true;
+  }
+
+  close(): void {
+    this.#file?.close();
+    this.#file = undefined;
+  }
+
+  #hash(space: number, key: string): void {
+    let a = 0x243f6a88;
+    let b = 0x13198a2e ^ key.length;
+    let c = 0x299f31d0 ^ space;
+    // Each round is a bijection of the state. Four extra rounds mix in the last character.
+    for (let at = 0; at < key.length + 4; at += 1) {
+      a = Math.imul(a ^ (at < key.length ? key.charCodeAt(at) : 0), 0x85ebca6b) + c;
+      a ^= a >>> 15;
+      b = Math.imul(b ^ a, 0xc2b2ae35);
+      b ^= b >>> 13;
+      c = Math.imul(c ^ b, 0x27d4eb2f);
+      c ^= c >>> 16;
+    }
+    this.#a = a;
+    this.#b = b;
+    // A third word of zero marks an empty slot.
+    this.#c = c | 1;
+  }
+
+  /** The offset of the hash, or of the empty slot where it belongs. */
+  #find(a: number, b: number, c: number): number {
+    const words = this.#words;
+    const first = this.#load(a & (this.#pages - 1)) + 1;
+    for (let slot = (b >>> 1) % SLOTS; ; slot = (slot + 1) % SLOTS) {
+      const at = first + 3 * slot;
+      const third = words[at + 2];
+      if (third === 0 || (third === c && words[at] === a && words[at + 1] === b)) return at;
+    }
+  }
+
+  #insert(a: number, b: number, c: number): void {
+    const words = this.#words;
+    const at = this.#find(a, b, c);
+    const frame = Math.floor(at / PAGE_WORDS);
+    words[at] = a;
+    words[at + 1] = b;
+    words[at + 2] = c;
+    words[frame * PAGE_WORDS] = (words[frame * PAGE_WORDS] as number) + 1;
+    this.#isDirty[frame] = 1;
+  }
+
+  /** Doubles the table by splitting each page. */
+  #grow(): void {
+    const half = this.#pages;
+    this.#pages *= 2;
+    for (let page = 0; page < half; page += 1) {
+      const start = this.#load(page);
+      const old = this.#words.slice(start, start + PAGE_WORDS);
+      this.#words.fill(0, start, start + PAGE_WORDS);
+      this.#isDirty[start / PAGE_WORDS] = 1;
+      // The two halves may share a frame, so each is filled in one go.
+      for (const bit of [0, half])
+        for (let at = 1; at < PAGE_WORDS; at += 3) {
+          const a = old[at] as number;
+          if (old[at + 2] !== 0 && (a & half) === bit)
+            this.#insert(a, old[at + 1] as number, old[at + 2] as number);
+        }
+    }
+  }
+
+  /** @returns the offset of the page in the buffer */
+  #load(page: number): number {
+    const frame = page & (this.#pageOf.length - 1);
+    const start = frame * PAGE_WORDS;
+    const held = this.#pageOf[frame] as number;
+    if (held === page) return start;
+    this.#file ??= openScratchFile();
+    const { descriptor } = this.#file;
+    if (this.#isDirty[frame] === 1)
+      for (let done = 0; done < PAGE_BYTES; )
+        done += writeSync(
+          descriptor,
+          this.#words,
+          start * 4 + done,
+          PAGE_BYTES - done,
+          held * PAGE_BYTES + done,
+        );
+    const count = readSync(descriptor, this.#words, start * 4, PAGE_BYTES, page * PAGE_BYTES);
+    if (count === 0) this.#words.fill(0, start, start + PAGE_WORDS);
+    this.#pageOf[frame] = page;
+    this.#isDirty[frame] = 0;
+    return start;
+  }
+}

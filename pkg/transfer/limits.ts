@@ -1,0 +1,19 @@
+export const TRANSFER_LIMITS = {
+  /** Nodes or relationships in one batch. */
+  batchEntities: 10_000,
+  /** Table rows in one transaction. */
+  batchRows: 5_000,
+  /** Characters of input after which a batch ends. */
+  batchChars: 2 * 1024 * 1024,
+  batchesInFlight: 3,
+  /** Statements of a script that are committed together. */
+  groupStatements: 200,
+  /** Characters of one record, line or statement. */
+  recordCharsMax: 32 * 1024 * 1024,
+  /** Memory of a set of ids. The rest of the set is in a temporary file. */
+  keySetBytes: 16 * 1024 * 1024,
+  /** Bad rows that a result lists. All of them are passed to `onBadRow`. */
+  listedBadRowsMax: 1_000,
+  /** How long a request is retried while the cluster is unavailable. */
+  retryMs: 120_000,
+} as const;

@@ -1,0 +1,16 @@
+export const cypherName = (name: string): string => `\`${name.replaceAll("`", "``")}\``;
+export const sqlName = (name: string): string => `"${name.replaceAll('"', '""')}"`;
+export const sqlString = (text: string): string => `'${text.replaceAll("'", "''")}'`;
+
+const COPY_ESCAPES: Readonly<Record<string, string>> = {
+  "\\": "\\\\",
+  "\t": "\\t",
+  "\n": "\\n",
+  "\r": "\\r",
+};
+
+/** One row in the text format of COPY, without its line ending. */
+export const copyLine = (values: readonly (string | null)[]): string =>
+  values
+    .map((value) => value?.replace(/[\\\t\n\r]/g, (one) => COPY_ESCAPES[one] as string) ?? "\\N")
+    .join("\t");

@@ -1,0 +1,99 @@
+/** Reads a script in the language of `cypher-shell`. */
+import { dirname, resolve } from "node:path";
+import { inputError } from "../errors.js";
+import type { InputFile } from "../input-file.js";
+import { TRANSFER_LIMITS } from "../limits.js";
+import { CypherStatementSplitter, type ShellInput } from "./cypher-splitter.js";
+
+export interface ScriptStatement {
+  readonly file: string;
+  readonly line: number;
+  readonly text: string;
+  /** Without comments. */
+  readonly oneLine: string;
+}
+
+export type ScriptStep =
+  /** `isExplicit`: the statements stood between `:begin` and `:commit`. */
+  | { readonly kind: "run"; readonly statements: ScriptStatement[]; readonly isExplicit: boolean }
+  /** `text` is a map expression, or empty to clear the parameters. */
+  | ({ readonly kind: "parameters" } & ScriptStatement);
+
+export const SOURCE_DEPTH_MAX = 16;
+
+/** Converts the argument of `:param`, either `{a: 1}` or `a => 1`, to a map expression. */
+export function parameterMap(argument: string): string | undefined {
+  if (argument.startsWith("{")) return argument;
+  const [, name, value] =
+    /^(`[^`]+`|[\p{L}_][\p{L}\p{N}_]*)\s*(?:=>|:)\s*(.+)$/su.exec(argument) ?? [];
+  return name && `{${name}: ${value}\n}`;
+}
+
+export function* readCypherScript(
+  input: InputFile,
+  open: (path: string) => InputFile,
+): Generator<ScriptStep> {
+  let transaction: ScriptStatement[] | undefined;
+  let begin = 0;
+  for (const { kind, ...statement } of inputsOf(input, open, 0)) {
+    const fail = (message: string, hint: string) =>
+      inputError(statement.file, `line ${statement.line}: ${message}`, hint);
+    const [name, argument] = kind === "command" ? splitCommand(statement.text) : ["", ""];
+    if (kind === "statement") {
+      if (transaction === undefined)
+        yield { kind: "run", statements: [statement], isExplicit: false };
+      else transaction.push(statement);
+    } else if (name === ":begin" && transaction === undefined)
+      [transaction, begin] = [[], statement.line];
+    else if ((name === ":commit" || name === ":rollback") && transaction !== undefined) {
+      if (name === ":commit" && transaction.length > 0)
+        yield { kind: "run", statements: transaction, isExplicit: true };
+      transaction = undefined;
+    } else if (/^:params?$/.test(name) && transaction === undefined) {
+      const text = argument === "clear" ? "" : parameterMap(argument);
+      if (text === undefined)
+        throw fail("the parameter is malformed", "write :param {name: value}");
+      yield { ...statement, kind: "parameters", text };
+    } else if (name === ":exit") break;
+    else if (name !== ":use" || argument !== "neo4j")
+      throw fail(
+        `${name} is not supported here`,
+        "use :begin, :commit, :rollback, :param and :source",
+      );
+  }
+  if (transaction !== undefined)
+    throw inputError(input.path, `the :begin on line ${begin} has no :commit`, "add it");
+}
+
+export function splitCommand(text: string): readonly [name: string, argument: string] {
+  const [, name = "", argument = ""] = /^(\S+)\s*(.*)$/s.exec(text.replace(/;\s*$/, "")) ?? [];
+  return [name, argument];
+}
+
+function* inputsOf(
+  input: InputFile,
+  open: (path: string) => InputFile,
+  depth: number,
+): Generator<ShellInput & ScriptStatement> {
+  for (const one of splitScript(input)) {
+    const [name, argument] = one.kind === "command" ? splitCommand(one.text) : ["", ""];
+    if (name !== ":source") yield { ...one, file: input.path };
+    else if (depth === SOURCE_DEPTH_MAX)
+      throw inputError(
+        input.path,
+        `line ${one.line}: :source is nested too deeply`,
+        "remove the cycle",
+      );
+    else yield* inputsOf(open(resolve(dirname(input.path), argument)), open, depth + 1);
+  }
+}
+
+export function* splitScript(input: InputFile): Generator<ShellInput> {
+  const splitter = new CypherStatementSplitter();
+  for (const line of input.lines()) {
+    yield* splitter.push(line.endsWith("\r") ? line.slice(0, -1) : line);
+    if (splitter.open.length > TRANSFER_LIMITS.recordCharsMax)
+      throw inputError(input.path, "a statement is too long", "split it, or close its quote");
+  }
+  yield* splitter.end();
+}

@@ -1,0 +1,152 @@
+import { basename } from "node:path";
+import { type SurveyedColumn, surveyColumns } from "../csv/column-survey.js";
+import { CsvTable } from "../csv/csv-table.js";
+import { NULL_MARKER, normalizeNumber } from "../csv/numbers.js";
+import type { SqlResult } from "../database.js";
+import { inputError, isRefusal, RecordError, shown, TransferError, usageError } from "../errors.js";
+import { importKey } from "../import/checkpoint.js";
+import { toBadRow } from "../import/graph-input.js";
+import type { ImportRun } from "../import/import-run.js";
+import type { CsvFiles } from "../options.js";
+import { copyLine, sqlName, sqlString } from "../quoting.js";
+import { isoDate } from "../typed-text.js";
+import { surveyUnits } from "./import-tables.js";
+import { SqlLoader } from "./sql-loader.js";
+import { NAME, type SqlUnit } from "./sql-unit.js";
+
+/** By the OID of the type. */
+const TEXT_TYPES = [25, 1042, 1043, 114, 3802];
+export const NUMBER_TYPES = [20, 21, 23, 700, 701, 1700];
+const DATE_TYPES = [1082, 1114, 1184];
+const INFERRED = {
+  long: ["bigint", 20],
+  double: ["numeric", 1700],
+  boolean: ["boolean", 16],
+  string: ["text", 25],
+} as const;
+
+interface TableColumn {
+  /** The position in the file. */
+  readonly at: number;
+  readonly name: string;
+  readonly type: number;
+}
+
+export function checkTableName(name: string): void {
+  if (!new RegExp(`^${NAME}$`).test(name))
+    throw usageError(`${name} is not the name of a table`, "quote it as in SQL");
+}
+
+/** Copies CSV files into a table, which is created if it does not exist. */
+export async function importCsvTable(run: ImportRun, name: string, files: CsvFiles): Promise<void> {
+  checkTableName(name);
+  const csv = new CsvTable(run, files);
+  const key = importKey(name, ...[files.file].flat().map((path) => basename(path)));
+  const loader = new SqlLoader(run, csv.path, key);
+  try {
+    const existing = await describe(loader, name);
+    const hasRows = existing !== undefined && existing.rowCount > 0;
+    // A checkpoint is void once its table has been dropped or emptied.
+    const resumed = hasRows ? await loader.interrupted() : undefined;
+    const known = existing && matchColumns(csv, name, existing);
+    if (known && hasRows && !resumed && !run.options.append) await requireKey(loader, name, known);
+    const named = csv.names.flatMap((text, at) => (text === "" ? [] : { at, name: text }));
+    const open = known?.filter(({ type }) => NUMBER_TYPES.includes(type)) ?? named;
+    const surveyed = await surveyColumns(
+      run,
+      csv,
+      new Map(open.map(({ at }) => [at, known !== undefined])),
+    );
+    const inferred = (at: number) => INFERRED[surveyed.get(at)?.type ?? "string"];
+    const columns = known ?? named.map((column) => ({ ...column, type: inferred(column.at)[1] }));
+    const list = columns
+      .map((column) => `${sqlName(column.name)} ${inferred(column.at)[0]}`)
+      .join(", ");
+    if (!known) run.warn(`the table is new: ${name} (${list})`);
+    const text = known ? "SELECT 1" : `CREATE TABLE ${name} (${list})`;
+    const read = function* (): Generator<SqlUnit> {
+      yield { kind: "statement", file: csv.path, line: 1, text, isGenerated: true };
+      yield* rowUnits(run, csv, name, columns, surveyed);
+    };
+    await surveyUnits(run, { size: csv.size, read });
+    run.beginPhase(run.options.dryRun ? "checking" : "importing", csv.size);
+    await loader.load(read(), resumed);
+  } finally {
+    await loader.close();
+  }
+}
+
+async function describe(loader: SqlLoader, name: string): Promise<SqlResult | undefined> {
+  try {
+    // The lock makes a follower read the leader's state.
+    return await loader.use((client) => client.query(`SELECT * FROM ${name} LIMIT 1 FOR SHARE`));
+  } catch (error) {
+    if (isRefusal(error) && error.code === "42P01") return undefined;
+    throw error;
+  }
+}
+
+function matchColumns(csv: CsvTable, table: string, { columns, types }: SqlResult): TableColumn[] {
+  const loose = (name: string) => name.toLowerCase().replace(/\s+/g, "_");
+  return csv.names.flatMap((name, at) => {
+    const exact = columns.indexOf(name);
+    const found = exact >= 0 ? exact : columns.map(loose).indexOf(loose(name));
+    if (name === "" || /:ignore$/i.test(name)) return [];
+    if (found >= 0) return { at, name: columns[found] as string, type: types[found] as number };
+    throw inputError(
+      csv.path,
+      `the table ${table} has no column ${shown(name)}, only ${columns.join(", ")}`,
+      "name the file's columns with --header and --skip-lines 1; :IGNORE skips one",
+    );
+  });
+}
+
+/** Without a key, a repetition of a finished import would silently duplicate its rows. */
+async function requireKey(loader: SqlLoader, table: string, columns: readonly TableColumn[]) {
+  const { rows } = await loader.use((client) =>
+    client.query(
+      `SELECT c.conname, a.attname FROM pg_constraint c
+       JOIN pg_attribute a ON a.attrelid = c.conrelid AND a.attnum = ANY (c.conkey)
+       WHERE c.conrelid = ${sqlString(table)}::regclass AND c.contype IN ('p', 'u')`,
+    ),
+  );
+  const isSupplied = (key: unknown) =>
+    rows.every(([other, column]) => other !== key || columns.some(({ name }) => name === column));
+  if (rows.some(([key]) => isSupplied(key))) return;
+  throw new TransferError(
+    "CONFLICT",
+    `the table ${table} has rows, and the file has no key of it that would reveal duplicates`,
+    "pass --append to add the rows anyway",
+  );
+}
+
+function* rowUnits(
+  run: ImportRun,
+  csv: CsvTable,
+  table: string,
+  columns: readonly TableColumn[],
+  surveyed: ReadonlyMap<number, SurveyedColumn>,
+): Generator<SqlUnit> {
+  const copy = `COPY ${table} (${columns.map(({ name }) => sqlName(name)).join(", ")}) FROM stdin`;
+  const convert = (field: string | null, { at, type }: TableColumn): string | null => {
+    if (field === null || TEXT_TYPES.includes(type)) return field;
+    const text = field.trim();
+    if (text === "" || NULL_MARKER.test(text)) return null;
+    if (DATE_TYPES.includes(type)) return isoDate(text, run.options.dateOrder);
+    if (!NUMBER_TYPES.includes(type)) return text;
+    const decimal = surveyed.get(at)?.decimal ?? ".";
+    const number = normalizeNumber(text, decimal);
+    if (number !== undefined || !/[.,]/.test(text)) return number ?? text;
+    throw new RecordError(`${shown(text)} is not a number with the decimal separator "${decimal}"`);
+  };
+  for (const row of csv.rows()) {
+    const { file, line, fields } = row;
+    try {
+      csv.checkWidth(row);
+      const text = copyLine(columns.map((column) => convert(fields[column.at] ?? null, column)));
+      yield { kind: "row", file, line, text, table, copy };
+    } catch (error) {
+      yield { kind: "bad", text: copyLine(fields), ...toBadRow(file, line, error) };
+    }
+  }
+}

@@ -1,0 +1,268 @@
+import { crc32 } from "node:zlib";
+import type { SqlClient } from "../database.js";
+import { type DatabaseError, inputError, isRefusal } from "../errors.js";
+import {
+  type Checkpoint,
+  changedInputError,
+  concurrentImportError,
+  resumeWarning,
+  START,
+} from "../import/checkpoint.js";
+import type { ImportRun } from "../import/import-run.js";
+import { TRANSFER_LIMITS } from "../limits.js";
+import { SqlProgress } from "./sql-progress.js";
+import type { SqlUnit } from "./sql-unit.js";
+
+const SESSION_STATEMENT =
+  /^((SET|RESET)\s(?!\s*(LOCAL|TRANSACTION|CONSTRAINTS)\b)|SELECT (pg_catalog\.)?set_config\()/i;
+const DML = /^(INSERT|UPDATE|DELETE)\s/i;
+const DDL = /^(CREATE|ALTER|DROP|COMMENT)\s/i;
+/** Refusals that are not the fault of a statement or row: missing privileges, and full disks. */
+const FATAL_STATES = /^(28|42501|53|XX)/;
+
+const isSetting = (unit: SqlUnit) =>
+  unit.kind === "statement" && unit.transaction === undefined && SESSION_STATEMENT.test(unit.text);
+
+const after = ({ done, checksum }: Checkpoint, unit: SqlUnit): Checkpoint => ({
+  done: done + 1,
+  checksum: unit.kind === "statement" && unit.isGenerated ? checksum : crc32(unit.text, checksum),
+});
+
+/**
+ * Executes statements and copies rows, in transactions that also advance a checkpoint. Each unit
+ * therefore takes effect once, however often the client or the leader is killed.
+ */
+export class SqlLoader {
+  readonly #run: ImportRun;
+  readonly #file: string;
+  readonly #progress: SqlProgress;
+  /** Repeated on each new connection. */
+  readonly #settings = new Set<string>();
+  #client: SqlClient | undefined;
+  #stored = START;
+
+  constructor(run: ImportRun, file: string, key: string) {
+    this.#run = run;
+    this.#file = file;
+    this.#progress = new SqlProgress(key);
+  }
+
+  /** Runs idempotent work, on a new connection after a failure. */
+  use<T>(work: (client: SqlClient) => Promise<T>): Promise<T> {
+    return this.#run.retry(async () => {
+      try {
+        return await work(this.#client ?? (await this.#connect()));
+      } catch (error) {
+        if (!isRefusal(error)) await this.close();
+        throw error;
+      }
+    });
+  }
+
+  async close(): Promise<void> {
+    const client = this.#client;
+    this.#client = undefined;
+    await client?.close();
+  }
+
+  /** The checkpoint of an interrupted import, if it is to be resumed. */
+  async interrupted(): Promise<Checkpoint | undefined> {
+    if (this.#run.options.restart) return undefined;
+    const stored = await this.use((client) => this.#progress.read(client));
+    return stored?.done === 0 ? undefined : stored;
+  }
+
+  async load(units: Iterable<SqlUnit>, resumed: Checkpoint | undefined): Promise<void> {
+    const run = this.#run;
+    const { dryRun } = run.options;
+    this.#stored = resumed ?? START;
+    if (resumed !== undefined) run.warn(resumeWarning(resumed));
+    if (dryRun) await this.use((client) => client.query("BEGIN"));
+    else if (resumed === undefined) {
+      await this.use((client) => this.#progress.drop(client));
+      await this.use((client) => this.#progress.create(client));
+    }
+    try {
+      for (const batch of inBatches(this.#remaining(units))) {
+        await this.#apply(batch);
+        await run.advance(batch.length);
+      }
+    } catch (error) {
+      if (!dryRun && this.#stored.done === 0 && this.#client !== undefined)
+        await this.#progress.drop(this.#client).catch(() => {});
+      throw error;
+    }
+    await this.use<unknown>((client) =>
+      dryRun ? client.query("ROLLBACK") : this.#progress.drop(client),
+    );
+  }
+
+  /** Skips the units before the checkpoint, except for the settings. */
+  *#remaining(units: Iterable<SqlUnit>): Generator<SqlUnit> {
+    const stored = this.#stored;
+    let at = START;
+    for (const unit of units) {
+      if (at.done === stored.done || isSetting(unit)) yield unit;
+      else {
+        at = after(at, unit);
+        if (at.done === stored.done && at.checksum !== stored.checksum) break;
+      }
+    }
+    if (at.done !== stored.done || at.checksum !== stored.checksum)
+      throw changedInputError(this.#file, stored);
+  }
+
+  async #connect(): Promise<SqlClient> {
+    const client = await this.#run.database.connectSql();
+    this.#client = client;
+    for (const text of this.#settings) await client.query(text);
+    if (this.#run.options.dryRun && this.#stored !== START) await client.query("BEGIN");
+    return client;
+  }
+
+  /** Splits a refused batch until the unit that causes the refusal is alone. */
+  async #apply(units: readonly SqlUnit[]): Promise<void> {
+    const [first] = units;
+    if (first === undefined) return;
+    if (first.kind === "bad") return this.#reject(units, first, first.reason);
+    try {
+      if (isSetting(first)) await this.#set(first.text);
+      else await this.#commit(units, units);
+    } catch (error) {
+      if (!isRefusal(error) || FATAL_STATES.test(error.code)) throw error;
+      const row = Number(/^COPY .*?, line (\d+)/.exec(error.context)?.[1]);
+      if (units.length === 1 || first.transaction !== undefined)
+        return this.#reject(units, first, reasonOf(error));
+      const cuts = row <= units.length ? [row - 1, row] : [0, units.length >> 1];
+      for (const part of [units.slice(0, cuts[0]), units.slice(...cuts), units.slice(cuts[1])])
+        await this.#apply(part);
+      return;
+    }
+    for (const unit of units)
+      if (unit.kind === "row") this.#run.rows += 1;
+      else if (unit.kind === "statement" && !unit.isGenerated) this.#run.statements += 1;
+  }
+
+  async #set(text: string): Promise<void> {
+    await this.use<unknown>((client) =>
+      this.#run.options.dryRun ? inSavepoint(client, true, [text]) : client.query(text),
+    );
+    this.#settings.delete(text);
+    this.#settings.add(text);
+  }
+
+  async #reject(units: readonly SqlUnit[], { file, line }: SqlUnit, reason: string) {
+    this.#run.addBadRow({ file, line, reason });
+    this.#run.stopAtBadRows();
+    if (!units.some(isSetting)) await this.#commit(units, []);
+  }
+
+  /** Moves the checkpoint past `units`, and executes `executed` in the same transaction. */
+  async #commit(units: readonly SqlUnit[], executed: readonly SqlUnit[]): Promise<void> {
+    const from = this.#stored;
+    const to = units.reduce(after, from);
+    await this.use(async (client) => {
+      if (this.#run.options.dryRun) return rehearse(client, executed);
+      await client.query("BEGIN");
+      try {
+        // After a commit with an unknown outcome, this waits for that transaction's lock.
+        if (await this.#progress.advance(client, from, to))
+          await execute(client, commands(executed));
+        else if ((await this.#progress.read(client))?.done !== to.done)
+          throw concurrentImportError(this.#file);
+        await client.query("COMMIT");
+      } catch (error) {
+        if (isRefusal(error)) await client.query("ROLLBACK");
+        else this.#run.mayHaveWritten = true;
+        throw error;
+      }
+      this.#run.mayHaveWritten = true;
+    });
+    this.#stored = to;
+  }
+}
+
+function reasonOf({ message, context }: DatabaseError): string {
+  const column = /, line \d+, (column .*?):/.exec(context)?.[1];
+  return column === undefined ? message : `${column}: ${message}`;
+}
+
+type Command = string | { readonly copy: string; readonly lines: string[] };
+
+function commands(units: readonly SqlUnit[]): readonly Command[] {
+  const all: Command[] = [];
+  for (const unit of units) {
+    const last = all.at(-1);
+    if (unit.kind !== "row") {
+      // The statement may end in a line comment.
+      if (typeof last === "string") all[all.length - 1] = `${last}\n;${unit.text}`;
+      else all.push(unit.text);
+    } else if (typeof last === "object" && last.copy === unit.copy) last.lines.push(unit.text);
+    else all.push({ copy: unit.copy, lines: [unit.text] });
+  }
+  return all;
+}
+
+async function execute(client: SqlClient, all: readonly Command[]): Promise<void> {
+  for (const command of all)
+    if (typeof command === "string") await client.query(command);
+    else await client.query(command.copy, `${command.lines.join("\n")}\n`);
+}
+
+/**
+ * A dry run is one transaction, which keeps the definitions and rolls back each batch of rows. It
+ * cannot check foreign keys for that reason, and it omits queries, since `setval` is not undone.
+ */
+async function rehearse(client: SqlClient, units: readonly SqlUnit[]): Promise<void> {
+  const definitions = units.filter(({ kind, text }) => kind === "statement" && DDL.test(text));
+  const data = units.filter(({ kind, text }) => kind === "row" || DML.test(text));
+  if (definitions.length > 0) await inSavepoint(client, true, commands(definitions));
+  try {
+    if (data.length > 0) await inSavepoint(client, false, commands(data));
+  } catch (error) {
+    if (!isRefusal(error) || error.code !== "23503") throw error;
+  }
+}
+
+async function inSavepoint(client: SqlClient, keeps: boolean, all: readonly Command[]) {
+  const undo = "ROLLBACK TO rehearsal; RELEASE rehearsal";
+  await client.query("SAVEPOINT rehearsal");
+  try {
+    await execute(client, all);
+  } catch (error) {
+    if (isRefusal(error)) await client.query(undo);
+    throw error;
+  }
+  await client.query(keeps ? "RELEASE rehearsal" : undo);
+}
+
+/** Rows of one table and DML statements are batched; any other statement has its own transaction. */
+function* inBatches(units: Iterable<SqlUnit>): Generator<readonly SqlUnit[]> {
+  let batch: SqlUnit[] = [];
+  let chars = 0;
+  for (const unit of units) {
+    const [first] = batch;
+    chars += unit.text.length;
+    if (first !== undefined && !canJoin(first, unit, batch.length, chars)) {
+      yield batch;
+      batch = [];
+      chars = unit.text.length;
+    }
+    batch.push(unit);
+    if (chars > TRANSFER_LIMITS.recordCharsMax) {
+      const message = `the transaction on line ${first?.line ?? unit.line} is too large`;
+      throw inputError(unit.file, message, "remove its BEGIN and COMMIT, or split it");
+    }
+  }
+  if (batch.length > 0) yield batch;
+}
+
+function canJoin(first: SqlUnit, next: SqlUnit, count: number, chars: number): boolean {
+  if (first.transaction !== undefined || next.transaction !== undefined)
+    return first.transaction === next.transaction;
+  if (chars > TRANSFER_LIMITS.batchChars) return false;
+  if (first.kind === "row")
+    return next.kind === "row" && next.copy === first.copy && count < TRANSFER_LIMITS.batchRows;
+  const isDml = ({ kind, text }: SqlUnit) => kind === "statement" && DML.test(text);
+  return count < TRANSFER_LIMITS.groupStatements && isDml(first) && isDml(next);
+}

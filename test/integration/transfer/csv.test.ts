@@ -1,0 +1,234 @@
+import { gzipSync } from "node:zlib";
+import { describe, expect, it } from "vitest";
+import type { ImportOptions } from "../../../pkg/api/index.js";
+import { TransferNode } from "../../harness/transfer.js";
+
+const node = new TransferNode();
+
+const properties = () => node.values("MATCH (n) RETURN properties(n) ORDER BY elementId(n)");
+const load = (content: string | Uint8Array, options?: ImportOptions) =>
+  node.graph.import({ nodes: [{ labels: ["P"], file: node.file("p.csv", content) }] }, options);
+
+describe("a file as people save it", () => {
+  const CLEAN = "id,name,price,zip\n1,Müller €,1234.5,01234\n2,Bo,2,99999\n";
+  const SEMICOLONS = "id;name;price;zip\n1;Müller €;1234,5;01234\n2;Bo;2;99999\n";
+  const EXPECTED = [
+    { id: 1, name: "Müller €", price: 1234.5, zip: "01234" },
+    { id: 2, name: "Bo", price: { $float: 2 }, zip: "99999" },
+  ];
+  const utf16 = Buffer.from(CLEAN.replaceAll(",", "\t"), "utf16le");
+
+  it.each<[string, string | Uint8Array, ImportOptions?]>([
+    ["clean", CLEAN],
+    [
+      "gzipped in two members",
+      Buffer.concat([gzipSync(CLEAN.slice(0, 30)), gzipSync(CLEAN.slice(30))]),
+    ],
+    ["with a byte-order mark and CRLF", `\ufeff${CLEAN.replaceAll("\n", "\r\n")}`],
+    ["with CR", CLEAN.replaceAll("\n", "\r")],
+    ["in UTF-16 with tabs", Buffer.concat([Buffer.from([0xff, 0xfe]), utf16])],
+    ["in UTF-16 without a mark", utf16],
+    [
+      "in Windows-1252",
+      Buffer.from(CLEAN.replace("€", "\x80"), "latin1"),
+      { encoding: "windows-1252" },
+    ],
+    ["with semicolons and decimal commas", SEMICOLONS],
+    ["with digit groups", SEMICOLONS.replace("1234,5", "1.234,5")],
+    ["with a sep line", `sep=|\n${CLEAN.replaceAll(",", "|")}`],
+    ["with spaces after the commas", CLEAN.replaceAll(",", ", ")],
+    ["with every field quoted", CLEAN.replace(/[^,\n]+/g, '"$&"')],
+    ["with empty rows and columns", `\n,,,,\n${CLEAN.replaceAll("\n", ",\n,,,,\n\n")}`],
+    ["with a title", `Prices, autumn\nExported;2026-01-31\n\n${SEMICOLONS}`],
+    ["with a title in cells", `Prices,,,\nExported,2026-01-31,,\n,,,\n${CLEAN}`],
+    ["with a repeated header", CLEAN.replace("\n2", "\nid,name,price,zip\n2")],
+    ["with lines to skip", `a,b,c,"d\n${CLEAN}`, { skipLines: 1 }],
+  ])("gives the same nodes %s", async (_name, content, options) => {
+    await load(content, options);
+    expect(await properties()).toEqual(EXPECTED);
+  });
+
+  it.each<[string | Uint8Array, RegExp, ImportOptions, unknown]>([
+    [
+      "id;v\n1;1.234\n",
+      /line 2: "1.234" in column "v" is ambiguous.*--decimal/s,
+      { decimal: "," },
+      1234,
+    ],
+    ["id\tv\n1\t1,234\n", /ambiguous.*--decimal/s, { decimal: "," }, 1.234],
+    ['id,v\n1,"1,2"\n', /ambiguous.*--decimal/s, { decimal: "." }, "1,2"],
+    [
+      "id,v:date\n1,01/02/2026\n",
+      /line 2: .*--date-order/,
+      { dateOrder: "dmy" },
+      { $date: "2026-02-01" },
+    ],
+    [
+      Buffer.from("id,v\n1,\xfc\n", "latin1"),
+      /line 2 is not UTF-8.*--encoding/,
+      { encoding: "latin1" },
+      "ü",
+    ],
+    [
+      "id,v\n1,x, Ltd.\n",
+      /line 2: .*needs quotes; --ignore-extra-columns/,
+      { ignoreExtraColumns: true },
+      "x",
+    ],
+    ["v;a,b\nx;y,z\n", /could be its delimiter.*--delimiter/s, { delimiter: ";" }, "x"],
+    ["v,7\nx,8\n", /line 1 seems to be data.*--header/s, { skipLines: 0 }, "x"],
+  ])("names the flag that decides %j", async (content, message, options, value) => {
+    const error = await load(content).catch((thrown) => thrown);
+    expect(`${error.message} ${error.hint}`).toMatch(message);
+    expect(await properties()).toEqual([]);
+    await load(content, options);
+    expect(await node.values("MATCH (n) RETURN n.v")).toEqual([value]);
+  });
+
+  it("infers a type only if no value loses anything", async () => {
+    const { warnings } = await load(
+      "id,phone,code,card,big,flag,gap,word,mixed\n1,+4930,1e5,12345678901234567890,9007199254740993,TRUE,\\N,NA,1\n2,+4940,2e5,1,1,false,3,x,one\n",
+    );
+    expect((await properties())[0]).toEqual({
+      ...{
+        id: 1,
+        phone: "+4930",
+        code: "1e5",
+        card: "12345678901234567890",
+        big: { $int: "9007199254740993" },
+      },
+      ...{ flag: true, word: "NA", mixed: "1" },
+    });
+    expect(warnings).toEqual([expect.stringContaining('column "gap"')]);
+  });
+});
+
+describe("the format of neo4j-admin", () => {
+  it("has id groups, types, arrays and separate header files", async () => {
+    const header = node.file(
+      "header.csv",
+      "key:ID(Person){id-type:long},name,tags:int[],at:datetime{timezone:+01:00},place:point{crs:WGS-84},x:IGNORE,:LABEL\n",
+    );
+    const parts = [
+      node.file("1.csv", '1,42,1;2,2026-01-31T12:00,"{latitude:1, longitude:2}",x,A;B\n'),
+      node.file("2.csv.gz", gzipSync("2,,,,,,\n")),
+    ];
+    const { exit } = await node.ctl([
+      "import",
+      ...["--nodes", `Person=${[header, ...parts].join()}`],
+      ...["--nodes", node.file("cities.csv", "code:ID(City)\n1\n")],
+      ...[
+        "--relationships",
+        `IN=${node.file("in.csv", ":START_ID(Person),:END_ID(City),:TYPE,w:float\n1,1,,1\n2,1,NEAR,\n")}`,
+      ],
+    ]);
+    expect(exit).toBe(0);
+    expect(
+      await node.values(
+        "MATCH (a)-[r]->(b) RETURN [elementId(a), labels(a), properties(a), type(r), r.w, properties(b)] ORDER BY a.key",
+      ),
+    ).toEqual([
+      [
+        "Person:1",
+        ["A", "B", "Person"],
+        {
+          at: { $datetime: "2026-01-31T12:00+01:00" },
+          key: 1,
+          name: "42",
+          place: { $point: [4326, 2, 1] },
+          tags: [1, 2],
+        },
+        "IN",
+        { $float: 1 },
+        { code: "1" },
+      ],
+      ["Person:2", ["Person"], { key: 2 }, "NEAR", null, { code: "1" }],
+    ]);
+  });
+
+  it("lists each bad row in a dry run, and imports nothing unless told to skip them", async () => {
+    const args = [
+      "import",
+      ...[
+        "--nodes",
+        node.file("n.csv", ':ID,age:int,note\na,1,"two\nlines"\nb,x,\na,2,\n,3,\nc,4,\n'),
+      ],
+      ...["--relationships", `R=${node.file("r.csv", ":START_ID,:END_ID\na,c\na,b\na,c\n")}`],
+    ];
+    const { exit, out } = await node.ctl([...args, "--dry-run"]);
+    expect([exit, out.replaceAll(`${node.file("")}/`, "")]).toEqual([
+      2,
+      `n.csv: line 4: column "age": "x" is not an integer
+n.csv: line 5: an earlier node of the input has the id "a"
+n.csv: line 6: the id in column ":ID" is missing
+r.csv: line 3: the end node "b" is neither in the input nor in the store
+nodes          2 to create
+relationships  2 to create
+bad rows       4
+dry run: nothing was written
+`,
+    ]);
+    expect(await node.ctl(args)).toMatchObject({
+      exit: 1,
+      err: expect.stringContaining("Nothing was imported"),
+    });
+    expect(await node.content()).toEqual([]);
+    for (let round = 0; round < 2; round += 1) await node.ctl([...args, "--skip-bad-rows"]);
+    expect(await node.content()).toHaveLength(4);
+  });
+});
+
+describe("plain relationships", () => {
+  const pairs = () =>
+    node.values("MATCH (a)-[r]->(b) RETURN [elementId(a), properties(r), elementId(b)]");
+
+  it("find the nodes of an earlier import, and ask if two labels have the id", async () => {
+    await node.ctl([
+      "import",
+      "--nodes",
+      `Person=${node.file("p.csv", "id\n1\n2\n")}`,
+      "--nodes",
+      `City=${node.file("c.dat", "1,Rome\n")}`,
+      "--header",
+      "code,name",
+      "--id",
+      "code",
+    ]);
+    const args = [
+      "import",
+      "--relationships",
+      `IN=${node.file("in.csv", "source,target,since\n2,1,1999\n")}`,
+    ];
+    expect((await node.ctl(args)).err).toMatch(/"target" are ids of City and Person.*--to /s);
+    expect((await node.ctl([...args, "--to", "City:target"])).exit).toBe(0);
+    expect(await pairs()).toEqual([["Person:2", { since: 1999 }, "City:1"]]);
+  });
+
+  it("come from a foreign key column of a file of nodes", async () => {
+    const file = node.file("products.csv", "productID,categoryID,name\n1,1,Tea\n");
+    await node.graph.import({
+      nodes: [
+        { labels: ["Product"], file },
+        { labels: ["Category"], file: node.file("c.csv", "categoryID\n1\n") },
+      ],
+      relationships: [
+        { type: "PART_OF", file, from: "productID", to: "categoryID", properties: [] },
+      ],
+    });
+    expect(await pairs()).toEqual([["Product:1", {}, "Category:1"]]);
+  });
+
+  it("are never attached to an unrelated node that has the same id", async () => {
+    await node.graph.put("a", { labels: ["Other"] });
+    const file = node.file(
+      "all.csv",
+      '"_id","_labels","name","_start","_end","_type"\n"a",":A","x",,,\n"b",":A:B","",,,\n,,,"a","b","R"\n',
+    );
+    const { badRows } = await node.graph.import(file, { skipBadRows: true });
+    expect(badRows.map(({ reason }) => reason)).toEqual([
+      expect.stringContaining("exists with other content"),
+      'the start node "a" is a bad row',
+    ]);
+    expect(await pairs()).toEqual([]);
+  });
+});
