@@ -50,6 +50,7 @@ module.exports = {
     layer("cypher", "^pkg/cypher/", [base, values, fulltext, graphSource]),
     layer("sql", "^pkg/sql/", [base, values, "^pkg/csv/"]),
     layer("wal", "^pkg/wal/", [base, runtime, ports]),
+    layer("backup", "^pkg/backup/", [base, runtime, replication, storage]),
     layer("csv", "^pkg/csv/", [base, values]),
     layer("session", "^pkg/session/", [
       base,

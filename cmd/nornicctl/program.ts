@@ -11,6 +11,7 @@ import { stringifyJson } from "../../pkg/base/index.js";
 import { VERSION } from "../../pkg/base/version.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { Client, type ClientOptions } from "./client.js";
+import { addBackupCommands } from "./commands/backup/commands.js";
 import {
   conflictList,
   conflictResolve,
@@ -147,6 +148,7 @@ function buildProgram(io: Io, print: Print): Command {
   addWalCommands(program, io, print);
   addDamageCommands(program, io, print);
   addSnapshotCommands(program, io, print);
+  addBackupCommands(program, { io, print, withSettings, count });
   addConfigCommands(program, io, print);
   return program;
 }
@@ -564,11 +566,11 @@ function addSnapshotCommands(program: Command, io: Io, print: Print): void {
   snapshot
     .command("info")
     .description("verifies a snapshot and shows its origin")
-    .argument("<file>")
+    .argument("<file>", "a snapshot, also gzipped, or - for standard input")
     .action(async (file: string) => print(await (await offlineCommands()).snapshotInfo(file, io)));
   withSettings(snapshot.command("restore"))
     .description("restores a snapshot into a stopped node")
-    .argument("<file>")
+    .argument("<file>", "a snapshot, also gzipped, or - for standard input")
     .option("--force", "replace existing data, which is set aside")
     .option(
       "--new-cluster <name>",

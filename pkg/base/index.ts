@@ -7,6 +7,7 @@
 export { andThen, isPromiseLike } from "./awaitable.js";
 export { BoundedQueue } from "./bounded-queue.js";
 export { type ByteBudget, byteBudget, partOfBudget, type QueryMemory } from "./byte-budget.js";
+export { ByteReader } from "./byte-reader.js";
 export { type Deferred, deferred } from "./deferred.js";
 export { closeAllInOrder } from "./disposal.js";
 export { DURATION_PATTERN, parseDurationMs } from "./duration.js";

@@ -146,6 +146,25 @@ export interface TlsConfig {
   readonly cipherSuites: readonly string[];
 }
 
+/** Continuous backup. `nornicctl` also reads backups with these keys and credentials. */
+export interface BackupConfig {
+  readonly url: string | null;
+  readonly intervalMs: number;
+  readonly snapshotIntervalMs: number;
+  readonly retentionMs: number;
+  readonly snapshotsMin: number;
+  readonly logBytesMax: number;
+  readonly encryptionKey: Secret | null;
+  readonly encryptionKeyFile: string | null;
+  readonly s3: {
+    readonly endpoint: string | null;
+    readonly region: string;
+    readonly accessKeyId: string | null;
+    readonly secretAccessKey: Secret | null;
+    readonly secretAccessKeyFile: string | null;
+  };
+}
+
 /** The validated, frozen configuration of a node. Durations are in milliseconds. */
 export interface Config {
   readonly mode: Mode;
@@ -181,6 +200,7 @@ export interface Config {
     readonly level: "debug" | "info" | "warn" | "error";
     readonly format: "json" | "pretty";
   };
+  readonly backup: BackupConfig;
   readonly cluster: ClusterConfig;
   readonly logKeeping: LogRetentionConfig;
   readonly raft: RaftConfig;
@@ -223,6 +243,26 @@ function queryConfig(v: Values): Config["query"] {
   };
 }
 
+function backupConfig(v: Values): BackupConfig {
+  return {
+    url: v["backup.url"],
+    intervalMs: v["backup.interval"],
+    snapshotIntervalMs: v["backup.snapshot_interval"],
+    retentionMs: v["backup.retention"],
+    snapshotsMin: v["backup.retain_snapshots"],
+    logBytesMax: v["backup.log_bytes"],
+    encryptionKey: v["backup.encryption_key"],
+    encryptionKeyFile: v["backup.encryption_key_file"],
+    s3: {
+      endpoint: v["backup.s3.endpoint"],
+      region: v["backup.s3.region"],
+      accessKeyId: v["backup.s3.access_key_id"],
+      secretAccessKey: v["backup.s3.secret_access_key"],
+      secretAccessKeyFile: v["backup.s3.secret_access_key_file"],
+    },
+  };
+}
+
 export function defaultReadLevel(mode: Mode): ReadLevel {
   return mode === "raft" || mode === "multi_region" ? "LEADER" : "ONE";
 }
@@ -249,6 +289,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     authTokensFile: v.auth_tokens_file,
     importDir: v.import_dir,
     query: queryConfig(v),
+    backup: backupConfig(v),
     log: { level: v["log.level"], format: v["log.format"] },
     cluster: {
       clusterId: v["cluster.raft.cluster_id"],

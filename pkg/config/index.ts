@@ -18,6 +18,7 @@ export {
 } from "./address.js";
 export { type ChangedSettings, changedSettings } from "./changed-settings.js";
 export type {
+  BackupConfig,
   BoltConfig,
   ClientTlsConfig,
   ClusterConfig,
@@ -31,7 +32,7 @@ export type {
 } from "./config.js";
 export { decodeText } from "./decode-text.js";
 export { type Environment, nodeVariables, readEnvironment } from "./environment.js";
-export type { Auth, SyncFallback } from "./kinds.js";
+export { type Auth, backupUrl, type SyncFallback } from "./kinds.js";
 export { type LoadedConfig, type LoadOptions, loadConfig, type Origin } from "./load.js";
 export { ConfigError, type Problem, renderProblems } from "./problem.js";
 export { FILE_CHARACTERS_MAX } from "./read-yaml.js";

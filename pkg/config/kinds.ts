@@ -229,6 +229,40 @@ export const secret: Kind<Secret> = {
   format: String,
 };
 
+/** A secret whose length another system chooses. */
+export const credential: Kind<Secret> = { ...secret, allowed: "a string of 1 to 4096 characters" };
+
+export const encryptionKey: Kind<Secret> = {
+  name: "secret",
+  allowed: "a random string of 32 to 4096 characters (openssl rand -base64 32)",
+  schema: { type: "string", minLength: 32, maxLength: 4096 },
+  parse: (given) => (given.trim().length >= 32 ? secret.parse(given.trim()) : undefined),
+  format: String,
+};
+
+/** A URL with one of these protocols, and without credentials, a query or a fragment. */
+function url(allowed: string, pattern: RegExp): Kind<string> {
+  const isValid = (given: string) =>
+    pattern.test(given) && !/[?#]|^[^/]*\/\/[^/]*@/.test(given) && URL.canParse(given);
+  return {
+    name: "url",
+    allowed,
+    schema: { type: "string" },
+    parse: (given) => (isValid(given) ? text.parse(given) : undefined),
+    format: String,
+  };
+}
+
+export const backupUrl = url(
+  "file:///ABSOLUTE/PATH or s3://BUCKET/PREFIX",
+  /^(file:\/\/\/.|s3:\/\/[\w.-]+(\/|$))/,
+);
+
+export const endpointUrl = url(
+  "an http:// or https:// URL without credentials",
+  /^https?:\/\/[^/]/,
+);
+
 export type Auth =
   | { readonly kind: "none" }
   | { readonly kind: "password"; readonly user: string; readonly password: Secret };

@@ -11,6 +11,7 @@ export function whyNoEffect(name: SettingName, v: Values): string | undefined {
   if (value === null) return undefined;
   if (preset !== null && kind.format(value) === kind.format(kind.parse(preset))) return undefined;
   if (name === "cluster.write_consistency") return whyWeaker(v);
+  if (name.startsWith("backup.")) return whyNoBackup(name, v);
   if (modes === undefined) return undefined;
   const mode = v["cluster.mode"];
   if (!v.witness) {
@@ -19,6 +20,14 @@ export function whyNoEffect(name: SettingName, v: Values): string | undefined {
   }
   // A witness (failover arbiter) uses only the settings that all clustered modes share.
   return modes.length > 2 ? undefined : "has no effect on a witness: set it on the nodes";
+}
+
+function whyNoBackup(name: SettingName, v: Values): string | undefined {
+  const url = v["backup.url"];
+  if (v.witness) return "has no effect on a witness: set it on the nodes";
+  if (url === null) return "has no effect without NORNICDB_BACKUP_URL";
+  const isUnused = name.startsWith("backup.s3.") && !url.startsWith("s3:");
+  return isUnused ? "has no effect: the backup is in a directory" : undefined;
 }
 
 /**

@@ -25,6 +25,7 @@ export function checkRules(v: Values, name: (setting: SettingName) => string): V
   const mode = v["cluster.mode"];
   checkFrontends(v, report, name);
   checkSecrets(v, report, name);
+  checkBackup(v, report, name);
   if (v.witness) {
     checkWitness(v, report, name);
     return violations;
@@ -35,6 +36,20 @@ export function checkRules(v: Values, name: (setting: SettingName) => string): V
   if (mode === "ha_standby") checkHa(v, report, name);
   if (mode === "multi_region") checkRegions(v, report, name);
   return violations;
+}
+
+function checkBackup(v: Values, report: Report, name: (s: SettingName) => string): void {
+  for (const secret of ["backup.encryption_key", "backup.s3.secret_access_key"] as const) {
+    if (v[secret] !== null && v[`${secret}_file`] !== null)
+      report(`${secret}_file`, `is set together with ${name(secret)}; keep one`);
+  }
+  if (v.witness || !v["backup.url"]?.startsWith("s3:")) return;
+  const needed = ["backup.s3.endpoint", "backup.s3.access_key_id"] as const;
+  const missing: SettingName[] = needed.filter((setting) => v[setting] === null);
+  if ((v["backup.s3.secret_access_key"] ?? v["backup.s3.secret_access_key_file"]) === null)
+    missing.push("backup.s3.secret_access_key");
+  for (const setting of missing)
+    report(setting, `is missing; an s3:// URL in ${name("backup.url")} needs it`);
 }
 
 function checkWitness(v: Values, report: Report, name: (s: SettingName) => string): void {

@@ -1,10 +1,14 @@
 import { MODES, type Mode, READ_LEVELS } from "../replication/replicator.js";
 import {
   auth,
+  backupUrl,
   bool,
   choice,
   count,
+  credential,
   duration,
+  encryptionKey,
+  endpointUrl,
   hostName,
   type Kind,
   list,
@@ -131,6 +135,50 @@ export const SETTINGS = {
     {
       flag: "witness",
     },
+  ),
+
+  "backup.url": optional(
+    backupUrl,
+    "Directory or S3 bucket for the continuous backup, the same on all nodes. If unset, there is none.",
+  ),
+  "backup.interval": setting(
+    duration({ minMs: 10, maxMs: 60 * MINUTE }),
+    "500ms",
+    "Interval at which new log entries are uploaded.",
+  ),
+  "backup.snapshot_interval": setting(
+    duration({ minMs: 1_000, maxMs: 365 * DAY }),
+    "24h",
+    "Interval between snapshots in the backup. A restore replays the log from the last one.",
+  ),
+  "backup.retention": setting(
+    duration({ minMs: 0, maxMs: 3650 * DAY }),
+    "168h",
+    "How far back the backup can be restored. Older objects are deleted.",
+  ),
+  "backup.retain_snapshots": setting(
+    count(1, 10_000),
+    "2",
+    "Snapshots that are kept, with the log after them, even if they are older than the retention.",
+  ),
+  "backup.log_bytes": setting(
+    count(0, 1e12),
+    "1073741824",
+    "Size in bytes up to which the log may grow while the backup is behind. Beyond it the backup gets a gap.",
+  ),
+  "backup.encryption_key": optional(encryptionKey, "Key that encrypts the backup.", {
+    secret: true,
+  }),
+  "backup.encryption_key_file": optional(path, "File that contains the backup's encryption key."),
+  "backup.s3.endpoint": optional(endpointUrl, "URL of the S3 service, without the bucket."),
+  "backup.s3.region": setting(name, "us-east-1", "Region for which S3 requests are signed."),
+  "backup.s3.access_key_id": optional(text, "Access key id for S3."),
+  "backup.s3.secret_access_key": optional(credential, "Secret access key for S3.", {
+    secret: true,
+  }),
+  "backup.s3.secret_access_key_file": optional(
+    path,
+    "File that contains the secret access key for S3.",
   ),
 
   "http.enabled": setting(bool, "true", "Serve HTTP."),

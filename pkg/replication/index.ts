@@ -22,6 +22,7 @@ export { describeFailure, type HostDeps, NodeHost, toWriteResultData } from "./c
 export { type ClientDeps, ReplicatorClient } from "./client/replicator-client.js";
 export { type Command, CommandType, type CommandTypeCode } from "./command.js";
 export { ApplyWatchdog } from "./driver/apply-watchdog.js";
+export type { ArchiveHost, LogArchive } from "./driver/log-archive.js";
 export type { NodeIdentity } from "./driver/node.js";
 export type { WriteResult } from "./driver/tickets.js";
 export type { GatedWrite, GateHost, WriteGate } from "./driver/write-gate.js";
@@ -40,6 +41,7 @@ export { type PackedPayloads, PayloadPacker, unpackPayloads } from "./payload.js
 export type { PeerCredentials } from "./peer-credentials.js";
 export {
   type ApplyOptions,
+  type BackupHealth,
   DURABILITIES,
   type Durability,
   type Health,

@@ -111,6 +111,21 @@ export interface RegionHealth {
   readonly clockAheadMs: number;
 }
 
+/** The state of continuous backup on one node. */
+export interface BackupHealth {
+  readonly url: string;
+  /** `passive`: the leader writes the backup. `starting`: the first upload has not finished. */
+  readonly state: "passive" | "starting" | "archiving" | "failing";
+  readonly error: string | null;
+  readonly timeline: string | null;
+  /** The last log index in the backup. */
+  readonly archivedIndex: number | null;
+  /** Time since the backup was last known to hold every committed write; null if passive. */
+  readonly ageMs: number | null;
+  /** The wall clock at the newest snapshot. */
+  readonly snapshotAtMs: number | null;
+}
+
 /** The node status shared by the HTTP API, the command line and metrics. */
 export interface Health {
   readonly mode: Mode;
@@ -169,6 +184,8 @@ export interface Health {
    * not paused.
    */
   readonly failoverPausedUntilMs?: number | null | undefined;
+  /** Absent unless continuous backup is configured. */
+  readonly backup?: BackupHealth | undefined;
   readonly peers: readonly PeerHealth[];
 }
 

@@ -155,6 +155,7 @@ export { type GraphSnapshot, GraphSnapshots } from "./sqlite/graph/graph-snapsho
 export { renameCluster } from "./sqlite/rename-cluster.js";
 export { isRegionFileError } from "./sqlite/schema.js";
 export type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
+export { RowCounter, type RowCounts } from "./sqlite/tables/row-counter.js";
 export type { RowOverlay, UncommittedRow, UncommittedSteps } from "./sqlite/tables/row-overlay.js";
 export { type SqlExtensions, SqlReader, type SqlRows } from "./sqlite/tables/sql-reader.js";
 export type { Storage } from "./storage.js";

@@ -81,8 +81,8 @@ const loadHost = once(() => import("./open-host.js"));
  * import takes real time, during which simulated time would advance.
  */
 export async function preloadModes(): Promise<void> {
-  const { loadHaMode, loadRaftMode } = await loadHost();
-  await Promise.all([loadHaMode(), loadRaftMode()]);
+  const { loadBackup, loadHaMode, loadRaftMode } = await loadHost();
+  await Promise.all([loadBackup(), loadHaMode(), loadRaftMode()]);
 }
 
 /**
@@ -104,6 +104,12 @@ export function createReplicatorOn(
         hint: "use openReplicator, or open the storage with openRegionStorage",
       },
     );
+  }
+  if (config.backup.url !== null && !("path" in storage && "committed" in storage)) {
+    throw new ReplicationError("INVALID", "continuous backup supports only the built-in store", {
+      field: "NORNICDB_BACKUP_URL",
+      hint: "unset it: nornicctl restore cannot replay the log of another state machine",
+    });
   }
   const checked = isBuiltIn(storage) ? undefined : new CheckedStateMachine(storage, system.clock);
   const stateMachine = checked ?? storage;

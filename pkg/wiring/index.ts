@@ -9,6 +9,7 @@
  * thread in production and in one thread in simulations.
  */
 
+export { backupUrlOf, modificationFile, toBackupAccess } from "./backup/backup-setup.js";
 export { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
 export {
   type DataDirectories,

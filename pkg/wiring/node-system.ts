@@ -1,3 +1,4 @@
+import type { ObjectStore } from "../backup/index.js";
 import type { Clock, FileSystem, Network, Random, Timers } from "../runtime/index.js";
 import {
   nodeFileSystem,
@@ -15,6 +16,8 @@ export interface NodeSystem {
   readonly fileSystem: FileSystem;
   /** The network for connections between cluster members. */
   readonly network: Network;
+  /** Replaces the directory or bucket of the continuous backup. */
+  readonly backupStore?: ObjectStore | undefined;
 }
 
 export const nodeSystem = (): NodeSystem => ({

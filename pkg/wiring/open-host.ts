@@ -41,6 +41,7 @@ export interface Host {
 }
 
 export const loadHaMode = once(() => import("./modes/open-ha-mode.js"));
+export const loadBackup = once(() => import("./backup/prepare-archive.js"));
 export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));
 
 /**
@@ -84,6 +85,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
       onlyDeletes,
       openGate: (host: GateHost) => new LeaderGate(host, STORAGE_COMMAND_RULES, clock),
+      openArchive: setup.backup && (await (await loadBackup()).prepareArchive(levelled, log)),
       renew: (proof: PeerCredentials) => links.renew(proof),
       clock,
       timers,

@@ -1,3 +1,4 @@
+import { writeFileSync } from "node:fs";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import type { LoadedConfig } from "../../../pkg/config/index.js";
 import {
@@ -13,6 +14,7 @@ import { firstIndexOf } from "../../../pkg/wal/index.js";
 import {
   type DataDirectories,
   databaseFile,
+  modificationFile,
   setAside,
   walDirectory,
 } from "../../../pkg/wiring/index.js";
@@ -47,6 +49,7 @@ export async function damageRepair(
     found = await check(storage);
     if (isValidContent(found) || isLogComplete(directories) || !acceptLoss)
       return toResult(found, [], ACCEPT);
+    writeFileSync(modificationFile(directories), String(found.position.index), { flush: true });
     const lost = await dropCorrupt(storage, found);
     return toResult(await check(storage), lost, RESTORE);
   });

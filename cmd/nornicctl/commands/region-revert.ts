@@ -21,7 +21,7 @@ import { Failure } from "../failure.js";
 import type { Io } from "../io.js";
 import { type CommandResult, table } from "../output.js";
 import { directoriesOf } from "../settings.js";
-import { restoreLocked } from "./snapshot/restore.js";
+import { restoreLocked, snapshotSource } from "./snapshot/restore.js";
 import { RestoreTarget } from "./snapshot/restore-target.js";
 import { saveStorage } from "./snapshot/save.js";
 
@@ -139,8 +139,8 @@ async function install(
   const directories = directoriesOf(loaded);
   // Restore as standalone: mode multi_region would convert the data back to multi-region format.
   const standalone = { ...loaded, config: { ...loaded.config, mode: "standalone" as const } };
-  const options = { file: snapshotFile(directories), loaded: standalone, force: true };
-  const { kept } = await restoreLocked(options, target, io);
+  const source = await snapshotSource(snapshotFile(directories), io);
+  const { kept } = await restoreLocked({ source, loaded: standalone, force: true }, target);
   rmSync(workDirectory(directories), { recursive: true });
   return reverted(
     directories,

@@ -32,6 +32,7 @@ export async function status(client: Client): Promise<CommandResult> {
     ["stored", show(object(storage.storage_durable).index)],
     ["pending", show(log.pending_proposals)],
     ["lag", `${show(own.lag_entries)} entries, ${show(own.lag_ms)} ms`],
+    ...(own.backup === undefined ? [] : [["backup", backupText(object(own.backup))]]),
   ];
   const members = membersText(list(cluster.members), 2);
   const next = isHealthy ? "" : "next: nornicctl explain\n";
@@ -44,6 +45,16 @@ export async function status(client: Client): Promise<CommandResult> {
 
 function pauseRow(until: unknown): readonly (readonly string[])[] {
   return typeof until === "number" ? [["failover", `paused until ${timeText(until)}`]] : [];
+}
+
+function backupText({ url, state, error, archived_index, age_ms, snapshot_at }: Json): string {
+  if (state === "passive") return `${show(url)}: written by the leader`;
+  const age = `${(Number(age_ms) / 1_000).toFixed(1)} s`;
+  const progress =
+    typeof snapshot_at === "number"
+      ? `up to ${show(archived_index)}, ${age} old, last snapshot ${timeText(snapshot_at)}`
+      : `nothing uploaded for ${age}`;
+  return `${show(url)}: ${progress}${state === "failing" ? `; failing: ${show(error)}` : ""}`;
 }
 
 function leaderText({ id, address }: Json): string {

@@ -18,6 +18,7 @@ import { FULL, NEARLY_FULL } from "./disk-conditions.js";
 import { Driver, type TicketResult } from "./driver.js";
 import { type CoreView, lagOf } from "./effects.js";
 import { LatencyHistory } from "./latency-history.js";
+import type { ArchiveHost, LogArchive } from "./log-archive.js";
 import type { AdminCommand, Mode, ModeHost } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
 import { toReplicationError } from "./peers/admin-rpc.js";
@@ -56,6 +57,8 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> {
   readonly onlyDeletes?: ((payload: Uint8Array) => boolean) | undefined;
   /** Creates the write gate. Without one, no locks exist and every write is admitted. */
   readonly openGate?: ((host: GateHost) => WriteGate) | undefined;
+  /** Creates the continuous backup, if one is configured. */
+  readonly openArchive?: ((host: ArchiveHost) => LogArchive) | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -103,6 +106,8 @@ const DISK_CHECK_BYTES = 1024 * 1024;
  * entry that stalls every replica would cause an election each second.
  */
 const ABDICATION_INTERVAL_MS = 5_000;
+/** Time that a stopping node has for the backup's last upload, beyond what draining left unused. */
+const ARCHIVE_EXTRA_MS = 1_000;
 
 /**
  * One replication node on one thread. It runs recovery, the replication protocol (the core) and its
@@ -117,6 +122,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #compactor: Compactor;
   readonly #scrubber: Scrubber;
   readonly #gate: WriteGate | undefined;
+  readonly #archive: LogArchive | undefined;
   #pendingCount = 0;
   #pendingBytes = 0;
   /**
@@ -179,7 +185,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#lastView = this.#driver.view();
     this.#compactor = new Compactor({
       ...deps,
-      beforeCompaction: (upTo) => mode.beforeCompaction(upTo),
+      beforeCompaction: (upTo) => mode.beforeCompaction(this.#archive?.compactable(upTo) ?? upTo),
       cut: (base) => mode.cut(base),
       detectRollback: () => this.#driver.applier.detectRollback(),
     });
@@ -189,6 +195,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       onDamage: (found) => mode.damaged?.(found),
     });
     this.#gate = deps.openGate?.(this.#gateHost());
+    this.#archive = deps.openArchive?.({
+      view: () => this.#driver.view(),
+      applied: () => this.#driver.applier.applied,
+      spareBytes: () => this.#spareBytes(),
+    });
     mode.bind(this.#modeHost());
   }
 
@@ -250,6 +261,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     await mode.started();
     node.#scheduleHousekeeping();
     node.#scrubber.start();
+    node.#archive?.start();
     return node;
   }
 
@@ -459,6 +471,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     if (this.#isAwaited()) void this.#driver.applier.catchUp();
     if (before.state === "starting" && view.state !== "starting") this.#ready.resolve();
     this.#gate?.stepped();
+    if (view.isLeader !== before.isLeader) this.#archive?.leadershipChanged(view);
     this.#deps.mode.stepped?.();
     this.#reads.release();
     const { listener, clock } = this.#deps;
@@ -672,6 +685,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       lagEntries: lag,
       region: null,
       ...ofMode,
+      ...(this.#archive && { backup: this.#archive.health() }),
       ...(damage === undefined || failed !== undefined ? {} : { healthy: false, reason: damage }),
       ...(outage === undefined ? {} : { state: "unavailable", healthy: false, reason: outage }),
     };
@@ -701,7 +715,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   async #stop(): Promise<void> {
-    const { timers, limits, stateMachine, log, mode } = this.#deps;
+    const { clock, timers, limits, stateMachine, log, mode } = this.#deps;
+    const archiveUntilMs = clock.monotonicMs() + limits.drainTimeoutMs + ARCHIVE_EXTRA_MS;
     this.#driver.input({ kind: "stop" });
     this.#housekeeping?.();
     this.#scrubber.close();
@@ -715,6 +730,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     await closeAllInOrder([
       () => mode.leaving(),
       () => mode.close(),
+      () => this.#archive?.stop(Math.max(ARCHIVE_EXTRA_MS, archiveUntilMs - clock.monotonicMs())),
       async () => this.#driver.end(),
       () => this.#compactor.end(),
       async () => {

@@ -1,6 +1,6 @@
 import { createHash, type Hash } from "node:crypto";
 import { crc32 } from "node:zlib";
-import { isSafeCount, type Position, toLogIndex, toTerm } from "../../base/index.js";
+import { ByteReader, isSafeCount, type Position, toLogIndex, toTerm } from "../../base/index.js";
 import { StateMachineError } from "../ports/index.js";
 
 /*
@@ -89,7 +89,7 @@ export interface DecodedSnapshot {
  * truncated, corrupt or followed by extra bytes
  */
 export async function decodeSnapshot(source: AsyncIterable<Uint8Array>): Promise<DecodedSnapshot> {
-  const reader = new ByteReader(source);
+  const reader = new ByteReader(source, (what) => invalidSnapshot(`it is truncated at ${what}`));
   const start = await reader.take(HEADER_BYTES, "its header");
   if (!start.subarray(0, MAGIC.length).equals(MAGIC))
     throw invalidSnapshot("the file is not a snapshot");
@@ -149,38 +149,4 @@ function parseManifest(json: Buffer): SnapshotManifest {
   }
   const at = { index: toLogIndex(index), term: toTerm(term) };
   return { clusterId, nodeId, position: at, createdAt, storage };
-}
-
-/** Reads exact byte counts from a stream of arbitrarily sized buffers. */
-class ByteReader {
-  readonly #pieces: AsyncIterator<Uint8Array>;
-  #rest: Buffer = Buffer.alloc(0);
-
-  constructor(source: AsyncIterable<Uint8Array>) {
-    this.#pieces = source[Symbol.asyncIterator]();
-  }
-
-  async take(bytes: number, what: string): Promise<Buffer> {
-    const parts = [this.#rest];
-    let have = this.#rest.length;
-    while (have < bytes) {
-      const next = await this.#pieces.next();
-      if (next.done) throw invalidSnapshot(`it is truncated at ${what}`);
-      const { buffer, byteOffset, byteLength } = next.value;
-      parts.push(Buffer.from(buffer, byteOffset, byteLength));
-      have += byteLength;
-    }
-    const all = parts.length === 1 ? this.#rest : Buffer.concat(parts);
-    this.#rest = all.subarray(bytes);
-    return all.subarray(0, bytes);
-  }
-
-  async ended(): Promise<boolean> {
-    if (this.#rest.length > 0) return false;
-    while (true) {
-      const next = await this.#pieces.next();
-      if (next.done) return true;
-      if (next.value.length > 0) return false;
-    }
-  }
 }

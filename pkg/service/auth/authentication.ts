@@ -11,10 +11,11 @@ import {
   serverSignature,
 } from "./scram.js";
 
-const ROLES = ["monitor", "read", "write", "admin"] as const;
+const ROLES = ["monitor", "read", "write", "admin", "backup"] as const;
 /**
  * An access role. In ascending order: `monitor`, `read`, `write`, `admin`; each includes the rights
- * of the lower ones. `monitor` can read health and metrics, but no data.
+ * of the lower ones. `monitor` can read health and metrics, but no data. `backup` adds only the
+ * download of snapshots to `monitor`; of the others only `admin` includes it.
  */
 export type Role = (typeof ROLES)[number];
 
@@ -172,10 +173,10 @@ function parseTokenLine(words: readonly string[], line: number): ParsedToken {
   const invalidLine = (what: string) =>
     new ReplicationError("INVALID", `tokens file, line ${line}: ${what}`, {
       field: "tokens",
-      hint: "write: ROLE NAME TOKEN, with ROLE one of monitor, read, write, admin",
+      hint: "write: ROLE NAME TOKEN, with ROLE one of monitor, read, write, admin, backup",
     });
   if (!ROLES.includes(role as Role))
-    throw invalidLine("the role is not monitor, read, write or admin");
+    throw invalidLine("the role is not monitor, read, write, admin or backup");
   if (name === undefined || token === undefined || rest.length > 0)
     throw invalidLine("expected three fields");
   if (QUOTED.test(name) || QUOTED.test(token))
@@ -213,8 +214,10 @@ interface UsedCredential extends TokenEntry {
   readonly principal: Principal;
 }
 
-const hasRole = (role: Role, requiredRole: Role): boolean =>
-  ROLES.indexOf(role) >= ROLES.indexOf(requiredRole);
+function hasRole(role: Role, requiredRole: Role): boolean {
+  if (role === "backup") return requiredRole === "backup" || requiredRole === "monitor";
+  return role === "admin" || ROLES.indexOf(role) >= ROLES.indexOf(requiredRole);
+}
 
 /**
  * Whether a credential that was accepted earlier still authenticates under `policy`, with the same

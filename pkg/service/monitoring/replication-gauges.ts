@@ -1,4 +1,4 @@
-import type { Health } from "../../replication/index.js";
+import type { BackupHealth, Health } from "../../replication/index.js";
 import type { Gauge, Metrics } from "../../runtime/index.js";
 import type { CheckResult } from "./health-checks.js";
 
@@ -60,7 +60,33 @@ export class ReplicationGauges {
       for (const { id, healthy } of health.peers) gauge.set(healthy ? 1 : 0, { peer: id });
       for (const peer of before) if (!this.#peers.has(peer)) gauge.forget({ peer });
     }
+    if (health.backup !== undefined) this.#setBackup(health.backup);
     if (health.mode === "raft" || health.mode === "multi_region") this.#setLagBytes(health, before);
+  }
+
+  /** A node that does not write the backup has no samples, so that no alert sees stale values. */
+  #setBackup({ url, state, ageMs, archivedIndex, snapshotAtMs }: BackupHealth): void {
+    const set = (name: string, help: string, value: number | null) => {
+      const gauge = this.#metrics.gauge(name, help, ["url"]);
+      if (value === null || state === "passive") gauge.forget({ url });
+      else gauge.set(value, { url });
+    };
+    set(
+      "nornicdb_backup_age_seconds",
+      "Time since the backup last held every committed write",
+      ageMs && ageMs / 1000,
+    );
+    set("nornicdb_backup_archived_index", "Last log index in the backup", archivedIndex);
+    set(
+      "nornicdb_backup_snapshot_timestamp_seconds",
+      "Unix time of the backup's newest snapshot",
+      snapshotAtMs && snapshotAtMs / 1000,
+    );
+    set(
+      "nornicdb_backup_failing",
+      "1 while uploads, snapshots or retention fail",
+      state === "failing" ? 1 : 0,
+    );
   }
 
   /**

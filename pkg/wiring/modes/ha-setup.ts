@@ -2,6 +2,7 @@ import { type NodeId, parseNodeId } from "../../base/index.js";
 import { type Config, formatHostPort } from "../../config/index.js";
 import type { HaSettings, PeerAddress } from "../../replication/ha-standby/index.js";
 import { ReplicationError } from "../../replication/index.js";
+import { toBackupSetup } from "../backup/backup-setup.js";
 import { walDirectory } from "../data-layout.js";
 import type { StoredIdentity } from "../node-identity.js";
 import { arbiterSettings } from "./arbiter-settings.js";
@@ -20,6 +21,7 @@ export function toHaSetup(config: Config, identity: StoredIdentity): NodeSetup {
     directory,
     logDirectory: walDirectory({ replicationDir: directory }),
     dataDirectory: config.dataDir,
+    backup: toBackupSetup(config, identity),
     ha: {
       settings: { ...haSettings(config, identity), open: isOpen && config.ha.peer !== null },
       port,

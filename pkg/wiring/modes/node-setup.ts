@@ -8,6 +8,7 @@ import { type PeerCredentials, ReplicationError } from "../../replication/index.
 import type { MultiRegionSettings } from "../../replication/multi-region/index.js";
 import type { RaftSettings } from "../../replication/raft/index.js";
 import type { Address, TlsOptions } from "../../runtime/index.js";
+import { type BackupSetup, toBackupSetup } from "../backup/backup-setup.js";
 import { walDirectory } from "../data-layout.js";
 import type { StoredIdentity } from "../node-identity.js";
 
@@ -48,6 +49,8 @@ export interface NodeSetup {
   readonly raft?: RaftSetup | undefined;
   /** The primary/standby setup. Set only in mode `ha_standby`. */
   readonly ha?: HaSetup | undefined;
+  /** Set only if continuous backup is configured. */
+  readonly backup?: BackupSetup | undefined;
 }
 
 /**
@@ -62,6 +65,7 @@ export function toNodeSetup(config: Config, identity: StoredIdentity, resolves =
     directory,
     logDirectory: walDirectory({ replicationDir: directory }),
     dataDirectory: config.dataDir,
+    backup: toBackupSetup(config, identity),
   };
   if (config.mode === "standalone") return common;
   const raft = { settings: raftSettings(config, identity), port: toPort(config) };

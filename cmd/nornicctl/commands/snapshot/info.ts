@@ -1,4 +1,3 @@
-import { createReadStream, statSync } from "node:fs";
 import {
   decodeSnapshot,
   type SnapshotManifest,
@@ -6,12 +5,7 @@ import {
 import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
 import { bytesText, type CommandResult, table, timeText } from "../../output.js";
-
-const READ_BYTES = 1024 * 1024;
-
-export function readSnapshotFile(file: string): AsyncIterable<Uint8Array> {
-  return createReadStream(file, { highWaterMark: READ_BYTES });
-}
+import { readSnapshotInput } from "./input.js";
 
 export interface SnapshotInfo {
   readonly manifest: SnapshotManifest;
@@ -20,14 +14,17 @@ export interface SnapshotInfo {
 }
 
 /**
- * Reads a snapshot file to its end and verifies its checksums.
+ * Reads a snapshot file, or standard input for `-`, to its end and verifies its checksums.
  * @throws StateMachineError `SNAPSHOT_INVALID` if it is corrupt or truncated
  */
 export async function verifySnapshotFile(file: string, io: Io): Promise<SnapshotInfo> {
-  const fileBytes = statSync(file).size;
-  const onProgress = (bytes: number) =>
-    io.progress(`verifying ${file}: ${bytesText(bytes)} of ${bytesText(fileBytes)}`);
-  return { fileBytes, ...(await verifySnapshotStream(readSnapshotFile(file), onProgress)) };
+  let fileBytes = 0;
+  const source = readSnapshotInput(file, io, (bytes) => {
+    fileBytes = bytes;
+  });
+  const onProgress = () => io.progress(`verifying ${file}: ${bytesText(fileBytes)} read`);
+  const info = await verifySnapshotStream(source, onProgress);
+  return { fileBytes, ...info };
 }
 
 /** Like `verifySnapshotFile`, for a stream. */

@@ -1,8 +1,21 @@
-import { copyFileSync, mkdirSync, readFileSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+} from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { type NodeId, parseNodeId } from "../../../../pkg/base/index.js";
 import type { FileLock, FileSystem } from "../../../../pkg/runtime/index.js";
-import { type DataDirectories, databaseFile, walDirectory } from "../../../../pkg/wiring/index.js";
+import {
+  type DataDirectories,
+  databaseFile,
+  modificationFile,
+  walDirectory,
+} from "../../../../pkg/wiring/index.js";
 
 const IDENTITY = "node.json";
 /**
@@ -38,7 +51,10 @@ export class RestoreTarget {
     this.#identity = join(replicationDir, IDENTITY);
     this.#directories = [
       { directory: dataDir, names: ["graph.db", "graph.db-wal", "graph.db-shm"] },
-      { directory: replicationDir, names: ["wal", "members.json"] },
+      {
+        directory: replicationDir,
+        names: ["wal", "members.json", basename(modificationFile(directories))],
+      },
     ];
   }
 
@@ -95,6 +111,26 @@ export class RestoreTarget {
       lock.release();
       throw error;
     }
+  }
+
+  /**
+   * Call before `lock`.
+   * @returns a function that removes the directories and lock files that `lock` has created
+   */
+  rememberAbsent(): () => void {
+    const { dataDir, replicationDir } = this.#paths;
+    const lockFiles = [dataDir, walDirectory(this.#paths)].flatMap((directory) =>
+      ["LOCK", "LOCK.kernel"].map((name) => join(directory, name)),
+    );
+    const files = lockFiles.filter((path) => !existsSync(path));
+    const directories: string[] = [];
+    for (const directory of [replicationDir, dataDir])
+      for (let at = directory; !existsSync(at); at = dirname(at)) directories.push(at);
+    return () => {
+      for (const file of files) rmSync(file, { force: true });
+      for (const directory of directories)
+        if (existsSync(directory) && readdirSync(directory).length === 0) rmdirSync(directory);
+    };
   }
 
   async clearStage(): Promise<void> {

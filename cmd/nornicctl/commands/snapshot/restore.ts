@@ -1,6 +1,11 @@
+import { createWriteStream, mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
 import {
   NO_POSITION,
   type NodeId,
+  type Position,
   parseNodeId,
   termOfNewHistory,
   toLogIndex,
@@ -33,58 +38,102 @@ import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table } from "../../output.js";
 import { directoriesOf } from "../../settings.js";
-import { readSnapshotFile, verifySnapshotFile } from "./info.js";
+import { verifySnapshotFile } from "./info.js";
+import { readSnapshotInput } from "./input.js";
 import { RestoreTarget } from "./restore-target.js";
 
+/** The data that a restore puts into a node: a snapshot file, or a point of a continuous backup. */
+export interface RestoreSource {
+  readonly clusterId: string;
+  /** The kind of store, if it is known in advance. */
+  readonly model?: keyof typeof OPEN_STORAGE | undefined;
+  /** Additional fields for the command's result. */
+  readonly details?: Readonly<Record<string, string>> | undefined;
+  /** Fills an empty store. Without a `model` it may be called a second time, for the other kind. */
+  load(storage: SqliteStorage): Promise<Position>;
+}
+
 export interface RestoreOptions {
-  readonly file: string;
+  readonly source: RestoreSource;
   readonly loaded: LoadedConfig;
   /** Replace existing data, which is moved aside. */
   readonly force: boolean;
-  /**
-   * Bootstrap a single-node cluster with this name. By default the snapshot's cluster id is kept.
-   */
+  /** Bootstrap a single-node cluster with this name. By default the source's cluster id is kept. */
   readonly newCluster?: string | undefined;
 }
 
-/**
- * Restores a snapshot into the data directory of a stopped node. The existing contents stay
- * untouched until the new ones are durable and verified.
- */
-export async function snapshotRestore(options: RestoreOptions, io: Io): Promise<CommandResult> {
-  const { file, loaded, newCluster } = options;
-  if (newCluster !== undefined) checkNewCluster(newCluster, loaded);
-  const directories = directoriesOf(loaded);
-  const { manifest } = await verifySnapshotFile(file, io);
-  if (manifest.storage !== "sqlite") throw foreign(manifest);
-  const target = new RestoreTarget(directories, nodeFileSystem());
-  const lock = await target.lock();
+/** Restores a snapshot file, or standard input for `-`, into a stopped node. */
+export async function snapshotRestore(
+  { file, ...options }: Omit<RestoreOptions, "source"> & { readonly file: string },
+  io: Io,
+): Promise<CommandResult> {
+  if (options.newCluster !== undefined) checkNewCluster(options.newCluster, options.loaded);
+  if (file !== "-" && statSync(file).isFile())
+    return restoreNode({ ...options, source: await snapshotSource(file, io) });
+  // A pipe can be read only once, and the snapshot is verified before it is restored.
+  const directory = mkdtempSync(join(tmpdir(), "nornic-restore-"));
   try {
-    const { nodeId, kept } = await restoreLocked(options, target, io);
-    return restored({ directories, manifest, nodeId, kept, loaded, newCluster });
+    const copy = join(directory, "snapshot");
+    await pipeline(readSnapshotInput(file, io), createWriteStream(copy, { mode: 0o600 }));
+    return await restoreNode({ ...options, source: await snapshotSource(copy, io) });
   } finally {
-    lock.release();
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
-/** Like `snapshotRestore`, for a caller that already holds the lock of `target`. */
+/** Verifies a snapshot file. */
+export async function snapshotSource(file: string, io: Io): Promise<RestoreSource> {
+  const { manifest } = await verifySnapshotFile(file, io);
+  if (manifest.storage !== "sqlite") throw foreign(manifest);
+  const { clusterId, position } = manifest;
+  const load = async (storage: SqliteStorage) => {
+    io.progress(`restoring ${file}`);
+    const got = await storage.restore((await decodeSnapshot(readSnapshotInput(file, io))).chunks());
+    if (got.index === position.index && got.term === position.term) return position;
+    throw new StateMachineError(
+      "SNAPSHOT_INVALID",
+      `the snapshot's manifest has index ${position.index}, but its contents are at index ${got.index}`,
+    );
+  };
+  return { clusterId, load };
+}
+
+/**
+ * Restores into the data directory of a stopped node. The existing contents stay untouched until
+ * the new ones are durable and verified.
+ */
+export async function restoreNode(options: RestoreOptions): Promise<CommandResult> {
+  const { loaded, newCluster } = options;
+  if (newCluster !== undefined) checkNewCluster(newCluster, loaded);
+  const target = new RestoreTarget(directoriesOf(loaded), nodeFileSystem());
+  const removeTraces = target.rememberAbsent();
+  const lock = await target.lock();
+  let done: Restored | undefined;
+  try {
+    done = await restoreLocked(options, target);
+    return restored(options, done);
+  } finally {
+    lock.release();
+    if (done === undefined) removeTraces();
+  }
+}
+
+/** Like `restoreNode`, for a caller that already holds the lock of `target`. */
 export async function restoreLocked(
-  { file, loaded, force, newCluster }: RestoreOptions,
+  { source, loaded, force, newCluster }: RestoreOptions,
   target: RestoreTarget,
-  io: Io,
-): Promise<Pick<Restored, "nodeId" | "kept">> {
+): Promise<Restored> {
   try {
     const present = target.contents();
     if (present.length > 0 && !force) throw notEmpty(directoriesOf(loaded), present);
     const wanted = loaded.config.nodeId ?? target.nodeId() ?? null;
     await target.clearStage();
-    io.progress(`restoring ${file}`);
     const joins = newCluster === undefined && joinsOthers(loaded);
     const bootstrap = newCluster === undefined ? undefined : newClusterOf(newCluster, loaded);
-    const stageOptions = { file, stage: target.stage, wanted, joins, bootstrap };
-    const nodeId = await buildEither(loaded, stageOptions, target, nodeFileSystem());
+    const stageOptions = { source, stage: target.stage, wanted, joins, bootstrap };
+    const built = await buildEither(loaded, stageOptions, target, nodeFileSystem());
     const stamp = new Date(systemClock.wallMs()).toISOString().replace(/[-:]/g, "");
-    return { nodeId, kept: await target.swap(nodeId, stamp) };
+    return { ...built, kept: await target.swap(built.nodeId, stamp) };
   } finally {
     await target.clearStage();
   }
@@ -122,9 +171,10 @@ const openGraph: OpenStorage = (path, clusterId) =>
   openSqliteStorage({ path, threads: "single", clusterId });
 const openRegion: OpenStorage = (path, clusterId) =>
   openRegionStorage({ path, threads: "single", clusterId });
+export const OPEN_STORAGE = { graph: openGraph, region: openRegion } as const;
 
 interface StageOptions {
-  readonly file: string;
+  readonly source: RestoreSource;
   readonly stage: DataDirectories;
   readonly wanted: string | null;
   /**
@@ -141,7 +191,7 @@ function joinsOthers({ config }: LoadedConfig): boolean {
 }
 
 /**
- * Builds the restored data directory in a staging location and returns its node id. A snapshot's
+ * Builds the restored data directory in a staging location. A snapshot's
  * manifest does not record whether its storage format is single-region or multi-region, so the
  * configured mode's format is tried first, then the other format.
  */
@@ -150,7 +200,9 @@ async function buildEither(
   stageOptions: StageOptions,
   target: RestoreTarget,
   fileSystem: FileSystem,
-): Promise<NodeId> {
+): Promise<Built> {
+  const { model } = stageOptions.source;
+  if (model !== undefined) return build(stageOptions, OPEN_STORAGE[model], fileSystem);
   const isRegion = loaded.config.mode === "multi_region";
   const [likely, other] = isRegion ? [openRegion, openGraph] : [openGraph, openRegion];
   try {
@@ -165,31 +217,23 @@ async function buildEither(
   }
 }
 
-/** @returns the node id of the restored node */
 async function build(
-  { file, stage, wanted, joins, bootstrap }: StageOptions,
+  { source, stage, wanted, joins, bootstrap }: StageOptions,
   open: OpenStorage,
   fileSystem: FileSystem,
-): Promise<NodeId> {
+): Promise<Built> {
   await fileSystem.makeDirectory(stage.dataDir);
   await fileSystem.makeDirectory(stage.replicationDir);
-  const { manifest, chunks } = await decodeSnapshot(readSnapshotFile(file));
-  const { position } = manifest;
-  const clusterId = bootstrap?.name ?? manifest.clusterId;
-  const storage = await open(databaseFile(stage), manifest.clusterId);
+  const clusterId = bootstrap?.name ?? source.clusterId;
+  const storage = await open(databaseFile(stage), source.clusterId);
+  let position: Position;
   try {
-    const got = await storage.restore(chunks());
-    if (got.index !== position.index || got.term !== position.term) {
-      throw new StateMachineError(
-        "SNAPSHOT_INVALID",
-        `the snapshot's manifest has index ${position.index}, but its contents are at index ${got.index}`,
-      );
-    }
+    position = await source.load(storage);
     await storage.flush();
   } finally {
     await storage.close();
   }
-  if (clusterId !== manifest.clusterId) await renameCluster(databaseFile(stage), clusterId);
+  if (clusterId !== source.clusterId) await renameCluster(databaseFile(stage), clusterId);
   await fileSystem.syncDirectory(stage.dataDir);
   const ports = { fileSystem, random: systemRandom };
   const identity = await loadOrCreateIdentity(
@@ -217,27 +261,31 @@ async function build(
   } finally {
     await log.close();
   }
-  return identity.nodeId;
+  return { nodeId: identity.nodeId, position };
 }
 
-interface Restored {
-  readonly directories: DataDirectories;
-  readonly manifest: SnapshotManifest;
+interface Built {
   readonly nodeId: NodeId;
-  readonly kept: readonly string[];
-  readonly loaded: LoadedConfig;
-  readonly newCluster: string | undefined;
+  readonly position: Position;
 }
 
-function restored(done: Restored): CommandResult {
-  const { directories, manifest, nodeId, kept, loaded, newCluster } = done;
-  const { position } = manifest;
-  const clusterId = newCluster ?? manifest.clusterId;
+interface Restored extends Built {
+  /** The directories that received the old data. */
+  readonly kept: readonly string[];
+}
+
+function restored(
+  { source, loaded, newCluster }: RestoreOptions,
+  { nodeId, position, kept }: Restored,
+): CommandResult {
+  const directories = directoriesOf(loaded);
+  const clusterId = newCluster ?? source.clusterId;
   const rows = [
     ["restored", directories.dataDir],
     ["node", nodeId],
     ["cluster", clusterId],
     ["index", String(position.index)],
+    ...Object.entries(source.details ?? {}),
     ...kept.map((path) => ["old data", path]),
   ];
   const other = clusterId !== loaded.config.cluster.clusterId;
@@ -253,7 +301,7 @@ function restored(done: Restored): CommandResult {
   ].join("; ");
   return {
     exit: EXIT.ok,
-    json: { ...directories, nodeId, clusterId, position, kept },
+    json: { ...directories, nodeId, clusterId, position, kept, ...source.details },
     text: `${table(rows)}next: ${next}\n`,
   };
 }

@@ -123,7 +123,7 @@ function addVerifyAndSnapshotRoutes(app: FastifyInstance, context: HttpContext):
   });
   addRoute(app, context, {
     ...READ_ROUTE,
-    role: "admin",
+    role: "backup",
     tag: "admin",
     url: "/admin/snapshot",
     summary: "Download a consistent snapshot for `restore`",

@@ -24,6 +24,7 @@ export function replicationHealth(health: Health) {
     lag_ms: health.lagMs,
     ...regionHealth(health),
     ...(health.stage === undefined ? {} : pairHealth(health)),
+    ...(health.backup && { backup: backupHealth(health.backup) }),
     peers: health.peers.map(({ lastContactMs, lagMs, lagBytes, ...peer }) => ({
       ...peer,
       lag_ms: lagMs ?? null,
@@ -46,6 +47,15 @@ function regionHealth({ region, regions }: Health) {
       clock_ahead_ms: clockAheadMs,
     })),
   };
+}
+
+function backupHealth({
+  archivedIndex,
+  ageMs,
+  snapshotAtMs,
+  ...rest
+}: NonNullable<Health["backup"]>) {
+  return { ...rest, archived_index: archivedIndex, age_ms: ageMs, snapshot_at: snapshotAtMs };
 }
 
 function pairHealth({ stage, inSync, splitBrainPossible, failoverPausedUntilMs }: Health) {

@@ -1,0 +1,74 @@
+import { type Command, InvalidArgumentError, Option } from "commander";
+import type { Io } from "../../io.js";
+import type { CommandResult } from "../../output.js";
+import type { LogOptions } from "./log.js";
+import type { BackupOptions } from "./open-backup.js";
+import type { RestoreOptions } from "./restore.js";
+import { parseTime } from "./time-argument.js";
+import type { VerifyOptions } from "./verify.js";
+
+export interface CommandHelpers {
+  readonly io: Io;
+  readonly print: (result: CommandResult) => void;
+  readonly withSettings: (command: Command) => Command;
+  readonly count: (text: string) => number;
+}
+
+function time(text: string): number {
+  const ms = parseTime(text, Date.now());
+  if (ms !== undefined) return ms;
+  throw new InvalidArgumentError(
+    "Expected a time like 2026-03-01T14:05:00Z, '2026-03-01 15:05' or '10 minutes ago'.",
+  );
+}
+
+/** Adds `restore` and `backup`. Their code is loaded on demand. */
+export function addBackupCommands(program: Command, helpers: CommandHelpers): void {
+  const { io, print, withSettings, count } = helpers;
+  const withLocation = (command: Command) =>
+    withSettings(command).option("--from <url>", "the backup's location (NORNICDB_BACKUP_URL)");
+  const withHistory = (command: Command) =>
+    withLocation(command).option("--timeline <id>", "use this history, not the current one");
+  withHistory(program.command("restore"))
+    .description("restores the continuous backup into a stopped node, to a time or position")
+    .addOption(
+      new Option("--at <time>", "stop before the first later transaction")
+        .argParser(time)
+        .conflicts(["position", "before"]),
+    )
+    .addOption(
+      new Option("--position <index>", "stop after this position")
+        .argParser(count)
+        .conflicts("before"),
+    )
+    .option("--before <index>", "stop just before this position", count)
+    .option("--force", "replace existing data, which is set aside")
+    .option(
+      "--new-cluster <name>",
+      "bootstrap a new cluster with this name and this node as its only member",
+    )
+    .action(async (options: RestoreOptions) =>
+      print(await (await import("./restore.js")).restore(options, io)),
+    );
+  const backup = program.command("backup").description("inspects the continuous backup");
+  withLocation(backup.command("list"))
+    .description("shows the histories and snapshots, and the range that each can restore")
+    .action(async (options: BackupOptions) =>
+      print(await (await import("./list.js")).backupList(options, io)),
+    );
+  withHistory(backup.command("log"))
+    .description("lists transactions with their position, time and the records that they affected")
+    .option("--since <time>", "only transactions from this time on", time)
+    .option("--until <time>", "only transactions up to this time", time)
+    .option("--min-deleted <records>", "only transactions that deleted at least as many", count)
+    .option("--limit <transactions>", "show only the latest ones", count, 100)
+    .action(async (options: LogOptions) =>
+      print(await (await import("./log.js")).backupLog(options, io)),
+    );
+  withHistory(backup.command("verify"))
+    .description("restores every snapshot and segment into a temporary directory, and checks them")
+    .option("--latest", "only the newest snapshot and the log after it")
+    .action(async (options: VerifyOptions) =>
+      print(await (await import("./verify.js")).backupVerify(options, io)),
+    );
+}

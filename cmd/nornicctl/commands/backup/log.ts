@@ -1,0 +1,102 @@
+import {
+  chooseHistory,
+  firstTransactionAfter,
+  type History,
+  listTransactions,
+  originOf,
+  planRecovery,
+  RECORD_KINDS,
+  type RecordCounts,
+  type Repository,
+  startOf,
+  type TransactionSummary,
+  totalOf,
+} from "../../../../pkg/backup/index.js";
+import { EXIT } from "../../../exit-codes.js";
+import type { Io } from "../../io.js";
+import { type CommandResult, table, timeText } from "../../output.js";
+import { type BackupOptions, withBackup, withTemporaryStore } from "./open-backup.js";
+
+export interface LogOptions extends BackupOptions {
+  readonly since?: number | undefined;
+  readonly until?: number | undefined;
+  readonly minDeleted?: number | undefined;
+  readonly limit: number;
+}
+
+/** Lists the latest transactions that match the options, oldest first. */
+export function backupLog(options: LogOptions, io: Io): Promise<CommandResult> {
+  const { timeline, since, until, minDeleted = 0, limit } = options;
+  return withBackup(options, io, async ({ url, repository, catalog }) => {
+    const history = chooseHistory(catalog, url, { timeline, atMs: until });
+    const { after, upTo } = await rangeOf(history, options, repository);
+    const matches = ({ timeMs, deleted }: TransactionSummary) =>
+      timeMs >= (since ?? 0) && totalOf(deleted) >= minDeleted;
+    // Each snapshot starts a replay of its own, so go back only as far as the limit requires.
+    const starts = [after, ...history.snapshots.map(({ index }) => index)].filter(
+      (index, at) => index < upTo && (at === 0 || index > after),
+    );
+    let found: TransactionSummary[] = [];
+    for (let end = upTo; found.length <= limit && starts.length > 0; ) {
+      const range = { after: starts.pop() as number, upTo: end, onProgress: io.progress };
+      const earlier: TransactionSummary[] = [];
+      const onTransaction = (transaction: TransactionSummary) => {
+        if (matches(transaction)) earlier.push(transaction);
+        if (earlier.length > 2 * (limit + 1)) earlier.splice(0, limit + 1);
+      };
+      const origin = await originOf(planRecovery(history, range.after), repository);
+      await withTemporaryStore(origin, (storage) =>
+        listTransactions(history, { ...range, onTransaction }, repository, storage),
+      );
+      found = [...earlier, ...found];
+      end = range.after;
+    }
+    const isCut = found.length > limit;
+    return toResult(url, history, found.slice(isCut ? found.length - limit : 0), isCut);
+  });
+}
+
+async function rangeOf(history: History, { since, until }: LogOptions, repository: Repository) {
+  const lastUpTo = async (atMs: number) =>
+    ((await firstTransactionAfter(history, atMs, repository)) ?? history.end.index + 1) - 1;
+  return {
+    after: since === undefined ? startOf(history).index : await lastUpTo(since - 1),
+    upTo: until === undefined ? history.end.index : await lastUpTo(until),
+  };
+}
+
+const SINGULAR = {
+  nodes: "node",
+  relationships: "relationship",
+  rows: "row",
+  schema: "definition",
+};
+
+function countsText(counts: RecordCounts): string {
+  const parts = RECORD_KINDS.filter((kind) => counts[kind] > 0).map(
+    (kind) => `${counts[kind]} ${SINGULAR[kind]}${counts[kind] === 1 ? "" : "s"}`,
+  );
+  return parts.join(", ") || "-";
+}
+
+function toResult(
+  url: string,
+  { id, end }: History,
+  found: readonly TransactionSummary[],
+  isCut: boolean,
+): CommandResult {
+  const rows = found.map(({ position, timeMs, created, changed, deleted, countsUnknown }) => [
+    String(position),
+    timeText(timeMs),
+    ...[created, changed, deleted].map((counts) => (countsUnknown ? "?" : countsText(counts))),
+  ]);
+  const transactions = found.map(({ timeMs, ...rest }) => ({ ...rest, time: timeText(timeMs) }));
+  const list = table([["position", "time", "created", "changed", "deleted"], ...rows]);
+  const note = isCut ? "earlier transactions are omitted: raise --limit, or pass --until\n" : "";
+  const none = `no transaction matches; the backup ends at position ${end.index}, ${timeText(end.timeMs)}\n`;
+  return {
+    exit: EXIT.ok,
+    json: { url, timeline: id, transactions, more: isCut },
+    text: found.length === 0 && !isCut ? none : list + note,
+  };
+}

@@ -1,0 +1,85 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { isAbsolute, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import {
+  BackupError,
+  type Catalog,
+  openStore,
+  Repository,
+  requireBackup,
+  type SnapshotOrigin,
+} from "../../../../pkg/backup/index.js";
+import { backupUrl, type LoadedConfig } from "../../../../pkg/config/index.js";
+import { systemRandom, systemTimers } from "../../../../pkg/runtime/node/index.js";
+import type { SqliteStorage } from "../../../../pkg/storage/index.js";
+import { backupUrlOf, databaseFile, toBackupAccess } from "../../../../pkg/wiring/index.js";
+import { EXIT } from "../../../exit-codes.js";
+import { Failure } from "../../failure.js";
+import type { Io } from "../../io.js";
+import { type SettingsOptions, settingsFrom } from "../../settings.js";
+import { OPEN_STORAGE } from "../snapshot/restore.js";
+
+export interface BackupOptions extends SettingsOptions {
+  readonly from?: string | undefined;
+  readonly timeline?: string | undefined;
+}
+
+export interface OpenBackup {
+  readonly url: string;
+  readonly loaded: LoadedConfig;
+  readonly repository: Repository;
+  readonly catalog: Catalog;
+}
+
+/** Lists the backup that the options name, and runs `use` on it. */
+export async function withBackup<T>(
+  options: BackupOptions,
+  io: Io,
+  use: (backup: OpenBackup) => Promise<T>,
+): Promise<T> {
+  const loaded = settingsFrom(options, io);
+  const url = urlOf(options, loaded);
+  const { location, encryptionKey } = toBackupAccess(loaded.config, url);
+  const store = await openStore(location, systemTimers);
+  try {
+    const repository = new Repository(store, encryptionKey, systemRandom);
+    io.progress(`listing ${url}`);
+    const catalog = await repository.catalog();
+    requireBackup(catalog, url);
+    return await use({ url, loaded, repository, catalog });
+  } catch (error) {
+    if (!(error instanceof BackupError)) throw error;
+    throw new Failure(EXIT.failed, error.code, error.message, error.hint, { cause: error });
+  } finally {
+    store.close();
+  }
+}
+
+function urlOf({ from }: BackupOptions, { config }: LoadedConfig): string {
+  if (from === undefined && config.backup.url !== null)
+    return backupUrlOf(config, config.backup.url);
+  const isPath = from !== undefined && (isAbsolute(from) || /^[^:]+$/.test(from));
+  const url = isPath ? pathToFileURL(resolve(from)).href : from;
+  if (url !== undefined && backupUrl.parse(url) !== undefined) return url;
+  const cause = from === undefined ? "no backup is named" : "--from is not a backup location";
+  throw new Failure(EXIT.usage, "USAGE", cause, `pass --from with ${backupUrl.allowed}`);
+}
+
+/** Runs `use` on an empty store in the system's temporary directory, and then deletes the store. */
+export async function withTemporaryStore<T>(
+  { model, clusterId }: SnapshotOrigin,
+  use: (storage: SqliteStorage) => Promise<T>,
+): Promise<T> {
+  const dataDir = mkdtempSync(resolve(tmpdir(), "nornic-backup-"));
+  try {
+    const storage = await OPEN_STORAGE[model](databaseFile({ dataDir }), clusterId);
+    try {
+      return await use(storage);
+    } finally {
+      await storage.close();
+    }
+  } finally {
+    rmSync(dataDir, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,89 @@
+import { isDeepStrictEqual } from "node:util";
+import {
+  BackupError,
+  chooseHistory,
+  originOf,
+  planRecovery,
+  type RecoveryPlan,
+  type Repository,
+  replay,
+  startOf,
+} from "../../../../pkg/backup/index.js";
+import {
+  type Digest,
+  damageText,
+  isValidContent,
+} from "../../../../pkg/replication/ports/index.js";
+import { EXIT } from "../../../exit-codes.js";
+import type { Io } from "../../io.js";
+import { type CommandResult, table, timeText } from "../../output.js";
+import { type BackupOptions, withBackup, withTemporaryStore } from "./open-backup.js";
+
+export interface VerifyOptions extends BackupOptions {
+  readonly latest?: boolean | undefined;
+}
+
+/** Restores each snapshot and replays the log up to the next one, whose data it must reproduce. */
+export function backupVerify(options: VerifyOptions, io: Io): Promise<CommandResult> {
+  return withBackup(options, io, async ({ url, repository, catalog }) => {
+    const history = chooseHistory(catalog, url, options);
+    const { end } = history;
+    startOf(history);
+    const snapshots = history.snapshots.slice(options.latest ? -1 : 0);
+    const plans = snapshots.map(({ index }, at) =>
+      planRecovery(history, snapshots[at + 1]?.index ?? end.index, index),
+    );
+    let last: Restored | undefined;
+    for (const plan of plans) last = await restoreAndCheck(plan, repository, last?.digest, io);
+    const { nodes, edges } = (last as Restored).counts;
+    const segments = new Set(plans.flatMap((plan) => plan.segments)).size;
+    const first = (plans[0] as RecoveryPlan).snapshot.index;
+    const time = timeText(end.timeMs);
+    const counts = { snapshots: plans.length, segments, nodes, relationships: edges };
+    return {
+      exit: EXIT.ok,
+      json: { url, timeline: history.id, first, last: end.index, time, ...counts, valid: true },
+      text: table([
+        ["backup", url],
+        ["timeline", history.id],
+        ["positions", `${first}..${end.index}`],
+        ["time", time],
+        ...Object.entries(counts).map(([name, count]) => [name, String(count)]),
+        ["valid", "yes"],
+      ]),
+    };
+  });
+}
+
+interface Restored {
+  readonly digest: Digest;
+  readonly counts: { readonly nodes: number; readonly edges: number };
+}
+
+/** @param expected - the digest that replaying the log up to the plan's snapshot has produced */
+async function restoreAndCheck(
+  plan: RecoveryPlan,
+  repository: Repository,
+  expected: Digest | undefined,
+  io: Io,
+): Promise<Restored> {
+  const invalid = (problem: string) =>
+    new BackupError(
+      "BACKUP_CORRUPT",
+      `restoring from the backup object ${plan.snapshot.name}: ${problem}`,
+      "run nornicctl verify on the node, and start a new backup at another URL",
+    );
+  return withTemporaryStore(await originOf(plan, repository), async (storage) => {
+    const onSnapshot = async () => {
+      if (expected === undefined || isDeepStrictEqual(await storage.digest(), expected)) return;
+      throw invalid("the snapshot differs from what the log before it produces");
+    };
+    const position = await replay(plan, repository, storage, {
+      onSnapshot,
+      onProgress: io.progress,
+    });
+    const found = await storage.content?.check?.();
+    if (found !== undefined && !isValidContent(found)) throw invalid(damageText(found));
+    return { digest: await storage.digest(), counts: await storage.counts(position) };
+  });
+}

@@ -1,0 +1,85 @@
+import { type Catalog, type History, type Segment, segmentsBetween } from "../catalog.js";
+import { unpackEntries } from "../entry-codec.js";
+import { BackupError } from "../errors.js";
+import type { Point } from "../names.js";
+import type { Repository } from "../repository.js";
+import type { ArchiveSource } from "./source.js";
+
+/** The place in the backup from which a new leader's log continues. */
+export interface Continuation {
+  readonly parent: string;
+  readonly fork: Point;
+  readonly snapshot: Point;
+  /** The first index of the last segment with a command. */
+  readonly proofFrom: number;
+}
+
+/** Segments per request for their terms. */
+const TERMS_PER_REQUEST = 256;
+
+/**
+ * BK-3: finds the last archived segment that is also in this node's log.
+ * @returns undefined if there is none, so that the backup must start again with a snapshot
+ */
+export async function findContinuation(
+  { histories }: Catalog,
+  source: ArchiveSource,
+  repository: Repository,
+): Promise<Continuation | undefined> {
+  const { firstIndex } = await source.status();
+  const candidates: { history: History; last: Segment }[] = [];
+  for (const history of histories) {
+    const last = await lastCommonSegment(history, firstIndex, source);
+    if (last !== undefined) candidates.push({ history, last });
+  }
+  for (const { history, last } of candidates.sort((a, b) => b.last.index - a.last.index)) {
+    const snapshot = history.snapshots.findLast(({ index }) => index <= last.index);
+    if (snapshot === undefined) continue;
+    if ("gap" in segmentsBetween(history, snapshot.index, last.index)) continue;
+    const proof = history.segments.findLast((one) => one.commands > 0 && one.index <= last.index);
+    if (proof === undefined || !(await hasSameCommand(proof, source, repository))) continue;
+    const parent = history.timelines.find(({ segments }) => segments.includes(last)) as {
+      id: string;
+    };
+    return { parent: parent.id, fork: last, snapshot, proofFrom: proof.first };
+  }
+  return undefined;
+}
+
+async function lastCommonSegment(
+  { segments }: History,
+  firstIndex: number,
+  source: ArchiveSource,
+): Promise<Segment | undefined> {
+  const retained = segments.filter(({ index }) => index >= firstIndex);
+  while (retained.length > 0) {
+    const batch = retained.splice(-TERMS_PER_REQUEST);
+    const terms = await source.termsAt(batch.map(({ index }) => index));
+    const found = batch.findLast(({ term }, at) => terms[at] === term);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
+/**
+ * Whether the segment's last command is also in the log. Equal positions prove nothing, because
+ * every new database starts at term 1, but a command carries a unique request id and a timestamp.
+ */
+async function hasSameCommand(
+  segment: Segment,
+  source: ArchiveSource,
+  repository: Repository,
+): Promise<boolean> {
+  const content = await repository.readSegment(segment).catch((error: unknown) => {
+    // A segment that is corrupt or has another key cannot be part of a restore.
+    if (error instanceof BackupError && error.code !== "BACKUP_UNAVAILABLE") return undefined;
+    throw error;
+  });
+  const archived = content?.entries.findLast(({ kind }) => kind === "command");
+  if (archived === undefined) return false;
+  const index = archived.index - 1;
+  const [term = null] = await source.termsAt([index]);
+  const range = term === null ? undefined : await source.read({ index, term }, archived.index);
+  const own = range && unpackEntries(range.bytes, range)?.[0];
+  return own?.term === archived.term && Buffer.compare(own.payload, archived.payload) === 0;
+}

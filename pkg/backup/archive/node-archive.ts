@@ -1,0 +1,175 @@
+import { type LogIndex, toLogIndex } from "../../base/index.js";
+import type { ArchiveHost, BackupHealth, LogArchive } from "../../replication/index.js";
+import type { LogStore, StateMachine } from "../../replication/ports/index.js";
+import type { Clock, Logger, Timers } from "../../runtime/index.js";
+import { digestHash, packEntries } from "../entry-codec.js";
+import { BACKUP_LIMITS } from "../limits.js";
+import type { ArchiveProgress, ArchiveSource, PackedRange, SourceStatus } from "./source.js";
+
+/** An `Archiver` in this thread or in another. */
+export interface RunningArchiver {
+  stop(): Promise<void>;
+  /** Releases its resources, whether or not `stop` has finished. */
+  close(): void;
+}
+
+export interface NodeArchiveDeps {
+  readonly host: ArchiveHost;
+  readonly log: LogStore;
+  readonly stateMachine: StateMachine;
+  readonly url: string;
+  readonly logBytesMax: number;
+  /** Whether the store had no data when the node started. */
+  readonly startedEmpty: boolean;
+  /** @throws Error if the disk has no room for a temporary copy of the store */
+  readonly checkSnapshotSpace: () => void;
+  readonly startArchiver: (source: ArchiveSource) => RunningArchiver;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+/** The node's side of the backup: serves the archiver, and decides how long the log waits for it. */
+export class NodeArchive implements LogArchive, ArchiveSource {
+  readonly #deps: NodeArchiveDeps;
+  readonly #startedAtMs: number;
+  #archiver: RunningArchiver | undefined;
+  #progress: ArchiveProgress | undefined;
+  #led: { readonly term: number; readonly sinceMs: number; untilMs: number } | undefined;
+  /** Recent compaction targets, oldest first. */
+  readonly #targets: { readonly upTo: number; readonly atMs: number }[] = [];
+  /** The log may be compacted up to this index. */
+  #released = 0;
+  #isClosed = false;
+
+  constructor(deps: NodeArchiveDeps) {
+    this.#deps = deps;
+    this.#startedAtMs = deps.clock.wallMs();
+  }
+
+  start(): void {
+    this.#archiver = this.#deps.startArchiver(this);
+  }
+
+  leadershipChanged({ isLeader, term }: ReturnType<ArchiveHost["view"]>): void {
+    const nowMs = this.#deps.clock.wallMs();
+    if (isLeader && this.#led?.term !== term) this.#led = { term, sinceMs: nowMs, untilMs: nowMs };
+    if (this.#led !== undefined) this.#led.untilMs = nowMs;
+  }
+
+  /** BK-4: the log waits for the backup only while it is small and the disk has room. */
+  compactable(upTo: LogIndex): LogIndex {
+    const { log, host, logBytesMax, clock } = this.#deps;
+    if (log.sizeBytes > Math.min(logBytesMax, host.spareBytes() / 2)) return upTo;
+    if (this.#isResponsible()) {
+      const retainFrom = this.#progress?.retainFrom ?? 0;
+      this.#released = Math.max(this.#released, retainFrom - 1);
+    } else {
+      // A follower does not know how far the leader has archived, and may succeed it at any time.
+      const atMs = clock.monotonicMs();
+      this.#targets.push({ upTo, atMs });
+      while ((this.#targets[0]?.atMs ?? atMs) <= atMs - BACKUP_LIMITS.followerRetainMs)
+        this.#released = Math.max(this.#released, this.#targets.shift()?.upTo ?? 0);
+    }
+    return toLogIndex(Math.min(upTo, this.#released));
+  }
+
+  #isResponsible(): boolean {
+    return this.#led?.term === this.#deps.host.view().term;
+  }
+
+  health(): BackupHealth {
+    const { url, clock } = this.#deps;
+    const isResponsible = this.#isResponsible();
+    const progress = isResponsible ? this.#progress : undefined;
+    const { error = null, timeline = null, archived, snapshotAtMs = null } = progress ?? {};
+    const active = error !== null ? "failing" : archived ? "archiving" : "starting";
+    const completeAtMs = archived?.timeMs ?? this.#led?.sinceMs ?? 0;
+    return {
+      url,
+      state: isResponsible ? active : "passive",
+      error,
+      timeline,
+      archivedIndex: archived?.index ?? null,
+      ageMs: isResponsible ? Math.max(0, clock.wallMs() - completeAtMs) : null,
+      snapshotAtMs,
+    };
+  }
+
+  async stop(timeoutMs: number): Promise<void> {
+    const { timers, logger, host, url } = this.#deps;
+    const archiver = this.#archiver;
+    if (archiver === undefined) return;
+    const isInTime = await new Promise<boolean>((resolve) => {
+      const cancel = timers.after(timeoutMs, () => resolve(false));
+      const end = () => {
+        cancel();
+        resolve(true);
+      };
+      archiver.stop().then(end, end);
+    });
+    this.#isClosed = true;
+    archiver.close();
+    const { isActive, archived, error } = this.#progress ?? {};
+    const { index } = host.applied();
+    if (!(isActive || this.#isResponsible()) || (archived?.index ?? -1) >= index) return;
+    const reason = (isInTime && error) || `the upload took more than ${Math.round(timeoutMs)} ms`;
+    const text = `The backup lacks the last writes until this node or another leader runs again: ${reason}`;
+    logger.log("error", "backup_incomplete", text, { url, archived: archived?.index, index });
+  }
+
+  status(): SourceStatus {
+    const { host, log, clock, startedEmpty } = this.#open();
+    const { term, isLeader } = host.view();
+    return {
+      ledTerm: this.#led?.term,
+      term,
+      ledUntilMs: isLeader ? clock.wallMs() : (this.#led?.untilMs ?? 0),
+      emptyAtMs: startedEmpty && log.firstIndex === 1 ? this.#startedAtMs : undefined,
+      firstIndex: log.firstIndex,
+      appliedIndex: host.applied().index,
+    };
+  }
+
+  async checkpoint(): ReturnType<ArchiveSource["checkpoint"]> {
+    const digest = await this.#open().stateMachine.digest();
+    return { ...digest.position, digest: digestHash(digest) };
+  }
+
+  termsAt(indexes: readonly number[]): (number | null)[] {
+    const { log, host } = this.#open();
+    const applied = host.applied().index;
+    return indexes.map((index) =>
+      index > applied ? null : (log.termAt(toLogIndex(index)) ?? null),
+    );
+  }
+
+  read(after: { index: number; term: number }, upTo: number): PackedRange | undefined {
+    const { log } = this.#open();
+    if (log.termAt(toLogIndex(after.index)) !== after.term) return undefined;
+    const first = toLogIndex(after.index + 1);
+    const read = log.read(first, toLogIndex(upTo), BACKUP_LIMITS.readBytes);
+    const term = read[0]?.term;
+    if (term === undefined) return undefined;
+    const entries = read.at(-1)?.term === term ? read : read.filter((one) => one.term === term);
+    let commands = 0;
+    for (const { kind } of entries) if (kind === "command") commands += 1;
+    const index = after.index + entries.length;
+    return { first, index, term, commands, bytes: packEntries(entries) };
+  }
+
+  async snapshot(): ReturnType<ArchiveSource["snapshot"]> {
+    this.#open().checkSnapshotSpace();
+    return this.#deps.stateMachine.snapshot();
+  }
+
+  report(progress: ArchiveProgress): void {
+    this.#progress = progress;
+  }
+
+  /** An archiver that ran out of time may still call, after the log has been closed. */
+  #open(): NodeArchiveDeps {
+    if (this.#isClosed) throw new Error("the node has stopped");
+    return this.#deps;
+  }
+}

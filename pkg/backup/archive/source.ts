@@ -1,0 +1,55 @@
+import type { Awaitable, Position } from "../../base/index.js";
+import type { SnapshotReader } from "../../replication/ports/index.js";
+import type { Point } from "../names.js";
+
+export interface SourceStatus {
+  /** The last term in which this node was the leader; undefined if it has not led since its start. */
+  readonly ledTerm: number | undefined;
+  /** The term that the node is in now. */
+  readonly term: number;
+  /** The wall clock when this node was last the leader. */
+  readonly ledUntilMs: number;
+  /** The wall clock at the node's start, if it started without data and its log is complete. */
+  readonly emptyAtMs: number | undefined;
+  /** The oldest entry in the log. */
+  readonly firstIndex: number;
+  readonly appliedIndex: number;
+}
+
+/** Consecutive entries of one term, in the encoding of a segment. */
+export interface PackedRange {
+  readonly first: number;
+  readonly index: number;
+  readonly term: number;
+  readonly commands: number;
+  readonly bytes: Uint8Array;
+}
+
+/** What the archiver reports to its node. */
+export interface ArchiveProgress {
+  /** False while another node is responsible for the backup. */
+  readonly isActive: boolean;
+  readonly timeline: string | null;
+  /** The last archived entry, and the time at which the backup was last complete. */
+  readonly archived: Point | null;
+  /** The entries from this index on should stay in the log; null if all should. */
+  readonly retainFrom: number | null;
+  readonly snapshotAtMs: number | null;
+  readonly error: string | null;
+}
+
+/** The node whose log is archived. It may be in another thread. */
+export interface ArchiveSource {
+  status(): Awaitable<SourceStatus>;
+  /** The applied position, and the `digestHash` at it. Only committed entries are applied. */
+  checkpoint(): Promise<Position & { readonly digest: string }>;
+  /** The terms of entries; null for one that is not in the log or not applied. */
+  termsAt(indexes: readonly number[]): Awaitable<readonly (number | null)[]>;
+  /**
+   * Reads at least one of the entries that follow `after`, up to `upTo`.
+   * @returns undefined if the log does not contain `after`, because it was compacted or replaced
+   */
+  read(after: Pick<Point, "index" | "term">, upTo: number): Awaitable<PackedRange | undefined>;
+  snapshot(): Promise<SnapshotReader>;
+  report(progress: ArchiveProgress): void;
+}

@@ -1,0 +1,144 @@
+import type { SnapshotReader } from "../../replication/ports/index.js";
+import type { Clock } from "../../runtime/index.js";
+import { BackupError } from "../errors.js";
+import { BACKUP_LIMITS } from "../limits.js";
+import { type Point, pointName, segmentName, type TimelineName } from "../names.js";
+import type { Repository, SnapshotOrigin } from "../repository.js";
+import type { ArchiveSource, PackedRange } from "./source.js";
+
+export interface TimelineDeps {
+  readonly source: ArchiveSource;
+  readonly repository: Repository;
+  readonly origin: SnapshotOrigin;
+  readonly clock: Clock;
+}
+
+export interface TimelineStart {
+  readonly name: TimelineName;
+  /** The term in which this node leads. */
+  readonly term: number;
+  readonly archived: Point;
+  readonly snapshot: Point;
+  readonly proofFrom: number;
+}
+
+/** The timeline cannot be continued, and the backup must start again with a snapshot. */
+export class TimelineBroken extends Error {
+  override readonly name = "TimelineBroken";
+}
+
+export function uploadSnapshot(
+  { repository, origin }: TimelineDeps,
+  timeline: TimelineName,
+  reader: SnapshotReader,
+  at: Point,
+): Promise<void> {
+  const content = { metadata: origin, body: reader.chunks() };
+  return repository.write(pointName(timeline, "snapshot", at), content, reader.sizeBytes);
+}
+
+/** Appends to one timeline. No other process writes to it, so the store needs no locks. */
+export class TimelineWriter {
+  readonly name: TimelineName;
+  readonly term: number;
+  /** The last archived entry. */
+  archived: Point;
+  /** The time up to which the backup was last known to be complete. */
+  completeAtMs: number;
+  snapshot: Point;
+  /** The next writer needs the log from here on to prove that it continues this timeline. */
+  proofFrom: number;
+  readonly #deps: TimelineDeps;
+  #head: Point | undefined;
+  /** Set during a round, so that it stays set after a failure. */
+  #isUncertain = false;
+
+  constructor(deps: TimelineDeps, start: TimelineStart) {
+    this.#deps = deps;
+    this.name = start.name;
+    this.term = start.term;
+    this.archived = start.archived;
+    this.completeAtMs = start.archived.timeMs;
+    this.snapshot = start.snapshot;
+    this.proofFrom = start.proofFrom;
+  }
+
+  /**
+   * BK-1: archives the entries that the node has applied.
+   * @param isLast - whether this round ends the timeline
+   * @throws TimelineBroken
+   */
+  async archive(isLast: boolean): Promise<void> {
+    const { source, clock } = this.#deps;
+    const hadFailed = this.#isUncertain;
+    this.#isUncertain = true;
+    // Read the clock first: every write that was acknowledged by then is below the checkpoint.
+    const timeMs = clock.wallMs();
+    const { ledUntilMs, appliedIndex } = await source.status();
+    const isIdle = appliedIndex <= this.archived.index;
+    if (hadFailed) await this.#checkHead();
+    if (!isIdle) {
+      const { index, digest } = await source.checkpoint();
+      while (this.archived.index < index) await this.#archiveSegment(index, digest, timeMs);
+    }
+    // A deposed leader cannot know that nothing more has been written.
+    const knownUntilMs = Math.max(this.archived.timeMs, Math.min(timeMs, ledUntilMs));
+    const end = { ...this.archived, timeMs: knownUntilMs };
+    if (isLast || this.#isHeadDue(end, isIdle)) await this.#writeHead(end);
+    this.completeAtMs = end.timeMs;
+    this.#isUncertain = false;
+  }
+
+  async #archiveSegment(upTo: number, digest: string, timeMs: number): Promise<void> {
+    const { source, repository } = this.#deps;
+    const parts: PackedRange[] = [];
+    let last: Pick<Point, "index" | "term"> = this.archived;
+    let [bytes, commands] = [0, 0];
+    while (last.index < upTo && bytes < BACKUP_LIMITS.segmentBytes) {
+      const part = await source.read(last, upTo);
+      if (part === undefined)
+        throw new TimelineBroken(`entry ${last.index + 1} is no longer in the log`);
+      if (parts.length > 0 && part.term !== last.term) break;
+      parts.push(part);
+      bytes += part.bytes.length;
+      commands += part.commands;
+      last = part;
+    }
+    const first = this.archived.index + 1;
+    const range = { first, index: last.index, term: last.term, timeMs, commands };
+    const metadata = last.index === upTo ? { digest } : {};
+    const body = parts.map((part) => part.bytes);
+    await repository.write(segmentName(this.name, range), { metadata, body });
+    this.archived = range;
+    if (commands > 0) this.proofFrom = first;
+  }
+
+  #isHeadDue(end: Point, isIdle: boolean): boolean {
+    if (this.#head === undefined) return true;
+    const ageMs = Math.abs(end.timeMs - this.#head.timeMs);
+    if (end.index === this.#head.index) return ageMs >= BACKUP_LIMITS.idleHeadMs;
+    return isIdle || ageMs >= BACKUP_LIMITS.busyHeadMs;
+  }
+
+  /** The head marker records how far the timeline reaches, so that a lost last segment is noticed. */
+  async #writeHead(end: Point): Promise<void> {
+    const { repository } = this.#deps;
+    await this.#checkHead();
+    const name = pointName(this.name, "head", end);
+    const previous = this.#head && pointName(this.name, "head", this.#head);
+    await repository.write(name, { metadata: {}, body: [] });
+    this.#head = end;
+    if (previous !== undefined && previous !== name) await repository.store.delete(previous);
+  }
+
+  /** Detects that the store was emptied or replaced: further segments would have no snapshot. */
+  async #checkHead(): Promise<void> {
+    if (this.#head === undefined) return;
+    try {
+      await this.#deps.repository.read(pointName(this.name, "head", this.#head));
+    } catch (error) {
+      if (!(error instanceof BackupError) || error.code === "BACKUP_UNAVAILABLE") throw error;
+      throw new TimelineBroken(error.message);
+    }
+  }
+}

@@ -1,0 +1,43 @@
+export type BackupErrorCode =
+  /** The object store did not respond, or refused the request. */
+  | "BACKUP_UNAVAILABLE"
+  /** The location holds no backup, or lacks an object of it. */
+  | "BACKUP_MISSING"
+  | "BACKUP_CORRUPT"
+  /** The encryption key is absent, wrong, or given for an unencrypted object. */
+  | "BACKUP_KEY"
+  /** The recovery target is outside the backup, or ambiguous. */
+  | "BACKUP_TARGET";
+
+export class BackupError extends Error {
+  override readonly name = "BackupError";
+  constructor(
+    readonly code: BackupErrorCode,
+    message: string,
+    /** The next step for the operator. */
+    readonly hint: string,
+    options?: ErrorOptions,
+  ) {
+    super(message, options);
+  }
+}
+
+const OTHER_TARGET =
+  "copy the object back from a replica of the backup, or choose a target that does not need it with --position";
+
+export function missingObject(name: string, detail = ""): BackupError {
+  const message = `the backup object ${name} is missing${detail}`;
+  return new BackupError("BACKUP_MISSING", message, OTHER_TARGET);
+}
+
+export function corruptObject(name: string, defect: string): BackupError {
+  const message = `the backup object ${name} is corrupt: ${defect}`;
+  const hint = name.includes("/snapshot-")
+    ? "copy the object back from a replica of the backup, or delete it to restore from an earlier snapshot"
+    : OTHER_TARGET;
+  return new BackupError("BACKUP_CORRUPT", message, hint);
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

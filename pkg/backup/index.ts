@@ -1,0 +1,42 @@
+/**
+ * Continuous backup and point-in-time recovery, by WAL archiving as in PostgreSQL.
+ *
+ * The leader's `Archiver` copies applied log entries to an object store as segments, and adds a
+ * snapshot now and then. Each leader writes a timeline of its own, which names the position at which
+ * it continues another, so diverged histories never share an object. A restore picks a history from
+ * the object names, loads its last snapshot before the target and replays the segments after it.
+ *
+ * Only `stores` touches the machine. See docs/architecture/wal.md for the rules.
+ */
+
+export { Archiver, type ArchiverDeps, type ArchiveSchedule } from "./archive/archiver.js";
+export { NodeArchive, type RunningArchiver } from "./archive/node-archive.js";
+export type { ArchiveProgress, ArchiveSource } from "./archive/source.js";
+export { type Catalog, type History, segmentsBetween } from "./catalog.js";
+export { BackupError } from "./errors.js";
+export type { ObjectStore } from "./object-store.js";
+export {
+  planRecovery,
+  type RecoveryPlan,
+  readSegments,
+  requireSegments,
+  startOf,
+} from "./recovery/plan.js";
+export { originOf, replay } from "./recovery/replay.js";
+export {
+  chooseHistory,
+  commandOf,
+  firstTransactionAfter,
+  type RecoveryTarget,
+  requireBackup,
+  resolvePosition,
+} from "./recovery/target.js";
+export {
+  listTransactions,
+  RECORD_KINDS,
+  type RecordCounts,
+  type TransactionSummary,
+  totalOf,
+} from "./recovery/transactions.js";
+export { Repository, type SnapshotOrigin } from "./repository.js";
+export { openStore, type StoreLocation } from "./stores/open-store.js";

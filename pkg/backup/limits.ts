@@ -1,0 +1,22 @@
+const MIB = 1024 * 1024;
+
+export const BACKUP_LIMITS = {
+  /** Entry bytes after which a segment ends. */
+  segmentBytes: 8 * MIB,
+  /** Payload of one read from the WAL, which blocks the replication thread. */
+  readBytes: MIB / 4,
+  /** Uncompressed bytes of one frame. Part of the format. */
+  frameBytesMax: MIB,
+  /** Interval between head markers while segments are being archived. */
+  busyHeadMs: 10_000,
+  /** Interval between head markers of an idle database. */
+  idleHeadMs: 60_000,
+  /** Longest delay before a failed round is retried. */
+  retryMsMax: 10_000,
+  /** How long a follower retains applied entries, which it archives if it is elected. */
+  followerRetainMs: 30_000,
+  /** Largest difference between the nodes' clocks for which a target time is resolved exactly. */
+  clockSkewMs: 300_000,
+  /** Segments that a restore downloads ahead. */
+  prefetchSegments: 8,
+} as const;

@@ -1,0 +1,95 @@
+/**
+ * Object names. They carry all that is needed to plan a restore or to apply retention, so neither
+ * reads an object for it.
+ *
+ *   TIMELINE/head-INDEX-TERM-TIME
+ *   TIMELINE/log-FIRST-LAST-TERM-TIME-COMMANDS
+ *   TIMELINE/snapshot-INDEX-TERM-TIME
+ *
+ * TIMELINE is `ID-at-INDEX` for one that starts with a snapshot, and `ID-at-INDEX-of-PARENT` for one
+ * that continues another after that index. Heads sort first, so a paged listing that has a head
+ * also has the segments below it.
+ */
+
+export interface TimelineName {
+  /** A sequence number and a random suffix, such as `000003-9f2c41d7`. */
+  readonly id: string;
+  /** The timeline's own entries follow this index. */
+  readonly start: number;
+  readonly parent: string | undefined;
+}
+
+/** A head marker or a snapshot. */
+export interface Point {
+  readonly index: number;
+  readonly term: number;
+  /** The leader's wall clock when `index` was its last applied entry. */
+  readonly timeMs: number;
+}
+
+/** Consecutive entries of one term. `index` is that of the last one. */
+export interface Range extends Point {
+  readonly first: number;
+  /** The number of entries that are commands. */
+  readonly commands: number;
+}
+
+export type ParsedName = { readonly timeline: TimelineName } & (
+  | ({ readonly kind: "head" | "snapshot" } & Point)
+  | ({ readonly kind: "log" } & Range)
+);
+
+const padded = (index: number): string => String(index).padStart(16, "0");
+
+const compactTime = (timeMs: number): string =>
+  new Date(timeMs).toISOString().replace(/[-:.]/g, "");
+
+function parseTime(text: string): number {
+  return Date.parse(text.replace(/^(....)(..)(..T..)(..)(..)/, "$1-$2-$3:$4:$5."));
+}
+
+export function timelineId(sequence: number, random: Uint8Array): string {
+  return `${String(sequence).padStart(6, "0")}-${Buffer.from(random).toString("hex")}`;
+}
+
+export const sequenceOf = (id: string): number => Number.parseInt(id, 10);
+
+export function timelineDirectory({ id, start, parent }: TimelineName): string {
+  return `${id}-at-${start}${parent === undefined ? "" : `-of-${parent}`}`;
+}
+
+export function pointName(timeline: TimelineName, kind: "head" | "snapshot", at: Point): string {
+  const fields = [kind, padded(at.index), at.term, compactTime(at.timeMs)];
+  return `${timelineDirectory(timeline)}/${fields.join("-")}`;
+}
+
+/** The part of a segment's name that its index range determines. */
+export function segmentPrefix(timeline: TimelineName, first: number, last: number): string {
+  return `${timelineDirectory(timeline)}/log-${padded(first)}-${padded(last)}-`;
+}
+
+export function segmentName(timeline: TimelineName, range: Range): string {
+  const { first, index, term, timeMs, commands } = range;
+  return `${segmentPrefix(timeline, first, index)}${term}-${compactTime(timeMs)}-${commands}`;
+}
+
+const ID = "\\d{6,}-[0-9a-f]{8}";
+const TIME = "\\d{8}T\\d{9}Z";
+const TIMELINE = new RegExp(`^(${ID})-at-(\\d{1,16})(?:-of-(${ID}))?$`);
+const POINT = new RegExp(`^(head|snapshot)-(\\d{16})-(\\d{1,16})-(${TIME})$`);
+const SEGMENT = new RegExp(`^log-(\\d{16})-(\\d{16})-(\\d{1,16})-(${TIME})-(\\d{1,16})$`);
+
+/** @returns undefined for a name that is not part of a backup */
+export function parseName(name: string): ParsedName | undefined {
+  const [directory = "", file = "", deeper] = name.split("/");
+  const [, id, start, parent] = TIMELINE.exec(directory) ?? [];
+  if (id === undefined || deeper !== undefined) return undefined;
+  const timeline = { id, start: Number(start), parent };
+  const match = SEGMENT.exec(file) ?? POINT.exec(file);
+  if (match === null) return undefined;
+  const [, first, index, term, time, commands] = match;
+  const point = { index: Number(index), term: Number(term), timeMs: parseTime(time as string) };
+  if (Number.isNaN(point.timeMs)) return undefined;
+  if (first === "head" || first === "snapshot") return { timeline, kind: first, ...point };
+  return { timeline, kind: "log", first: Number(first), commands: Number(commands), ...point };
+}

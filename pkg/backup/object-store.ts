@@ -1,0 +1,29 @@
+export interface StoredObject {
+  /** The path below the backup's location, with `/` as the separator. */
+  readonly name: string;
+  readonly sizeBytes: number;
+}
+
+/**
+ * A directory or a bucket prefix. Every method rejects with `BackupError` `BACKUP_UNAVAILABLE` if
+ * the store cannot be reached.
+ */
+export interface ObjectStore {
+  /** The location, for messages. It contains no credentials. */
+  readonly url: string;
+  /** Lists all objects, in any order. */
+  list(): Promise<StoredObject[]>;
+  /**
+   * Stores an object atomically and durably. After a rejection it is either absent or complete.
+   * @param sizeHint - the approximate size in bytes, if it may be large
+   */
+  put(name: string, body: AsyncIterable<Uint8Array>, sizeHint?: number): Promise<void>;
+  /** @throws BackupError `BACKUP_MISSING` if the object does not exist */
+  get(name: string): AsyncIterable<Uint8Array>;
+  /** Succeeds if the object does not exist. */
+  delete(name: string): Promise<void>;
+  /** Removes what the uploads of crashed processes, begun before `beforeMs`, have left behind. */
+  removeIncomplete(beforeMs: number): Promise<void>;
+  /** Aborts the requests in flight. */
+  close(): void;
+}

@@ -1,0 +1,73 @@
+import {
+  type History,
+  type PointObject,
+  type Segment,
+  segmentsBetween,
+  type Timeline,
+} from "../catalog.js";
+import { missingObject } from "../errors.js";
+import { BACKUP_LIMITS } from "../limits.js";
+import { segmentPrefix, timelineDirectory } from "../names.js";
+import type { Repository, SegmentContent } from "../repository.js";
+
+/** The objects that reproduce the state at `position`. */
+export interface RecoveryPlan {
+  readonly snapshot: PointObject;
+  readonly segments: readonly Segment[];
+  readonly position: number;
+}
+
+/**
+ * The oldest snapshot of a history.
+ * @throws BackupError `BACKUP_MISSING` if it has none
+ */
+export function startOf({ snapshots, timelines }: History): PointObject {
+  if (snapshots[0] !== undefined) return snapshots[0];
+  const root = timelines[0] as Timeline;
+  const directory = root.parent === undefined ? timelineDirectory(root) : `${root.parent}-*`;
+  throw missingObject(`${directory}/snapshot-*`, ": no snapshot precedes the log");
+}
+
+/** @throws BackupError `BACKUP_MISSING`, naming the first absent segment */
+export function requireSegments(history: History, after: number, upTo: number): Segment[] {
+  const found = segmentsBetween(history, after, upTo);
+  if ("segments" in found) return found.segments;
+  const [first, last] = found.gap;
+  const next = history.segments.find((segment) => segment.first > first);
+  const end = Math.max(last, (next?.first ?? history.end.index + 1) - 1);
+  const { timelines } = history;
+  const timeline = timelines.findLast(({ start }) => start < first) ?? (timelines[0] as Timeline);
+  const detail = `: no segment holds the entries ${first} to ${end}`;
+  throw missingObject(`${segmentPrefix(timeline, first, end)}*`, detail);
+}
+
+/**
+ * @param snapshotUpTo - the latest position at which the replay may begin
+ * @throws BackupError `BACKUP_MISSING`
+ */
+export function planRecovery(
+  history: History,
+  position: number,
+  snapshotUpTo = position,
+): RecoveryPlan {
+  const snapshot =
+    history.snapshots.findLast(({ index }) => index <= snapshotUpTo) ?? startOf(history);
+  return { snapshot, segments: requireSegments(history, snapshot.index, position), position };
+}
+
+/** Reads segments in order, downloading several ahead. */
+export async function* readSegments(
+  segments: readonly Segment[],
+  repository: Repository,
+): AsyncGenerator<SegmentContent & { readonly segment: Segment }> {
+  const ahead: Promise<SegmentContent>[] = [];
+  for (const [at, segment] of segments.entries()) {
+    for (const next of segments.slice(at + ahead.length, at + BACKUP_LIMITS.prefetchSegments)) {
+      const content = repository.readSegment(next);
+      // The error is thrown when the segment's turn comes, if it does.
+      content.catch(() => {});
+      ahead.push(content);
+    }
+    yield { ...(await (ahead.shift() as Promise<SegmentContent>)), segment };
+  }
+}

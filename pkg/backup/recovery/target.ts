@@ -1,0 +1,123 @@
+/** Resolves what an operator asks for to a history and a position in it. */
+
+import { decodeLevel, type Entry } from "../../replication/ports/index.js";
+import { decodeEnvelope } from "../../storage/index.js";
+import { type Catalog, type History, historyOf, survivingHistories } from "../catalog.js";
+import { BackupError } from "../errors.js";
+import { BACKUP_LIMITS } from "../limits.js";
+import type { Repository } from "../repository.js";
+import { readSegments, requireSegments, startOf } from "./plan.js";
+
+export interface RecoveryTarget {
+  /** The history that ends with this timeline. By default the current one. */
+  readonly timeline?: string | undefined;
+  /** The last log index to restore. */
+  readonly position?: number | undefined;
+  /** Restores up to the first transaction that is later. */
+  readonly atMs?: number | undefined;
+}
+
+const iso = (ms: number): string => new Date(ms).toISOString();
+const LIST = "nornicctl backup list shows the timelines and what each can restore";
+const targetError = (message: string, hint = LIST) =>
+  new BackupError("BACKUP_TARGET", message, hint);
+
+/** @throws BackupError if the location holds no backup */
+export function requireBackup({ histories, nested }: Catalog, url: string): History {
+  if (histories[0] !== undefined) return histories[0];
+  const base = url.replace(/\/$/, "");
+  const hint =
+    nested.length > 0
+      ? `each region has its own: ${nested.map((name) => `--from ${base}/${name}`).join(", or ")}`
+      : "pass the node's NORNICDB_BACKUP_URL with --from";
+  throw new BackupError("BACKUP_MISSING", `there is no backup at ${url}`, hint);
+}
+
+/** @throws BackupError `BACKUP_TARGET` if the choice would be a guess */
+export function chooseHistory(catalog: Catalog, url: string, target: RecoveryTarget): History {
+  requireBackup(catalog, url);
+  const { timeline, atMs = Number.POSITIVE_INFINITY } = target;
+  if (timeline !== undefined) {
+    const byId = new Map(catalog.timelines.map((one) => [one.id, one]));
+    const found = byId.get(timeline);
+    if (found === undefined) throw targetError(`the backup has no timeline ${timeline}`);
+    return historyOf(found, byId);
+  }
+  const all = survivingHistories(catalog);
+  const startMs = ({ snapshots, segments, end }: History) =>
+    (snapshots[0] ?? segments[0] ?? end).timeMs;
+  const begun = all.filter((history) => startMs(history) <= atMs);
+  const [chosen = all.at(-1) as History, ...others] = begun;
+  // Two databases that wrote to one URL at the same time: a clone, or a mistake in the settings.
+  const momentMs = Math.min(atMs, chosen.end.timeMs - 2 * BACKUP_LIMITS.idleHeadMs);
+  const rival = others.find(
+    ({ end }) => end.timeMs >= momentMs && end.timeMs > startMs(chosen) + OVERLAP_MS,
+  );
+  if (rival === undefined) return chosen;
+  throw targetError(
+    `the timelines ${chosen.id} and ${rival.id} are unrelated and were written at the same time`,
+    `choose one with --timeline; ${LIST}`,
+  );
+}
+
+/** Successive leaders can appear to overlap by this much, because their clocks differ. */
+const OVERLAP_MS = 1_000;
+
+/** @throws BackupError `BACKUP_TARGET` if the history cannot be restored to the target */
+export async function resolvePosition(
+  history: History,
+  { position, atMs }: RecoveryTarget,
+  repository: Repository,
+): Promise<number> {
+  const { end, id } = history;
+  const start = startOf(history);
+  const range = `timeline ${id} can be restored to positions ${start.index} to ${end.index}, from ${iso(start.timeMs)} to ${iso(end.timeMs)}`;
+  if (atMs === undefined) {
+    if (position === undefined) return end.index;
+    if (position <= end.index && position >= start.index) return position;
+    throw targetError(`position ${position} is not in the backup: ${range}`);
+  }
+  if (atMs < start.timeMs) throw targetError(`${iso(atMs)} is before the backup: ${range}`);
+  const later = await firstTransactionAfter(history, atMs, repository);
+  if (later !== undefined) return later - 1;
+  if (atMs <= end.timeMs) return end.index;
+  throw targetError(
+    `${iso(atMs)} is after the end of the backup, which may lack later writes: ${range}`,
+    `restore all of it with --position ${end.index}`,
+  );
+}
+
+/** The log index of the first transaction with a timestamp above `atMs`, if there is one. */
+export async function firstTransactionAfter(
+  history: History,
+  atMs: number,
+  repository: Repository,
+): Promise<number | undefined> {
+  const earlier = history.segments.findIndex(
+    ({ timeMs }) => timeMs >= atMs - BACKUP_LIMITS.clockSkewMs,
+  );
+  const before = history.segments[(earlier < 0 ? history.segments.length : earlier) - 1];
+  let after = Math.max(startOf(history).index, before?.index ?? 0);
+  // A snapshot from before the target makes the segments below it unnecessary.
+  for (const { index, timeMs } of history.snapshots)
+    if (timeMs <= atMs) after = Math.max(after, index);
+  const candidates = history.segments.filter(({ index }) => index > after);
+  for await (const { entries } of readSegments(candidates, repository)) {
+    const found = entries.find((one) => one.index > after && timestampOf(one) > atMs);
+    if (found === undefined) continue;
+    requireSegments(history, after, found.index);
+    return found.index;
+  }
+  return undefined;
+}
+
+/** The command that an entry carries, if any. */
+export function commandOf({ kind, payload }: Entry): Uint8Array | undefined {
+  if (kind === "level") return decodeLevel(payload)?.command;
+  return kind === "command" ? payload : undefined;
+}
+
+function timestampOf(entry: Entry): number {
+  const command = commandOf(entry);
+  return command === undefined ? 0 : decodeEnvelope(command).timestampMs;
+}

@@ -1,0 +1,73 @@
+import type { JsonObject } from "../base/index.js";
+import type { Entry } from "../replication/ports/index.js";
+import type { Random } from "../runtime/index.js";
+import { buildCatalog, type Catalog, type Segment } from "./catalog.js";
+import { unpackEntries } from "./entry-codec.js";
+import { corruptObject } from "./errors.js";
+import {
+  type DecodedObject,
+  decodeObject,
+  encodeObject,
+  type ObjectContent,
+  SALT_BYTES,
+} from "./object-format.js";
+import type { ObjectStore } from "./object-store.js";
+
+/** The metadata of a snapshot object. */
+export type SnapshotOrigin = {
+  readonly clusterId: string;
+  readonly nodeId: string;
+  /** The kind of store, which determines how entries are applied. */
+  readonly model: "graph" | "region";
+  /** Set instead of a body for the state of a new database. */
+  readonly isEmpty?: true;
+};
+
+export interface SegmentContent {
+  readonly entries: readonly Entry[];
+  /** The `digestHash` after the last entry, if the leader recorded it. */
+  readonly digest: string | undefined;
+}
+
+/** A backup: an object store, and the encoding and encryption of its objects. */
+export class Repository {
+  readonly store: ObjectStore;
+  readonly #secret: string | undefined;
+  readonly #random: Random;
+
+  /** @param secret - the encryption key; undefined for an unencrypted backup */
+  constructor(store: ObjectStore, secret: string | undefined, random: Random) {
+    this.store = store;
+    this.#secret = secret;
+    this.#random = random;
+  }
+
+  async catalog(): Promise<Catalog> {
+    return buildCatalog(await this.store.list());
+  }
+
+  write(name: string, content: ObjectContent, sizeHint?: number): Promise<void> {
+    const salt = this.#random.bytes(SALT_BYTES);
+    return this.store.put(name, encodeObject(name, content, this.#secret, salt), sizeHint);
+  }
+
+  open(name: string): Promise<DecodedObject> {
+    return decodeObject(name, this.store.get(name), this.#secret);
+  }
+
+  /** Reads and verifies an object that fits in memory. */
+  async read(name: string): Promise<{ readonly metadata: JsonObject; readonly bytes: Buffer }> {
+    const { metadata, body } = await this.open(name);
+    const parts: Uint8Array[] = [];
+    for await (const part of body) parts.push(part);
+    return { metadata, bytes: Buffer.concat(parts) };
+  }
+
+  async readSegment(segment: Segment): Promise<SegmentContent> {
+    const { metadata, bytes } = await this.read(segment.name);
+    const entries = unpackEntries(bytes, segment);
+    if (entries === undefined)
+      throw corruptObject(segment.name, "its entries do not match its name");
+    return { entries, digest: typeof metadata.digest === "string" ? metadata.digest : undefined };
+  }
+}

@@ -1,0 +1,128 @@
+import { randomUUID } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { mkdir, open, readdir, rename, rm, rmdir, stat, statfs } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { BackupError, messageOf, missingObject } from "../errors.js";
+import type { ObjectStore, StoredObject } from "../object-store.js";
+
+const PARTIAL = /\.partial-[0-9a-f-]{36}$/;
+/** Timelines, and those of the regions one level below. */
+const DEPTH_MAX = 3;
+const READ_BYTES = 1024 * 1024;
+
+const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
+
+async function syncDirectory(path: string): Promise<void> {
+  // Windows cannot sync a directory.
+  if (process.platform === "win32") return;
+  const handle = await open(path, "r");
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+}
+
+/**
+ * A backup in a directory. Each method makes one system call at a time and never abandons it, so a
+ * hung network file system cannot occupy the thread pool that syncs the WAL.
+ */
+export class DirectoryStore implements ObjectStore {
+  readonly url: string;
+  readonly #root: string;
+  readonly #freeBytesMin: number;
+
+  /** @param freeBytesMin - space to leave on the volume, which may also hold the database */
+  constructor(url: string, freeBytesMin: number) {
+    this.url = url;
+    this.#root = fileURLToPath(url);
+    this.#freeBytesMin = freeBytesMin;
+  }
+
+  async list(): Promise<StoredObject[]> {
+    const objects: StoredObject[] = [];
+    for await (const { name, size } of this.#walk("", 1))
+      if (!PARTIAL.test(name)) objects.push({ name, sizeBytes: size });
+    return objects;
+  }
+
+  async *#walk(
+    prefix: string,
+    depth: number,
+  ): AsyncGenerator<{ name: string; size: number; mtimeMs: number }> {
+    const ifPresent = (error: unknown) => {
+      if (codeOf(error) === "ENOENT") return undefined;
+      throw this.#unavailable(error);
+    };
+    const names = await readdir(join(this.#root, prefix)).catch(ifPresent);
+    for (const name of (names ?? []).filter((one) => one !== "lost+found")) {
+      const found = await stat(join(this.#root, prefix, name)).catch(ifPresent);
+      if (found?.isFile()) yield { name: prefix + name, size: found.size, mtimeMs: found.mtimeMs };
+      else if (found?.isDirectory() && depth < DEPTH_MAX)
+        yield* this.#walk(`${prefix}${name}/`, depth + 1);
+    }
+  }
+
+  async put(name: string, body: AsyncIterable<Uint8Array>): Promise<void> {
+    const path = join(this.#root, name);
+    const partial = `${path}.partial-${randomUUID()}`;
+    try {
+      const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+      for (let at = dirname(path); created !== undefined && at.length >= created.length; ) {
+        at = dirname(at);
+        await syncDirectory(at);
+      }
+      await this.#write(partial, body);
+      await rename(partial, path);
+      await syncDirectory(dirname(path));
+    } catch (error) {
+      await rm(partial, { force: true }).catch(() => {});
+      throw this.#unavailable(error);
+    }
+  }
+
+  async #write(path: string, body: AsyncIterable<Uint8Array>): Promise<void> {
+    const handle = await open(path, "wx", 0o600);
+    try {
+      for await (const part of body) {
+        const { bavail, bsize } = await statfs(this.#root);
+        if (bavail * bsize - part.length < this.#freeBytesMin)
+          throw new Error(`its volume has only ${bavail * bsize} bytes free`);
+        await handle.writeFile(part);
+      }
+      await handle.datasync();
+    } finally {
+      await handle.close();
+    }
+  }
+
+  async *get(name: string): AsyncIterable<Uint8Array> {
+    try {
+      yield* createReadStream(join(this.#root, name), { highWaterMark: READ_BYTES });
+    } catch (error) {
+      throw codeOf(error) === "ENOENT" ? missingObject(name) : this.#unavailable(error);
+    }
+  }
+
+  async delete(name: string): Promise<void> {
+    const path = join(this.#root, name);
+    await rm(path, { force: true }).catch((error) => Promise.reject(this.#unavailable(error)));
+    // Fails unless this was the timeline's last object.
+    await rmdir(dirname(path)).catch(() => {});
+  }
+
+  async removeIncomplete(beforeMs: number): Promise<void> {
+    for await (const { name, mtimeMs } of this.#walk("", 1))
+      if (PARTIAL.test(name) && mtimeMs < beforeMs) await this.delete(name);
+  }
+
+  close(): void {}
+
+  #unavailable(cause: unknown): BackupError {
+    const hint = "check the directory's path, permissions and free space";
+    return new BackupError("BACKUP_UNAVAILABLE", `${this.url}: ${messageOf(cause)}`, hint, {
+      cause,
+    });
+  }
+}

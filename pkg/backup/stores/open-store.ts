@@ -1,0 +1,23 @@
+import type { Timers } from "../../runtime/index.js";
+import type { ObjectStore } from "../object-store.js";
+import { DirectoryStore } from "./directory-store.js";
+import type { S3Access } from "./s3-store.js";
+
+/** Where a backup is stored, as plain data that can be sent to a worker thread. */
+export interface StoreLocation {
+  readonly url: string;
+  /** Set for an `s3:` URL. */
+  readonly s3: S3Access | undefined;
+  /** Space that a directory store leaves free on its volume. */
+  readonly freeBytesMin: number;
+}
+
+/** Does not contact the store. The S3 client is loaded only for a bucket. */
+export async function openStore(
+  { url, s3, freeBytesMin }: StoreLocation,
+  timers: Timers,
+): Promise<ObjectStore> {
+  if (s3 === undefined) return new DirectoryStore(url, freeBytesMin);
+  const { S3Store } = await import("./s3-store.js");
+  return new S3Store(url, s3, timers);
+}

@@ -1,0 +1,23 @@
+import type { LogIndex, Position } from "../../base/index.js";
+import type { BackupHealth } from "../replicator.js";
+import type { CoreView } from "./effects.js";
+
+/** What a node provides to its continuous backup, besides the log and the state machine. */
+export interface ArchiveHost {
+  view(): CoreView;
+  applied(): Position;
+  /** Disk space that writes may still use, as of the last check. */
+  spareBytes(): number;
+}
+
+/** The continuous backup of a node. No write waits for it. */
+export interface LogArchive {
+  start(): void;
+  /** Called when the node has gained or lost leadership. */
+  leadershipChanged(view: CoreView): void;
+  /** Lowers a compaction target to keep the entries that are not archived yet, within a bound. */
+  compactable(upTo: LogIndex): LogIndex;
+  health(): BackupHealth;
+  /** Archives the remaining entries, for at most `timeoutMs`. Never rejects. */
+  stop(timeoutMs: number): Promise<void>;
+}

@@ -1,0 +1,124 @@
+import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
+import type { ArchiveProgress, ArchiveSource, RunningArchiver } from "../../backup/index.js";
+import type { SnapshotReader } from "../../replication/ports/index.js";
+import type { Cancel, Logger, Timers } from "../../runtime/index.js";
+import { startThread, THREAD_LIMITS, threadProgram } from "../../runtime/node/index.js";
+import { CallClient, serveCalls } from "../../storage/index.js";
+import type { BackupSetup } from "./backup-setup.js";
+
+export interface ArchiverSetup {
+  readonly backup: BackupSetup;
+  readonly modifiedAt: number;
+}
+
+/** The `workerData` of the archiver's thread. */
+export interface ArchiverWorkerData extends ArchiverSetup {
+  /** Serves the `ArchiveSource` and the logger. */
+  readonly source: MessagePort;
+}
+
+interface ThreadDeps {
+  readonly logger: Logger;
+  readonly system: { readonly timers: Timers };
+}
+
+const RESTART_DELAY_MS = 10_000;
+
+/**
+ * Runs the archiver in a worker thread, so that compression, encryption and the catalog of a large
+ * backup never delay heartbeats. If the thread dies, the backup reports it and starts another.
+ */
+export class ArchiverThread implements RunningArchiver {
+  readonly #setup: ArchiverSetup;
+  readonly #source: ArchiveSource;
+  readonly #deps: ThreadDeps;
+  #thread: { readonly worker: Worker; readonly control: CallClient } | undefined;
+  #restart: Cancel | undefined;
+  #isClosed = false;
+
+  constructor(setup: ArchiverSetup, source: ArchiveSource, deps: ThreadDeps) {
+    this.#setup = setup;
+    this.#source = source;
+    this.#deps = deps;
+    this.#start();
+  }
+
+  #start(): void {
+    const { port1, port2 } = new MessageChannel();
+    serveSource(port1, this.#source, this.#deps.logger);
+    const worker = startThread(threadProgram("backup-worker", import.meta.url), {
+      workerData: { ...this.#setup, source: port2 } satisfies ArchiverWorkerData,
+      transferList: [port2],
+      name: "backup",
+      resourceLimits: THREAD_LIMITS,
+    });
+    const control = new CallClient({
+      on: (event, listener) => worker.on(event === "close" ? "exit" : event, listener),
+      postMessage: (message) => worker.postMessage(message),
+      close: () => {},
+    });
+    this.#thread = { worker, control };
+    worker.on("error", (error) => this.#onCrash(error));
+  }
+
+  #onCrash({ message }: Error): void {
+    if (this.#isClosed) return;
+    const error = `the backup thread has crashed: ${message}`;
+    this.#deps.logger.log(
+      "error",
+      "backup_failed",
+      `The backup is failing and will be retried: ${error}`,
+    );
+    const unknown = { timeline: null, archived: null, retainFrom: null, snapshotAtMs: null };
+    this.#source.report({ ...unknown, isActive: false, error });
+    this.#restart = this.#deps.system.timers.after(RESTART_DELAY_MS, () => this.#start());
+  }
+
+  async stop(): Promise<void> {
+    // The last report travels on another port than this reply, and could arrive after it.
+    const progress = await this.#thread?.control.call<ArchiveProgress | undefined>("stop", []);
+    if (progress !== undefined) this.#source.report(progress);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#restart?.();
+    void this.#thread?.worker.terminate();
+  }
+}
+
+function serveSource(port: MessagePort, source: ArchiveSource, logger: Logger): void {
+  const snapshots = new Map<
+    number,
+    { reader: SnapshotReader; chunks: AsyncIterator<Uint8Array> }
+  >();
+  let lastId = 0;
+  let isClosed = false;
+  const closeSnapshot = async (id: number) => {
+    const open = snapshots.get(id);
+    snapshots.delete(id);
+    await open?.chunks.return?.();
+    await open?.reader.close();
+  };
+  serveCalls(port, {
+    status: () => source.status(),
+    checkpoint: () => source.checkpoint(),
+    termsAt: source.termsAt.bind(source),
+    read: source.read.bind(source),
+    report: source.report.bind(source),
+    log: logger.log.bind(logger),
+    snapshot: async () => {
+      const reader = await source.snapshot();
+      const id = ++lastId;
+      snapshots.set(id, { reader, chunks: reader.chunks()[Symbol.asyncIterator]() });
+      if (isClosed) await closeSnapshot(id);
+      return { id, position: reader.position, sizeBytes: reader.sizeBytes };
+    },
+    snapshotChunk: async (id: number) => (await snapshots.get(id)?.chunks.next())?.value,
+    snapshotClose: closeSnapshot,
+  });
+  port.on("close", () => {
+    isClosed = true;
+    for (const id of [...snapshots.keys()]) closeSnapshot(id).catch(() => {});
+  });
+}

@@ -1,0 +1,93 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { ArchiveSchedule, SnapshotOrigin, StoreLocation } from "../../backup/index.js";
+import type { Config, Secret } from "../../config/index.js";
+import { ReplicationError } from "../../replication/index.js";
+import type { DataDirectories } from "../data-layout.js";
+import type { StoredIdentity } from "../node-identity.js";
+
+/** What is needed to read or write a backup. */
+export interface BackupAccess {
+  readonly location: StoreLocation;
+  readonly encryptionKey: string | undefined;
+}
+
+/** The continuous backup of a node, as plain data that can be sent to a worker thread. */
+export interface BackupSetup extends BackupAccess {
+  readonly schedule: ArchiveSchedule;
+  readonly origin: SnapshotOrigin;
+  readonly logBytesMax: number;
+  /** Whether the archiver gets a thread of its own. */
+  readonly hasThread: boolean;
+}
+
+const KEY_CHARS_MIN = 32;
+const FREE_BYTES_MIN = 64 * 1024 * 1024;
+
+/**
+ * The file with the last log index at which the store was modified without a log entry. The backup
+ * needs a snapshot from after that index.
+ */
+export const modificationFile = ({
+  replicationDir,
+}: Pick<DataDirectories, "replicationDir">): string => join(replicationDir, "modified-at");
+
+/** @throws ReplicationError `INVALID` if a secret is missing or unreadable */
+export function toBackupSetup(config: Config, identity: StoredIdentity): BackupSetup | undefined {
+  const { url, intervalMs, snapshotIntervalMs, retentionMs, snapshotsMin } = config.backup;
+  if (url === null) return undefined;
+  const { nodeId, clusterId } = identity;
+  return {
+    ...toBackupAccess(config, backupUrlOf(config, url)),
+    schedule: { intervalMs, snapshotIntervalMs, retentionMs, snapshotsMin },
+    origin: { clusterId, nodeId, model: config.mode === "multi_region" ? "region" : "graph" },
+    logBytesMax: config.backup.logBytesMax,
+    hasThread: config.cluster.threads === "worker",
+  };
+}
+
+/** Each region has its own log, and so its own backup below the common URL. */
+export function backupUrlOf({ mode, region }: Config, url: string): string {
+  const base = url.replace(/\/+$/, "");
+  return mode === "multi_region" ? `${base}/${region.id}` : base;
+}
+
+/** @throws ReplicationError `INVALID` if a secret is missing or unreadable */
+export function toBackupAccess({ backup, diskReserveBytes }: Config, url: string): BackupAccess {
+  const field = "NORNICDB_BACKUP_ENCRYPTION_KEY_FILE";
+  const encryptionKey = readSecret(backup.encryptionKey, backup.encryptionKeyFile, field);
+  if (encryptionKey !== undefined && encryptionKey.length < KEY_CHARS_MIN) {
+    const hint = "create a key with openssl rand -base64 32";
+    const message = `${field} holds fewer than ${KEY_CHARS_MIN} characters`;
+    throw new ReplicationError("INVALID", message, { field, hint });
+  }
+  const s3 = url.startsWith("s3:") ? toS3Access(backup.s3) : undefined;
+  const freeBytesMin = FREE_BYTES_MIN + 2 * diskReserveBytes;
+  return { location: { url, s3, freeBytesMin }, encryptionKey };
+}
+
+function toS3Access(s3: Config["backup"]["s3"]): StoreLocation["s3"] {
+  const required = (value: string | null | undefined, field: string): string => {
+    if (value) return value;
+    const details = { field, hint: `set ${field}` };
+    throw new ReplicationError("INVALID", `an s3:// URL needs ${field}`, details);
+  };
+  const field = "NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY";
+  const secret = readSecret(s3.secretAccessKey, s3.secretAccessKeyFile, `${field}_FILE`);
+  return {
+    endpoint: required(s3.endpoint, "NORNICDB_BACKUP_S3_ENDPOINT"),
+    region: s3.region,
+    accessKeyId: required(s3.accessKeyId, "NORNICDB_BACKUP_S3_ACCESS_KEY_ID"),
+    secretAccessKey: required(secret, field),
+  };
+}
+
+function readSecret(given: Secret | null, file: string | null, field: string): string | undefined {
+  try {
+    return file === null ? given?.reveal() : readFileSync(file, "utf8").trim();
+  } catch (cause) {
+    const message = `${field} cannot be read: ${(cause as Error).message}`;
+    const hint = "correct the path or the file's permissions";
+    throw new ReplicationError("INVALID", message, { field, hint }, { cause });
+  }
+}
