@@ -109,6 +109,10 @@ tests:
         values: "60x20"
       - series: 'nornicdb_conflicts_total{job="nornicdb",instance="n2",strategy="manual"}'
         values: "0x15 1x5"
+      - series: 'nornicdb_backup_age_seconds{job="nornicdb",instance="n2",url="s3://b"}'
+        values: "0+30x20"
+      - series: 'nornicdb_backup_failing{job="nornicdb",instance="n2",url="s3://b"}'
+        values: "1x20"
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 10m
@@ -137,6 +141,8 @@ tests:
           - {labels: '{alertname="NornicRegionTakesNothing"}', value: 1}
           - {labels: '{alertname="NornicRegionClockAhead"}', value: 1}
           - {labels: '{alertname="NornicConflicts"}', value: 1}
+          - {labels: '{alertname="NornicBackupStale"}', value: 1}
+          - {labels: '{alertname="NornicBackupFailing"}', value: 1}
 
   - name: a healthy cluster does not hide another that accepts no writes
     interval: 30s

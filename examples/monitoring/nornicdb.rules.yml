@@ -196,3 +196,20 @@ groups:
         annotations:
           summary: "Concurrent writes in different regions conflicted"
           action: "Run nornicctl conflicts list. With the manual strategy, an operator must resolve each conflict."
+
+  - name: nornicdb-backup
+    rules:
+      - alert: NornicBackupStale
+        expr: nornicdb_backup_age_seconds > 300
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup at {{ $labels.url }} is {{ $value | humanizeDuration }} old"
+          action: "Run nornicctl status on {{ $labels.instance }}. Writes continue, but newer ones cannot be restored."
+      - alert: NornicBackupFailing
+        expr: nornicdb_backup_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Uploads, snapshots or retention of the backup at {{ $labels.url }} are failing"
+          action: "Run nornicctl status on {{ $labels.instance }}, which shows the error."

@@ -70,6 +70,10 @@ const PREREQUISITES = {
       "a JDK and PostgreSQL's JDBC driver (Debian packages default-jdk-headless and libpostgresql-jdbc-java)",
     isMet: () => existsSync(JDBC_DRIVER) && succeeds("javac", "--version"),
   },
+  seaweedfs: {
+    description: "weed (conda-forge package seaweedfs; .ci/install-seaweedfs installs it)",
+    isMet: () => succeeds("weed", "version"),
+  },
   linux: { description: "Linux", isMet: () => process.platform === "linux" },
   root: { description: "root", isMet: () => process.getuid?.() === 0 },
   // Root in an unprivileged container has neither.

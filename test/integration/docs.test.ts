@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
+import { BACKUP_LIMITS } from "../../pkg/backup/limits.js";
 import { CYPHER_LIMITS } from "../../pkg/cypher/limits.js";
 import { BOLT_LIMITS } from "../../pkg/frontend/bolt/limits.js";
 import { HTTP_LIMITS } from "../../pkg/frontend/http/limits.js";
@@ -161,6 +162,7 @@ describe("internal limits in docs/architecture/overview.md", () => {
     ["Streams between regions", { ...REGION_STREAM_LIMITS, ...REGION_WIRE_LIMITS }],
     ["Object catalogue (part of the format)", OBJECT_LIMITS],
     ["Log", LOG_LIMITS],
+    ["Continuous backup", BACKUP_LIMITS],
     ["State machines of applications", MACHINE_LIMITS],
   ])("%s: lists exactly the limits in the code", (title, limits) => {
     const [, section = ""] = read(page).split(`\n### ${title}\n`);

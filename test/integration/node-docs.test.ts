@@ -98,7 +98,8 @@ async function follow(page: Runbook, step: CodeBlock): Promise<void> {
 
 const isAboutSlowness = (step: CodeBlock) => troubleshooting.titleOf(step) === "Slow writes";
 
-it.each(backup.steps())(
+/** The sections on continuous backup need a cluster: see backup/runbook.test.ts. */
+it.each(backup.steps(({ text }) => text.includes("nornicctl snapshot")))(
   `${BACKUP_PAGE}: runs the commands at line %i`,
   requires("curl"),
   (_, step) => follow(backup, step),

@@ -46,7 +46,7 @@ describe("examples/monitoring", () => {
       ...more,
     });
     const modes = {
-      alone: {},
+      alone: { NORNICDB_BACKUP_URL: `file://${folder}/backup` },
       pair: cluster("ha_standby", primary, {
         NORNICDB_CLUSTER_HA_ROLE: "primary",
         NORNICDB_CLUSTER_HA_PEER_ADDR: peer,

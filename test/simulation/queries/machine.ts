@@ -1,5 +1,6 @@
 import { copyFileSync, existsSync, mkdirSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
+import type { ObjectStore } from "../../../pkg/backup/index.js";
 import { type Deferred, deferred } from "../../../pkg/base/index.js";
 import { type Config, loadConfig } from "../../../pkg/config/index.js";
 import { DEFAULT_LIMITS, type ReplicatorClient } from "../../../pkg/replication/index.js";
@@ -32,6 +33,10 @@ interface MachineContext {
   readonly bug: PlantedBug | undefined;
   /** Log entries that a node retains. A follower that lags further gets a snapshot. */
   readonly trailingEntries: number;
+  /** Entries per WAL segment, which is the unit of compaction. By default only its size is limited. */
+  readonly segmentEntries?: number;
+  /** Connects a process to the bucket of its continuous backup. */
+  readonly backupStore?: (timers: NodeTime) => ObjectStore;
   readonly report: (problem: string) => void;
 }
 
@@ -119,9 +124,11 @@ export class Machine {
     const context = { clock, timers: clock, random, logger };
     const storage = await this.#openStorage(clock, logger);
     process.storage = storage;
-    const system = { ...context, fileSystem: this.#disk, network };
+    const backupStore = this.#context.backupStore?.(clock);
+    const system = { ...context, fileSystem: this.#disk, network, backupStore };
     const limits = {
       trailingEntries,
+      segmentEntries: this.#context.segmentEntries ?? DEFAULT_LIMITS.segmentEntries,
       compactionThresholdEntries: Math.min(
         trailingEntries,
         DEFAULT_LIMITS.compactionThresholdEntries,

@@ -1,0 +1,132 @@
+import { createHash, randomBytes } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { run } from "../../../cmd/nornicctl/testing.js";
+import { MODES } from "../../../pkg/replication/index.js";
+import { S3Store } from "../../../pkg/backup/stores/s3-store.js";
+import { systemTimers } from "../../../pkg/runtime/node/index.js";
+import { backupStatus, runProcessRounds } from "../../harness/backup-rounds.js";
+import { HttpFaultProxy } from "../../harness/faults/http-fault-proxy.js";
+import { httpRequest } from "../../harness/http-request.js";
+import { startNornicd } from "../../harness/nornicd.js";
+import { BUCKET, SeaweedProcess } from "../../harness/peers/seaweed-process.js";
+import { requires } from "../../harness/prerequisites.js";
+import { until } from "../../harness/until.js";
+
+const MIB = 1024 * 1024;
+const SNAPSHOT = "000001-00000000-at-0/snapshot-0000000000000000-0-20260101T000000000Z";
+
+async function* inPieces(bytes: Uint8Array) {
+  for (let at = 0; at < bytes.length; at += 700_001) yield bytes.subarray(at, at + 700_001);
+}
+
+async function hashOf(source: AsyncIterable<Uint8Array>): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const piece of source) hash.update(piece);
+  return hash.digest("hex");
+}
+
+describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
+  let server: SeaweedProcess;
+  let proxy: HttpFaultProxy;
+  const storeAt = (prefix: string, overrides = {}) =>
+    new S3Store(`s3://${prefix}`, { ...server.access(proxy.port), ...overrides }, systemTimers);
+  const count = (pattern: RegExp) => proxy.requests.filter((one) => pattern.test(one)).length;
+  const openUploads = async () => JSON.stringify(await server.client.listMultipartUploads());
+
+  beforeAll(async () => {
+    server = await SeaweedProcess.start();
+    proxy = await HttpFaultProxy.start(server.port);
+  });
+  beforeEach(() => {
+    proxy.faultOf = () => undefined;
+    proxy.requests.length = 0;
+  });
+  afterAll(async () => {
+    proxy?.close();
+    await server?.close();
+  });
+
+  it("lists more than one page, and nothing from a longer prefix", async () => {
+    const names = Array.from({ length: 1_010 }, (_, at) => `t${at % 3}/object-${at}`);
+    const { client } = server;
+    await client.putObject("paged-other/t0/object", "x");
+    for (let at = 0; at < names.length; at += 50)
+      await Promise.all(names.slice(at, at + 50).map((one) => client.putObject(`paged/${one}`, "x")));
+    const listed = await storeAt(`${BUCKET}/paged`).list();
+    expect(listed.map(({ name }) => name).sort()).toEqual(names.sort());
+    expect(count(/continuation-token/)).toBe(1);
+  });
+
+  it.each(["throttle", "reset", "lose response"] as const)(
+    "repeats every request of a multipart upload and a ranged download after the fault: %s",
+    async (fault) => {
+      const store = storeAt(`${BUCKET}/multipart ${fault}`);
+      const bytes = randomBytes(17 * MIB);
+      proxy.faultOf = () => (proxy.requests.length % 2 === 1 ? fault : undefined);
+      await store.put("large", inPieces(bytes));
+      expect(count(/^PUT .*partNumber/)).toBe(6);
+      proxy.requests.length = 0;
+      expect(await hashOf(store.get("large"))).toBe(await hashOf(inPieces(bytes)));
+      expect(count(/^GET/)).toBe(6);
+      await store.delete("large");
+      expect(await store.list()).toEqual([]);
+    },
+  );
+
+  it("aborts a failed upload, and later one that a crashed process left", async () => {
+    const store = storeAt(`${BUCKET}/aborted`);
+    proxy.faultOf = (request) => (request.includes("partNumber=2") ? "throttle" : undefined);
+    await expect(store.put(SNAPSHOT, inPieces(randomBytes(9 * MIB)))).rejects.toThrow("status 503");
+    expect([await store.list(), await openUploads()]).toEqual([[], expect.not.stringContaining("aborted")]);
+    await server.client.getMultipartUploadId(`aborted/${SNAPSHOT}`);
+    await store.removeIncomplete(0);
+    expect(await openUploads()).toContain("aborted");
+    await store.removeIncomplete(Date.now() + 60_000);
+    expect(await openUploads()).not.toContain("aborted");
+  });
+
+  it("names a missing object or bucket and wrong credentials, without retries", async () => {
+    await expect(hashOf(storeAt(BUCKET).get("absent"))).rejects.toThrow("object absent is missing");
+    await expect(storeAt("absent").list()).rejects.toThrow("the bucket absent does not exist");
+    const denied = storeAt(BUCKET, { secretAccessKey: "wrong" }).list();
+    await expect(denied).rejects.toThrow("status 403, SignatureDoesNotMatch");
+    expect(proxy.requests).toHaveLength(3);
+  });
+
+  it("BK-4 accepts writes while the bucket hangs, reports it, and catches up", async () => {
+    const folder = mkdtempSync(path.join(tmpdir(), "backup-s3-"));
+    const url = `s3://${BUCKET}/outage`;
+    const environment = { ...server.environment(proxy.port), NORNICDB_BACKUP_URL: url };
+    const node = await startNornicd({ dataDir: folder, environment });
+    onTestFinished(async () => {
+      await node.kill("SIGKILL");
+      rmSync(folder, { recursive: true });
+    });
+    const state = (wanted: string) => async () => (await backupStatus(node)).state === wanted;
+    await until("the backup runs", state("archiving"));
+    proxy.faultOf = () => "hang";
+    proxy.requests.length = 0;
+    for (let at = 0; at < 20 || proxy.requests.length === 0; at += 1)
+      expect((await httpRequest(`${node.url}/nodes/n${at % 20}`, "PUT", {})).status).toBeLessThan(300);
+    proxy.faultOf = () => "reset";
+    proxy.dropConnections();
+    await until("the failure is reported", state("failing"));
+    const status = await run(["status", "--endpoint", node.url]);
+    expect([status.exit, status.out]).toEqual([0, expect.stringMatching(/^backup .*failing: s3:/m)]);
+    const metrics = (await httpRequest(`${node.url}/metrics`)).text;
+    expect(metrics).toContain(`nornicdb_backup_failing{url="${url}"} 1`);
+    proxy.faultOf = () => undefined;
+    await until("the backup resumes", state("archiving"));
+    await node.kill("SIGKILL");
+    const verified = await run(["backup", "verify", "--json"], environment);
+    expect(JSON.parse(verified.out)).toMatchObject({ valid: true, first: 0, nodes: 20 });
+    expect(node.log()).not.toContain(environment.NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY);
+  });
+
+  it.each(MODES)("BK-7 %s: restores after a kill and a clean stop equal the model", (mode) =>
+    runProcessRounds({ mode, seed: 1, rounds: 1, server }),
+  );
+});

@@ -1,0 +1,41 @@
+import { beforeAll, describe, expect, it } from "vitest";
+import { MODES } from "../../../pkg/simulation/topology.js";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
+import { runsOf } from "../../support/lane-sampling.js";
+import { runRounds } from "./rounds.js";
+
+/** `SIM_SEED` sets the first seed, and `SIM_COUNT` the number of runs in each mode. */
+const FIRST = Number(process.env.SIM_SEED ?? 1);
+const SEEDS = 10;
+const COUNT = runsOf(SEEDS);
+const ROUNDS = 5;
+
+beforeAll(async () => {
+  await import("../../../pkg/session/local-host.js");
+  await preloadModes();
+});
+
+describe("continuous backup under failovers, outages of the bucket and clean stops", () => {
+  it.each(MODES)(
+    "BK-1 BK-2 BK-3 BK-5 BK-7 %s: a restore to a random position equals the model",
+    async (mode) => {
+      const problems: string[] = [];
+      const counts: Record<string, number> = {};
+      for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+        const outcome = await runRounds(mode, seed, ROUNDS);
+        problems.push(...outcome.problems.map((text) => `seed ${seed}: ${text}`));
+        for (const [what, count] of Object.entries(outcome.counts))
+          counts[what] = (counts[what] ?? 0) + count;
+      }
+      if (process.env.SIM_COUNT !== undefined)
+        process.stdout.write(`${mode}: ${JSON.stringify(counts)}\n`);
+      expect(problems).toEqual([]);
+      expect(counts.rounds).toBe(COUNT * ROUNDS);
+      const situations = ["clean stop", "several snapshots", "pruned", "gap"];
+      if (mode === "ha_standby") situations.push("lost writes kept");
+      const missed = COUNT < SEEDS ? [] : situations.filter((one) => counts[one] === undefined);
+      expect(missed).toEqual([]);
+    },
+    36_000_000,
+  );
+});
