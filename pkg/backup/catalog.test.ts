@@ -33,7 +33,12 @@ describe("histories", () => {
   });
 
   it("BK-2 the higher term wins over a longer and later history, whose segments it never uses", () => {
-    const names = [...BASE, first.log(11, 90, 1, 9), first.snapshot(90, 1, 9), second.log(11, 99, 2, 2)];
+    const names = [
+      ...BASE,
+      first.log(11, 90, 1, 9),
+      first.snapshot(90, 1, 9),
+      second.log(11, 99, 2, 2),
+    ];
     const [current, lost] = catalogOf(names).histories;
     expect([current?.id, lost?.id]).toEqual([second.id, first.id]);
     const { snapshot, segments } = planRecovery(current!, 95);
@@ -42,11 +47,22 @@ describe("histories", () => {
 
   it("refuses to choose between unrelated databases that wrote at the same time", () => {
     const clone = timeline(2, 5);
-    const names = [...BASE, clone.snapshot(5, 9, 2), clone.log(6, 7, 9, 3), first.log(11, 12, 1, 3)];
+    const names = [
+      ...BASE,
+      clone.snapshot(5, 9, 2),
+      clone.log(6, 7, 9, 3),
+      first.log(11, 12, 1, 3),
+    ];
     expect(() => chooseHistory(catalogOf(names), "", {})).toThrow("written at the same time");
     const later = catalogOf([...names, first.log(13, 14, 1, 4)]);
     expect(chooseHistory(later, "", {}).id).toBe(first.id);
     expect(() => chooseHistory(later, "", { atMs: 2.5 * HOUR })).toThrow("at the same time");
+  });
+
+  it("BK-2 a node that starts on an empty disk does not hide the backup", () => {
+    const wiped = timeline(2, 0);
+    const unused = [wiped.snapshot(0, 0, 5), wiped.log(1, 2, 1, 5).replace(/1$/, "0")];
+    expect(chooseHistory(catalogOf([...BASE, ...unused]), "", {}).id).toBe(first.id);
   });
 
   it("points to the backups of regions", () => {
@@ -61,7 +77,12 @@ describe("retention", () => {
     expiredObjects(catalogOf(names), { retentionMs: 10 * HOUR, snapshotsMin }, hour * HOUR);
 
   it("BK-5 keeps the last snapshot before the window, the minimum number, and foreign objects", () => {
-    const later = [first.log(11, 20, 1, 5), first.snapshot(20, 1, 5), first.log(21, 30, 1, 9), "notes"];
+    const later = [
+      first.log(11, 20, 1, 5),
+      first.snapshot(20, 1, 5),
+      first.log(21, 30, 1, 9),
+      "notes",
+    ];
     expect(expired([...BASE, ...later], 14)).toEqual([]);
     expect(expired([...BASE, ...later], 15)).toEqual(BASE);
     expect(expired([...BASE, ...later], 99, 2)).toEqual([]);

@@ -118,7 +118,8 @@ function contains({ segments, snapshots, end }: History, { index, term }: Point)
 
 /**
  * BK-2: within a tree the highest term wins, as it does in replication, whatever the clocks say.
- * Between trees the one that was written last wins.
+ * Between trees the one that was written last wins, unless it has no data: a node that restarts on
+ * an empty disk must not hide the backup of what it has lost.
  */
 function distinctHistories(timelines: readonly Timeline[]): History[] {
   const byId = new Map(timelines.map((timeline) => [timeline.id, timeline]));
@@ -134,13 +135,21 @@ function distinctHistories(timelines: readonly Timeline[]): History[] {
     trees.set(key, tree);
     if (!tree.some((history) => contains(history, end))) tree.push(historyOf(timeline, byId));
   }
-  const lastWritten = (tree: readonly History[]) => (tree[0] as History).end.timeMs;
+  const lastWritten = ([winner]: readonly History[]) =>
+    winner === undefined || isUnused(winner) ? 0 : winner.end.timeMs;
   return [...trees.values()].sort((a, b) => lastWritten(b) - lastWritten(a)).flat();
 }
 
-/** The winning history of each tree, newest first. */
+/** Whether the history is that of a new database to which nothing has been written. */
+function isUnused({ snapshots, segments }: History): boolean {
+  return snapshots[0]?.index === 0 && segments.every(({ commands }) => commands === 0);
+}
+
+/** The winning history of each tree, newest first. Unused ones count only if there is no other. */
 export function survivingHistories({ histories }: Catalog): History[] {
-  return histories.filter((one, at) => at === 0 || rootOf(one) !== rootOf(histories[at - 1]!));
+  return histories.filter(
+    (one, at) => at === 0 || (rootOf(one) !== rootOf(histories[at - 1]!) && !isUnused(one)),
+  );
 }
 
 /** The segments that hold the entries after `after` up to `upTo`, or the first range without one. */
@@ -159,4 +168,19 @@ export function segmentsBetween(
     reached = segment.index;
   }
   return reached >= upTo ? { segments: needed } : { gap: [reached + 1, upTo] };
+}
+
+/** Whether a timeline's history has this snapshot, and every entry from it up to `end`. */
+export function isRestorable(
+  { timelines }: Catalog,
+  { id }: TimelineName,
+  snapshot: Point,
+  end: Point,
+): boolean {
+  const byId = new Map(timelines.map((timeline) => [timeline.id, timeline]));
+  const own = byId.get(id);
+  if (own === undefined) return false;
+  const history = historyOf(own, byId);
+  const hasSnapshot = history.snapshots.some(({ index }) => index === snapshot.index);
+  return hasSnapshot && "segments" in segmentsBetween(history, snapshot.index, end.index);
 }

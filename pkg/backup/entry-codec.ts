@@ -5,7 +5,12 @@
 
 import { createHash } from "node:crypto";
 import { toLogIndex, toTerm } from "../base/index.js";
-import type { Digest, Entry, EntryKind } from "../replication/ports/index.js";
+import {
+  type Digest,
+  decodeLevel,
+  type Entry,
+  type EntryKind,
+} from "../replication/ports/index.js";
 import type { Range } from "./names.js";
 
 /** By their code. */
@@ -50,4 +55,10 @@ export function unpackEntries(
 /** A short hash of the checksums of all data, which a replay must reproduce. */
 export function digestHash({ shards }: Digest): string {
   return createHash("sha256").update(shards.join()).digest("hex").slice(0, 32);
+}
+
+/** The command that an entry carries, if any. */
+export function commandOf({ kind, payload }: Entry): Uint8Array | undefined {
+  if (kind === "level") return decodeLevel(payload)?.command;
+  return kind === "command" ? payload : undefined;
 }

@@ -25,7 +25,6 @@ export {
 export { originOf, replay } from "./recovery/replay.js";
 export {
   chooseHistory,
-  commandOf,
   firstTransactionAfter,
   type RecoveryTarget,
   requireBackup,

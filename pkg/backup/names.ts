@@ -30,7 +30,7 @@ export interface Point {
 /** Consecutive entries of one term. `index` is that of the last one. */
 export interface Range extends Point {
   readonly first: number;
-  /** The number of entries that are commands. */
+  /** The number of entries that carry a command. */
   readonly commands: number;
 }
 

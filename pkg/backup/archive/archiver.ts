@@ -1,7 +1,7 @@
 import { type Deferred, deferred } from "../../base/index.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Cancel, Logger, Random, Timers } from "../../runtime/index.js";
-import type { Catalog } from "../catalog.js";
+import { type Catalog, isRestorable } from "../catalog.js";
 import { messageOf } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { type Point, pointName, sequenceOf, timelineId } from "../names.js";
@@ -115,15 +115,16 @@ export class Archiver {
     const previous = this.#writer;
     if (previous !== undefined && previous.term !== term) {
       this.#writer = undefined;
-      this.#finishedTerm = previous.term;
       // This node may hold committed entries that its successor lacks, or be the last one running.
-      await previous.archive(true).catch(() => {});
+      await previous.archive(true).catch((error: unknown) => {
+        if (isLast) throw error;
+      });
+      this.#finishedTerm = previous.term;
     }
-    const leads = ledTerm === term || (isLast && ledTerm !== this.#finishedTerm);
-    this.#isActive = leads;
-    if (!leads) return;
+    this.#isActive = ledTerm === term || (isLast && ledTerm !== this.#finishedTerm);
+    if (ledTerm === undefined || !this.#isActive) return;
     if (this.#writer === undefined) this.#report();
-    this.#writer ??= await this.#openTimeline(term, true);
+    this.#writer ??= await this.#openTimeline(ledTerm, true);
     try {
       await this.#writer.archive(isLast);
     } catch (error) {
@@ -131,7 +132,7 @@ export class Archiver {
       this.#writer = undefined;
       const text = `The backup has a gap and starts again with a snapshot: ${error.message}`;
       this.#deps.logger.log("warn", "backup_gap", text);
-      this.#writer = await this.#openTimeline(term, false);
+      this.#writer = await this.#openTimeline(ledTerm, false);
       await this.#writer.archive(isLast);
     }
     if (!isLast && !this.#isMaintaining) void this.#maintain(this.#writer);
@@ -144,7 +145,7 @@ export class Archiver {
     const found = mayContinue ? await findContinuation(catalog, source, repository) : undefined;
     const start: TimelineStart =
       found === undefined || found.snapshot.index <= modifiedAt
-        ? await this.#startWithSnapshot(id, term)
+        ? await this.#startWithSnapshot(id, term, mayContinue)
         : {
             name: { id, start: found.fork.index, parent: found.parent },
             term,
@@ -164,15 +165,16 @@ export class Archiver {
     return timelineId(last + 1, this.#deps.random.bytes(4));
   }
 
-  async #startWithSnapshot(id: string, term: number): Promise<TimelineStart> {
+  async #startWithSnapshot(id: string, term: number, mayBackdate: boolean): Promise<TimelineStart> {
     const { source, repository, origin, clock } = this.#deps;
     const startAt = (at: Point): TimelineStart => {
       const name = { id, start: at.index, parent: undefined };
       return { name, term, archived: at, snapshot: at, proofFrom: at.index + 1 };
     };
-    // A new database is archived from its first entry, however soon that was written.
+    // A new database is archived from its first entry, however soon that was written. That would make
+    // the successor of a broken timeline overlap with it in time, so that neither is clearly current.
     const { emptyAtMs } = await source.status();
-    if (emptyAtMs !== undefined) {
+    if (mayBackdate && emptyAtMs !== undefined) {
       const start = startAt({ index: 0, term: 0, timeMs: emptyAtMs });
       const content = { metadata: { ...origin, isEmpty: true }, body: [] };
       await repository.write(pointName(start.name, "snapshot", start.snapshot), content);
@@ -181,6 +183,7 @@ export class Archiver {
     if (clock.monotonicMs() < this.#snapshotNotBeforeMs && !this.#isStopping)
       throw new Error(this.#roundError ?? this.#maintenanceError ?? "the last snapshot failed");
     return this.#withSnapshot(async (reader, at) => {
+      if (at.term > term) throw new Error("another node has become the leader");
       const start = startAt(at);
       await uploadSnapshot(this.#deps, start.name, reader, at);
       return start;
@@ -193,10 +196,10 @@ export class Archiver {
     let copyMs: number | undefined;
     try {
       const reader = await source.snapshot();
-      const timeMs = clock.wallMs();
       copyMs = clock.monotonicMs() - beganMs;
       try {
-        return await upload(reader, { ...reader.position, timeMs });
+        const { ledUntilMs } = await source.status();
+        return await upload(reader, { ...reader.position, timeMs: ledUntilMs });
       } finally {
         await reader.close();
       }
@@ -256,7 +259,12 @@ export class Archiver {
 
   async #prune(writer: TimelineWriter): Promise<void> {
     const { repository, schedule, clock } = this.#deps;
+    const { snapshot, archived } = writer;
     const catalog = await repository.catalog();
+    if (!isRestorable(catalog, writer.name, snapshot, archived)) {
+      writer.abandon("objects that it needs have been deleted");
+      return;
+    }
     if (catalog.histories[0]?.id !== writer.name.id) return;
     for (const name of expiredObjects(catalog, schedule, clock.wallMs())) {
       if (this.#writer !== writer || this.#isStopping) return;

@@ -1,5 +1,5 @@
 import { type Catalog, type History, type Segment, segmentsBetween } from "../catalog.js";
-import { unpackEntries } from "../entry-codec.js";
+import { commandOf, unpackEntries } from "../entry-codec.js";
 import { BackupError } from "../errors.js";
 import type { Point } from "../names.js";
 import type { Repository } from "../repository.js";
@@ -75,7 +75,7 @@ async function hasSameCommand(
     if (error instanceof BackupError && error.code !== "BACKUP_UNAVAILABLE") return undefined;
     throw error;
   });
-  const archived = content?.entries.findLast(({ kind }) => kind === "command");
+  const archived = content?.entries.findLast((entry) => commandOf(entry) !== undefined);
   if (archived === undefined) return false;
   const index = archived.index - 1;
   const [term = null] = await source.termsAt([index]);

@@ -2,7 +2,7 @@ import { type LogIndex, toLogIndex } from "../../base/index.js";
 import type { ArchiveHost, BackupHealth, LogArchive } from "../../replication/index.js";
 import type { LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
-import { digestHash, packEntries } from "../entry-codec.js";
+import { commandOf, digestHash, packEntries } from "../entry-codec.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import type { ArchiveProgress, ArchiveSource, PackedRange, SourceStatus } from "./source.js";
 
@@ -97,7 +97,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   }
 
   async stop(timeoutMs: number): Promise<void> {
-    const { timers, logger, host, url } = this.#deps;
+    const { timers, logger, host, log, url } = this.#deps;
     const archiver = this.#archiver;
     if (archiver === undefined) return;
     const isInTime = await new Promise<boolean>((resolve) => {
@@ -112,7 +112,9 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     archiver.close();
     const { isActive, archived, error } = this.#progress ?? {};
     const { index } = host.applied();
-    if (!(isActive || this.#isResponsible()) || (archived?.index ?? -1) >= index) return;
+    if (!(isActive || this.#isResponsible())) return;
+    const nextTerm = archived && log.termAt(toLogIndex(archived.index + 1));
+    if ((archived?.index ?? -1) >= index || (nextTerm ?? 0) > (this.#led?.term ?? 0)) return;
     const reason = (isInTime && error) || `the upload took more than ${Math.round(timeoutMs)} ms`;
     const text = `The backup lacks the last writes until this node or another leader runs again: ${reason}`;
     logger.log("error", "backup_incomplete", text, { url, archived: archived?.index, index });
@@ -153,7 +155,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     if (term === undefined) return undefined;
     const entries = read.at(-1)?.term === term ? read : read.filter((one) => one.term === term);
     let commands = 0;
-    for (const { kind } of entries) if (kind === "command") commands += 1;
+    for (const entry of entries) if (commandOf(entry) !== undefined) commands += 1;
     const index = after.index + entries.length;
     return { first, index, term, commands, bytes: packEntries(entries) };
   }

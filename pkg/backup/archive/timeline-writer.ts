@@ -52,6 +52,7 @@ export class TimelineWriter {
   #head: Point | undefined;
   /** Set during a round, so that it stays set after a failure. */
   #isUncertain = false;
+  #abandoned: string | undefined;
 
   constructor(deps: TimelineDeps, start: TimelineStart) {
     this.#deps = deps;
@@ -69,27 +70,34 @@ export class TimelineWriter {
    * @throws TimelineBroken
    */
   async archive(isLast: boolean): Promise<void> {
-    const { source, clock } = this.#deps;
+    const { source } = this.#deps;
+    if (this.#abandoned !== undefined) throw new TimelineBroken(this.#abandoned);
     const hadFailed = this.#isUncertain;
     this.#isUncertain = true;
-    // Read the clock first: every write that was acknowledged by then is below the checkpoint.
-    const timeMs = clock.wallMs();
-    const { ledUntilMs, appliedIndex } = await source.status();
+    // Every write that was acknowledged by this time is below the checkpoint. A deposed leader keeps
+    // its last time as leader, so that its history never looks newer than its successor's.
+    const { ledUntilMs: timeMs, appliedIndex } = await source.status();
     const isIdle = appliedIndex <= this.archived.index;
     if (hadFailed) await this.#checkHead();
     if (!isIdle) {
       const { index, digest } = await source.checkpoint();
-      while (this.archived.index < index) await this.#archiveSegment(index, digest, timeMs);
+      let isOwnTerm = true;
+      while (isOwnTerm && this.archived.index < index)
+        isOwnTerm = await this.#archiveSegment(index, digest, timeMs);
     }
-    // A deposed leader cannot know that nothing more has been written.
-    const knownUntilMs = Math.max(this.archived.timeMs, Math.min(timeMs, ledUntilMs));
-    const end = { ...this.archived, timeMs: knownUntilMs };
+    const end = { ...this.archived, timeMs };
     if (isLast || this.#isHeadDue(end, isIdle)) await this.#writeHead(end);
     this.completeAtMs = end.timeMs;
     this.#isUncertain = false;
   }
 
-  async #archiveSegment(upTo: number, digest: string, timeMs: number): Promise<void> {
+  /** Makes the next round fail with `TimelineBroken`. */
+  abandon(reason: string): void {
+    this.#abandoned = reason;
+  }
+
+  /** @returns false if the next entry belongs to a later leader, which archives it itself */
+  async #archiveSegment(upTo: number, digest: string, timeMs: number): Promise<boolean> {
     const { source, repository } = this.#deps;
     const parts: PackedRange[] = [];
     let last: Pick<Point, "index" | "term"> = this.archived;
@@ -99,6 +107,7 @@ export class TimelineWriter {
       if (part === undefined)
         throw new TimelineBroken(`entry ${last.index + 1} is no longer in the log`);
       if (parts.length > 0 && part.term !== last.term) break;
+      if (part.term > this.term) return false;
       parts.push(part);
       bytes += part.bytes.length;
       commands += part.commands;
@@ -111,6 +120,7 @@ export class TimelineWriter {
     await repository.write(segmentName(this.name, range), { metadata, body });
     this.archived = range;
     if (commands > 0) this.proofFrom = first;
+    return true;
   }
 
   #isHeadDue(end: Point, isIdle: boolean): boolean {

@@ -1,8 +1,9 @@
 /** Resolves what an operator asks for to a history and a position in it. */
 
-import { decodeLevel, type Entry } from "../../replication/ports/index.js";
+import type { Entry } from "../../replication/ports/index.js";
 import { decodeEnvelope } from "../../storage/index.js";
 import { type Catalog, type History, historyOf, survivingHistories } from "../catalog.js";
+import { commandOf } from "../entry-codec.js";
 import { BackupError } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import type { Repository } from "../repository.js";
@@ -109,12 +110,6 @@ export async function firstTransactionAfter(
     return found.index;
   }
   return undefined;
-}
-
-/** The command that an entry carries, if any. */
-export function commandOf({ kind, payload }: Entry): Uint8Array | undefined {
-  if (kind === "level") return decodeLevel(payload)?.command;
-  return kind === "command" ? payload : undefined;
 }
 
 function timestampOf(entry: Entry): number {

@@ -9,10 +9,10 @@ import {
   type SqliteStorage,
 } from "../../storage/index.js";
 import type { History } from "../catalog.js";
+import { commandOf } from "../entry-codec.js";
 import type { Repository } from "../repository.js";
 import { planRecovery } from "./plan.js";
 import { replay } from "./replay.js";
-import { commandOf } from "./target.js";
 
 /** `schema` counts indexes, constraints, tables, views and sequences. */
 export const RECORD_KINDS = ["nodes", "relationships", "rows", "schema"] as const;

@@ -13,6 +13,8 @@ export interface CompactorDeps {
    * about to be dropped. Returns the index up to which the log may be compacted.
    */
   beforeCompaction(upTo: LogIndex): Promise<LogIndex>;
+  /** Lowers the target of a compaction to keep entries that the continuous backup still needs. */
+  compactable?(upTo: LogIndex): LogIndex;
   cut(base: Position): void;
   /**
    * Checks whether the state machine has lost applied entries. Called before compaction relies on
@@ -103,7 +105,9 @@ export class Compactor {
     const durable = await stateMachine.durablePosition();
     const upTo = durable.index - trailingEntries;
     if (upTo - log.firstIndex < entriesMin) return;
-    const allowed = await this.#deps.beforeCompaction(upTo as LogIndex);
+    const released = this.#deps.compactable?.(upTo as LogIndex) ?? upTo;
+    if (released < log.firstIndex) return;
+    const allowed = await this.#deps.beforeCompaction(released as LogIndex);
     if (allowed < log.firstIndex) return;
     await log.truncatePrefix(allowed);
     this.#deps.cut(log.base);

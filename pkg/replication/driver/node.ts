@@ -185,7 +185,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#lastView = this.#driver.view();
     this.#compactor = new Compactor({
       ...deps,
-      beforeCompaction: (upTo) => mode.beforeCompaction(this.#archive?.compactable(upTo) ?? upTo),
+      beforeCompaction: (upTo) => mode.beforeCompaction(upTo),
+      compactable: (upTo) => this.#archive?.compactable(upTo) ?? upTo,
       cut: (base) => mode.cut(base),
       detectRollback: () => this.#driver.applier.detectRollback(),
     });

@@ -6,8 +6,8 @@ import { runRounds } from "./rounds.js";
 
 /** `SIM_SEED` sets the first seed, and `SIM_COUNT` the number of runs in each mode. */
 const FIRST = Number(process.env.SIM_SEED ?? 1);
-const SEEDS = 10;
-const COUNT = runsOf(SEEDS);
+/** With five rounds each, 200 rounds in all. A run costs more the more nodes it has. */
+const SEEDS = { standalone: 14, ha_standby: 14, raft: 8, multi_region: 4 };
 const ROUNDS = 5;
 
 beforeAll(async () => {
@@ -19,21 +19,23 @@ describe("continuous backup under failovers, outages of the bucket and clean sto
   it.each(MODES)(
     "BK-1 BK-2 BK-3 BK-5 BK-7 %s: a restore to a random position equals the model",
     async (mode) => {
+      const count = runsOf(SEEDS[mode]);
       const problems: string[] = [];
       const counts: Record<string, number> = {};
-      for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+      for (let seed = FIRST; seed < FIRST + count; seed += 1) {
         const outcome = await runRounds(mode, seed, ROUNDS);
         problems.push(...outcome.problems.map((text) => `seed ${seed}: ${text}`));
-        for (const [what, count] of Object.entries(outcome.counts))
-          counts[what] = (counts[what] ?? 0) + count;
+        for (const [what, times] of Object.entries(outcome.counts))
+          counts[what] = (counts[what] ?? 0) + times;
       }
       if (process.env.SIM_COUNT !== undefined)
         process.stdout.write(`${mode}: ${JSON.stringify(counts)}\n`);
       expect(problems).toEqual([]);
-      expect(counts.rounds).toBe(COUNT * ROUNDS);
+      expect(counts.rounds).toBe(count * ROUNDS);
       const situations = ["clean stop", "several snapshots", "pruned", "gap"];
       if (mode === "ha_standby") situations.push("lost writes kept");
-      const missed = COUNT < SEEDS ? [] : situations.filter((one) => counts[one] === undefined);
+      const missed =
+        count < SEEDS[mode] ? [] : situations.filter((one) => counts[one] === undefined);
       expect(missed).toEqual([]);
     },
     36_000_000,

@@ -8,11 +8,11 @@ import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topolog
 import { MemoryBucket, unavailable } from "../../support/backup/memory-bucket.js";
 import { type SeededRandom, SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
 import { Machine } from "../queries/machine.js";
-import { settleDisk } from "../support/settle-disk.js";
+import { settleDiskAndRemovals } from "../support/settle-disk.js";
 
 /** Production nodes on simulated machines, of which the first site writes to a simulated bucket. */
 export class BackupSimulation {
-  readonly time = new VirtualTime({ settle: settleDisk });
+  readonly time = new VirtualTime({ settle: settleDiskAndRemovals });
   readonly random: SeededRandom;
   readonly bucket = new MemoryBucket();
   readonly folder = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "backup-"));
@@ -97,7 +97,8 @@ export class BackupSimulation {
       if (found !== undefined) return found;
       await this.wait(100);
     }
-    throw new Error(`timed out waiting for ${what}`);
+    const states = this.machines.map(({ process }) => process?.replicator?.health());
+    throw new Error(`timed out waiting for ${what}: ${JSON.stringify(await Promise.all(states))}`);
   }
 
   leader(machines = this.machines): Machine | undefined {

@@ -28,10 +28,16 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
     const { clusterId, model } = await originOf(plan, repository);
     const isEnd = plan.position === history.end.index;
     const timeMs = atMs ?? (isEnd ? history.end.timeMs : undefined);
+    const others = catalog.histories.length - 1;
     const source = {
       clusterId,
       model,
-      details: { from: url, timeline: history.id, ...(timeMs && { time: timeText(timeMs) }) },
+      details: {
+        from: url,
+        timeline: history.id,
+        ...(timeMs && { time: timeText(timeMs) }),
+        ...(others > 0 && { others: `${others}; nornicctl backup list shows these histories` }),
+      },
     };
     const load = (storage: Parameters<typeof replay>[2]) =>
       replay(plan, repository, storage, { onProgress: io.progress });
