@@ -31,7 +31,9 @@ const library: Measure = async (dataDir, settings) => {
   const measured = await closedLoop(256, () => {
     const number = sequence++;
     const properties = { value: valueAt(number), number };
-    return node.replicator.apply(encodeOperations([{ op: "put_node", id: keyOf(number), properties }]));
+    return node.replicator.apply(
+      encodeOperations([{ op: "put_node", id: keyOf(number), properties }]),
+    );
   });
   clearInterval(sampler);
   await node.close();

@@ -13,7 +13,7 @@ describe("continuous backup to a bucket while leaders are killed", requires("sea
   });
   afterAll(() => server?.close());
 
-  it.each(MODES.flatMap((mode) => [2, 3].map((seed) => [mode, seed] as const)))(
+  it.each(MODES.flatMap((mode) => [1, 2].map((seed) => [mode, seed] as const)))(
     "BK-7 %s, seed %i: each restore to a random position equals the model",
     (mode, seed) => runProcessRounds({ mode, seed, rounds: ROUNDS, server }),
     120_000 * (ROUNDS + 1),

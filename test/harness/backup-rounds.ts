@@ -3,7 +3,11 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect } from "vitest";
 import { run } from "../../cmd/nornicctl/testing.js";
-import { LocalCluster, loopbackAddresses, type Topology } from "../../cmd/testing/launcher/index.js";
+import {
+  LocalCluster,
+  loopbackAddresses,
+  type Topology,
+} from "../../cmd/testing/launcher/index.js";
 import type { Mode } from "../../pkg/replication/index.js";
 import { openRegionStorage, openSqliteStorage } from "../../pkg/storage/index.js";
 import { BackupModel, readGraph } from "../support/backup/model.js";
@@ -39,7 +43,12 @@ const TOPOLOGIES: Readonly<Record<Mode, Topology>> = {
   raft: { mode: "raft", voters: NODES },
   multi_region: { mode: "multi_region", regions: { eu: NODES, us: ["u"] } },
 };
-const IDS = { standalone: ["a"], ha_standby: ["w", "a", "b"], raft: NODES, multi_region: [...NODES, "u"] };
+const IDS = {
+  standalone: ["a"],
+  ha_standby: ["w", "a", "b"],
+  raft: NODES,
+  multi_region: [...NODES, "u"],
+};
 const PAIR = {
   NORNICDB_CLUSTER_HA_SYNC_MODE: "async",
   NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "200",
@@ -59,7 +68,12 @@ export interface RoundOptions {
  * Runs real processes against a real bucket. Each round kills the leader during writes, and restores
  * a random position with nornicctl. A clean stop of all nodes ends the run.
  */
-export async function runProcessRounds({ mode, seed, rounds, server }: RoundOptions): Promise<void> {
+export async function runProcessRounds({
+  mode,
+  seed,
+  rounds,
+  server,
+}: RoundOptions): Promise<void> {
   const backup = {
     ...server.environment(),
     NORNICDB_BACKUP_URL: `s3://${BUCKET}/${mode}-${seed}`,

@@ -12,14 +12,26 @@ function open() {
   const deps = { host, log: node, logBytesMax: 1_000, clock: time, logger: silentLogger };
   const archive = new NodeArchive(deps as unknown as NodeArchiveDeps);
   const lead = () => archive.leadershipChanged({ ...node, isLeader: true } as never);
-  return { time, node, archive, lead, compactable: (at: number) => archive.compactable(toLogIndex(at)) };
+  return {
+    time,
+    node,
+    archive,
+    lead,
+    compactable: (at: number) => archive.compactable(toLogIndex(at)),
+  };
 }
 
 it("BK-4 a leader keeps unarchived entries only while the log is small and the disk has room", () => {
   const { node, archive, lead, compactable } = open();
   lead();
   expect(compactable(500)).toBe(0);
-  const progress = { isActive: true, timeline: "", archived: null, snapshotAtMs: null, error: null };
+  const progress = {
+    isActive: true,
+    timeline: "",
+    archived: null,
+    snapshotAtMs: null,
+    error: null,
+  };
   archive.report({ ...progress, retainFrom: 41 });
   expect([compactable(500), compactable(30)]).toEqual([40, 30]);
   node.sizeBytes = 1_001;

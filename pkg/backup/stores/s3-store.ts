@@ -152,9 +152,10 @@ export class S3Store implements ObjectStore {
         if (isTransient(error) && statusOf(error) !== 501) throw error;
       });
     const { Upload = [] } = Object(Object(await this.#request(0, list)).ListMultipartUploadsResult);
-    for (const { Key, UploadId, Initiated } of [Upload].flat()) {
-      const isOwn = Key.startsWith(this.#prefix) && parseName(Key.slice(this.#prefix.length));
-      if (isOwn && Date.parse(Initiated) < beforeMs) await this.#abort(Key, UploadId);
+    for (const { Key, UploadId } of [Upload].flat()) {
+      // The name's time is used, because some services do not report when an upload began.
+      const own = Key.startsWith(this.#prefix) && parseName(Key.slice(this.#prefix.length));
+      if (own && own.timeMs < beforeMs) await this.#abort(Key, UploadId);
     }
   }
 

@@ -42,6 +42,12 @@ it.each([
   }
   const [history] = (await repository.catalog()).histories;
   expect(history).toMatchObject({ id: CHILD.id, snapshots: [AT], end: END });
-  expect(await repository.read(snapshot)).toEqual({ metadata: ORIGIN, bytes: Buffer.from("the store") });
-  expect(await repository.readSegment(history!.segments[0]!)).toEqual({ entries: ENTRIES, digest: "d1" });
+  expect(await repository.read(snapshot)).toEqual({
+    metadata: ORIGIN,
+    bytes: Buffer.from("the store"),
+  });
+  expect(await repository.readSegment(history!.segments[0]!)).toEqual({
+    entries: ENTRIES,
+    digest: "d1",
+  });
 });

@@ -43,7 +43,10 @@ async function start(name: string, environment: Record<string, string>): Promise
     NORNICDB_SQL_ENABLED: "true",
     NORNICDB_SQL_ADDR: "127.0.0.1:0",
   };
-  const node = await startNornicd({ dataDir: at(name), environment: { ...listeners, ...environment } });
+  const node = await startNornicd({
+    dataDir: at(name),
+    environment: { ...listeners, ...environment },
+  });
   nodes.push(node);
   return node;
 }
@@ -91,7 +94,11 @@ describe("the backup of a node that was stopped cleanly", () => {
 
   beforeAll(async () => {
     const node = await start("node", { ...KEY, NORNICDB_BACKUP_URL: urlOf("backup") });
-    await execute(node, "cypher", "UNWIND range(1, 5) AS i CREATE (:Confidential {i: i})-[:R]->(:B)");
+    await execute(
+      node,
+      "cypher",
+      "UNWIND range(1, 5) AS i CREATE (:Confidential {i: i})-[:R]->(:B)",
+    );
     times.push(await pause());
     await untilArchived(node);
     await execute(node, "cypher", "MATCH (n:Confidential) WHERE n.i < 3 SET n.seen = true");
@@ -110,7 +117,12 @@ describe("the backup of a node that was stopped cleanly", () => {
 
   it("lists what each transaction did, and omits a rejected one", async () => {
     const { out } = await run(["backup", "log", ...from], KEY);
-    expect(out.trimEnd().split("\n").map((line) => line.split(/ {2,}/).slice(2))).toEqual([
+    expect(
+      out
+        .trimEnd()
+        .split("\n")
+        .map((line) => line.split(/ {2,}/).slice(2)),
+    ).toEqual([
       ["created", "changed", "deleted"],
       ["10 nodes, 5 relationships", "-", "-"],
       ["-", "2 nodes", "-"],
@@ -145,7 +157,9 @@ describe("the backup of a node that was stopped cleanly", () => {
     expect([...restored, await restoredNodes(from)]).toEqual([10, 10, 5, 5]);
     for (const target of ["--at=2001-01-01", "--at=2999-01-01", "--position=999", "--timeline=x"])
       expect(await restoredNodes([...from, target])).toMatchObject({ code: "BACKUP_TARGET" });
-    expect(await restoredNodes(["--from", urlOf("nothing")])).toMatchObject({ code: "BACKUP_MISSING" });
+    expect(await restoredNodes(["--from", urlOf("nothing")])).toMatchObject({
+      code: "BACKUP_MISSING",
+    });
     expect(await restoredNodes([...from, "--at=yesterday"])).toMatchObject({ code: "USAGE" });
   });
 
@@ -163,24 +177,31 @@ describe("the backup of a node that was stopped cleanly", () => {
     ["a truncated segment", "log", 0, (file: string) => truncateSync(file, 100), "BACKUP_CORRUPT"],
   ] as const;
 
-  it.each(DEFECTS)("BK-6 names %s and leaves the target untouched", async (name, kind, index, damage, code) => {
-    cpSync(at("backup"), at(name), { recursive: true });
-    const object = objectsOf(name, kind).at(index) as string;
-    damage(path.join(at(name), object));
-    const named = code === "BACKUP_CORRUPT" ? object : object.match(/^.*\/(log-\d+-\d+|snapshot)-/)?.[0];
-    const error = { code, cause: expect.stringContaining(named as string) };
-    const before = directoryHashes(at("node"));
-    for (const target of [at("node"), at("new/directory")]) {
-      const args = ["restore", "--from", at(name), "--data-dir", target, "--force"];
-      expect(await json(args)).toMatchObject({ error });
-    }
-    expect([directoryHashes(at("node")), existsSync(at("new"))]).toEqual([before, false]);
-    expect(await json(["backup", "verify", "--from", at(name)])).toMatchObject({ error });
-  });
+  it.each(DEFECTS)(
+    "BK-6 names %s and leaves the target untouched",
+    async (name, kind, index, damage, code) => {
+      cpSync(at("backup"), at(name), { recursive: true });
+      const object = objectsOf(name, kind).at(index) as string;
+      damage(path.join(at(name), object));
+      const named =
+        code === "BACKUP_CORRUPT" ? object : object.match(/^.*\/(log-\d+-\d+|snapshot)-/)?.[0];
+      const error = { code, cause: expect.stringContaining(named as string) };
+      const before = directoryHashes(at("node"));
+      for (const target of [at("node"), at("new/directory")]) {
+        const args = ["restore", "--from", at(name), "--data-dir", target, "--force"];
+        expect(await json(args)).toMatchObject({ error });
+      }
+      expect([directoryHashes(at("node")), existsSync(at("new"))]).toEqual([before, false]);
+      expect(await json(["backup", "verify", "--from", at(name)])).toMatchObject({ error });
+    },
+  );
 
   it("BK-6 names a wrong or absent key", async () => {
     const wrong = await restoredNodes(from, { NORNICDB_BACKUP_ENCRYPTION_KEY: "x".repeat(32) });
-    expect(wrong).toMatchObject({ code: "BACKUP_KEY", cause: expect.stringContaining("different key") });
+    expect(wrong).toMatchObject({
+      code: "BACKUP_KEY",
+      cause: expect.stringContaining("different key"),
+    });
     expect(await restoredNodes(from, {})).toMatchObject({ code: "BACKUP_KEY" });
     expect(existsSync(at(`restored-${directories}`))).toBe(false);
   });
@@ -189,8 +210,14 @@ describe("the backup of a node that was stopped cleanly", () => {
     cpSync(at("backup"), at("shared"), { recursive: true });
     const shared = ["--from", urlOf("shared")];
     const environment = { ...KEY, NORNICDB_BACKUP_URL: urlOf("shared") };
-    await json(["restore", "--data-dir", at("rolled-back"), "--at", times[1] as string], environment);
-    for (const [name, expected] of [["rolled-back", 11], ["wiped", 1]] as const) {
+    await json(
+      ["restore", "--data-dir", at("rolled-back"), "--at", times[1] as string],
+      environment,
+    );
+    for (const [name, expected] of [
+      ["rolled-back", 11],
+      ["wiped", 1],
+    ] as const) {
       const node = await start(name, environment);
       await put(node, "later");
       await node.kill("SIGTERM");
@@ -221,7 +248,10 @@ describe("a running node", () => {
         return !objectsOf(name, "snapshot")[0]?.includes("snapshot-0000000000000000");
       });
       await until("the backup is valid", async () => (await verify()).snapshots === 2);
-      await until("the directory is removed", async () => rmSync(at(name), { recursive: true }) ?? true);
+      await until(
+        "the directory is removed",
+        async () => rmSync(at(name), { recursive: true }) ?? true,
+      );
       await put(node, "other");
       await until("the backup is complete again", async () => (await verify()).nodes === 2);
       expect(await backupStatus(node)).toMatchObject({ state: "archiving" });
@@ -233,23 +263,32 @@ describe("a running node", () => {
     const [token, writer] = ["backup-token-0123456", "writer-token-0123456"];
     writeFileSync(at("tokens"), `backup nightly ${token}\nwrite app ${writer}\n`);
     const node = await start("guarded", { NORNICDB_AUTH_TOKENS_FILE: at("tokens") });
-    const ctl = (as: string, ...args: string[]) => run([...args, "--endpoint", node.url, "--token", as]);
+    const ctl = (as: string, ...args: string[]) =>
+      run([...args, "--endpoint", node.url, "--token", as]);
     const statusOf = async (route: string, method = "GET") =>
-      (await fetch(node.url + route, { method, headers: { authorization: `Bearer ${token}` } })).status;
+      (await fetch(node.url + route, { method, headers: { authorization: `Bearer ${token}` } }))
+        .status;
     expect([await statusOf("/metrics"), await statusOf("/nodes/a")]).toEqual([200, 403]);
     expect(await statusOf("/admin/raft/snapshot", "POST")).toBe(403);
-    for (const language of ["cypher", "sql"]) expect((await ctl(token, language, "SELECT 1")).exit).toBe(1);
+    for (const language of ["cypher", "sql"])
+      expect((await ctl(token, language, "SELECT 1")).exit).toBe(1);
     expect((await ctl(writer, "snapshot", "save", "-")).err).toContain("FORBIDDEN");
     expect((await ctl(writer, "cypher", "CREATE ()")).exit).toBe(0);
     const { bytes } = await ctl(token, "snapshot", "save", "-");
     writeFileSync(at("saved.gz"), gzipSync(bytes));
-    for (const [file, input] of [["-", bytes], ["-", gzipSync(bytes)], [at("saved.gz"), ""]] as const) {
+    for (const [file, input] of [
+      ["-", bytes],
+      ["-", gzipSync(bytes)],
+      [at("saved.gz"), ""],
+    ] as const) {
       expect((await run(["snapshot", "info", file], {}, input)).out).toMatch(/^valid +yes$/m);
       const args = ["snapshot", "restore", file, "--data-dir", at("piped"), "--force"];
       expect(await run(args, {}, input)).toMatchObject({ exit: 0, err: "" });
     }
     const info = async (input: Buffer) => (await run(["snapshot", "info", "-"], {}, input)).err;
-    expect(await info(gzipSync(bytes).subarray(0, 200))).toContain("gzip stream is corrupt or truncated");
+    expect(await info(gzipSync(bytes).subarray(0, 200))).toContain(
+      "gzip stream is corrupt or truncated",
+    );
     expect(await info(Buffer.from("28b52ffd0000", "hex"))).toContain("compressed with zstd");
     expect(await info(Buffer.alloc(0))).toContain("truncated");
   });

@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { run } from "../../../cmd/nornicctl/testing.js";
-import { MODES } from "../../../pkg/replication/index.js";
 import { S3Store } from "../../../pkg/backup/stores/s3-store.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
 import { backupStatus, runProcessRounds } from "../../harness/backup-rounds.js";
@@ -54,7 +53,9 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
     const { client } = server;
     await client.putObject("paged-other/t0/object", "x");
     for (let at = 0; at < names.length; at += 50)
-      await Promise.all(names.slice(at, at + 50).map((one) => client.putObject(`paged/${one}`, "x")));
+      await Promise.all(
+        names.slice(at, at + 50).map((one) => client.putObject(`paged/${one}`, "x")),
+      );
     const listed = await storeAt(`${BUCKET}/paged`).list();
     expect(listed.map(({ name }) => name).sort()).toEqual(names.sort());
     expect(count(/continuation-token/)).toBe(1);
@@ -80,11 +81,14 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
     const store = storeAt(`${BUCKET}/aborted`);
     proxy.faultOf = (request) => (request.includes("partNumber=2") ? "throttle" : undefined);
     await expect(store.put(SNAPSHOT, inPieces(randomBytes(9 * MIB)))).rejects.toThrow("status 503");
-    expect([await store.list(), await openUploads()]).toEqual([[], expect.not.stringContaining("aborted")]);
+    expect([await store.list(), await openUploads()]).toEqual([
+      [],
+      expect.not.stringContaining("aborted"),
+    ]);
     await server.client.getMultipartUploadId(`aborted/${SNAPSHOT}`);
-    await store.removeIncomplete(0);
+    await store.removeIncomplete(Date.UTC(2026, 0, 1));
     expect(await openUploads()).toContain("aborted");
-    await store.removeIncomplete(Date.now() + 60_000);
+    await store.removeIncomplete(Date.UTC(2026, 0, 2));
     expect(await openUploads()).not.toContain("aborted");
   });
 
@@ -110,12 +114,17 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
     proxy.faultOf = () => "hang";
     proxy.requests.length = 0;
     for (let at = 0; at < 20 || proxy.requests.length === 0; at += 1)
-      expect((await httpRequest(`${node.url}/nodes/n${at % 20}`, "PUT", {})).status).toBeLessThan(300);
+      expect((await httpRequest(`${node.url}/nodes/n${at % 20}`, "PUT", {})).status).toBeLessThan(
+        300,
+      );
     proxy.faultOf = () => "reset";
     proxy.dropConnections();
     await until("the failure is reported", state("failing"));
     const status = await run(["status", "--endpoint", node.url]);
-    expect([status.exit, status.out]).toEqual([0, expect.stringMatching(/^backup .*failing: s3:/m)]);
+    expect([status.exit, status.out]).toEqual([
+      0,
+      expect.stringMatching(/^backup .*failing: s3:/m),
+    ]);
     const metrics = (await httpRequest(`${node.url}/metrics`)).text;
     expect(metrics).toContain(`nornicdb_backup_failing{url="${url}"} 1`);
     proxy.faultOf = () => undefined;
@@ -123,10 +132,11 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
     await node.kill("SIGKILL");
     const verified = await run(["backup", "verify", "--json"], environment);
     expect(JSON.parse(verified.out)).toMatchObject({ valid: true, first: 0, nodes: 20 });
-    expect(node.log()).not.toContain(environment.NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY);
+    expect(node.log()).not.toContain(server.access().secretAccessKey);
   });
 
-  it.each(MODES)("BK-7 %s: restores after a kill and a clean stop equal the model", (mode) =>
+  // test/chaos/backup.test.ts runs more rounds, in every mode.
+  it.each(["ha_standby", "raft"] as const)("BK-7 %s: restores after a kill and a clean stop equal the model", (mode) =>
     runProcessRounds({ mode, seed: 1, rounds: 1, server }),
   );
 });

@@ -188,7 +188,9 @@ class Run {
     this.#restores += 1;
     const path = join(this.sim.folder, `restored-${this.#restores}`, "graph.db");
     const options = { path, clusterId, threads: "single" } as const;
-    const storage = await (model === "region" ? openRegionStorage(options) : openSqliteStorage(options));
+    const storage = await (model === "region"
+      ? openRegionStorage(options)
+      : openSqliteStorage(options));
     try {
       await replay(plan, this.#repository, storage);
       return await read(storage);
