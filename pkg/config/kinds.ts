@@ -233,7 +233,7 @@ export const secret: Kind<Secret> = {
 export const credential: Kind<Secret> = { ...secret, allowed: "a string of 1 to 4096 characters" };
 
 export const encryptionKey: Kind<Secret> = {
-  name: "secret",
+  name: "key",
   allowed: "a random string of 32 to 4096 characters (openssl rand -base64 32)",
   schema: { type: "string", minLength: 32, maxLength: 4096 },
   parse: (given) => (given.trim().length >= 32 ? secret.parse(given.trim()) : undefined),
@@ -241,11 +241,11 @@ export const encryptionKey: Kind<Secret> = {
 };
 
 /** A URL with one of these protocols, and without credentials, a query or a fragment. */
-function url(allowed: string, pattern: RegExp): Kind<string> {
+function url(name: string, allowed: string, pattern: RegExp): Kind<string> {
   const isValid = (given: string) =>
     pattern.test(given) && !/[?#]|^[^/]*\/\/[^/]*@/.test(given) && URL.canParse(given);
   return {
-    name: "url",
+    name,
     allowed,
     schema: { type: "string" },
     parse: (given) => (isValid(given) ? text.parse(given) : undefined),
@@ -254,11 +254,13 @@ function url(allowed: string, pattern: RegExp): Kind<string> {
 }
 
 export const backupUrl = url(
+  "location",
   "file:///ABSOLUTE/PATH or s3://BUCKET/PREFIX",
   /^(file:\/\/\/.|s3:\/\/[\w.-]+(\/|$))/,
 );
 
 export const endpointUrl = url(
+  "url",
   "an http:// or https:// URL without credentials",
   /^https?:\/\/[^/]/,
 );

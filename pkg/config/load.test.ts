@@ -57,6 +57,12 @@ const EXAMPLES: Record<string, { good: [string, string]; bad: string[] }> = {
   },
   "list of text": { good: ["a,b", "c"], bad: ["a,\u0000"] },
   secret: { good: ["0123456789abcdef", "fedcba9876543210"], bad: ["x".repeat(5000)] },
+  key: { good: ["a".repeat(32), "b".repeat(44)], bad: ["password", "x".repeat(5000)] },
+  location: {
+    good: ["file:///a/b", "file:///c"],
+    bad: ["/a/b", "file://a/b", "s3://", "s3://user:secret@bucket", "s3://bucket?x=1", "ftp://a"],
+  },
+  url: { good: ["http://127.0.0.1:1", "https://localhost"], bad: ["localhost:1", "http://u:p@localhost"] },
   credentials: { good: ["u:p", "v:q"], bad: ["user", ":p", "u:"] },
   fallback: { good: ["refuse", "async:5s"], bad: ["async", "async:9000h", "later"] },
 };
@@ -129,6 +135,17 @@ describe.each(SETTING_NAMES.map((name) => ({ name })))("$name", ({ name }) => {
 });
 
 describe("loadConfig", () => {
+  it("requires an endpoint and credentials for a bucket, and warns of unused backup settings", () => {
+    const missing = problemsOf({ env: { NORNICDB_BACKUP_URL: "s3://bucket/prefix" } });
+    expect(missing.map(({ setting }) => setting?.replace("NORNICDB_BACKUP_S3_", "")).sort()).toEqual([
+      "ACCESS_KEY_ID",
+      "ENDPOINT",
+      "SECRET_ACCESS_KEY",
+    ]);
+    const { warnings } = loadConfig({ env: { NORNICDB_BACKUP_RETENTION: "1h" } });
+    expect(renderProblems(warnings)).toContain("has no effect without NORNICDB_BACKUP_URL");
+  });
+
   it("a flag overrides the environment, and an option overrides a flag (FC-162)", () => {
     const env = { NORNICDB_DATA_DIR: "/env" };
     const loaded = loadConfig({ env, flags: { "data-dir": "/flag" } });

@@ -1,12 +1,12 @@
-import { randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { mkdir, open, readdir, rename, rm, rmdir, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { BackupError, messageOf, missingObject } from "../errors.js";
+import { parseName } from "../names.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";
 
-const PARTIAL = /\.partial-[0-9a-f-]{36}$/;
+const PARTIAL = /\.partial$/;
 /** Timelines, and those of the regions one level below. */
 const DEPTH_MAX = 3;
 const READ_BYTES = 1024 * 1024;
@@ -66,7 +66,8 @@ export class DirectoryStore implements ObjectStore {
 
   async put(name: string, body: AsyncIterable<Uint8Array>): Promise<void> {
     const path = join(this.#root, name);
-    const partial = `${path}.partial-${randomUUID()}`;
+    // No other process writes to this timeline.
+    const partial = `${path}.partial`;
     try {
       const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       for (let at = dirname(path); created !== undefined && at.length >= created.length; ) {
@@ -83,7 +84,7 @@ export class DirectoryStore implements ObjectStore {
   }
 
   async #write(path: string, body: AsyncIterable<Uint8Array>): Promise<void> {
-    const handle = await open(path, "wx", 0o600);
+    const handle = await open(path, "w", 0o600);
     try {
       for await (const part of body) {
         const { bavail, bsize } = await statfs(this.#root);
@@ -114,7 +115,7 @@ export class DirectoryStore implements ObjectStore {
 
   async removeIncomplete(beforeMs: number): Promise<void> {
     for await (const { name, mtimeMs } of this.#walk("", 1))
-      if (PARTIAL.test(name) && mtimeMs < beforeMs) await this.delete(name);
+      if (PARTIAL.test(name) && parseName(name.replace(PARTIAL, "")) && mtimeMs < beforeMs) await this.delete(name);
   }
 
   close(): void {}

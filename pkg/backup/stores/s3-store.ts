@@ -183,7 +183,7 @@ export class S3Store implements ObjectStore {
   async #attempt<T>(timeoutMs: number, send: (s3: S3mini) => Promise<T>): Promise<T> {
     const request = new AbortController();
     const cancel = this.#timers.after(timeoutMs, () =>
-      request.abort(new Error(`no response within ${timeoutMs} ms`)),
+      request.abort(new Error(`no response within ${Math.round(timeoutMs / 1_000)} s`)),
     );
     this.#inFlight.add(request);
     const s3 = new S3mini({
