@@ -88,6 +88,13 @@ describe("retention", () => {
     expect(expired([...BASE, ...later], 99, 2)).toEqual([]);
   });
 
+  it("BK-5 leaves no hole after a snapshot that only a superseded history needs", () => {
+    const current = [second.log(11, 20, 2, 3), second.snapshot(20, 2, 3), second.log(21, 22, 2, 20)];
+    const lost = first.log(11, 12, 1, 4);
+    expect(expired([...BASE, lost, ...current], 13.5)).toEqual([]);
+    expect(expired([...BASE, lost, ...current], 15)).toEqual([...BASE, lost, current[0]]);
+  });
+
   it("BK-5 keeps an old history until the new one covers the whole window", () => {
     const wiped = timeline(2, 0);
     const names = [...BASE, wiped.snapshot(0, 0, 50), wiped.log(1, 2, 1, 50)];

@@ -62,7 +62,10 @@ const EXAMPLES: Record<string, { good: [string, string]; bad: string[] }> = {
     good: ["file:///a/b", "file:///c"],
     bad: ["/a/b", "file://a/b", "s3://", "s3://user:secret@bucket", "s3://bucket?x=1", "ftp://a"],
   },
-  url: { good: ["http://127.0.0.1:1", "https://localhost"], bad: ["localhost:1", "http://u:p@localhost"] },
+  url: {
+    good: ["http://127.0.0.1:1", "https://localhost"],
+    bad: ["localhost:1", "http://u:p@localhost"],
+  },
   credentials: { good: ["u:p", "v:q"], bad: ["user", ":p", "u:"] },
   fallback: { good: ["refuse", "async:5s"], bad: ["async", "async:9000h", "later"] },
 };
@@ -137,11 +140,9 @@ describe.each(SETTING_NAMES.map((name) => ({ name })))("$name", ({ name }) => {
 describe("loadConfig", () => {
   it("requires an endpoint and credentials for a bucket, and warns of unused backup settings", () => {
     const missing = problemsOf({ env: { NORNICDB_BACKUP_URL: "s3://bucket/prefix" } });
-    expect(missing.map(({ setting }) => setting?.replace("NORNICDB_BACKUP_S3_", "")).sort()).toEqual([
-      "ACCESS_KEY_ID",
-      "ENDPOINT",
-      "SECRET_ACCESS_KEY",
-    ]);
+    expect(
+      missing.map(({ setting }) => setting?.replace("NORNICDB_BACKUP_S3_", "")).sort(),
+    ).toEqual(["ACCESS_KEY_ID", "ENDPOINT", "SECRET_ACCESS_KEY"]);
     const { warnings } = loadConfig({ env: { NORNICDB_BACKUP_RETENTION: "1h" } });
     expect(renderProblems(warnings)).toContain("has no effect without NORNICDB_BACKUP_URL");
   });

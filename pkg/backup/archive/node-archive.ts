@@ -115,7 +115,8 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     if (!(isActive || this.#isResponsible())) return;
     const nextTerm = archived && log.termAt(toLogIndex(archived.index + 1));
     if ((archived?.index ?? -1) >= index || (nextTerm ?? 0) > (this.#led?.term ?? 0)) return;
-    const reason = (isInTime && error) || `the upload took more than ${Math.round(timeoutMs / 1_000)} s`;
+    const reason =
+      (isInTime && error) || `the upload took more than ${Math.round(timeoutMs / 1_000)} s`;
     const text = `The backup lacks the last writes until this node or another leader runs again: ${reason}`;
     logger.log("error", "backup_incomplete", text, { url, archived: archived?.index, index });
   }

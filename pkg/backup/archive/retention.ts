@@ -1,4 +1,4 @@
-import type { Catalog, History, Timeline } from "../catalog.js";
+import type { Catalog, History } from "../catalog.js";
 import { BACKUP_LIMITS } from "../limits.js";
 
 export interface RetentionPolicy {
@@ -32,27 +32,33 @@ export function expiredObjects(
     current.snapshots.length >= snapshotsMin && (current.snapshots[0]?.timeMs ?? nowMs) <= cutoffMs;
   // An idle writer leaves a head marker only once in a while, and may still be running.
   const quietSinceMs = Math.min(cutoffMs, nowMs - 2 * BACKUP_LIMITS.idleHeadMs);
+  const kept = [current, ...others.filter(({ end }) => !coversWindow || end.timeMs >= quietSinceMs)];
   const needed = new Set<string>();
-  const linked = new Set<Timeline>();
-  for (const history of [current, ...others]) {
-    const isCurrent = history === current;
-    if (!isCurrent && coversWindow && history.end.timeMs < quietSinceMs) continue;
-    const from = oldestNeeded(history, cutoffMs, isCurrent ? snapshotsMin : 1);
-    for (const { name, index } of [...history.snapshots, ...history.segments])
-      if (index >= from) needed.add(name);
-    const { timelines: path } = history;
-    for (const [at, timeline] of path.entries())
-      if ((path[at + 1]?.start ?? from) >= from) linked.add(timeline);
+  for (const history of kept) {
+    const from = oldestNeeded(history, cutoffMs, history === current ? snapshotsMin : 1);
+    for (const { name, index } of history.snapshots) if (index >= from) needed.add(name);
   }
-  const isRecent = ({ heads, segments }: Timeline) =>
-    [heads.at(-1), segments.at(-1)].some((last) => last && last.timeMs >= quietSinceMs);
+  // A snapshot that one history needs may precede another too, which then keeps all that follows it.
+  for (let size = 0; size !== needed.size; ) {
+    size = needed.size;
+    for (const history of kept) keepFromFirstNeeded(history, needed);
+  }
+  const ancestors = new Set(kept.flatMap((history) => history.timelines));
   // A timeline that another history contains may belong to a new leader that is still catching up.
-  const settled = timelines.filter((timeline) => linked.has(timeline) || !isRecent(timeline));
-  return [
-    ...settled.flatMap(({ snapshots }) => snapshots),
-    ...settled.flatMap((one) => (linked.has(one) ? one.heads.slice(0, -1) : one.heads)),
-    ...settled.flatMap(({ segments }) => segments),
-  ]
-    .map(({ name }) => name)
+  const settled = timelines.filter(
+    (one) => ancestors.has(one) || (one.heads.at(-1)?.timeMs ?? 0) < quietSinceMs,
+  );
+  return (["snapshots", "heads", "segments"] as const)
+    .flatMap((kind) => settled.flatMap((timeline) => timeline[kind].map(({ name }) => name)))
     .filter((name) => !needed.has(name));
+}
+
+function keepFromFirstNeeded({ snapshots, segments, timelines }: History, needed: Set<string>): void {
+  const from = snapshots.find(({ name }) => needed.has(name))?.index ?? 0;
+  for (const objects of [snapshots, segments])
+    for (const { name, index } of objects) if (index >= from) needed.add(name);
+  for (const [at, { heads }] of timelines.entries()) {
+    const isUsed = (timelines[at + 1]?.start ?? from) >= from;
+    for (const { name } of isUsed ? heads.slice(-1) : []) needed.add(name);
+  }
 }

@@ -115,7 +115,8 @@ export class DirectoryStore implements ObjectStore {
 
   async removeIncomplete(beforeMs: number): Promise<void> {
     for await (const { name, mtimeMs } of this.#walk("", 1))
-      if (PARTIAL.test(name) && parseName(name.replace(PARTIAL, "")) && mtimeMs < beforeMs) await this.delete(name);
+      if (PARTIAL.test(name) && parseName(name.replace(PARTIAL, "")) && mtimeMs < beforeMs)
+        await this.delete(name);
   }
 
   close(): void {}

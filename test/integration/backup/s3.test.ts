@@ -136,7 +136,8 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
   });
 
   // test/chaos/backup.test.ts runs more rounds, in every mode.
-  it.each(["ha_standby", "raft"] as const)("BK-7 %s: restores after a kill and a clean stop equal the model", (mode) =>
-    runProcessRounds({ mode, seed: 1, rounds: 1, server }),
+  it.each(["ha_standby", "raft"] as const)(
+    "BK-7 %s: restores after a kill and a clean stop equal the model",
+    (mode) => runProcessRounds({ mode, seed: 1, rounds: 1, server }),
   );
 });

@@ -7,6 +7,7 @@ import {
   planRecovery,
   Repository,
   replay,
+  requireSegments,
   startOf,
 } from "../../../pkg/backup/index.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
@@ -147,6 +148,7 @@ class Run {
     if (current.end.index < lastPosition)
       problems.push(`${fault}: the backup ends at ${current.end.index}, before ${lastPosition}`);
     if (keepsEverything && first > 0) problems.push(`${fault}: the backup starts at ${first}`);
+    requireSegments(current, first, current.end.index);
     // Choose among the writes, because a forked pair has long runs of empty entries.
     const candidates = this.#model.positions().filter((at) => at > first);
     const chosen = random.pick([first + 1, ...candidates]) - random.below(2);
