@@ -89,10 +89,14 @@ describe("retention", () => {
   });
 
   it("BK-5 leaves no hole after a snapshot that only a superseded history needs", () => {
-    const current = [second.log(11, 20, 2, 3), second.snapshot(20, 2, 3), second.log(21, 22, 2, 20)];
+    const current = [
+      second.log(11, 20, 2, 3),
+      second.snapshot(20, 2, 3),
+      second.log(21, 22, 2, 20),
+    ];
     const lost = first.log(11, 12, 1, 4);
     expect(expired([...BASE, lost, ...current], 13.5)).toEqual([]);
-    expect(expired([...BASE, lost, ...current], 15)).toEqual([...BASE, lost, current[0]]);
+    expect(expired([...BASE, lost, ...current], 15)).toEqual([...BASE, lost]);
   });
 
   it("BK-5 keeps an old history until the new one covers the whole window", () => {

@@ -32,7 +32,10 @@ export function expiredObjects(
     current.snapshots.length >= snapshotsMin && (current.snapshots[0]?.timeMs ?? nowMs) <= cutoffMs;
   // An idle writer leaves a head marker only once in a while, and may still be running.
   const quietSinceMs = Math.min(cutoffMs, nowMs - 2 * BACKUP_LIMITS.idleHeadMs);
-  const kept = [current, ...others.filter(({ end }) => !coversWindow || end.timeMs >= quietSinceMs)];
+  const kept = [
+    current,
+    ...others.filter(({ end }) => !coversWindow || end.timeMs >= quietSinceMs),
+  ];
   const needed = new Set<string>();
   for (const history of kept) {
     const from = oldestNeeded(history, cutoffMs, history === current ? snapshotsMin : 1);
@@ -53,7 +56,10 @@ export function expiredObjects(
     .filter((name) => !needed.has(name));
 }
 
-function keepFromFirstNeeded({ snapshots, segments, timelines }: History, needed: Set<string>): void {
+function keepFromFirstNeeded(
+  { snapshots, segments, timelines }: History,
+  needed: Set<string>,
+): void {
   const from = snapshots.find(({ name }) => needed.has(name))?.index ?? 0;
   for (const objects of [snapshots, segments])
     for (const { name, index } of objects) if (index >= from) needed.add(name);
