@@ -1,0 +1,94 @@
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { run } from "../../../cmd/nornicctl/testing.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.js";
+import { loadConfig } from "../../../pkg/config/index.js";
+import { untilArchived } from "../../harness/backup-rounds.js";
+import { httpRequest } from "../../harness/http-request.js";
+import { requires } from "../../harness/prerequisites.js";
+import { RaftCluster } from "../../harness/raft-cluster.js";
+import { installPrograms, Runbook } from "../../harness/runbooks/runbook.js";
+import { until } from "../../harness/until.js";
+
+const PAGE = "docs/operations/backup-restore.md";
+const IDS = ["a", "b", "c"];
+/** The position that the page shows for the mistake. */
+const SHOWN_POSITION = "48213";
+
+/** A chain of 10,000 customers, each also connected to a shop that the mistake spares. */
+const LOAD = `CREATE (s:Shop {name: 'before'}) WITH s
+  UNWIND range(1, 10000) AS i
+  CREATE (c:Customer {number: i, since: date('2020-01-01') + duration({days: i})})-[:BUYS_AT {visits: i}]->(s)
+  WITH collect(c) AS customers UNWIND range(1, 9999) AS i
+  WITH customers[i - 1] AS a, customers[i] AS b CREATE (a)-[:REFERRED]->(b)`;
+const CUSTOMERS = `MATCH (c:Customer)-[r]->(o)
+  RETURN elementId(c), properties(c), elementId(r), type(r), properties(r), elementId(o) ORDER BY c.number, type(r)`;
+const LATER = "MATCH (s:Shop)-[:SELLS]->(p:Product) RETURN s.name, count(p)";
+
+it(
+  `${PAGE}: deleted data and later writes are both on every replica`,
+  requires("curl"),
+  async () => {
+    const folder = mkdtempSync(path.join(tmpdir(), "backup-runbook-"));
+    const backups = path.join(folder, "backups");
+    mkdirSync(backups);
+    installPrograms(path.join(folder, "bin"));
+    const cluster = await RaftCluster.make(folder, IDS, {
+      NORNICDB_BACKUP_URL: `file://${backups}/nornic`,
+      NORNICDB_CLUSTER_READ_CONSISTENCY: "ONE",
+      // On a busy machine, applying 30,000 entities can outlast the default timeouts.
+      NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "4s",
+      NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: "1m",
+    });
+    onTestFinished(async () => {
+      const pidFile = path.join(backups, "before.pid");
+      if (existsSync(pidFile)) process.kill(Number(readFileSync(pidFile, "utf8")), "SIGKILL");
+      await cluster.stopAll();
+      rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+    });
+    await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
+    const leader = cluster.node(await cluster.leader());
+    const query = async (statement: string, { url } = leader) => {
+      const { body, text } = await httpRequest(`${url}/db/neo4j/query/v2`, "POST", { statement });
+      expect(body.errors, text.slice(0, 500)).toBeUndefined();
+      return body.data.values;
+    };
+    await query(LOAD);
+    const customers = await query(CUSTOMERS);
+    expect(customers).toHaveLength(19_999);
+    await query("MATCH (c:Customer) DETACH DELETE c");
+    await query(`MATCH (s:Shop) SET s.name = 'after' WITH s
+    UNWIND range(1, 100) AS i CREATE (s)-[:SELLS]->(:Product {number: i})`);
+    await untilArchived(cluster.node(await cluster.leader()));
+
+    const log = await run(["backup", "log", "--from", `${backups}/nornic`, "--limit=2", "--json"]);
+    const { position } = JSON.parse(log.out).transactions[0];
+    const substitutions = [
+      [`--before ${SHOWN_POSITION}`, `--before ${position}`],
+      [`\n${SHOWN_POSITION}  `, `\n${position}  `],
+      ["/var/backups", backups],
+      ["127.0.0.1:7475", `127.0.0.1:${(await freePorts(1))[0]}`],
+    ] as const;
+    const environment = { NORNICDB_ENDPOINT: leader.url };
+    const page = new Runbook(PAGE, { cwd: folder, shells: () => [{ environment, substitutions }] });
+    for (const [, step] of page.steps(({ text }) => !text.includes("nornicctl snapshot")))
+      await page.follow(step);
+
+    for (const id of IDS) {
+      const node = cluster.node(id);
+      const count = async () => (await query("MATCH ()-[r]->() RETURN count(r)", node))[0][0];
+      await until(`${id} has applied the import`, async () => (await count()) === 20_099);
+      expect(await query(CUSTOMERS, node)).toEqual(customers);
+      expect(await query(LATER, node)).toEqual([["after", 100]]);
+    }
+  },
+);
+
+it(`${PAGE}: its settings are valid`, () => {
+  for (const { text } of new Runbook(PAGE, { cwd: "." }).of("yaml")) {
+    const { config, warnings } = loadConfig({ env: {}, file: { path: PAGE, text } });
+    expect([config.backup.url === null, warnings]).toEqual([false, []]);
+  }
+});
