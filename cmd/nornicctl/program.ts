@@ -212,6 +212,7 @@ function addCypher(program: Command, io: Io): void {
     .command("cypher")
     .description("runs openCypher; without a statement, reads standard input or opens a shell")
     .argument("[statement]", "openCypher statements, separated by semicolons")
+    .option("-f, --file <file>", "run this script")
     .option(
       "--param <name=value>",
       "query parameter, also as 'name => expression'; repeatable",
@@ -233,6 +234,7 @@ function addSql(program: Command, io: Io): void {
     .command("sql")
     .description("runs SQL; without a statement, reads standard input or opens a shell")
     .argument("[statement]", "SQL statements, separated by semicolons")
+    .option("-f, --file <file>", "run this script")
     .addOption(new Option("--format <format>", "output format").choices(FORMATS))
     .action(async (statement: string | undefined, _options, command: Command) => {
       const { json, ...given } = command.optsWithGlobals<SqlOptions & Globals>();

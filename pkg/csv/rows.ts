@@ -2,13 +2,26 @@ import type { Value } from "../values/index.js";
 import type { CsvRecord } from "./decoder.js";
 import { CsvError } from "./errors.js";
 
+export interface RowHooks {
+  readonly onHeader?: ((names: readonly string[]) => void) | undefined;
+  /** If set, values in columns without a name are dropped instead of being an error. */
+  readonly onDropped?: ((line: number) => void) | undefined;
+}
+
 /** Converts records to `LOAD CSV` rows: lists or, `WITH HEADERS`, maps keyed by the first record. */
-export function* csvRows(records: Iterable<CsvRecord>, headers: boolean): Generator<Value> {
+export function* csvRows(
+  records: Iterable<CsvRecord>,
+  headers: boolean,
+  hooks: RowHooks = {},
+): Generator<Value> {
   let names: readonly string[] | undefined;
   for (const record of records) {
     if (!headers) yield record.fields;
-    else if (names === undefined) names = headerNames(record);
-    else yield toMap(record, names);
+    else if (names !== undefined) yield toMap(record, names, hooks);
+    else {
+      names = headerNames(record);
+      hooks.onHeader?.(names);
+    }
   }
 }
 
@@ -27,13 +40,22 @@ function headerNames({ line, fields }: CsvRecord): readonly string[] {
   );
 }
 
-function toMap({ line, fields }: CsvRecord, names: readonly string[]): Value {
+function toMap(
+  { line, fields }: CsvRecord,
+  names: readonly string[],
+  { onDropped }: RowHooks,
+): Value {
   const row = new Map<string, Value>();
   for (const [at, name] of names.entries()) {
     if (name !== "" || at === 0) row.set(name, fields[at] ?? null);
   }
   const unnamed = fields.findIndex((field, at) => at > 0 && field !== null && !names[at]);
-  if (unnamed < 0) return row;
-  const reason = `has a value in column ${unnamed + 1}, which has no name in the first line: is that the line with the names?`;
+  if (unnamed >= 0) onDropped?.(line);
+  if (unnamed < 0 || onDropped !== undefined) return row;
+  const cause =
+    unnamed < names.length || names.length === 1
+      ? "is that the line with the names?"
+      : "a separator outside quotes has probably split a value and shifted the columns.";
+  const reason = `has a value in column ${unnamed + 1}, which has no name in the first line: ${cause} To drop such values, append ?extraColumns=ignore to the URL`;
   throw new CsvError("invalid_header", line, reason);
 }

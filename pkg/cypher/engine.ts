@@ -10,6 +10,7 @@ import {
 } from "./binder/queries.js";
 import { Frame, Scope } from "./binder/scope.js";
 import type { QueryContext } from "./context.js";
+import type { CsvReads } from "./csv-notices.js";
 import { CypherError, positionOf } from "./errors.js";
 import { Execution } from "./execution.js";
 import type { CompiledPlan } from "./executor/compile-plan.js";
@@ -179,7 +180,12 @@ export class PreparedQuery {
   }
 
   /** Returns warnings about likely mistakes in the query, given the graph it ran on. */
-  notices({ source, isClean }: Pick<WriteSet, "source" | "isClean">): readonly Notice[] {
+  notices(graph: Pick<WriteSet, "source" | "isClean">, csv?: CsvReads): readonly Notice[] {
+    const notices = this.#graphNotices(graph);
+    return csv?.hasHeaders ? [...notices, ...csv.notices(this.#query, this.text)] : notices;
+  }
+
+  #graphNotices({ source, isClean }: Pick<WriteSet, "source" | "isClean">): readonly Notice[] {
     this.#notices ??= this.#query === undefined ? [] : noticesOf(this.#query, this.text);
     if (this.#notices.length === 0) return this.#warnings;
     const names = new NamesInUse(source);

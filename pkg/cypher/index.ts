@@ -24,6 +24,7 @@ export type {
   QueryClock,
   QueryContext,
 } from "./context.js";
+export { CsvReads } from "./csv-notices.js";
 export { CypherEngine, type EngineOptions, PreparedQuery } from "./engine.js";
 export {
   CypherError,

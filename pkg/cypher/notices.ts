@@ -15,6 +15,8 @@ export interface Notice {
     | "UnknownLabel"
     | "UnknownType"
     | "UnknownProperty"
+    | "UnknownCsvColumn"
+    | "DroppedCsvValues"
     | "CartesianProduct"
     | "NotSerializable"
     | "ShadowedVariable"

@@ -1,6 +1,7 @@
 import { invariant, type QueryMemory } from "../base/index.js";
 import {
   type CompiledPlan,
+  CsvReads,
   type CypherEngine,
   CypherError,
   type Entries,
@@ -212,16 +213,15 @@ export class HostedTransaction {
     const { writeSet, schema: pendingSchema } = attempt;
     if (prepared.writes) attempt.constraints = statementConstraints(source);
     const wait = new StatementWait(snapshots, clock);
-    const context = this.#context(
-      statement,
-      this.#databaseOf(prepared),
-      writeSet,
-      wait,
-      terminated,
-    );
+    const database = this.#databaseOf(prepared);
+    const csv = new CsvReads();
+    const context = this.#context(statement, database, writeSet, wait, { terminated, csv });
     const onFinish = (): readonly Notice[] => {
       // The lookups for warnings are not part of the read set.
-      const notices = prepared.notices({ isClean: writeSet.isClean, ...this.#latestSnapshot() });
+      const notices = prepared.notices(
+        { isClean: writeSet.isClean, ...this.#latestSnapshot() },
+        csv,
+      );
       // The snapshot of a write stays open for its constraint check.
       if (!prepared.writes) this.#releaseSnapshot();
       return isolation === "snapshot" ? [...notices, NOT_SERIALIZABLE] : notices;
@@ -290,7 +290,7 @@ export class HostedTransaction {
     database: DatabaseName,
     writeSet: WriteSet,
     wait: StatementWait,
-    terminated: string[],
+    { terminated, csv }: { readonly terminated: string[]; readonly csv: CsvReads },
   ): QueryContext {
     const { seed, nowMs, writeMode, activities, server } = statement;
     const { locks, skipped } = this.#attempt;
@@ -315,7 +315,7 @@ export class HostedTransaction {
         this.#deps.checkpoint();
         this.#checkCanceled();
       },
-      readCsv: csvReader(this.#deps.importDir),
+      readCsv: csvReader(this.#deps.importDir, csv),
     };
   }
 

@@ -1,6 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { openQueryFixture, type QueryFixture } from "../../test/support/query-fixture.js";
 
@@ -38,6 +39,7 @@ describe("CSV files", () => {
   it.each<[string, string | Uint8Array, string?]>([
     ["plain", PEOPLE],
     ["with a byte-order mark", `\uFEFF${PEOPLE}`],
+    ["gzipped", gzipSync(PEOPLE)],
     ["in UTF-16", utf16],
     ["in big-endian UTF-16", Buffer.from(utf16).swap16()],
     ["with CRLF line endings", PEOPLE.replaceAll("\n", "\r\n")],
@@ -84,6 +86,8 @@ describe("CSV files", () => {
     ['a,b\n"1 \\", 2",3\n', "line 2 has text behind a closing quote"],
     ["a,a\n1,2\n", 'line 1 names two columns "a"'],
     ["People,\n\nname,age\nBo,3\n", "line 3 has a value in column 2, which has no name"],
+    ["a,b\n1,x, Ltd.\n", "a separator outside quotes has probably split a value"],
+    [gzipSync("a,b\n1,2\n").subarray(0, -1), "the gzip data is truncated"],
     ["a\n1,2\n", "line 2 has a value in column 2"],
   ])("QU-23 %j is refused: %s", async (content, reason) => {
     const headers = content.toString().startsWith("1") ? "" : undefined;

@@ -8,35 +8,45 @@ import {
   statSync,
 } from "node:fs";
 import { isAbsolute, join, relative, resolve, sep } from "node:path";
-import { CsvError, csvRows, decodeFileText, decodeRecords } from "../csv/index.js";
-import { CypherError, type QueryContext } from "../cypher/index.js";
+import { CsvError, csvRows, decodeFileText, decodeRecords, decompress } from "../csv/index.js";
+import { type CsvReads, CypherError, type QueryContext } from "../cypher/index.js";
 import type { Value } from "../values/index.js";
 import { QUERY_LIMITS } from "./limits.js";
 
 const CHUNK_BYTES = 256 * 1024;
 
+const IGNORE_EXTRA = "?extraColumns=ignore";
+
 /**
  * The file reader of LOAD CSV, confined to the import directory.
  * @param folder - null if no import directory is configured
+ * @param reads - receives what the statement's warnings need
  */
-export function csvReader(folder: string | null): NonNullable<QueryContext["readCsv"]> {
+export function csvReader(
+  folder: string | null,
+  reads: CsvReads,
+): NonNullable<QueryContext["readCsv"]> {
   return function* (url, { headers, separator, onRecord }): Generator<Value> {
     if (folder === null) {
       const hint =
         "name a folder in NORNICDB_IMPORT_DIR, or pass the rows as a parameter and UNWIND them";
       throw refused(`LOAD CSV is off: ${hint}`);
     }
-    const name = fileNameOf(url);
+    const ignoresExtra = url.endsWith(IGNORE_EXTRA);
+    const name = fileNameOf(ignoresExtra ? url.slice(0, -IGNORE_EXTRA.length) : url);
     const file = openInside(folder, name);
     try {
-      const records = decodeRecords(decodeFileText(chunksOf(file)), {
+      const records = decodeRecords(decodeFileText(decompress(chunksOf(file))), {
         kind: "file-csv",
         delimiter: separator,
         recordCharsMax: QUERY_LIMITS.csvRecordCharsMax,
       });
       const path = resolve(join(folder, name));
       const reported = withCallback(records, ({ line }) => onRecord?.(path, line));
-      yield* csvRows(reported, headers);
+      yield* csvRows(reported, headers, {
+        onHeader: (names) => reads.addColumns(names),
+        onDropped: ignoresExtra ? (line) => reads.addDropped(name, line) : undefined,
+      });
     } catch (error) {
       throw error instanceof CsvError ? refused(`${name}: ${error.message}`) : error;
     } finally {

@@ -39,6 +39,14 @@ const KINDS: Readonly<Record<Notice["kind"], Kind>> = {
   UnknownLabel: unrecognized("UnknownLabel", "label", "01N50"),
   UnknownType: unrecognized("UnknownRelationshipType", "relationship type", "01N51"),
   UnknownProperty: unrecognized("UnknownPropertyKey", "property key", "01N52"),
+  UnknownCsvColumn: {
+    ...unrecognized("UnknownCsvColumn", "column", "01N52"),
+    title: "The provided column is not in the header of the file.",
+  },
+  DroppedCsvValues: {
+    ...unrecognized("DroppedCsvValues", "column", "01000"),
+    title: "Values in columns without a name were dropped.",
+  },
   CartesianProduct: {
     code: "Neo.ClientNotification.Statement.CartesianProduct",
     title: "This query builds a cartesian product between disconnected patterns.",
@@ -76,7 +84,10 @@ function describe({ kind, subject, nearest }: Notice): string {
     return `The variable \`${subject}\` hides one of the outer query. Neo4j rejects this: rename it`;
   if (kind === "EmptyBatch")
     return `IN TRANSACTIONS OF ${subject} ROWS runs with one row per transaction. Neo4j rejects it: use a positive number`;
+  if (kind === "DroppedCsvValues")
+    return `Values in columns without a name were dropped, and the other values of those rows may be shifted: ${subject}`;
   const who = {
+    UnknownCsvColumn: "The file has no column",
     UnknownLabel: "No node has the label",
     UnknownType: "No relationship has the type",
     UnknownProperty: "Nothing has the property",

@@ -1,6 +1,6 @@
 export const TRANSFER_LIMITS = {
   /** Nodes or relationships in one batch. */
-  batchEntities: 10_000,
+  batchEntities: 5_000,
   /** Table rows in one transaction. */
   batchRows: 5_000,
   /** Characters of input after which a batch ends. */

@@ -12,6 +12,7 @@ import { QUERY_LIMITS as query } from "../../pkg/session/limits.js";
 import { SQL_LIMITS as sql } from "../../pkg/session/sql/limits.js";
 import { REGION_LIMITS as region } from "../../pkg/storage/crdt/limits.js";
 import { STORAGE_LIMITS as storage } from "../../pkg/storage/limits.js";
+import { TRANSFER_LIMITS as transfer } from "../../pkg/transfer/limits.js";
 import { TXN_LIMITS } from "../../pkg/txn/index.js";
 
 const PAGE = new URL("../../docs/reference/limits.md", import.meta.url);
@@ -119,6 +120,14 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ["SQL connections", count(postgres.connectionsMax), "`53300`"],
     ["idle time of an HTTP connection", seconds(http.keepAliveTimeoutMs), "it is closed"],
     ["idle time of a Bolt connection", seconds(bolt.idleTimeoutMs), "it is closed"],
+  ],
+  Imports: [
+    [
+      "characters of a record, line or SQL transaction",
+      count(transfer.recordCharsMax),
+      "`BAD_INPUT`",
+    ],
+    ["time without a reachable leader", seconds(transfer.retryMs), "it stops, and can be resumed"],
   ],
   Clusters: [
     ["members of a Raft cluster", count(MEMBERS_MAX), "the change is refused"],

@@ -1,6 +1,8 @@
 import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
+import { TextDecoder } from "node:util";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 
@@ -14,14 +16,15 @@ const invalidEncoding = (message: string, next: string): Failure =>
   new Failure(EXIT.failed, "INVALID_ENCODING", message, next);
 
 /**
- * Yields the lines of a script.
+ * Yields the lines of a script in UTF-8, or in UTF-16 with a byte-order mark.
  * @param keepsCarriageReturns - only LF ends a line, so that a CR in a string stays part of its value
  * @throws Failure on reaching the first line that is not valid UTF-8
  */
 export async function* scriptLines(
-  input: NodeJS.ReadableStream,
+  source: NodeJS.ReadableStream,
   { keepsCarriageReturns = false } = {},
 ): AsyncIterable<string> {
+  const input = Readable.from(asUtf8(source), { objectMode: false });
   // Latin-1 maps each byte to one character, so the bytes of a line can be recovered.
   input.setEncoding("latin1");
   const lines = keepsCarriageReturns
@@ -36,8 +39,30 @@ export async function* scriptLines(
         `line ${number} is not valid UTF-8: statements that end on this line or later were not run`,
         "convert the rest of the script, for example with iconv -f WINDOWS-1252 -t UTF-8",
       );
-    yield bytes.toString();
+    yield number === 1 ? bytes.toString().replace(/^\uFEFF/, "") : bytes.toString();
   }
+}
+
+const UTF_16_MARKS: Readonly<Record<string, string>> = { fffe: "utf-16le", feff: "utf-16be" };
+
+async function* asUtf8(source: NodeJS.ReadableStream): AsyncIterable<Buffer> {
+  let decoder: TextDecoder | null | undefined;
+  const decode = (chunk?: Buffer): Buffer => {
+    try {
+      return Buffer.from(decoder?.decode(chunk, { stream: chunk !== undefined }) ?? "");
+    } catch {
+      throw invalidEncoding(
+        "the script is not valid UTF-16: its rest was not run",
+        "save it as UTF-8",
+      );
+    }
+  };
+  for await (const chunk of source as AsyncIterable<Buffer>) {
+    const encoding = decoder === undefined && UTF_16_MARKS[chunk.toString("hex", 0, 2)];
+    decoder ??= encoding ? new TextDecoder(encoding, { fatal: true }) : null;
+    yield decoder === null ? chunk : decode(chunk);
+  }
+  yield decode();
 }
 
 async function* splitAtLineFeeds(input: NodeJS.ReadableStream): AsyncIterable<string> {

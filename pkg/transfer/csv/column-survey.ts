@@ -15,6 +15,9 @@ const PLAIN_INTEGER = /^(0|-?[1-9]\d{0,14})$/;
 /** A postal code, a telephone number, and a product code that resembles an exponent. */
 const CODE = /^(-?0\d|\+\d+$|\d+[eE]\d+$)/;
 const DOUBLE_DIGITS = 17;
+const DATE = /^(\d{4}[-./]\d\d?[-./]\d\d?|\d\d?[-./]\d\d?[-./]\d{4})([ T]\d.*)?$/;
+/** A column with this many more words than numbers is not looked at any further. */
+const WORDS_LEAD = 100;
 
 class ColumnStats {
   /** Whether all values are numbers with this separator, and whether one then has a fraction. */
@@ -26,17 +29,35 @@ class ColumnStats {
   hasMarkers = false;
   isBoolean = true;
   #hasLongIntegers = false;
+  #numbers = 0;
+  #dates = 0;
+  /** The values that are not numbers, and the first of them. */
+  #words = 0;
+  #firstWord: ColumnStats["example"];
 
   /** @param isNumeric - the column is declared as a number, so other values are bad rows */
   constructor(readonly isNumeric: boolean) {}
 
   get isText(): boolean {
-    return !this.isBoolean && !this.isValid["."] && !this.isValid[","];
+    const hasNoType = !this.isBoolean && !this.isValid["."] && !this.isValid[","];
+    return hasNoType && this.#words > this.#numbers + WORDS_LEAD;
+  }
+
+  /** Why a column that seems to have another type stays a string. */
+  get doubt(): string | undefined {
+    if (this.#firstWord === undefined) return undefined;
+    const { line, text } = this.#firstWord;
+    if (this.#numbers > this.#words) return `because line ${line} has ${shown(text)}`;
+    return this.#dates === this.#words
+      ? "although it holds dates, because no type is declared"
+      : undefined;
   }
 
   add(text: string, line: number): void {
-    if (PLAIN_INTEGER.test(text)) this.isBoolean = false;
-    else if (NULL_MARKER.test(text)) {
+    if (PLAIN_INTEGER.test(text)) {
+      this.isBoolean = false;
+      this.#numbers += 1;
+    } else if (NULL_MARKER.test(text)) {
       this.hasMarkers = true;
       return;
     } else this.#addOther(text, line);
@@ -51,7 +72,13 @@ class ColumnStats {
 
   #addOther(text: string, line: number): void {
     this.isBoolean &&= /^(true|false)$/i.test(text);
-    if (this.isNumeric && !DECIMALS.some((decimal) => isNumber(text, decimal))) return;
+    if (isNumber(text, ".") || isNumber(text, ",")) this.#numbers += 1;
+    else if (this.isNumeric) return;
+    else {
+      this.#words += 1;
+      this.#dates += Number(DATE.test(text));
+      this.#firstWord ??= { line, text };
+    }
     for (const decimal of DECIMALS) {
       const number = this.isValid[decimal] ? normalizeNumber(text, decimal) : undefined;
       this.isValid[decimal] =
@@ -99,6 +126,10 @@ export async function surveyColumns(
       if (stats.hasMarkers && run.options.null === undefined && column.type !== "string")
         run.warn(
           `${table.path}: in column ${shown(table.names[at] ?? "")}, markers such as NULL and \\N are read as null`,
+        );
+      if (column.type === "string" && stats.doubt !== undefined)
+        run.warn(
+          `${table.path}: column ${shown(table.names[at] ?? "")} is read as strings, ${stats.doubt}`,
         );
       return [at, column];
     }),

@@ -13,6 +13,8 @@ export interface CsvRow {
   readonly fields: Fields;
 }
 
+const TOTAL = /^\s*((grand |sub)?totals?|sum)\W*$/i;
+
 const namesOf = (fields: Fields) => fields.map((field) => field?.trim() ?? "");
 
 /** One or more CSV files under one header. */
@@ -60,18 +62,27 @@ export class CsvTable {
 
   *rows(): Generator<CsvRow> {
     const { null: nullText, spreadsheet } = this.#run.options;
-    const isPlain = nullText === undefined && !spreadsheet && !this.#isSpaced;
+    const { quotesAll } = this.#layout;
+    const isPlain = nullText === undefined && !spreadsheet && !this.#isSpaced && !quotesAll;
     const clean = (field: string | null, at: number) => {
       const text = this.#isSpaced && at > 0 ? field?.replace(/^ /, "") || null : field;
-      return text === nullText ? null : spreadsheet ? fromSpreadsheet(text) : text;
+      if (text === nullText || (quotesAll && text === "")) return null;
+      return spreadsheet ? fromSpreadsheet(text) : text;
     };
     let awaitsHeader = this.#hasHeaderLine;
-    for (const file of this.#files)
-      for (const { line, fields } of this.#records(file)) {
+    for (const file of this.#files) {
+      let last: CsvRow | undefined;
+      for (const { line, fields } of this.#records(file))
         if (awaitsHeader) awaitsHeader = false;
-        else if (!this.#repeatsHeader(fields))
-          yield { file: file.path, line, fields: isPlain ? fields : fields.map(clean) };
-      }
+        else if (!this.#repeatsHeader(fields)) {
+          last = { file: file.path, line, fields: isPlain ? fields : fields.map(clean) };
+          yield last;
+        }
+      if (TOTAL.test(last?.fields.find(Boolean) ?? ""))
+        this.#run.warn(
+          `${file.path}: line ${last?.line} seems to be a total, but is read as a row`,
+        );
+    }
   }
 
   /** Whether `checkWidth` accepts the row. */

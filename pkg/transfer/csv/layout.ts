@@ -12,6 +12,8 @@ export interface CsvLayout {
   readonly skipLines: number;
   /** Whether those lines hold text that no option has asked to skip. */
   readonly hasTitle: boolean;
+  /** Whether every field is quoted, so that the file can write null only as `""`. */
+  readonly quotesAll?: boolean;
 }
 
 const SAMPLE_CHARS = 64 * 1024;
@@ -57,7 +59,7 @@ export function detectLayout(file: InputFile, options: CsvOptions, width?: numbe
     .map((delimiter) => evaluate(text, delimiter, allowsTitle, width))
     .sort((one, other) => other.score - one.score);
   const [best, second] = candidates as [Candidate, Candidate?];
-  const hasColumns = best.score > 0 && 2 * best.records > best.skipped;
+  const hasColumns = best.score > best.records && 2 * best.records > best.skipped;
   if (!hasColumns)
     return {
       delimiter: delimiterOf(declared ?? ","),
@@ -70,7 +72,15 @@ export function detectLayout(file: InputFile, options: CsvOptions, width?: numbe
     throw inputError(file.path, message, "choose one with --delimiter");
   }
   const skipLines = options.skipLines ?? best.line - 1;
-  return { delimiter: best.delimiter, skipLines, hasTitle: best.skipped > 0 };
+  const lines = text
+    .replace(/"[^"]*"/g, "q")
+    .split(/\r\n?|\n/)
+    .slice(skipLines, -1)
+    .filter(Boolean);
+  const isQuoted = (line: string) =>
+    line.split(best.delimiter).every((field) => /^q+$/.test(field));
+  const quotesAll = lines.length > 0 && lines.every(isQuoted);
+  return { delimiter: best.delimiter, skipLines, hasTitle: best.skipped > 0, quotesAll };
 }
 
 function sampleOf(file: InputFile, skipLines: number): string {
@@ -126,13 +136,12 @@ function titleRecords(records: readonly CsvRecord[], width: number | undefined):
     );
   const widths = records.map(widthOf).sort((a, b) => a - b);
   const typical = widths[widths.length >> 1] ?? 0;
+  const hasWideRecords = records.some((one) => filled(one) > 1);
   const isTitle = (record: CsvRecord, at: number) => {
     const next = records[at + 1];
     const standsApart = next !== undefined && next.line > record.line + 1;
-    if (filled(record) === 1)
-      return (
-        next !== undefined && (widthOf(record) < typical || records.some((one) => filled(one) > 1))
-      );
+    if (widthOf(record) === 1) return hasWideRecords;
+    if (filled(record) === 1) return widthOf(record) < typical;
     return widthOf(record) < typical && (standsApart || 2 * widthOf(record) <= typical);
   };
   return Math.max(

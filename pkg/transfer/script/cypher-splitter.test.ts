@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { CypherStatementSplitter } from "./cypher-splitter.js";
 
 function read(text: string) {
@@ -33,4 +33,12 @@ it("recalls a multi-line statement as one equivalent line", () => {
   expect(reader.isOpen).toBe(true);
   reader.clear();
   expect(reader.push("RETURN 1;")).toMatchObject([{ text: "RETURN 1" }]);
+});
+
+it("does not rescan a long statement at each line", () => {
+  const trim = vi.spyOn(String.prototype, "trim");
+  const [[, text] = []] = read(`CREATE\n${"(:A),\n".repeat(5_000)}(:A);`);
+  const scanned = trim.mock.contexts.reduce((sum: number, one) => sum + String(one).length, 0);
+  trim.mockRestore();
+  expect(scanned).toBeLessThan(3 * String(text).length);
 });

@@ -51,6 +51,12 @@ export class SqlStatementSplitter {
     return statements;
   }
 
+  /** Counts a line that the caller has consumed. @returns its number */
+  skipLine(): number {
+    this.#line += 1;
+    return this.#line;
+  }
+
   /** Flushes the pending statement, which needs no semicolon at the end of the input. */
   end(): readonly SqlStatement[] {
     const statements = this.#hasCode ? [{ text: this.#text.trimEnd(), line: this.#begin }] : [];

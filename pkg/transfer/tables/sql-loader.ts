@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
 import type { SqlClient } from "../database.js";
-import { type DatabaseError, inputError, isRefusal } from "../errors.js";
+import { type DatabaseError, inputError, isRefusal, TransferError } from "../errors.js";
 import {
   type Checkpoint,
   changedInputError,
@@ -40,6 +40,8 @@ export class SqlLoader {
   readonly #settings = new Set<string>();
   #client: SqlClient | undefined;
   #stored = START;
+  /** Set once the transaction of a dry run has begun. */
+  #isRehearsing = false;
 
   constructor(run: ImportRun, file: string, key: string) {
     this.#run = run;
@@ -82,6 +84,7 @@ export class SqlLoader {
       await this.use((client) => this.#progress.drop(client));
       await this.use((client) => this.#progress.create(client));
     }
+    this.#isRehearsing = dryRun === true;
     try {
       for (const batch of inBatches(this.#remaining(units))) {
         await this.#apply(batch);
@@ -113,10 +116,11 @@ export class SqlLoader {
   }
 
   async #connect(): Promise<SqlClient> {
+    if (this.#isRehearsing)
+      throw new TransferError("UNREACHABLE", "the dry run lost its transaction", "run it again");
     const client = await this.#run.database.connectSql();
     this.#client = client;
     for (const text of this.#settings) await client.query(text);
-    if (this.#run.options.dryRun && this.#stored !== START) await client.query("BEGIN");
     return client;
   }
 

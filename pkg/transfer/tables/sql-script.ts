@@ -56,10 +56,9 @@ class SqlScript {
     this.#line += 1;
     const [file, line] = [this.#file, this.#line];
     if (this.#copy !== undefined) {
-      // The splitter counts lines, too.
-      this.#splitter.push("");
+      this.#splitter.skipLine();
       const row = text.endsWith("\r") ? text.slice(0, -1) : text;
-      if (row === "\\.") this.#copy = undefined;
+      if (row.trimEnd() === "\\.") this.#copy = undefined;
       else yield { kind: "row", file, line, text: row, ...this.#copy };
       return;
     }

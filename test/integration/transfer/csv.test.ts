@@ -85,6 +85,26 @@ describe("a file as people save it", () => {
     expect(await node.values("MATCH (n) RETURN n.v")).toEqual([value]);
   });
 
+  it("notes what it reads as strings although it resembles numbers, dates or a total", async () => {
+    const { warnings } = await load("id,price,day\n1,2.5,31.01.2026\n2,(3),\n3,4,\nTotal,9.5,\n");
+    expect(warnings.map((warning) => warning.replace(/^.*p.csv: /, ""))).toEqual([
+      "line 5 seems to be a total, but is read as a row",
+      'column "id" is read as strings, because line 5 has "Total"',
+      'column "price" is read as strings, because line 3 has "(3)"',
+      'column "day" is read as strings, although it holds dates, because no type is declared',
+    ]);
+  });
+
+  it.each([
+    ['"id","v"\n"1",""\n', [{ id: 1 }]],
+    ['id,v\n1,""\n', [{ id: 1, v: "" }]],
+    [",v\n0,x\n", [{ v: "x" }]],
+    ["v\na; b\nc\nd\n", [{ v: "a; b" }, { v: "c" }, { v: "d" }]],
+  ])("finds the columns and nulls of %j", async (content, expected) => {
+    await load(content);
+    expect(await properties()).toEqual(expected);
+  });
+
   it("infers a type only if no value loses anything", async () => {
     const { warnings } = await load(
       "id,phone,code,card,big,flag,gap,word,mixed\n1,+4930,1e5,12345678901234567890,9007199254740993,TRUE,\\N,NA,1\n2,+4940,2e5,1,1,false,3,x,one\n",

@@ -125,11 +125,13 @@ describe("beside PostgreSQL", requires("psql", "postgres"), () => {
   });
 
   it("a dump has tables larger than a transaction, which reference themselves and later tables", async () => {
+    // The rows of `a` exceed the 16 MiB of a transaction, and so do the entries of its unique key.
     const script = `
       CREATE TABLE z (id int PRIMARY KEY);
       CREATE TABLE a (id int PRIMARY KEY, code text UNIQUE, z int NOT NULL REFERENCES z, next int REFERENCES a);
       INSERT INTO z SELECT generate_series(0, 9);
-      INSERT INTO a SELECT n, 'c' || n, n % 10, CASE WHEN n % 500 = 1 THEN 205001 - n END FROM generate_series(1, 205000) n`;
+      INSERT INTO a SELECT n, lpad(n::text, 900), n % 10, CASE WHEN n % 500 = 1 THEN 21001 - n END
+        FROM generate_series(1, 21000) n`;
     const original = await database("large", node.file("large-source.sql", script));
     await node.graph.import(
       node.file("large.sql.gz", gzipSync(await run("pg_dump", "--no-owner", original))),

@@ -1,13 +1,10 @@
 import { homedir } from "node:os";
 import path from "node:path";
-import {
-  CypherStatementSplitter,
-  type ShellInput,
-} from "../../../../pkg/transfer/script/cypher-splitter.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Client, type ClientOptions } from "../../client.js";
 import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
+import { checkOneSource, standardInput } from "../commands.js";
 import { History } from "../history.js";
 import { checkArguments, scriptLines } from "../input-encoding.js";
 import type { Format } from "../printers.js";
@@ -17,6 +14,7 @@ import { runShell } from "./repl.js";
 
 export interface CypherOptions extends ClientOptions {
   readonly format: Format;
+  readonly file?: string | undefined;
   readonly param: readonly string[];
 }
 
@@ -32,6 +30,7 @@ export async function cypher(
   onError: (failure: Failure) => void,
 ): Promise<void> {
   checkArguments([text, ...options.param]);
+  checkOneSource(text, options.file);
   const connection = await BoltConnection.open(await boltAddress(options, io), {
     token: options.token ?? io.env.NORNICDB_TOKEN,
     caFile: options.caFile ?? io.env.NORNICDB_CA_FILE,
@@ -40,16 +39,19 @@ export async function cypher(
     connection,
     format: options.format,
     out: (output) => io.out(output),
+    err: (output) => io.err(output),
     width: () => io.columns?.(),
   });
   try {
     for (const given of options.param) await session.setParameter(given);
-    if (text === undefined && io.terminal !== undefined) {
+    if (text !== undefined) await session.runLines(text.split("\n"));
+    else if (options.file !== undefined) await session.runFile(options.file);
+    else if (io.terminal === undefined)
+      await session.runLines(scriptLines(standardInput(io, `nornicctl cypher "RETURN 1"`)));
+    else {
       const { terminal, env } = io;
       const history = new History(path.join(env.HOME ?? homedir(), ".nornicctl_history"));
       await runShell({ session, connection, terminal, history, onError });
-    } else {
-      await runAll(text === undefined ? inputLines(io) : text.split("\n"), session);
     }
     if (session.isInTransaction) throw openTransactionError();
   } catch (error) {
@@ -78,33 +80,6 @@ async function boltAddress(options: ClientOptions, io: Io): Promise<string> {
     `${client.endpoint} has no Bolt listener, which this command needs`,
     "start the node with NORNICDB_BOLT_ENABLED=true and a free NORNICDB_BOLT_ADDR, or use another node: --endpoint bolt://HOST:PORT",
   );
-}
-
-function inputLines({ input }: Io): AsyncIterable<string> {
-  if (input !== undefined) return scriptLines(input);
-  throw new Failure(EXIT.usage, "USAGE", "no statement was given", `nornicctl cypher "RETURN 1"`);
-}
-
-async function runAll(
-  lines: Iterable<string> | AsyncIterable<string>,
-  session: CypherSession,
-): Promise<void> {
-  const splitter = new CypherStatementSplitter();
-  for await (const line of lines) {
-    for (const statement of splitter.push(line)) await runOne(statement, session);
-    if (session.hasExited) return;
-  }
-  for (const statement of splitter.end()) await runOne(statement, session);
-}
-
-async function runOne(statement: ShellInput, session: CypherSession): Promise<void> {
-  try {
-    await session.run(statement);
-  } catch (error) {
-    if (!(error instanceof Failure) || statement.line === 1) throw error;
-    const message = `${error.message}\nin the statement that begins on line ${statement.line}`;
-    throw new Failure(error.exit, error.code, message, error.next, { cause: error });
-  }
 }
 
 function openTransactionError(): Failure {

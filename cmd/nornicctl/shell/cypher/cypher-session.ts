@@ -1,8 +1,15 @@
 import type { Plan, ProfiledPlan, ResultSummary } from "neo4j-driver";
-import type { ShellInput } from "../../../../pkg/transfer/script/cypher-splitter.js";
+import { parameterMap, splitCommand } from "../../../../pkg/transfer/script/cypher-script.js";
+import {
+  CypherStatementSplitter,
+  type ShellInput,
+} from "../../../../pkg/transfer/script/cypher-splitter.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { table } from "../../output.js";
+import { printableLines } from "../../printable.js";
+import { ScriptFiles, unknownCommand, withAliases } from "../commands.js";
+import { scriptLines } from "../input-encoding.js";
 import { FORMATS, type Format, printerOf } from "../printers.js";
 import { TableRenderer } from "../table.js";
 import { nameText, valueText } from "../values.js";
@@ -17,6 +24,7 @@ export interface CypherSessionDeps {
   readonly connection: BoltConnection;
   readonly format: Format;
   readonly out: (text: string) => void;
+  readonly err: (text: string) => void;
   /** The terminal's current width; undefined if the output is not a terminal. */
   readonly width: () => number | undefined;
 }
@@ -28,10 +36,21 @@ interface ShellCommand {
   readonly run: (argument: string) => Promise<string> | string;
 }
 
+export const split = (splitter: CypherStatementSplitter, line: string): readonly ShellInput[] =>
+  splitter.push(splitter.isOpen ? line : withAliases(line));
+
+const SCHEMA_STATEMENTS = [
+  "CALL db.labels() YIELD label RETURN label ORDER BY label",
+  "CALL db.relationshipTypes() YIELD relationshipType RETURN relationshipType ORDER BY relationshipType",
+  "SHOW INDEXES YIELD name, type, labelsOrTypes, properties, state",
+  "SHOW CONSTRAINTS YIELD name, type, labelsOrTypes, properties",
+];
+
 /** Executes statements and shell commands in order and prints their results. */
 export class CypherSession {
   readonly #deps: CypherSessionDeps;
   readonly #parameters = new Map<string, unknown>();
+  readonly #files = new ScriptFiles();
   #format: Format;
   #hasExited = false;
 
@@ -63,11 +82,45 @@ export class CypherSession {
     }
   }
 
+  runFile(path: string): Promise<void> {
+    return this.#files.run(path, (input) => this.runLines(scriptLines(input)));
+  }
+
+  /** @throws Failure of the first failing statement; later statements are not run */
+  async runLines(lines: Iterable<string> | AsyncIterable<string>): Promise<void> {
+    const splitter = new CypherStatementSplitter();
+    for await (const line of lines) {
+      for (const input of split(splitter, line)) await this.#runAt(input);
+      if (this.#hasExited) return;
+    }
+    for (const input of splitter.end()) await this.#runAt(input);
+  }
+
+  async #runAt(input: ShellInput): Promise<void> {
+    try {
+      await this.run(input);
+    } catch (error) {
+      if (!(error instanceof Failure) || input.line === 1) throw error;
+      const message = `${error.message}\nin the statement that begins on line ${input.line}`;
+      throw new Failure(error.exit, error.code, message, error.next, { cause: error });
+    }
+  }
+
   /**
-   * Sets a query parameter.
-   * @param given - `name=value`, or `name => expression` for the server to evaluate
+   * Sets query parameters.
+   * @param given - `name=value`; or `name => expression` or a map, for the server to evaluate
    */
   async setParameter(given: string): Promise<void> {
+    const map = given.includes("=>") && !given.startsWith("{") ? undefined : parameterMap(given);
+    if (map !== undefined) {
+      const { records } = await this.#deps.connection.run(
+        `RETURN ${map}\nAS value`,
+        this.#values(),
+      );
+      for (const [name, value] of Object.entries(records[0]?.get("value")))
+        this.#parameters.set(name, value);
+      return;
+    }
     const parameter = parseParameter(given);
     if ("value" in parameter) {
       this.#parameters.set(parameter.name, parameter.value);
@@ -127,15 +180,19 @@ export class CypherSession {
     } finally {
       flush();
     }
-    if (this.#format === "table")
-      this.#deps.out(footer(await result.summary(), columns, rows, width()));
+    const summary = await result.summary();
+    if (this.#format === "table") this.#deps.out(footer(summary, columns, rows, width()));
+    // These warnings mean that data was not loaded, which a script would not otherwise show.
+    for (const { code, description } of summary.notifications)
+      if (code.includes("Csv")) this.#deps.err(printableLines(`warning: ${description}\n`));
   }
 
   async #runCommand(text: string): Promise<string> {
-    const [name = "", ...rest] = text.replace(/;\s*$/, "").split(/(?<=^\S+)\s+/);
+    const [given, argument] = splitCommand(text);
+    const name = given === ":params" ? ":param" : given;
     const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined;
-    if (command !== undefined) return command.run(rest.join(""));
-    throw usageError(`unknown command ${name}`, ":help lists the commands");
+    if (command !== undefined) return command.run(argument);
+    throw unknownCommand(name);
   }
 
   readonly #commands: Readonly<Record<string, ShellCommand>> = {
@@ -168,7 +225,7 @@ export class CypherSession {
       },
     },
     ":param": {
-      usage: "[name=value | name => expression | clear]",
+      usage: "[name=value | name => expression | {map} | clear]",
       help: "sets a parameter; without an argument, lists the parameters",
       run: async (argument) => {
         if (argument === "clear") this.#parameters.clear();
@@ -179,6 +236,20 @@ export class CypherSession {
           );
         return "";
       },
+    },
+    ":schema": {
+      usage: "",
+      help: "lists the labels, relationship types, indexes and constraints",
+      run: async (argument) => {
+        if (argument !== "") throw usageError(":schema takes no argument here", ":schema");
+        for (const statement of SCHEMA_STATEMENTS) await this.#runStatement(statement);
+        return "";
+      },
+    },
+    ":source": {
+      usage: "FILE",
+      help: "runs a script",
+      run: (argument) => this.runFile(argument).then(() => ""),
     },
     ":format": {
       usage: FORMATS.join("|"),

@@ -5,11 +5,12 @@ import {
 } from "../../../../pkg/transfer/script/cypher-splitter.js";
 import type { Failure } from "../../failure.js";
 import type { Terminal } from "../../io.js";
+import { greeting } from "../commands.js";
 import { HISTORY_LINES_MAX, type History } from "../history.js";
 import { watchEncoding } from "../input-encoding.js";
 import type { BoltConnection } from "./bolt-connection.js";
 import { complete } from "./completion.js";
-import type { CypherSession } from "./cypher-session.js";
+import { type CypherSession, split } from "./cypher-session.js";
 
 export interface ShellDeps {
   readonly session: CypherSession;
@@ -33,9 +34,10 @@ export async function runShell(deps: ShellDeps): Promise<void> {
       void shell.complete(line).then((found) => done(null, found)),
   });
   shell.attach(lines);
+  terminal.output.write(greeting("openCypher"));
   shell.prompt(lines);
   for await (const line of lines) {
-    for (const statement of splitter.push(line)) await shell.run(statement);
+    for (const statement of split(splitter, line)) await shell.run(statement);
     if (session.hasExited) break;
     shell.prompt(lines);
   }

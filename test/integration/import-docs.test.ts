@@ -1,0 +1,15 @@
+import { it } from "vitest";
+import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
+import { TransferNode } from "../harness/transfer.js";
+
+const node = new TransferNode();
+
+it("the commands of the import guide print the output shown", async () => {
+  installPrograms(node.file("bin"));
+  const environment = { NORNICDB_ENDPOINT: node.graph.httpUrl as string };
+  const page = new Runbook("docs/guides/import.md", {
+    cwd: node.file(""),
+    shells: () => [{ environment }],
+  });
+  for (const [, step] of page.steps()) await page.follow(step);
+});
