@@ -141,7 +141,7 @@ function distinctHistories(timelines: readonly Timeline[]): History[] {
 }
 
 /** Whether the history is that of a new database to which nothing has been written. */
-function isUnused({ snapshots, segments }: History): boolean {
+export function isUnused({ snapshots, segments }: History): boolean {
   return snapshots[0]?.index === 0 && segments.every(({ commands }) => commands === 0);
 }
 

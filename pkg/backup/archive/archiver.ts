@@ -1,7 +1,7 @@
 import { type Deferred, deferred } from "../../base/index.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Cancel, Logger, Random, Timers } from "../../runtime/index.js";
-import { type Catalog, isRestorable } from "../catalog.js";
+import { type Catalog, type History, isRestorable, isUnused } from "../catalog.js";
 import { messageOf } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { type Point, pointName, sequenceOf, timelineId } from "../names.js";
@@ -111,7 +111,7 @@ export class Archiver {
   }
 
   async #round(isLast: boolean): Promise<void> {
-    const { ledTerm, term } = await this.#deps.source.status();
+    const { ledTerm, term, isLeader } = await this.#deps.source.status();
     const previous = this.#writer;
     if (previous !== undefined && previous.term !== term) {
       this.#writer = undefined;
@@ -135,7 +135,8 @@ export class Archiver {
       this.#writer = await this.#openTimeline(ledTerm, false);
       await this.#writer.archive(isLast);
     }
-    if (!isLast && !this.#isMaintaining) void this.#maintain(this.#writer);
+    // A deposed leader must not add a snapshot to a part of the history that its successor has pruned.
+    if (isLeader && !isLast && !this.#isMaintaining) void this.#maintain(this.#writer);
   }
 
   async #openTimeline(term: number, mayContinue: boolean): Promise<TimelineWriter> {
@@ -145,7 +146,7 @@ export class Archiver {
     const found = mayContinue ? await findContinuation(catalog, source, repository) : undefined;
     const start: TimelineStart =
       found === undefined || found.snapshot.index <= modifiedAt
-        ? await this.#startWithSnapshot(id, term, mayContinue)
+        ? await this.#startWithSnapshot(id, term, mayContinue ? catalog : undefined)
         : {
             name: { id, start: found.fork.index, parent: found.parent },
             term,
@@ -165,16 +166,18 @@ export class Archiver {
     return timelineId(last + 1, this.#deps.random.bytes(4));
   }
 
-  async #startWithSnapshot(id: string, term: number, mayBackdate: boolean): Promise<TimelineStart> {
+  /** @param catalog - undefined after a broken timeline, whose objects may be gone */
+  async #startWithSnapshot(id: string, term: number, catalog: Catalog | undefined): Promise<TimelineStart> {
     const { source, repository, origin, clock } = this.#deps;
     const startAt = (at: Point): TimelineStart => {
       const name = { id, start: at.index, parent: undefined };
       return { name, term, archived: at, snapshot: at, proofFrom: at.index + 1 };
     };
-    // A new database is archived from its first entry, however soon that was written. That would make
-    // the successor of a broken timeline overlap with it in time, so that neither is clearly current.
+    // A new database is archived from its first entry, however soon that was written. It must not overlap
+    // an unrelated history in time, though, or neither would be clearly current.
     const { emptyAtMs } = await source.status();
-    if (mayBackdate && emptyAtMs !== undefined) {
+    const isEarlier = (one: History) => isUnused(one) || one.end.timeMs < (emptyAtMs ?? 0);
+    if (emptyAtMs !== undefined && catalog?.histories.every(isEarlier)) {
       const start = startAt({ index: 0, term: 0, timeMs: emptyAtMs });
       const content = { metadata: { ...origin, isEmpty: true }, body: [] };
       await repository.write(pointName(start.name, "snapshot", start.snapshot), content);
@@ -244,7 +247,8 @@ export class Archiver {
     const { source, logger } = this.#deps;
     return this.#withSnapshot(async (reader, at) => {
       // In a later term the state may have come from another history.
-      if ((await source.status()).term !== writer.term) return;
+      const { term, isLeader } = await source.status();
+      if (term !== writer.term || !isLeader) return;
       // A snapshot beyond the last segment would make the segments in between look lost.
       while (writer.archived.index < at.index) {
         await this.#roundEnded.promise;

@@ -127,6 +127,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     return {
       ledTerm: this.#led?.term,
       term,
+      isLeader,
       ledUntilMs: isLeader ? clock.wallMs() : (this.#led?.untilMs ?? 0),
       emptyAtMs: startedEmpty && log.firstIndex === 1 ? this.#startedAtMs : undefined,
       firstIndex: log.firstIndex,

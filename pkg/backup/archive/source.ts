@@ -7,6 +7,7 @@ export interface SourceStatus {
   readonly ledTerm: number | undefined;
   /** The term that the node is in now. */
   readonly term: number;
+  readonly isLeader: boolean;
   /** The wall clock when this node was last the leader. */
   readonly ledUntilMs: number;
   /** The wall clock at the node's start, if it started without data and its log is complete. */

@@ -61,8 +61,8 @@ export function chooseHistory(catalog: Catalog, url: string, target: RecoveryTar
   );
 }
 
-/** Successive leaders can appear to overlap by this much, because their clocks differ. */
-const OVERLAP_MS = 1_000;
+/** Successive leaders can overlap by this much: clocks differ, and a deposed one notices it late. */
+const OVERLAP_MS = 10_000;
 
 /** @throws BackupError `BACKUP_TARGET` if the history cannot be restored to the target */
 export async function resolvePosition(

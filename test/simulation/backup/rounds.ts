@@ -17,6 +17,7 @@ import {
   openRegionStorage,
   openSqliteStorage,
 } from "../../../pkg/storage/index.js";
+import { MemoryBucket } from "../../support/backup/memory-bucket.js";
 import { BackupModel, readGraph, readMarkers } from "../../support/backup/model.js";
 import type { Machine } from "../queries/machine.js";
 import { BackupSimulation } from "./simulation.js";
@@ -48,12 +49,14 @@ class Run {
   readonly sim: BackupSimulation;
   readonly counts: Record<string, number> = {};
   readonly #model = new BackupModel();
+  /** The bucket as it was at the end of the round. */
+  readonly #frozen = new MemoryBucket();
   readonly #repository: Repository;
   #restores = 0;
 
   constructor(sim: BackupSimulation) {
     this.sim = sim;
-    this.#repository = new Repository(sim.bucket.connect(), sim.key, sim.random.fork("reader"));
+    this.#repository = new Repository(this.#frozen.connect(), sim.key, sim.random.fork("reader"));
   }
 
   #count(what: string): void {
@@ -61,14 +64,19 @@ class Run {
   }
 
   async round(): Promise<void> {
-    const { time, random, machines } = this.sim;
+    const { time, random, machines, bucket } = this.sim;
     const fault = random.pick(FAULTS);
     this.#count(fault);
     await time.run(this.#writeDuring(fault), LIMIT);
     await time.run(fault === "clean stop" ? this.#stopCleanly() : this.#awaitBackup(), LIMIT);
-    await this.#check(fault);
-    this.#count("rounds");
+    const { lastPosition } = this.#model;
+    this.#frozen.objects.clear();
+    for (const [name, bytes] of bucket.objects) this.#frozen.objects.set(name, bytes);
+    // Changes from the other region may have arrived during the stop, so read the markers again.
     for (const machine of machines) machine.boot();
+    await time.run(this.#settle(), LIMIT);
+    await this.#check(fault, lastPosition);
+    this.#count("rounds");
   }
 
   async #writeDuring(fault: (typeof FAULTS)[number]): Promise<void> {
@@ -139,12 +147,11 @@ class Run {
     for (const machine of machines) machine.end("kill");
   }
 
-  async #check(fault: string): Promise<void> {
+  async #check(fault: string, lastPosition: number): Promise<void> {
     const { problems, random, keepsEverything } = this.sim;
     const catalog = await this.#repository.catalog();
     const current = chooseHistory(catalog, "", {});
     const first = startOf(current).index;
-    const { lastPosition } = this.#model;
     if (current.end.index < lastPosition)
       problems.push(`${fault}: the backup ends at ${current.end.index}, before ${lastPosition}`);
     if (keepsEverything && first > 0) problems.push(`${fault}: the backup starts at ${first}`);
