@@ -167,7 +167,11 @@ export class Archiver {
   }
 
   /** @param catalog - undefined after a broken timeline, whose objects may be gone */
-  async #startWithSnapshot(id: string, term: number, catalog: Catalog | undefined): Promise<TimelineStart> {
+  async #startWithSnapshot(
+    id: string,
+    term: number,
+    catalog: Catalog | undefined,
+  ): Promise<TimelineStart> {
     const { source, repository, origin, clock } = this.#deps;
     const startAt = (at: Point): TimelineStart => {
       const name = { id, start: at.index, parent: undefined };
