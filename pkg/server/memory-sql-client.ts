@@ -1,14 +1,18 @@
 import { Duplex } from "node:stream";
 import { POSTGRES_LIMITS, PostgresConnection } from "../frontend/postgres/index.js";
+import type { Random } from "../runtime/index.js";
 import { Authenticator } from "../service/index.js";
-import type { Sql } from "../session/index.js";
+import type { OpenSqlParts, Sql } from "../session/index.js";
 import { POSTGRES_VERSION } from "../sql/index.js";
 import type { SqlClient } from "../transfer/database.js";
 import { connectSql } from "../transfer/sql-client.js";
-import type { LocalSqlDeps } from "./local-sql.js";
+
+type Deps = Pick<OpenSqlParts, "replicator" | "clock" | "timers" | "logger"> & {
+  readonly random: Random;
+};
 
 /** Speaks the PostgreSQL protocol over a pipe, so that session settings and COPY work as over TCP. */
-export function connectInMemory(sql: Sql, deps: LocalSqlDeps): Promise<SqlClient> {
+export function connectInMemory(sql: Sql, deps: Deps): Promise<SqlClient> {
   const { replicator, clock, timers, random, logger } = deps;
   const [client, server] = duplexPair();
   new PostgresConnection(server, {

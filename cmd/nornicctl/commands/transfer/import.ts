@@ -15,7 +15,7 @@ import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table } from "../../output.js";
 import { printableLines } from "../../printable.js";
-import type { FileGroup } from "./options.js";
+import type { FileGroup } from "./file-group.js";
 import { countText, showProgress } from "./progress.js";
 import { connectRemote } from "./remote-database.js";
 

@@ -4,19 +4,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { EXISTING_POLICIES, FORMATS } from "../../../../pkg/transfer/options.js";
 import type { Io } from "../../io.js";
 import type { CommandResult } from "../../output.js";
-
-/** The argument of one `--nodes`, `--relationships` or `--table`, with the options that follow it. */
-export interface FileGroup {
-  readonly kind: "nodes" | "relationships" | "table";
-  /** The labels, the type or the table. */
-  readonly name: string | undefined;
-  readonly file: readonly string[];
-  header?: string;
-  id?: string;
-  from?: string;
-  to?: string;
-  properties?: string;
-}
+import type { FileGroup } from "./file-group.js";
 
 type Print = (result: CommandResult) => void;
 
