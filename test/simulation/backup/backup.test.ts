@@ -32,7 +32,7 @@ describe("continuous backup under failovers, outages of the bucket and clean sto
         process.stdout.write(`${mode}: ${JSON.stringify(counts)}\n`);
       expect(problems).toEqual([]);
       expect(counts.rounds).toBe(count * ROUNDS);
-      const situations = ["several snapshots"];
+      const situations = [mode === "multi_region" ? "gap" : "several snapshots"];
       if (mode === "ha_standby") situations.push("lost writes kept", "clean stop", "gap");
       const isFullRun = FIRST === 1 && count >= SEEDS[mode];
       const missed = isFullRun ? situations.filter((one) => counts[one] === undefined) : [];
