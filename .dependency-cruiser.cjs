@@ -50,6 +50,7 @@ module.exports = {
     layer("cypher", "^pkg/cypher/", [base, values, fulltext, graphSource]),
     layer("sql", "^pkg/sql/", [base, values, "^pkg/csv/"]),
     layer("wal", "^pkg/wal/", [base, runtime, ports]),
+    layer("backup", "^pkg/backup/", [base, runtime, replication, storage]),
     layer("csv", "^pkg/csv/", [base, values]),
     layer("session", "^pkg/session/", [
       base,
@@ -64,6 +65,7 @@ module.exports = {
       txn,
       "^pkg/workers/",
     ]),
+    layer("transfer", "^pkg/transfer/", [base, runtime, values, "^pkg/csv/", ports, storage]),
     layer("workers", "^pkg/workers/", [base, "^pkg/runtime/", replication, storage, txn]),
     layer("txn", txn, [base, runtime, replication, storage]),
     layer("storage", "^pkg/storage/", [base, runtime, ports, values, fulltext], {
@@ -96,6 +98,7 @@ module.exports = {
       service,
       values,
       "^pkg/(session|txn)/index",
+      "^pkg/transfer/database",
     ]),
     {
       name: "frontends-are-independent",

@@ -11,6 +11,7 @@ import { stringifyJson } from "../../pkg/base/index.js";
 import { VERSION } from "../../pkg/base/version.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { Client, type ClientOptions } from "./client.js";
+import { addBackupCommands } from "./commands/backup/commands.js";
 import {
   conflictList,
   conflictResolve,
@@ -45,6 +46,7 @@ import {
 import { failoverPause, failoverResume, promote, switchOver } from "./commands/standby.js";
 import { history, lag, status, verify } from "./commands/status.js";
 import { signalTransaction, transactionList } from "./commands/transactions.js";
+import { addTransferCommands } from "./commands/transfer/options.js";
 import { upgradeFinish, upgradeStatus } from "./commands/upgrade.js";
 import { Failure, toFailure } from "./failure.js";
 import type { Io } from "./io.js";
@@ -136,6 +138,7 @@ function buildProgram(io: Io, print: Print): Command {
   addNodeCommands(program, io, print);
   addCypher(program, io);
   addSql(program, io);
+  addTransferCommands(program, io, print);
   addMemberCommands(program, io, print);
   addStandbyCommands(program, io, print);
   addTransactionCommands(program, io, print);
@@ -145,6 +148,7 @@ function buildProgram(io: Io, print: Print): Command {
   addWalCommands(program, io, print);
   addDamageCommands(program, io, print);
   addSnapshotCommands(program, io, print);
+  addBackupCommands(program, { io, print, withSettings, count });
   addConfigCommands(program, io, print);
   return program;
 }
@@ -208,6 +212,7 @@ function addCypher(program: Command, io: Io): void {
     .command("cypher")
     .description("runs openCypher; without a statement, reads standard input or opens a shell")
     .argument("[statement]", "openCypher statements, separated by semicolons")
+    .option("-f, --file <file>", "run this script")
     .option(
       "--param <name=value>",
       "query parameter, also as 'name => expression'; repeatable",
@@ -229,6 +234,7 @@ function addSql(program: Command, io: Io): void {
     .command("sql")
     .description("runs SQL; without a statement, reads standard input or opens a shell")
     .argument("[statement]", "SQL statements, separated by semicolons")
+    .option("-f, --file <file>", "run this script")
     .addOption(new Option("--format <format>", "output format").choices(FORMATS))
     .action(async (statement: string | undefined, _options, command: Command) => {
       const { json, ...given } = command.optsWithGlobals<SqlOptions & Globals>();
@@ -562,11 +568,11 @@ function addSnapshotCommands(program: Command, io: Io, print: Print): void {
   snapshot
     .command("info")
     .description("verifies a snapshot and shows its origin")
-    .argument("<file>")
+    .argument("<file>", "a snapshot, also gzipped, or - for standard input")
     .action(async (file: string) => print(await (await offlineCommands()).snapshotInfo(file, io)));
   withSettings(snapshot.command("restore"))
     .description("restores a snapshot into a stopped node")
-    .argument("<file>")
+    .argument("<file>", "a snapshot, also gzipped, or - for standard input")
     .option("--force", "replace existing data, which is set aside")
     .option(
       "--new-cluster <name>",
