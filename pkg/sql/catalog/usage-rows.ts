@@ -1,4 +1,4 @@
-/** The views of `information_schema` that say which object uses which. */
+/** The views of `information_schema` that list the tables and types that objects use. */
 import { unqualifiedName } from "../tables/definition.js";
 import { elementOf, isArray, typeInfo } from "../types/types.js";
 import type { CatalogSource } from "./source.js";

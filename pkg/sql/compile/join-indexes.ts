@@ -41,7 +41,7 @@ export function materializeUnindexed(
 /**
  * A table's indexes are on expressions, which SQLite does not recognize on the right side of a LEFT
  * JOIN. The row key is a plain column, so a subquery looks up the keys of the matching rows.
- * @returns conditions that the join's own imply
+ * @returns redundant conditions to add to the ON clause
  */
 export function leftJoinLookups({ stored, anchor }: Table, on: readonly Sql[]): readonly Sql[] {
   if (stored?.rowKey === undefined) return [];

@@ -41,6 +41,11 @@ it.each([
   );
 });
 
+it("names a JSON element after its alias in *, as views stored by version 0.2.0 expect", () => {
+  const elements = "SELECT * FROM json_array_elements_text('[7]') e";
+  expect(database.show(`SELECT row_to_json(r) FROM (${elements}) r`)).toBe('{"e":"7"}');
+});
+
 it("accepts a number of days as a RANGE offset, like version 0.2.0", () => {
   const days = "(VALUES (date '2024-02-28'), ('2024-02-29'), ('2024-03-02')) v(d)";
   const counts = database.show(`SELECT count(*) OVER (ORDER BY d RANGE 1 PRECEDING) FROM ${days}`);

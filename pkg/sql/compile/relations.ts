@@ -21,7 +21,7 @@ export interface Relation extends RelationName {
   /** Positions of the columns that hold a node's id. `sql` gives its local key as `k2` for `c2`. */
   readonly nodeIds?: readonly number[];
   readonly indexed?: IndexedColumns | undefined;
-  /** The further column of `sql` that holds a table row's key, if the keys' indexes need it. */
+  /** The name of an extra column of `sql` with the row key, for index lookups in a LEFT JOIN. */
   readonly rowKey?: string | undefined;
   /** Each row that is looked at can be the last one. */
   readonly isWatched: boolean;

@@ -277,7 +277,7 @@ function compileCall(
     sql: rows,
     columns,
     ordinality,
-    hasNamedColumn,
+    columnName,
   } = givesRows(call.name)
     ? rowsOf(
         call.name,
@@ -293,13 +293,13 @@ function compileCall(
     });
   const fields: Field[] = columns.map(({ type, name, read }, at) => {
     // A function of one column gives it the name of the table.
-    const own = columns.length === 1 && !hasNamedColumn ? (alias?.name ?? name) : name;
+    const own = columns.length === 1 ? (alias?.name ?? name) : name;
     return { name: names[at] ?? own, type, sql: sql`(${columnRef(sqlName, read)})` };
   });
-  // The alias alone is the value too, but is not part of `*`.
+  // `*` still returns the column under the alias, because views stored by 0.2.0 record that name.
   const [first] = fields as [Field];
-  if (hasNamedColumn && alias && names.length === 0 && alias.name !== first.name)
-    fields.push({ ...first, name: alias.name, isSystem: true });
+  if (columnName !== undefined && names.length === 0 && first.name !== columnName)
+    fields.push({ ...first, name: columnName, isSystem: true });
   if (hasOrdinality) {
     const name = names[columns.length] ?? "ordinality";
     fields.push({ name, type: "int8", sql: sql`(${columnRef(sqlName, ordinality)})` });

@@ -14,8 +14,8 @@ export interface Rows {
   readonly columns: readonly (Column & { readonly read: string })[];
   /** Counts the rows from 1. */
   readonly ordinality: string;
-  /** Its only column keeps its name under a table alias. */
-  readonly hasNamedColumn?: boolean;
+  /** A name that refers to its only column even under a table alias. */
+  readonly columnName?: string;
 }
 
 type Reader = (given: readonly Typed[], context: CastContext, name: string) => Rows | undefined;
@@ -66,8 +66,7 @@ const jsonRows =
       literal(of.type),
     );
     const value = { name: "value", type: type === "json" ? of.type : type, read: "value" } as const;
-    if (!isObject)
-      return { sql: rows, columns: [value], ordinality: "place", hasNamedColumn: true };
+    if (!isObject) return { sql: rows, columns: [value], ordinality: "place", columnName: "value" };
     const key = { name: "key", type: "text", read: "key" } as const;
     const columns = name === "keys" ? [{ ...key, name: called }] : [key, value];
     return { sql: rows, columns, ordinality: "place" };

@@ -5,7 +5,7 @@ import type { Clock, Timers } from "../../../runtime/index.js";
 const PAUSE_FACTOR = 4;
 const PAUSE_MS_MIN = 4;
 const PAUSE_MS_MAX = 500;
-/** The -wal file reaches this size between two ordinary checkpoints. */
+/** Twice the size at which the writer checkpoints the -wal file. */
 const WAL_BYTES_USUAL = 128 * 1024 * 1024;
 
 export interface ScrubPaceDeps {
