@@ -114,7 +114,7 @@ function openThreads(options: RegionStorageOptions, lock: FileLock): Promise<Wor
 }
 
 function openSingleThread(options: RegionStorageOptions, lock: FileLock): SingleThreadRegion {
-  const { timers, resolver } = options;
+  const { timers, clock, resolver } = options;
   const regional: RegionalOptions = { rules: options.rules ?? REGION_RULES, resolver };
   const settings = settingsOf(options);
   const { rememberedRequestsMax } = settings.identity;
@@ -123,6 +123,7 @@ function openSingleThread(options: RegionStorageOptions, lock: FileLock): Single
       ...settings,
       model: regionModel(regional),
       timers,
+      clock,
       logger: options.logger ?? silentLogger,
       requestCheckpoint: undefined,
       newReader: (connection) => new RegionFileReader(connection, rememberedRequestsMax, regional),

@@ -42,6 +42,7 @@ async function openLocked(options: SqliteStorageOptions, lock: FileLock): Promis
       ...settings,
       model: graphModel,
       timers: options.timers,
+      clock: options.clock,
       logger,
       requestCheckpoint: undefined,
       newReader: (connection) => new SqliteReader(connection, rememberedRequestsMax),

@@ -56,6 +56,7 @@ async function open(config: Config, logger: Logger): Promise<SqliteStorage> {
     threads: config.cluster.threads,
     clusterId: config.cluster.clusterId,
     timers: systemTimers,
+    clock: systemClock,
     logger,
   };
   if (config.mode === "multi_region") return openRegionStorage(options);

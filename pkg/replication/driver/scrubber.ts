@@ -13,6 +13,7 @@ import {
   damageText,
   isValidContent,
   type StateMachine,
+  StateMachineError,
 } from "../ports/index.js";
 
 export interface ScrubberDeps {
@@ -86,25 +87,31 @@ export class Scrubber {
   }
 
   async #run(): Promise<void> {
-    const { clock, intervalMs, logger } = this.#deps;
+    const { clock, intervalMs } = this.#deps;
     const startMs = clock.monotonicMs();
     try {
       if (this.#deps.stateMachine.lost === undefined) await this.#check();
       else this.#corruptRecords.set(1);
     } catch (error) {
-      // The state machine's data was replaced or closed during the scrub. The next scrub checks the
-      // new data.
-      const reason = error instanceof Error ? error.message : String(error);
-      logger.log(
-        "debug",
-        "storage_check_ended",
-        "[storage] A scrub of the stored data was interrupted",
-        { reason },
-      );
+      this.#logInterruption(error);
     }
     const tookMs = clock.monotonicMs() - startMs;
     const shortIntervalMs = Math.min(intervalMs, SHORT_INTERVAL_MS + PAUSE_FACTOR * tookMs);
     this.#schedule(this.damage === undefined ? intervalMs : shortIntervalMs);
+  }
+
+  #logInterruption(error: unknown): void {
+    const { logger } = this.#deps;
+    const reason = error instanceof Error ? error.message : String(error);
+    if (error instanceof StateMachineError && error.code === "STORAGE_FULL") {
+      const text = "[storage] A scrub was postponed to limit the use of disk space";
+      const hint = "expected during a bulk load; the next scrub starts at the usual interval";
+      logger.log("warn", "storage_check_postponed", text, { reason, hint });
+      return;
+    }
+    // The data was replaced or closed during the scrub. The next scrub checks the new data.
+    const text = "[storage] A scrub of the stored data was interrupted";
+    logger.log("debug", "storage_check_ended", text, { reason });
   }
 
   async #check(): Promise<void> {

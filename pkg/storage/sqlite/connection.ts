@@ -24,6 +24,8 @@ const DIRTY_PAGES_MAX = 4095;
 /** mmap gave no speedup, and each connection's mapping would add to the resident set size. */
 const MMAP_BYTES = 0;
 const BUSY_MS = 5_000;
+/** A -wal file that a long read made larger than this is truncated when it restarts. */
+const WAL_BYTES_KEPT = 256 * 1024 * 1024;
 
 /**
  * Builds a LIMIT clause that avoids replanning. SQLite re-prepares a statement for each value of a
@@ -40,6 +42,7 @@ const PRAGMAS: Readonly<Record<string, string | number>> = {
   fullfsync: 1,
   checkpoint_fullfsync: 1,
   wal_autocheckpoint: 0,
+  journal_size_limit: WAL_BYTES_KEPT,
   foreign_keys: 0,
   mmap_size: MMAP_BYTES,
   temp_store: 2,

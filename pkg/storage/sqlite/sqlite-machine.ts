@@ -12,8 +12,7 @@ import type {
   SnapshotReader,
   StateMachine,
 } from "../../replication/ports/index.js";
-import type { FileLock } from "../../runtime/index.js";
-import { systemClock } from "../../runtime/node/index.js";
+import type { Clock, FileLock } from "../../runtime/index.js";
 import type { CachedRequest, Outcome, Prepared, StateRules } from "../apply/state-engine.js";
 import type { Change } from "../graph/graph.js";
 import { checkApplied, toLaggingError } from "../graph/queries.js";
@@ -21,7 +20,7 @@ import { ignoreCorruption } from "../integrity/corruption.js";
 import { readChanges } from "./applied-rows.js";
 import { type Connection, openConnection } from "./connection.js";
 import { ContentView } from "./integrity/content-view.js";
-import { hasOutgrownStore, scrubPace } from "./integrity/scrub-pace.js";
+import { isWalNearLimit, scrubPace } from "./integrity/scrub-pace.js";
 import { latestRegionLog } from "./region-log.js";
 import {
   checkSnapshot,
@@ -38,6 +37,8 @@ import { openWriter, type SqliteWriter, type WriterOptions } from "./sqlite-writ
 export interface MachineOptions<Rules extends StateRules, Reader> extends WriterOptions<Rules> {
   /** The lock on the database file. Released by `close`. */
   readonly lock: FileLock;
+  /** The clock of `timers`, by which scrubs are throttled. */
+  readonly clock?: Clock | undefined;
   /**
    * Creates the object that serves reads.
    * @param connection - a read-only connection, which sees committed data
@@ -66,13 +67,13 @@ export class SqliteMachine<Rules extends StateRules, Reader> implements StateMac
     this.#writer = openWriter(options);
     this.#readConnection = openConnection(options.path, "read");
     this.#reader = options.newReader(this.#readConnection);
-    const { model, path, timers } = options;
+    const { model, path, clock, timers } = options;
     const view = new ContentView(model, path, timers?.soon.bind(timers));
     this.#view = view;
     const scrubView = new ContentView(
       model,
       path,
-      timers && scrubPace({ clock: systemClock, timers, isUrgent: () => hasOutgrownStore(path) }),
+      timers && scrubPace({ clock, timers, isUrgent: () => isWalNearLimit(path) }),
     );
     this.#scrubView = scrubView;
     this.content = {

@@ -1,6 +1,6 @@
 import type { Awaitable, Position } from "../../base/index.js";
 import type { Digest } from "../../replication/ports/index.js";
-import type { Logger, Timers } from "../../runtime/index.js";
+import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import type { Storage } from "../storage.js";
 
@@ -44,6 +44,8 @@ export interface SqliteStorageOptions {
    * thread has its own timers.
    */
   readonly timers?: Timers | undefined;
+  /** In `single` thread mode, the clock of `timers`. With it, scrubs use a fifth of a core. */
+  readonly clock?: Clock | undefined;
   /** Called when a worker thread dies. All later calls to the storage fail. */
   readonly onFailure?: ((error: Error) => void) | undefined;
   readonly logger?: Logger | undefined;

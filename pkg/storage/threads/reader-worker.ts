@@ -6,7 +6,7 @@ import type { EdgeQuery, NodeQuery } from "../graph/graph.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";
 import type { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
 import { ContentView } from "../sqlite/integrity/content-view.js";
-import { hasOutgrownStore, scrubPace } from "../sqlite/integrity/scrub-pace.js";
+import { isWalNearLimit, scrubPace } from "../sqlite/integrity/scrub-pace.js";
 import { readState } from "../sqlite/schema.js";
 import { copyDatabase } from "../sqlite/snapshot-file.js";
 import { toStateMachineError } from "../sqlite/sqlite-error.js";
@@ -33,7 +33,7 @@ const scrubView = new ContentView(
   scrubPace({
     clock: systemClock,
     timers: systemTimers,
-    isUrgent: () => hasOutgrownStore(settings.path),
+    isUrgent: () => isWalNearLimit(settings.path),
   }),
 );
 

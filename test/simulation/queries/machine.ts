@@ -162,7 +162,7 @@ export class Machine {
 
   async #openStorage(clock: NodeTime, logger: Logger): Promise<SqliteStorage> {
     const { clusterId } = this.config.cluster;
-    const options = { path: this.#path, clusterId, timers: clock, logger };
+    const options = { path: this.#path, clusterId, clock, timers: clock, logger };
     mkdirSync(join(this.#path, ".."), { recursive: true });
     const storage: SqliteStorage =
       this.config.mode === "multi_region"

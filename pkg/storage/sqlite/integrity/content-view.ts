@@ -10,6 +10,7 @@ import { type Connection, openConnection } from "../connection.js";
 import type { SqliteModel } from "../model.js";
 import { readState } from "../schema.js";
 import { checkStore } from "./check-store.js";
+import { walGrowthGuard } from "./scrub-pace.js";
 
 /**
  * Page cache of the scan connection. Small, because a scan reads most pages once and the thread
@@ -59,12 +60,17 @@ export class ContentView {
     return result as ContentResults[Kind];
   }
 
-  /** Runs an integrity check: opens a snapshot, verifies all data, and closes the snapshot. */
+  /**
+   * Runs an integrity check: opens a snapshot, verifies all data, and closes the snapshot.
+   * @throws StateMachineError `STORAGE_FULL` if the snapshot makes the -wal file grow too large
+   */
   async check(): Promise<ContentCheck> {
     this.fix();
     const connection = this.#opened();
+    const pause = this.#pauseOn(connection);
+    const checkWalGrowth = walGrowthGuard(this.#path);
     try {
-      return await checkStore(connection, this.#model, this.#pauseOn(connection));
+      return await checkStore(connection, this.#model, () => pause().then(checkWalGrowth));
     } finally {
       if (this.#connection === connection) this.close();
     }

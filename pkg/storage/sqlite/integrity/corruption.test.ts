@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
@@ -9,7 +9,7 @@ import { strayLabelEntry } from "../../../../test/support/stray-label-entry.js";
 import { NO_POSITION } from "../../../base/index.js";
 import { Scrubber } from "../../../replication/driver/scrubber.js";
 import { type ContentCheck, isValidContent } from "../../../replication/ports/index.js";
-import { noMetrics } from "../../../runtime/index.js";
+import { type Counter, noMetrics } from "../../../runtime/index.js";
 import { openSqliteStorage } from "../../open-sqlite-storage.js";
 import type { SqliteStorage } from "../sqlite-storage.js";
 
@@ -304,5 +304,43 @@ test("DR-10 detects corruption soon after startup, and reports it until it is re
   expect(reported.at(0)?.damaged).toEqual(["n:long"]);
   expect(reported.at(-1)).toBeUndefined();
   scrubbing.close();
+  await storage.close();
+});
+
+test("a scrub is postponed when its snapshot lets the -wal file grow past the limit", async () => {
+  const entries = await fill();
+  const time = new VirtualTime();
+  const storage = await openSqliteStorage({ path, threads: "single", timers: time, clock: time });
+  const lines: string[] = [];
+  const logger = { log: (_: string, event: string) => void lines.push(event), child: () => logger };
+  const results: string[] = [];
+  const counter = (): Counter => ({
+    add: (by, labels) => void (by > 0 && results.push(`${labels?.result}`)),
+  });
+  const scrubbing = new Scrubber({
+    stateMachine: storage,
+    clock: time,
+    timers: time,
+    logger,
+    metrics: { ...noMetrics, counter },
+    intervalMs: 900_000,
+    onDamage: () => lines.push("damage"),
+  });
+  scrubbing.start();
+  await time.advance(2_001);
+  truncateSync(`${path}-wal`, 600 * 2 ** 20);
+  await time.advance(10_000);
+  expect([lines, results]).toEqual([["storage_check_postponed"], []]);
+  // A file that is large but no longer grows does not prevent the next scrub.
+  await time.advance(900_000);
+  expect([lines, results]).toEqual([["storage_check_postponed"], ["sound"]]);
+  scrubbing.close();
+
+  for (const id of ["before the restart of the -wal file", "after it"]) {
+    change("PRAGMA wal_checkpoint(PASSIVE)");
+    await storage.applyBatch([entries.command([{ op: "put_node", id, labels: [] }])]);
+    await time.advance(100);
+  }
+  expect(statSync(`${path}-wal`).size).toBe(256 * 2 ** 20);
   await storage.close();
 });

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { expect, it, onTestFinished } from "vitest";
-import { hasOutgrownStore, scrubPace } from "./scrub-pace.js";
+import { isWalNearLimit, scrubPace } from "./scrub-pace.js";
 
 /** The share of the time that a scrub of 100 equal steps is busy. */
 function busyShare(stepMs: number, isUrgent: boolean): number {
@@ -24,7 +24,7 @@ it.each([1, 10, 100])("DR-10 a scrub with steps of %i ms uses a fifth of a core"
   expect(busyShare(stepMs, false)).toBe(0.2);
 });
 
-it("a scrub hurries once the -wal file has outgrown the store", () => {
+it("a scrub hurries once the -wal file has reached half of its limit", () => {
   const directory = mkdtempSync(`${tmpdir()}/scrub-pace-`);
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const path = `${directory}/graph.db`;
@@ -33,10 +33,10 @@ it("a scrub hurries once the -wal file has outgrown the store", () => {
     truncateSync(file, mib * 2 ** 20);
   };
   resize(path, 100);
-  expect(hasOutgrownStore(path)).toBe(false);
-  resize(`${path}-wal`, 200);
-  expect(hasOutgrownStore(path)).toBe(false);
+  expect(isWalNearLimit(path)).toBe(false);
   resize(`${path}-wal`, 300);
-  expect(hasOutgrownStore(path)).toBe(true);
+  expect(isWalNearLimit(path)).toBe(false);
+  resize(`${path}-wal`, 310);
+  expect(isWalNearLimit(path)).toBe(true);
   expect(busyShare(16, true)).toBe(0.8);
 });

@@ -1,15 +1,17 @@
 import { statSync } from "node:fs";
+import { StateMachineError } from "../../../replication/ports/index.js";
 import type { Clock, Timers } from "../../../runtime/index.js";
 
 /** A scrub pauses this many times as long as its last step took, and so uses a fifth of a core. */
 const PAUSE_FACTOR = 4;
 const PAUSE_MS_MIN = 4;
 const PAUSE_MS_MAX = 500;
-/** Twice the size at which the writer checkpoints the -wal file. */
-const WAL_BYTES_USUAL = 128 * 1024 * 1024;
+/** A scrub lets the -wal file grow to the size of the store plus this. */
+const WAL_BYTES_EXTRA = 512 * 1024 * 1024;
 
 export interface ScrubPaceDeps {
-  readonly clock: Pick<Clock, "monotonicMs">;
+  /** Measures the steps. Without it, every pause is the shortest. */
+  readonly clock: Pick<Clock, "monotonicMs"> | undefined;
   readonly timers: Pick<Timers, "after">;
   /** Whether the scrub should end soon, at the cost of more CPU. */
   readonly isUrgent: () => boolean;
@@ -17,18 +19,34 @@ export interface ScrubPaceDeps {
 
 /** @returns a function that schedules the next step of a scrub */
 export function scrubPace({ clock, timers, isUrgent }: ScrubPaceDeps): (run: () => void) => void {
-  let startedMs = clock.monotonicMs();
+  const nowMs = (): number => clock?.monotonicMs() ?? 0;
+  let startedMs = nowMs();
   return (run) => {
-    const dueMs = isUrgent() ? 0 : PAUSE_FACTOR * (clock.monotonicMs() - startedMs);
+    const dueMs = isUrgent() ? 0 : PAUSE_FACTOR * (nowMs() - startedMs);
     timers.after(Math.max(PAUSE_MS_MIN, Math.min(dueMs, PAUSE_MS_MAX)), () => {
-      startedMs = clock.monotonicMs();
+      startedMs = nowMs();
       run();
     });
   };
 }
 
+const bytesOf = (file: string): number => statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+const walBytesMax = (path: string): number => WAL_BYTES_EXTRA + bytesOf(path);
+
 /** A scrub's snapshot prevents the -wal file from being reset, so concurrent writes make it grow. */
-export function hasOutgrownStore(path: string): boolean {
-  const bytesOf = (file: string): number => statSync(file, { throwIfNoEntry: false })?.size ?? 0;
-  return bytesOf(`${path}-wal`) > WAL_BYTES_USUAL + bytesOf(path);
+export function isWalNearLimit(path: string): boolean {
+  return bytesOf(`${path}-wal`) > walBytesMax(path) / 2;
+}
+
+/**
+ * Call when a scrub takes its snapshot.
+ * @returns a function that throws `STORAGE_FULL` once the -wal file has grown past its limit
+ */
+export function walGrowthGuard(path: string): () => void {
+  const bytesMax = Math.max(walBytesMax(path), bytesOf(`${path}-wal`));
+  return () => {
+    if (bytesOf(`${path}-wal`) <= bytesMax) return;
+    const mib = Math.floor(bytesMax / 2 ** 20);
+    throw new StateMachineError("STORAGE_FULL", `writes made ${path}-wal grow beyond ${mib} MiB`);
+  };
 }
