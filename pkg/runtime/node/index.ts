@@ -20,7 +20,6 @@ export { connectionReason } from "./system-error.js";
 export {
   heapLimitBytes,
   MERGE_THREAD_LIMITS,
-  NODE_THREAD_LIMITS,
   THREAD_LIMITS,
   tuneV8,
   WIDE_THREAD_LIMITS,

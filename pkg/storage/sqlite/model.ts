@@ -30,10 +30,7 @@ export interface SqliteModel<Rules extends StateRules> {
    * `growsFrom.tables`. The data and the applied position are kept.
    */
   readonly growsFrom?: Pick<SqliteModel<StateRules>, "name" | "tables" | "check"> | undefined;
-  /**
-   * Set if one command may hold hundreds of changes. The writer then gets a larger heap and commits
-   * less often.
-   */
+  /** Set if most commands hold hundreds of changes. The writer then gets a larger heap. */
   readonly hasLargeCommands?: true;
   open(connection: Connection): ModelStore<Rules>;
   /**

@@ -19,10 +19,10 @@ import {
 import type { Cancel, FileLock, Logger, Timers } from "../../runtime/index.js";
 import {
   MERGE_THREAD_LIMITS,
-  NODE_THREAD_LIMITS,
   startThread,
   THREAD_LIMITS,
   threadProgram,
+  WIDE_THREAD_LIMITS,
 } from "../../runtime/node/index.js";
 import { OfflineWrites } from "../apply/offline-writes.js";
 import type { CachedRequest } from "../apply/state-engine.js";
@@ -422,7 +422,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
         : [workerData.control, workerData.owner, workerData.keeper];
     const name = `storage-${program}`;
     const isWide = program === "writer" && threadModel(this.#options.settings).hasLargeCommands;
-    const limits = own === undefined ? THREAD_LIMITS : NODE_THREAD_LIMITS;
+    const limits = own === undefined ? THREAD_LIMITS : WIDE_THREAD_LIMITS;
     const worker = startThread(url, {
       workerData,
       transferList,

@@ -1,7 +1,7 @@
 import { MessageChannel, type Worker } from "node:worker_threads";
 import type { Position } from "../../base/index.js";
 import { type StateMachine, StateMachineError } from "../../replication/ports/index.js";
-import { startThread, THREAD_LIMITS, threadProgram } from "../../runtime/node/index.js";
+import { startThread, threadProgram, WIDE_THREAD_LIMITS } from "../../runtime/node/index.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
@@ -39,7 +39,7 @@ export class WorkerWriter implements StorageWriter {
       workerData,
       transferList: [control.port2, toOwner.port2, toMaintenance.port2],
       name: "storage-writer",
-      resourceLimits: THREAD_LIMITS,
+      resourceLimits: WIDE_THREAD_LIMITS,
     });
     this.#worker.on("message", ({ level, event, message, fields }: WorkerLogLine) =>
       logger.log(level, event, message, fields),
