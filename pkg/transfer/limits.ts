@@ -1,11 +1,11 @@
 export const TRANSFER_LIMITS = {
   /** Nodes or relationships in one batch. */
-  batchEntities: 5_000,
+  batchEntities: 1_000,
   /** Table rows in one transaction. */
   batchRows: 5_000,
   /** Characters of input after which a batch ends. */
   batchChars: 2 * 1024 * 1024,
-  batchesInFlight: 3,
+  batchesInFlight: 4,
   /** Statements of a script that are committed together. */
   groupStatements: 200,
   /** Characters of one record, line or statement. */

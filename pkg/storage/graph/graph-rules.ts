@@ -46,6 +46,9 @@ export interface GraphStore extends GraphView {
   batchInserts?(body: () => void): void;
 }
 
+/** From this many changed entities on, multi-row inserts are faster than single ones. */
+const BATCHED_CHANGES_MIN = 64;
+
 /** The command semantics of the graph, independent of the store implementation. */
 export class GraphRules implements StateRules {
   level: number = LEVEL_FIRST;
@@ -135,6 +138,10 @@ export class GraphRules implements StateRules {
    * checksum that replicas compare).
    */
   commit(writeSet: WriteSet, digest: DigestSums): void {
+    if (writeSet.nodes.size + writeSet.edges.size >= BATCHED_CHANGES_MIN) {
+      runToCompletion(this.#commitInSlices(writeSet, digest));
+      return;
+    }
     for (const [id, change] of writeSet.nodes) this.#commitNode(id, change, digest);
     for (const [id, change] of writeSet.edges) this.#commitEdge(id, change, digest);
     this.#commitIndexes(writeSet, digest);

@@ -152,3 +152,33 @@ it("ST-79 an operation that may touch many records cannot be sliced", () => {
   const detach: Operation = { op: "delete_node", id: "n0", detach: true };
   expect(writer.applyIfShort([new Entries().command([...puts(3_000), detach])])).toBeUndefined();
 });
+
+it("bulk batches share a commit, which follows the batch during which it became due", async () => {
+  const time = new VirtualTime();
+  const timed = open({ timers: time });
+  const log = new Entries();
+  const batch = (number: number) => slicesOf(timed, [log.command(puts(2_500, 2_500 * number))]);
+  runToCompletion(batch(0));
+  await time.advance(500);
+  runToCompletion(batch(1));
+  expect(timed.committed.index).toBe(0);
+  for (const _ of batch(2)) {
+    await time.advance(100);
+    expect(timed.committed.index).toBe(0);
+  }
+  expect(timed.committed.index).toBe(3);
+});
+
+it("ST-79 a full disk between slices also rolls back the uncommitted batches before it", () => {
+  const small = open({ sizeBytesMax: 700 * 1024, timers: new VirtualTime() });
+  const log = new Entries();
+  const empty = small.digest();
+  const first = log.command(puts(1));
+  const second = log.command(puts(9_000, 1));
+  small.applyBatch([first]);
+  const isFull = expect.objectContaining({ code: "STORAGE_FULL" });
+  expect(() => runToCompletion(slicesOf(small, [second]))).toThrow(isFull);
+  expect(small.digest()).toEqual(empty);
+  expect(() => small.applyIfShort([second])).toThrow("rolled back to entry 0");
+  expect(small.applyBatch([first])).toMatchObject([{ ok: true, replayed: false }]);
+});

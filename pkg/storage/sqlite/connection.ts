@@ -13,7 +13,7 @@ const VERSION_MIN = [3, 51, 3] as const;
 /** Page cache of each read connection. A node has two or more of them. */
 const READ_CACHE_KIB = 4 * 1024;
 /** Page cache of the writer. It can be small because the OS page cache serves misses. */
-const WRITE_CACHE_KIB = 4 * 1024;
+export const WRITE_CACHE_KIB = 4 * 1024;
 /**
  * Number of dirty pages (16 MiB) that may stay in memory until commit, in addition to the page
  * cache. Each edge dirties a page in six B-trees. With 4 MiB, loading 100,000 nodes and 300,000

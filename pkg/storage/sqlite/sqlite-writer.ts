@@ -27,6 +27,7 @@ import {
 import { changesFloor } from "../graph/queries.js";
 import { isSqliteCorruption } from "../integrity/corruption.js";
 import { areRowsValid, SqliteRows } from "./applied-rows.js";
+import { BULK_COMMIT_INTERVAL_MS, BulkCache, hasBulkEntry } from "./bulk-writes.js";
 import { type Connection, closeWithoutCheckpoint } from "./connection.js";
 import { checkExpectedDigest } from "./integrity/repair.js";
 import {
@@ -68,16 +69,6 @@ export interface WriterOptions<Rules extends StateRules> {
 
 /** Group commit interval: the longest time that applied entries stay in an open transaction. */
 const COMMIT_INTERVAL_MS = 100;
-/**
- * Commit interval while a region applies a backlog of entries. It is longer than usual because
- * every commit rewrites the same index pages. Reads are not delayed, because they force a commit.
- */
-const BACKLOG_COMMIT_INTERVAL_MS = 500;
-/**
- * In multi-region mode, where one log entry may carry hundreds of changes, an entry of at least
- * this size indicates a backlog and selects the longer commit interval.
- */
-const BACKLOG_ENTRY_BYTES = 32 * 1024;
 /** Maximum number of entries in one transaction. */
 const COMMIT_ENTRIES_MAX = 16_384;
 /** Retry interval for index backfill while disk space is low. */
@@ -148,6 +139,7 @@ export class SqliteWriter<Rules extends StateRules> {
   readonly #beginTransaction;
   readonly #commit;
   readonly #walStatus;
+  readonly #bulkCache: BulkCache;
   #committed: Position = NO_POSITION;
   #durable: Position = NO_POSITION;
   #prunedTo = 0;
@@ -161,10 +153,14 @@ export class SqliteWriter<Rules extends StateRules> {
   #failure: unknown;
   #closed = false;
   #isLowOnSpace = false;
+  #isSlicing = false;
+  /** The commit interval ended between the slices of a batch. */
+  #isCommitOverdue = false;
 
   constructor(options: WriterOptions<Rules>) {
     this.#options = options;
     this.#connection = openInCurrentLayout(options);
+    this.#bulkCache = new BulkCache(this.#connection, options.timers);
     try {
       this.#limitSize();
       const { model, identity } = options;
@@ -261,15 +257,15 @@ export class SqliteWriter<Rules extends StateRules> {
     if (this.#store.work?.isPending || this.#store.isExpensive?.(entries)) return undefined;
     const results = this.#applyWithRepair(entries, () => this.#engine.applyIfShort(entries));
     if (Array.isArray(results)) return this.#end(entries, results);
-    return results && this.#inSlices(entries, results);
+    if (results === undefined) return undefined;
+    // From here on, no timer may commit: a command may be partly applied.
+    this.#isSlicing = true;
+    return this.#inSlices(entries, results);
   }
 
   *#inSlices(entries: readonly Entry[], slices: Slices<ApplyResult[]>): Slices<ApplyResult[]> {
-    // Cancel all timers that could commit a partial command. The next commit restarts them.
-    this.commit();
     this.#cancelWork?.();
     this.#cancelWork = undefined;
-    this.#throwIfRolledBack(entries[0]);
     let next: IteratorResult<void, ApplyResult[]>;
     try {
       do {
@@ -279,6 +275,8 @@ export class SqliteWriter<Rules extends StateRules> {
     } catch (error) {
       this.#repairIndexes(entries, error);
       return this.applyBatch(entries);
+    } finally {
+      this.#isSlicing = false;
     }
     return this.#end(entries, next.value);
   }
@@ -287,6 +285,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#isDrivenByLog = true;
     this.#throwFailure();
     this.#throwIfRolledBack(entries[0]);
+    this.#bulkCache.onBatch(entries);
   }
 
   #end(entries: readonly Entry[], results: ApplyResult[]): ApplyResult[] {
@@ -298,19 +297,14 @@ export class SqliteWriter<Rules extends StateRules> {
     }
     this.#uncommitted += entries.length;
     const { timers } = this.#options;
-    const isDue = this.#isLowOnSpace || this.#uncommitted >= COMMIT_ENTRIES_MAX;
+    const isDue =
+      this.#isCommitOverdue || this.#isLowOnSpace || this.#uncommitted >= COMMIT_ENTRIES_MAX;
     if (timers === undefined || isDue) this.commit();
     else {
-      this.#cancelCommit ??= timers.after(this.#commitDelayMs(entries), () => this.#onCommitDue());
+      const delayMs = hasBulkEntry(entries) ? BULK_COMMIT_INTERVAL_MS : COMMIT_INTERVAL_MS;
+      this.#cancelCommit ??= timers.after(delayMs, () => this.#onCommitDue());
     }
     return results;
-  }
-
-  #commitDelayMs(entries: readonly Entry[]): number {
-    const isBacklog =
-      this.#options.model.hasLargeCommands &&
-      entries.some(({ payload }) => payload.length >= BACKLOG_ENTRY_BYTES);
-    return isBacklog ? BACKLOG_COMMIT_INTERVAL_MS : COMMIT_INTERVAL_MS;
   }
 
   #applyWithRepair<Results>(entries: readonly Entry[], apply: () => Results): Results {
@@ -346,6 +340,7 @@ export class SqliteWriter<Rules extends StateRules> {
 
   /** Commits the open transaction, so that readers see all applied entries. */
   commit(): Position {
+    this.#isCommitOverdue = false;
     this.#cancelCommit?.();
     this.#cancelCommit = undefined;
     this.#throwFailure();
@@ -450,6 +445,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#cancelCommit?.();
     this.#cancelSync?.();
     this.#cancelWork?.();
+    this.#bulkCache.close();
     closeWithoutCheckpoint(this.#connection, this.#options.path);
   }
 
@@ -471,6 +467,7 @@ export class SqliteWriter<Rules extends StateRules> {
       this.#cancelCommit?.();
       this.#cancelSync?.();
       this.#cancelWork?.();
+      this.#bulkCache.close();
       await this.#syncing?.catch(() => {});
       if (isCheckpointed) this.#connection.close();
       else closeWithoutCheckpoint(this.#connection, this.#options.path);
@@ -512,6 +509,8 @@ export class SqliteWriter<Rules extends StateRules> {
 
   #onCommitDue(): void {
     this.#cancelCommit = undefined;
+    this.#isCommitOverdue = true;
+    if (this.#isSlicing) return;
     try {
       this.commit();
     } catch (error) {

@@ -1,0 +1,25 @@
+import Database from "better-sqlite3";
+import { expect, it } from "vitest";
+import { VirtualTime } from "../../../test/support/index.js";
+import type { Entry } from "../../replication/ports/index.js";
+import { BulkCache } from "./bulk-writes.js";
+import { WRITE_CACHE_KIB } from "./connection.js";
+
+it("the page cache is large only while large entries arrive", async () => {
+  const connection = new Database(":memory:");
+  connection.pragma(`cache_size = -${WRITE_CACHE_KIB}`);
+  const kib = () => -(connection.pragma("cache_size", { simple: true }) as number);
+  const time = new VirtualTime();
+  const cache = new BulkCache(connection, time);
+  const batchOf = (bytes: number) => [{ payload: new Uint8Array(bytes) } as Entry];
+  cache.onBatch(batchOf(1_000));
+  expect(kib()).toBe(WRITE_CACHE_KIB);
+  for (let batch = 0; batch < 3; batch += 1) {
+    cache.onBatch(batchOf(100_000));
+    await time.advance(2_000);
+    expect(kib()).toBeGreaterThan(10 * WRITE_CACHE_KIB);
+  }
+  cache.onBatch(batchOf(1_000));
+  await time.advance(2_000);
+  expect(kib()).toBe(WRITE_CACHE_KIB);
+});
