@@ -26,8 +26,11 @@ const CIPHER = "aes-256-gcm";
 const KEY_BYTES = 32;
 const TAG_BYTES = 16;
 const { frameBytesMax } = BACKUP_LIMITS;
-/** Brotli's fastest quality but one: compression shares the machine with the write path. */
-const COMPRESSION = { params: { [constants.BROTLI_PARAM_QUALITY]: 1 } };
+/** Compression shares the machine with the write path. Quality 1 saves a tenth, and costs a third more. */
+const COMPRESSION = {
+  chunkSize: 256 * 1024,
+  params: { [constants.BROTLI_PARAM_QUALITY]: 0, [constants.BROTLI_PARAM_LGWIN]: 18 },
+};
 
 type Bytes = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
