@@ -142,6 +142,11 @@ describe("runaway statements", requires("linux"), () => {
     await runCypher(driver, "UNWIND range(1, 1000) AS i CREATE (:N {i: i})");
     await runCypher(driver, "UNWIND range(1, 12) AS i CREATE (:K {i: i})");
     await runCypher(driver, "MATCH (a:K), (b:K) WHERE a <> b CREATE (a)-[:E]->(b)");
+    // The scrub after the start would count as the CPU load of a statement.
+    const scrubbed = /^nornicdb_storage_checks_total\{.*result="sound".*\} [1-9]/m;
+    await until("the first scrub has ended", async () =>
+      scrubbed.test((await httpRequest(`${server.url}/metrics`)).text),
+    );
   });
 
   afterEach(async () => {

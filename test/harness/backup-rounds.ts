@@ -90,6 +90,7 @@ export async function runProcessRounds({
   try {
     await Promise.all(cluster.ids().map((id) => cluster.launch(id)));
     const rig = new Rounds(cluster, mode, seededRandom(`${mode}-${seed}`), backup);
+    await rig.untilFirstSnapshot();
     for (let round = 0; round < rounds; round += 1) await rig.killAndRestore();
     await rig.stopAndRestore();
   } finally {
@@ -113,6 +114,11 @@ class Rounds {
   #leader(): Promise<string> {
     const ids = this.cluster.running().filter((id) => NODES.includes(id));
     return until("there is a leader", () => this.cluster.findLeader(ids), 1_200);
+  }
+
+  /** No position before it can be restored, and a new bucket may take seconds to accept it. */
+  async untilFirstSnapshot(): Promise<void> {
+    await untilArchived(this.cluster.node(await this.#leader()));
   }
 
   /** @returns whether the write was acknowledged */
