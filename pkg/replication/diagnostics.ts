@@ -3,6 +3,7 @@ import type { LatencyMinute } from "./driver/latency-history.js";
 import { ReplicationError } from "./errors.js";
 import type { FailoverEvent } from "./failover-log.js";
 import type { Health } from "./replicator.js";
+import type { RoundSummary } from "./verification/verification.js";
 
 /** The admin action that requests one node's diagnostics. */
 export const DIAGNOSTICS_ACTION = "account";
@@ -20,6 +21,8 @@ export interface NodeDiagnostics {
   /** Role changes, including those before the last restart, oldest first. */
   readonly failovers: readonly FailoverEvent[];
   readonly pace: readonly LatencyMinute[];
+  /** The last verification round that this node ran as leader. */
+  readonly verification?: RoundSummary;
 }
 
 export interface DiagnosticsResponse {

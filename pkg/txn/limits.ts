@@ -26,4 +26,8 @@ export const TXN_LIMITS = {
   decodedEntryBytesMax: 2 * 1024 * 1024,
   /** Length of a statement's text in the registry and in the slow-query log. */
   statementCharsMax: 4_096,
+  /** Duration from which a statement is listed as slow, unless the slow-query threshold is set. */
+  slowStatementMs: 1_000,
+  /** Slow statements that a node keeps in memory. The oldest are dropped first. */
+  slowStatementsMax: 100,
 } as const;

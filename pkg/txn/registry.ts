@@ -1,5 +1,5 @@
 import { TransientMap } from "../base/index.js";
-import type { Counter, Histogram, Logger, Metrics } from "../runtime/index.js";
+import type { Clock, Counter, Histogram, Logger, Metrics } from "../runtime/index.js";
 import { TXN_LIMITS } from "./limits.js";
 import type { LockWait } from "./protocol.js";
 
@@ -37,6 +37,13 @@ export interface ListedActivity extends Activity {
   readonly blockedBy: readonly string[];
 }
 
+/** A statement that has ended and took at least the slow-query threshold. */
+export interface SlowStatement extends SessionClient, Pick<Activity, "id" | "statement"> {
+  readonly endedMs: number;
+  readonly durationMs: number;
+  readonly outcome: string;
+}
+
 /** A user sees and stops only their own sessions, an administrator all of them. */
 export interface Viewer {
   readonly user: string;
@@ -50,6 +57,7 @@ export interface RegisteredSession {
 }
 
 export interface RegistryDeps {
+  readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
   /** Statements that take at least this long are logged; 0 logs none. */
@@ -66,9 +74,13 @@ export class Registry {
   readonly #sessions = new TransientMap<string, RegisteredSession>();
   readonly #count: Counter;
   readonly #duration: Histogram;
+  readonly #slow: SlowStatement[] = [];
+  /** Statements that take at least this long are kept for `slowStatements`. */
+  readonly slowThresholdMs: number;
 
   constructor(deps: RegistryDeps) {
     this.#deps = deps;
+    this.slowThresholdMs = deps.slowQueryMs || TXN_LIMITS.slowStatementMs;
     this.#count = deps.metrics.counter(
       "nornicdb_queries_total",
       "Statements that have ended, by protocol and outcome.",
@@ -101,6 +113,16 @@ export class Registry {
       .map((one) => ({ ...one, isWaiting: waits.has(one.id), blockedBy: waits.get(one.id) ?? [] }));
   }
 
+  /** The wall clock that the times of the sessions refer to. */
+  nowMs(): number {
+    return this.#deps.clock.wallMs();
+  }
+
+  /** The most recent slow statements that the viewer may see, newest first. */
+  slowStatements(viewer: Viewer): SlowStatement[] {
+    return this.#slow.filter((one) => isVisible(one, viewer)).reverse();
+  }
+
   /**
    * Cancels a session's statement, or terminates the session and rolls back its transaction.
    * @param target - a session id, or the process id of a SQL connection
@@ -125,36 +147,39 @@ export class Registry {
   /** Records a statement that has ended. */
   record(session: RegisteredSession, protocol: Protocol, ms: number, isFailed: boolean): void {
     const outcome = isFailed ? "error" : "ok";
-    if (this.#measure(protocol, ms, outcome)) this.#logSlow(session.describe(), ms, outcome);
+    if (this.#measure(protocol, ms, outcome)) this.#recordSlow(session.describe(), ms, outcome);
   }
 
   /** Records a statement that succeeded without opening a session. */
   recordSessionless(client: SessionClient, text: string, ms: number): void {
     if (this.#measure(client.protocol, ms, "ok"))
-      this.#logSlow({ ...client, id: "", statement: truncateStatement(text) }, ms, "ok");
+      this.#recordSlow({ ...client, id: "", statement: truncateStatement(text) }, ms, "ok");
   }
 
   /** @returns whether the statement was slow */
   #measure(protocol: Protocol, ms: number, outcome: string): boolean {
-    const { slowQueryMs } = this.#deps;
     this.#count.add(1, { protocol, outcome });
     this.#duration.observe(ms / 1_000, { protocol });
-    return slowQueryMs > 0 && ms >= slowQueryMs;
+    return ms >= this.slowThresholdMs;
   }
 
-  #logSlow(
+  #recordSlow(
     { id, protocol, user, address, statement }: SessionClient & Pick<Activity, "id" | "statement">,
     ms: number,
     outcome: string,
   ): void {
-    const { logger } = this.#deps;
+    const { clock, logger, slowQueryMs } = this.#deps;
     const durationMs = Math.round(ms);
+    const endedMs = clock.wallMs();
+    this.#slow.push({ id, protocol, user, address, statement, endedMs, durationMs, outcome });
+    if (this.#slow.length > TXN_LIMITS.slowStatementsMax) this.#slow.shift();
+    if (slowQueryMs === 0) return;
     const fields = { session: id, protocol, user, address, durationMs, outcome, statement };
     logger.log("warn", "slow_query", `A statement took ${durationMs / 1_000} s`, fields);
   }
 }
 
-const isVisible = ({ user }: Activity, viewer: Viewer): boolean =>
+const isVisible = ({ user }: SessionClient, viewer: Viewer): boolean =>
   viewer.isAdmin || user === viewer.user;
 
 export const truncateStatement = (text: string): string =>

@@ -4,6 +4,7 @@ import {
   type Outcome,
   ReplicationError,
 } from "../../service/index.js";
+import { QueryError } from "../../session/index.js";
 
 /** The HTTP status and problem title of each error code. */
 export const PROBLEMS: Readonly<Record<ErrorCode, { status: number; title: string }>> = {
@@ -77,6 +78,8 @@ export interface Problem {
   readonly outcome: Outcome;
   readonly field?: string;
   readonly hint?: string;
+  /** Where in the statement the error is. `offset` counts UTF-16 code units from 0. */
+  readonly position?: { readonly offset: number; readonly line: number; readonly column: number };
   /** The error is the cached result of an earlier request with the same idempotency key. */
   readonly replayed?: true;
   readonly retryAfterMs?: number;
@@ -102,6 +105,7 @@ export function toProblem(
       : PROBLEMS[error.code];
   const { field, retryAfterMs, committed, leader, replayed } = error.details;
   const hint = error.details.hint ?? HINTS[error.code];
+  const position = error.cause instanceof QueryError ? error.cause.failure?.place : undefined;
   const http = leader && httpOf(leader.id);
   return {
     type: `urn:nornicdb:error:${error.code}`,
@@ -112,6 +116,7 @@ export function toProblem(
     outcome: error.outcome,
     ...(field === undefined ? {} : { field }),
     ...(hint === undefined ? {} : { hint }),
+    ...(position === undefined ? {} : { position }),
     ...(replayed === undefined ? {} : { replayed }),
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
     ...(committed === undefined ? {} : { committed }),

@@ -150,6 +150,11 @@ export const SHARED_SCHEMAS: readonly Schema[] = [
         outcome: { enum: ["not_applied", "unknown", "applied", "partial"] },
         field: string,
         hint: string,
+        position: object({
+          offset: nonNegativeInteger,
+          line: nonNegativeInteger,
+          column: nonNegativeInteger,
+        }),
         retryAfterMs: nonNegativeInteger,
         leader: object({ id: string, http: string }),
       },

@@ -79,6 +79,13 @@ const DURATION_BUCKETS = [0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30];
 const LEADER_POLL_MS = 100;
 const LEADER_WAIT_MS_MAX = 10_000;
 
+/** The outcome of a verification round, for diagnostics. */
+export interface RoundSummary extends Pick<RoundReport, "result" | "depth" | "index"> {
+  /** Wall clock time at which the round ended. */
+  readonly at: number;
+  readonly nodes: readonly Pick<RoundReport["nodes"][number], "id" | "status" | "reason">[];
+}
+
 /**
  * Replica verification on one node: answers queries as a replica, and runs the rounds while it is
  * leader.
@@ -102,6 +109,7 @@ export class Verification {
   #requestBackoffMs: number = VERIFY_LIMITS.recheckMs;
   readonly #unresponsive = new Map<NodeId, string>();
   #running: Deferred<void> | undefined;
+  #lastRound: RoundSummary | undefined;
   #closed = false;
 
   constructor(deps: VerificationDeps, host: VerificationHost) {
@@ -208,6 +216,11 @@ export class Verification {
    */
   get defect(): string | undefined {
     return this.#replica.defect;
+  }
+
+  /** The last round that this node ran as leader; undefined if it ran none since startup. */
+  get lastRound(): RoundSummary | undefined {
+    return this.#lastRound;
   }
 
   async handle(message: PeerMessage): Promise<PeerMessage> {
@@ -349,7 +362,9 @@ export class Verification {
     this.#metrics.rounds.add(1, { result: report.result });
     this.#logUnresponsive(report);
     const published = report.result === "different" ? await this.#reportDivergence(report) : report;
-    const { index, depth } = report;
+    const { index, depth, result } = report;
+    const nodes = report.nodes.map(({ id, status, reason }) => ({ id, status, reason }));
+    this.#lastRound = { at: clock.wallMs(), result, depth, index, nodes };
     const text = `[verification] Replicas: ${report.result}`;
     this.#deps.logger.log("debug", "replicas_compared", text, { index, depth });
     await this.#rounds.finish();

@@ -2,7 +2,7 @@ import type { FastifyInstance } from "fastify";
 import type { JsonValue } from "../../../base/index.js";
 import type { AdminAction } from "../../../service/index.js";
 import type { HttpContext } from "../context.js";
-import { revocationOf } from "../principal.js";
+import { principalOf, revocationOf } from "../principal.js";
 import { stringParam } from "../query-string.js";
 import { idempotencyKey } from "../request-options.js";
 import { sendJson } from "../response.js";
@@ -32,7 +32,11 @@ export function addAdminRoutes(app: FastifyInstance, context: HttpContext): void
     });
   const health = () => service.health();
   const cluster = () => service.clusterHealth();
-  const status = async () => clusterStatus(await cluster());
+  const status = async () => {
+    const body = clusterStatus(await cluster());
+    const withUrls = body.members.map((one) => ({ ...one, http: context.httpOf(one.id) ?? null }));
+    return { ...body, members: withUrls };
+  };
   addStatusRoute("/cluster/status", "Leader, members, term, commit index", status);
   addStatusRoute("/admin/cluster/status", "Leader, members, term, commit index", status);
   addStatusRoute("/cluster/nodes", "All members", async () => ({
@@ -79,10 +83,26 @@ export function addAdminRoutes(app: FastifyInstance, context: HttpContext): void
       ]),
     );
   });
+  addWhoamiRoute(app, context);
   addClusterHealthRoute(app, context);
   addVerifyAndSnapshotRoutes(app, context);
   addAdminCommandRoutes(app, context);
   addMetricsRoute(app, context);
+}
+
+function addWhoamiRoute(app: FastifyInstance, context: HttpContext): void {
+  addRoute(app, context, {
+    ...READ_ROUTE,
+    role: "monitor",
+    tag: "admin",
+    url: "/whoami",
+    summary: "The name and role that the credentials belong to",
+    responses: { 200: object({ name: string, role: string, authenticated: { type: "boolean" } }) },
+    handle: ({ request, reply }) => {
+      const { name, role } = principalOf(request)!;
+      sendJson(reply, 200, { name, role, authenticated: context.service.authenticator.required });
+    },
+  });
 }
 
 function addClusterHealthRoute(app: FastifyInstance, context: HttpContext): void {

@@ -2,11 +2,17 @@ import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply } from "fastify";
 import { withCanonicalIntegers } from "../../../base/index.js";
 import { toBookmark } from "../../../service/index.js";
-import type { CommittedResult, Queries } from "../../../session/index.js";
+import {
+  type CommittedResult,
+  type Queries,
+  type Summary,
+  type TransactionOptions,
+  toNotification,
+} from "../../../session/index.js";
 import type { HttpContext } from "../context.js";
 import { orRevocation } from "../principal.js";
 import { toProblem, toReplicationError } from "../problem.js";
-import { jsonFormatParam } from "../query-string.js";
+import { invalid, jsonFormatParam, stringParam } from "../query-string.js";
 import { sendJsonText } from "../response.js";
 import { ResponseStream } from "../response-stream.js";
 import { addRoute, type RouteCall } from "../route.js";
@@ -20,6 +26,8 @@ import {
   transactionOptions,
   withoutSocketTimeout,
 } from "../statements.js";
+
+const TAG_CHARS_MAX = 256;
 
 export function addCypherRoutes(
   app: FastifyInstance,
@@ -41,6 +49,7 @@ export function addCypherRoutes(
       timeout: { type: "string", description: "Query timeout." },
       consistency: { type: "string" },
       after: { type: "string", description: "A bookmark." },
+      tag: { type: "string", description: "Shown in the metadata of the running transaction." },
     },
     headers: { "Idempotency-Key": { type: "string" } },
     body: object({ ...STATEMENT, mode: { enum: ["read", "write"], default: "write" } }, [
@@ -62,7 +71,7 @@ async function handleQuery(context: HttpContext, queries: Queries, call: RouteCa
   const jsonFormat = jsonFormatParam(query);
   const parsed = parseStatementRequest(request, jsonFormat);
   const format = { kind: "json", jsonFormat } as const;
-  const options = transactionOptions(context, call, parsed);
+  const options = withTag(transactionOptions(context, call, parsed), stringParam(query, "tag"));
   const result = await queries.run(parsed.statement, parsed.parameters, format, options);
   reply
     .header("nornic-bookmark", toBookmark(result.bookmark))
@@ -77,8 +86,25 @@ async function handleQuery(context: HttpContext, queries: Queries, call: RouteCa
   sendJsonText(
     reply,
     200,
-    `{"columns":${JSON.stringify(result.columns)},"rows":[${rows.join(",")}],"summary":${JSON.stringify(summary)}}`,
+    `{"columns":${JSON.stringify(result.columns)},"rows":[${rows.join(",")}],"summary":${summaryText(summary)}}`,
   );
+}
+
+/** A tag lets a client find its own statement in `/admin/transactions`, for example to cancel it. */
+function withTag(options: TransactionOptions, tag: string | undefined): TransactionOptions {
+  if (tag === undefined) return options;
+  if (tag.length > TAG_CHARS_MAX)
+    throw invalid("tag", `must have at most ${TAG_CHARS_MAX} characters`);
+  return { ...options, metadata: { tag } };
+}
+
+function summaryText(summary: Summary): string {
+  if (summary.notices.length === 0) return JSON.stringify(summary);
+  const notices = summary.notices.map((notice) => ({
+    ...notice,
+    description: toNotification(notice).description,
+  }));
+  return JSON.stringify({ ...summary, notices });
 }
 
 async function stream(
@@ -102,7 +128,7 @@ async function stream(
       text += rowTexts(batch)
         .map((row) => `${row}\n`)
         .join("");
-      if (batch.summary !== undefined) text += `{"summary":${JSON.stringify(batch.summary)}}\n`;
+      if (batch.summary !== undefined) text += `{"summary":${summaryText(batch.summary)}}\n`;
       const isConnected = await out.write(withCanonicalIntegers(text));
       text = "";
       if (batch.summary !== undefined) break;

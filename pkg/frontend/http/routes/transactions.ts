@@ -26,7 +26,26 @@ export function addTransactionRoutes(
     summary: "Transactions and SQL connections of this node: your own, or all for an administrator",
     handle: async ({ request, reply }) => {
       const all = await registry.list(viewerOf(request));
-      sendJson(reply, 200, { transactions: all.map(toJson) });
+      const now = new Date(registry.nowMs()).toISOString();
+      sendJson(reply, 200, { transactions: all.map(toJson), now });
+    },
+  });
+  addRoute(app, context, {
+    ...common,
+    method: "GET",
+    url: "/admin/slow-queries",
+    summary: "Recent slow statements of this node: your own, or all for an administrator",
+    handle: ({ request, reply }) => {
+      const queries = registry.slowStatements(viewerOf(request)).map((one) => ({
+        protocol: one.protocol,
+        user: one.user,
+        address: one.address ?? null,
+        statement: one.statement,
+        ended_at: new Date(one.endedMs).toISOString(),
+        duration_ms: one.durationMs,
+        outcome: one.outcome,
+      }));
+      sendJson(reply, 200, { threshold_ms: registry.slowThresholdMs, queries });
     },
   });
   for (const action of ["cancel", "terminate"] as const) {

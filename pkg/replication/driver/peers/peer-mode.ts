@@ -218,7 +218,14 @@ export abstract class PeerMode<State extends PeerState, I> {
     const host = this.bound();
     const { clock, failovers } = this.#deps;
     const at = clock.wallMs();
-    return { at, health: host.health(), failovers: failovers.list(), pace: host.latencyHistory() };
+    const { lastRound } = this.verification;
+    return {
+      at,
+      health: host.health(),
+      failovers: failovers.list(),
+      pace: host.latencyHistory(),
+      ...(lastRound && { verification: lastRound }),
+    };
   }
 
   /**
