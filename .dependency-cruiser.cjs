@@ -40,6 +40,12 @@ module.exports = {
       from: { path: "^pkg/", pathNot: ["^pkg/api/", tests] },
       to: { path: "^pkg/api/" },
     },
+    {
+      name: "console-uses-only-the-http-api",
+      severity: "error",
+      from: { path: "^console/", pathNot: tests },
+      to: { path: "^(pkg|cmd|test|tools|examples)/" },
+    },
     layer("base", "^pkg/base/", []),
     layer("runtime", "^pkg/runtime/(?!node/)", [base]),
     layer("runtime-node", "^pkg/runtime/node/", [base, runtime]),

@@ -18,7 +18,7 @@ const lane = (name: string, include: string[], extra: Record<string, unknown> = 
 
 const units = lane(
   "unit",
-  ["pkg/**/*.test.ts", "cmd/**/*.test.ts", "tools/**/*.test.ts"],
+  ["pkg/**/*.test.ts", "cmd/**/*.test.ts", "console/**/*.test.ts", "tools/**/*.test.ts"],
   SHARED_WORKERS,
 );
 const contracts = lane(

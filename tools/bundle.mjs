@@ -105,7 +105,7 @@ export async function bundle(root) {
       }),
     ),
   );
-  built.push(await buildCommonJs(dist, root));
+  built.push(...(await Promise.all([buildCommonJs(dist, root), buildConsole(dist, root)])));
   const sources = built.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   writeFileSync(path.join(dist, "lib/LICENSES.txt"), licensesOf(root, sources));
   for (const [file, name] of Object.entries(PROGRAMS)) {
@@ -113,6 +113,29 @@ export async function bundle(root) {
     mkdirSync(path.dirname(target), { recursive: true });
     writeFileSync(target, `#!/usr/bin/env node\nimport "../../lib/${name}.js";\n`);
   }
+}
+
+/** The web console: static files that the server reads from beside its bundle. */
+function buildConsole(dist, root) {
+  return build({
+    absWorkingDir: root,
+    entryPoints: {
+      app: "console/main.tsx",
+      style: "console/styles/index.css",
+      index: "console/index.html",
+      icon: "console/icon.svg",
+    },
+    outdir: path.join(dist, "lib/console"),
+    assetNames: "[name]",
+    loader: { ".html": "copy", ".svg": "copy", ".woff2": "file" },
+    bundle: true,
+    minify: true,
+    format: "esm",
+    target: ["chrome123", "firefox120", "safari17.5"],
+    banner: { js: "/* The licences of the bundled libraries are in dist/lib/LICENSES.txt. */" },
+    metafile: true,
+    logLevel: "warning",
+  });
 }
 
 /**

@@ -7,6 +7,7 @@ import { publint } from "publint";
 import { formatMessage } from "publint/utils";
 import { brokenLinks } from "./broken-links.mjs";
 import { npmCommand } from "./programs.mjs";
+import { tryPackedConsole } from "./try-console.mjs";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const manifest = JSON.parse(readFileSync(path.join(root, "package.json"), "utf8"));
@@ -18,7 +19,7 @@ const packed = spawnSync(...npmCommand(["pack", "--dry-run", "--json", "--ignore
 });
 const files = JSON.parse(packed.stdout)[0].files.map((file) => file.path);
 const expected =
-  /^(dist\/((cmd|lib)\/.*\.c?js|lib\/LICENSES\.txt|types\/.*\.d\.c?ts)|docs\/.*\.md|examples\/README\.md|examples\/[\w-]+\/[\w.-]+|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
+  /^(dist\/((cmd|lib)\/.*\.c?js|lib\/LICENSES\.txt|lib\/console\/[\w-]+\.(html|css|svg|woff2)|types\/.*\.d\.c?ts)|docs\/.*\.md|docs\/images\/[\w-]+\.png|examples\/README\.md|examples\/[\w-]+\/[\w.-]+|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
 for (const file of files) {
   if (!expected.test(file) || /\.test\./.test(file)) problems.push(`stray file: ${file}`);
 }
@@ -47,6 +48,8 @@ for (const file of Object.values(manifest.bin)) {
   if (existsSync(at) && !readFileSync(at, "utf8").startsWith("#!/usr/bin/env node\n"))
     problems.push(`${file} has no #! line`);
 }
+
+await tryPackedConsole(root, files).catch((error) => problems.push(`console: ${error.message}`));
 
 const { messages } = await publint({ pkgDir: root, strict: true });
 problems.push(...messages.map((message) => formatMessage(message, manifest) ?? message.code));

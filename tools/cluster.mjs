@@ -69,7 +69,9 @@ export async function runCluster(nornicd, args) {
         print(`${id} ${http}\n${id} process ${pid}`);
         if (bolt) print(`${id} ${bolt}`);
       }
-      await watch(nodes, stopRequested);
+      const consoleLine = await consoleLineOf(nodes[0]);
+      process.stdout.write(consoleLine);
+      await watch(nodes, stopRequested, consoleLine);
     }
   } catch (error) {
     failed = true;
@@ -83,6 +85,12 @@ export async function runCluster(nornicd, args) {
 }
 
 const print = (text) => process.stdout.write(`${text}\n`);
+
+/** Empty if the console is switched off, which the environment or a configuration file can do. */
+async function consoleLineOf({ http }) {
+  const response = await fetch(`${http}/console/app.js`, { method: "HEAD" }).catch(() => undefined);
+  return response?.ok ? `Console: ${http}/\n` : "";
+}
 
 function readOptions(args) {
   try {
@@ -169,7 +177,7 @@ function onceSignalled(cluster) {
 }
 
 /** Shows the nodes until a stop is requested or all have exited. */
-async function watch(nodes, stopRequested) {
+async function watch(nodes, stopRequested, consoleLine) {
   let stopping = false;
   const stopped = stopRequested.then(() => {
     stopping = true;
@@ -177,7 +185,7 @@ async function watch(nodes, stopRequested) {
   while (!stopping && nodes.some(({ exit }) => exit === undefined)) {
     const rows = await Promise.all(nodes.map(rowOf));
     if (stopping) break;
-    if (process.stdout.isTTY) drawTable(rows);
+    if (process.stdout.isTTY) drawTable(rows, consoleLine);
     else printChanges(nodes, rows);
     await Promise.race([stopped, sleep(REFRESH_MS)]);
   }
@@ -201,12 +209,12 @@ async function rowOf({ id, http, bolt, pid, exit }) {
   }
 }
 
-function drawTable(rows) {
+function drawTable(rows, consoleLine) {
   const all = [HEAD, ...rows];
   const widths = HEAD.map((_, at) => Math.max(...all.map((row) => row[at].length)));
   const lines = all.map((row) => row.map((cell, at) => cell.padEnd(widths[at])).join("  "));
   const clear = "\x1b[H\x1b[J";
-  process.stdout.write(`${clear}${lines.join("\n")}\n\nCtrl-C stops all\n`);
+  process.stdout.write(`${clear}${lines.join("\n")}\n\n${consoleLine}Ctrl-C stops all\n`);
 }
 
 /** Without a terminal, prints a line whenever the role, term or state of a node changes. */

@@ -41,7 +41,8 @@ function newestMs(directory) {
   for (const entry of readdirSync(directory, { withFileTypes: true })) {
     const child = path.join(directory, entry.name);
     if (entry.isDirectory()) newest = Math.max(newest, newestMs(child));
-    else if (/\.(ts|json)$/.test(entry.name)) newest = Math.max(newest, modifiedMs(child));
+    else if (/\.(tsx?|json|css|html|svg)$/.test(entry.name))
+      newest = Math.max(newest, modifiedMs(child));
   }
   return newest;
 }
@@ -65,7 +66,7 @@ function install() {
   runQuietly(...npmCommand(["ci", "--no-audit", "--no-fund"]));
 }
 
-const BUILT = ["pkg", "cmd", "examples", "test/contract", "test/harness"];
+const BUILT = ["pkg", "cmd", "console", "examples", "test/contract", "test/harness"];
 
 /** Rebuilds the bundles if a source is newer. Types are checked by `lint`, not here. */
 async function build() {
@@ -136,7 +137,8 @@ const COMMANDS = {
   lint: async () => {
     runTool("biome", ["ci", "."]);
     runTool("tsc", ["-p", "tsconfig.lint.json"]);
-    runTool("depcruise", ["pkg", "cmd", "examples"]);
+    runTool("tsc", ["-p", "console"]);
+    runTool("depcruise", ["pkg", "cmd", "console", "examples"]);
     runTool("knip", []);
   },
   package: async (args) => {

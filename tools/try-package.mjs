@@ -16,6 +16,7 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
+import { tryConsole } from "./try-console.mjs";
 import { MODES, tryFrontEnd } from "./try-front-end.mjs";
 
 const SOURCES = ["file", "git"];
@@ -231,7 +232,8 @@ async function useIn(folder, { root, node, source, compiled }) {
 }
 
 /**
- * Checks that `npx nornicd` responds, and exits on a SIGINT to its process group, as from Ctrl-C.
+ * Checks that `npx nornicd` responds and serves the console, and exits on a SIGINT to its process
+ * group, as from Ctrl-C.
  */
 async function serveIn(folder, env) {
   const settings = { NORNICDB_HTTP_ADDR: "127.0.0.1:0", NORNICDB_BOLT_ADDR: "127.0.0.1:0" };
@@ -248,6 +250,7 @@ async function serveIn(folder, env) {
     const { http } = JSON.parse(line);
     const { status } = await fetch(`${http}/readyz`);
     if (status !== 200) throw new Error(`GET /readyz: ${status}`);
+    await tryConsole(http);
     break;
   }
   child.stdout.resume();

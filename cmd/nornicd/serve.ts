@@ -1,4 +1,9 @@
-import { type Config, type LoadedConfig, renderProblems } from "../../pkg/config/index.js";
+import {
+  type Config,
+  isWildcard,
+  type LoadedConfig,
+  renderProblems,
+} from "../../pkg/config/index.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { pinoLogger, prettyFormat, tuneV8 } from "../../pkg/runtime/node/index.js";
@@ -52,7 +57,13 @@ export async function serve(load: () => LoadedConfig): Promise<ExitCode> {
   process.on("SIGHUP", () => void reloader.reload());
   const bolt = server.boltUrl === null ? "" : `, Bolt at ${server.boltUrl}`;
   const sql = server.sqlUrl === null ? "" : `, SQL at ${server.sqlUrl}`;
-  logger.log("info", "serving", `HTTP at ${server.httpUrl ?? "(off)"}${bolt}${sql}; Ctrl-C stops`);
+  const consoleUrl = consoleUrlOf(server, config);
+  const web = consoleUrl === null ? "" : `; console at ${consoleUrl}`;
+  logger.log(
+    "info",
+    "serving",
+    `HTTP at ${server.httpUrl ?? "(off)"}${bolt}${sql}${web}; Ctrl-C stops`,
+  );
   // Print the readiness line last, so that the startup log is complete when a launcher reads it.
   process.stdout.write(
     process.stdout.isTTY ? banner(server, config) : listeningLine(server, config),
@@ -91,15 +102,25 @@ function listeningLine(server: RunningServer, config: Config): string {
   })}\n`;
 }
 
+/** The address to open in a browser, which cannot connect to a wildcard address. */
+function consoleUrlOf({ httpUrl }: RunningServer, { http, witness }: Config): string | null {
+  if (httpUrl === null || witness || !http.console) return null;
+  const url = new URL(httpUrl);
+  if (isWildcard(http.address.host)) url.hostname = "localhost";
+  return url.href;
+}
+
 /** The startup banner for a terminal. */
-function banner({ httpUrl, boltUrl, sqlUrl, nodeId }: RunningServer, { dataDir }: Config): string {
+function banner(server: RunningServer, config: Config): string {
+  const { httpUrl, boltUrl, sqlUrl, nodeId } = server;
   const rows = [
+    ["Console", consoleUrlOf(server, config)],
     ["HTTP", httpUrl],
     ["Bolt", boltUrl],
-    ["SQL ", sqlUrl],
-    ["data", dataDir],
+    ["SQL", sqlUrl],
+    ["data", config.dataDir],
   ].filter(([, value]) => value !== null);
-  const lines = rows.map(([name, value]) => `  ${name}  ${value}\n`);
+  const lines = rows.map(([name, value]) => `  ${name?.padEnd(7)}  ${value}\n`);
   return `\n${nodeId} is running; Ctrl-C stops it\n${lines.join("")}\n`;
 }
 

@@ -11,6 +11,8 @@ export interface EndpointConfig {
 }
 
 export interface HttpConfig extends EndpointConfig {
+  /** Whether browsers get the web console at `/`. */
+  readonly console: boolean;
   /** Origins allowed by CORS. */
   readonly corsOrigins: readonly string[];
   /** Names accepted in the `Host` header. */
@@ -226,6 +228,7 @@ function endpoint(v: Values, program: "http" | "bolt" | "sql"): EndpointConfig {
 function httpConfig(v: Values): HttpConfig {
   return {
     ...endpoint(v, "http"),
+    console: v["http.console"],
     corsOrigins: v["http.cors_origins"],
     allowedHosts: v["http.allowed_hosts"],
     trustedProxies: v["http.trusted_proxies"],

@@ -182,6 +182,7 @@ export const SETTINGS = {
   ),
 
   "http.enabled": setting(bool, "true", "Serve HTTP."),
+  "http.console": setting(bool, "true", "Serve the web console to browsers at /."),
   "http.addr": setting(
     listenAddress,
     "127.0.0.1:7474",

@@ -307,6 +307,7 @@ async function listenHttp(
     address: config.http.address,
     ...originPolicyOf(config),
     trustedProxies: config.http.trustedProxies,
+    servesConsole: config.http.console,
     timers: systemTimers,
     random: systemRandom,
     logger,

@@ -1,4 +1,4 @@
-/** usage: bench standalone | raft | ha | regions | wal | storage | transport | sizes | statements | queries | fulltext | vectors | backup | transfer; BENCH_SECONDS sets the length of a case */
+/** usage: bench standalone | raft | ha | regions | wal | storage | transport | sizes | statements | queries | fulltext | vectors | backup | transfer | console; BENCH_SECONDS sets the length of a case */
 const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>> = {
   standalone: () => import("./standalone.js"),
   raft: () => import("./raft.js"),
@@ -13,6 +13,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   fulltext: () => import("./fulltext.js"),
   vectors: () => import("./vectors.js"),
   backup: () => import("./backup.js"),
+  console: () => import("./console.js"),
   transfer: () => import("./transfer.js"),
 };
 

@@ -23,6 +23,8 @@ export const LUCENE_JARS = ["core", "analyzers-common", "queryparser"].map(
   (name) => `/usr/share/maven-repo/org/apache/lucene/lucene-${name}/8.x/lucene-${name}-8.x.jar`,
 );
 
+export const CHROMIUM = "/usr/bin/chromium";
+
 export const JDBC_DRIVER = "/usr/share/java/postgresql.jar";
 
 interface Prerequisite {
@@ -40,6 +42,7 @@ const program = (debianPackage: string, command: string, flag = "--version"): Pr
 });
 
 const PREREQUISITES = {
+  chromium: program("chromium", CHROMIUM),
   curl: program("curl", "curl"),
   etcd: program("etcd-server", "etcd"),
   ext4: program("e2fsprogs", "mkfs.ext4", "-V"),

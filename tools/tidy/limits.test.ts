@@ -4,7 +4,7 @@ import { readSources, type Source } from "./sources.js";
 
 const FUNCTION_LINES_MAX = 70;
 
-const code = readSources(["pkg", "cmd", "examples", "tools", "test"], /\.ts$/);
+const code = readSources(["pkg", "cmd", "console", "examples", "tools", "test"], /\.tsx?$/);
 const production = code.filter(({ path }) => !/\.test\.ts$|^test\//.test(path));
 
 function longFunctions({ path, text }: Source): string[] {
@@ -41,7 +41,7 @@ describe("injected dependencies", () => {
   const WORLD =
     /\bDate\.now\(|\bnew Date\(\)|\bperformance\.now\(|\bMath\.random\(|(?<!socket\.)\bset(Timeout|Interval|Immediate)\(|\bprocess\.nextTick\(|\bAbortSignal\.timeout\(|\brandom(UUID|Bytes|Int)\(/;
   const ALLOWED =
-    /^(pkg\/runtime\/node|cmd|examples|tools|test\/(harness|integration|compat|chaos|bench))\//;
+    /^(pkg\/runtime\/node|cmd|console|examples|tools|test\/(harness|integration|compat|chaos|bench))\//;
 
   it("clocks, timers and randomness are reached through the runtime ports only", () => {
     const hits = code
@@ -69,7 +69,7 @@ describe("names", () => {
   it("file names are kebab-case, and none is a catch-all such as utils", () => {
     const bad = code.filter(
       ({ path }) =>
-        !/^[a-z0-9_/-]+(\.[a-z]+)*\.ts$/.test(path) ||
+        !/^[a-z0-9_/-]+(\.[a-z]+)*\.tsx?$/.test(path) ||
         /(^|\/|-)(utils?|common|misc|helpers?)(-|\.ts$|\/)/.test(path),
     );
     expect(bad.map(({ path }) => path)).toEqual([]);

@@ -6,9 +6,10 @@ import { type Awaitable, deferred } from "../../base/index.js";
 import type { Address, Logger, Random, Timers } from "../../runtime/index.js";
 import { ReplicationError, type Service } from "../../service/index.js";
 import { NEO4J_VERSION, type Queries } from "../../session/index.js";
-import { OriginGuard, type OriginPolicy } from "../socket/index.js";
+import { isBrowserNavigation, OriginGuard, type OriginPolicy } from "../socket/index.js";
 import { clientAddresses } from "./client-address.js";
 import { ConnectionSignals } from "./connection-signals.js";
+import { ConsoleFiles } from "./console-files.js";
 import type { HttpContext } from "./context.js";
 import { Cors } from "./cors.js";
 import { dialectOf } from "./dialect.js";
@@ -56,6 +57,8 @@ export interface HttpServerDeps extends OriginPolicy {
   readonly limits?: Partial<HttpLimits> | undefined;
   /** Addresses or CIDR ranges of proxies whose `X-Forwarded-For` is trusted. */
   readonly trustedProxies?: readonly string[] | undefined;
+  /** Serves the web console to browsers at `/`. */
+  readonly servesConsole?: boolean | undefined;
 }
 
 export interface HttpServer {
@@ -191,11 +194,7 @@ class FastifyHttpServer implements HttpServer {
     app.setNotFoundHandler((request, reply) => handleUnmatched(context, request, reply));
     const { queries } = this.#deps;
     addRoutes(app, context, queries);
-    const { boltUrl: bolt = null, sqlUrl: sql = null } = this.#deps;
-    app.get("/", ({ protocol, host }, reply) => {
-      const query = `${protocol}://${host}/db/{databaseName}/query/v2`;
-      sendJson(reply, 200, { ...DISCOVERY, query, bolt, sql, ...boltUrls(bolt) });
-    });
+    this.#addRootRoutes();
     context.paths.add("GET", "/openapi.json");
     let description: Promise<unknown> | undefined;
     app.get("/openapi.json", async (_request, reply) => {
@@ -206,6 +205,27 @@ class FastifyHttpServer implements HttpServer {
       return reply;
     });
     await app.ready();
+  }
+
+  /** Serves the discovery document at `/`, or the console if a browser opens that address. */
+  #addRootRoutes(): void {
+    const { boltUrl: bolt = null, sqlUrl: sql = null, servesConsole } = this.#deps;
+    const files = servesConsole ? new ConsoleFiles() : undefined;
+    this.#app.get("/", async (request, reply) => {
+      const isPage = isBrowserNavigation(request.raw.headers);
+      if (isPage && (await files?.send("index.html", request, reply))) return reply;
+      const query = `${request.protocol}://${request.host}/db/{databaseName}/query/v2`;
+      sendJson(reply, 200, { ...DISCOVERY, query, bolt, sql, ...boltUrls(bolt) });
+      return reply;
+    });
+    if (files === undefined) return;
+    this.#app.get<{ Params: { file: string } }>("/console/:file", async (request, reply) => {
+      const { file } = request.params;
+      // The page's relative URLs resolve only from `/`.
+      const isSent = file !== "index.html" && (await files.send(file, request, reply));
+      if (!isSent) handleUnmatched(this.#context, request, reply);
+      return reply;
+    });
   }
 
   async listen(): Promise<Address> {

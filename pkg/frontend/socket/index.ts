@@ -3,5 +3,5 @@
  * shutdown, and the Origin and Host checks against cross-site requests and DNS rebinding.
  */
 
-export { OriginGuard, type OriginPolicy } from "./origin-guard.js";
+export { isBrowserNavigation, OriginGuard, type OriginPolicy } from "./origin-guard.js";
 export { type ServerTls, SocketServer } from "./socket-server.js";

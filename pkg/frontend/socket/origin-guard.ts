@@ -108,6 +108,15 @@ function isBrowser(headers: IncomingHttpHeaders): boolean {
   return BROWSER_AGENT.test(headers["user-agent"] ?? "");
 }
 
+/**
+ * Whether a browser is opening the URL as a page. `Accept` alone does not tell: Java's HTTP client
+ * also lists `text/html` first.
+ */
+export function isBrowserNavigation(headers: IncomingHttpHeaders): boolean {
+  const wantsHtml = /^text\/html\b/i.test(headers.accept ?? "");
+  return wantsHtml && BROWSER_AGENT.test(headers["user-agent"] ?? "");
+}
+
 /** @param hostname - in the canonical form of `URL` */
 function isLoopback(hostname: string): boolean {
   const name = normalizeHost(hostname);

@@ -55,6 +55,7 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
   await until("a node leads", async () => / leader term /.test(cluster.out()));
   const nodes = urls(cluster.out());
   expect(nodes.map(({ id }) => id)).toEqual(["n1", "n2", "n3"]);
+  expect(cluster.out()).toContain(`Console: ${nodes[0]?.url}/\n`);
   expect((await httpRequest(`${nodes[0]?.url}/nodes/before`, "PUT", {})).status).toBe(201);
   const leader = /^(n\d) leader term/m.exec(cluster.out())?.[1] as string;
   const door = new RegExp(`^${leader} bolt://(\\S+)$`, "m").exec(cluster.out())?.[1];

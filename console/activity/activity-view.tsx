@@ -1,0 +1,55 @@
+import type { Transactions } from "../api/types.js";
+import { useResource } from "../api/use-resource.js";
+import { hasRole, useSession } from "../app/session.js";
+import { Card } from "../ui/card.js";
+import { useConfirm } from "../ui/confirm.js";
+import { Loaded } from "../ui/states.js";
+import { LockWaits } from "./lock-waits.js";
+import { RunningTable } from "./running-table.js";
+import { SlowQueries } from "./slow-queries.js";
+
+const POLL_MS = 1_000;
+
+export function ActivityView() {
+  const { api, identity } = useSession();
+  const running = useResource(
+    "running",
+    () => api.get<Transactions>("admin/transactions"),
+    POLL_MS,
+  );
+  const [dialog, confirm] = useConfirm();
+  const onTerminate = (id: string, statement: string) =>
+    confirm({
+      title: "Terminate this transaction?",
+      body: (
+        <>
+          <pre class="quote">{statement || id}</pre>
+          <p>
+            It is rolled back and its locks are released. A SQL connection is closed. A commit in
+            flight still completes.
+          </p>
+        </>
+      ),
+      verb: "Terminate",
+      isDestructive: true,
+      action: () =>
+        api.post(`admin/transactions/${encodeURIComponent(id)}/terminate`).finally(running.reload),
+    });
+  const scope = hasRole(identity, "admin")
+    ? "All transactions on this node"
+    : "Your transactions on this node";
+  return (
+    <div class="page">
+      <Card title="Running" note={scope}>
+        <Loaded resource={running}>
+          {(data) => <RunningTable {...data} onTerminate={onTerminate} />}
+        </Loaded>
+      </Card>
+      <Card title="Lock waits">
+        <Loaded resource={running}>{(data) => <LockWaits {...data} />}</Loaded>
+      </Card>
+      <SlowQueries />
+      {dialog}
+    </div>
+  );
+}

@@ -1,0 +1,73 @@
+import type { Problem } from "./types.js";
+
+export class ApiError extends Error {
+  constructor(readonly problem: Problem) {
+    super(problem.detail);
+  }
+}
+
+export function problemOf(error: unknown): Problem {
+  if (error instanceof ApiError) return error.problem;
+  const detail = error instanceof Error ? error.message : String(error);
+  return { code: "INTERNAL", title: "The console failed", detail, outcome: "unknown" };
+}
+
+/** @param mayWrite - whether the request may have changed something before it was cut off */
+export function unreachable(mayWrite: boolean): ApiError {
+  return new ApiError({
+    code: "UNREACHABLE",
+    title: "The node does not respond",
+    detail: "The connection failed or timed out.",
+    outcome: mayWrite ? "unknown" : "not_applied",
+  });
+}
+
+export function basicAuthorization(user: string, password: string): string {
+  // `btoa` takes one character per byte, and the server decodes UTF-8.
+  const bytes = new TextEncoder().encode(`${user}:${password}`);
+  return `Basic ${btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""))}`;
+}
+
+const READ_TIMEOUT_MS = 10_000;
+
+/** The HTTP API of the node that served the page. Paths are relative, so a proxy may add a prefix. */
+export class Api {
+  readonly #authorization: string | undefined;
+  readonly #onUnauthenticated: (problem: Problem) => void;
+
+  constructor(authorization?: string, onUnauthenticated: (problem: Problem) => void = () => {}) {
+    this.#authorization = authorization;
+    this.#onUnauthenticated = onUnauthenticated;
+  }
+
+  async get<T>(path: string): Promise<T> {
+    const response = await this.send(path, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) });
+    return response.json().catch(() => Promise.reject(unreachable(false)));
+  }
+
+  async post<T>(path: string, body: object = {}): Promise<T> {
+    const response = await this.send(path, { method: "POST", body: JSON.stringify(body) });
+    return response.json().catch(() => Promise.reject(unreachable(true)));
+  }
+
+  /** @throws ApiError unless the status is 2xx */
+  async send(path: string, init: RequestInit): Promise<Response> {
+    const mayWrite = init.method === "POST";
+    const headers = new Headers(init.headers);
+    if (this.#authorization !== undefined) headers.set("authorization", this.#authorization);
+    if (mayWrite) headers.set("content-type", "application/json");
+    // Without "omit", the browser answers a 401 with its own password dialog.
+    const response = await fetch(path, {
+      ...init,
+      headers,
+      credentials: "omit",
+      cache: "no-store",
+    }).catch(() => Promise.reject(unreachable(mayWrite)));
+    if (response.ok) return response;
+    const problem: Problem | undefined = await response.json().catch(() => undefined);
+    // A proxy in front of a stopped node responds with its own error page.
+    if (problem?.code === undefined) throw unreachable(mayWrite);
+    if (problem.code === "UNAUTHENTICATED") this.#onUnauthenticated(problem);
+    throw new ApiError(problem);
+  }
+}

@@ -1,0 +1,87 @@
+import { type Api, problemOf, unreachable } from "./client.js";
+import { type QueryResult, ResultReader } from "./result-reader.js";
+import type { Json, JsonMap, Transactions } from "./types.js";
+
+/** How long a cancelled statement may take to report its outcome before the connection is closed. */
+const CANCEL_WAIT_MS = 5_000;
+const CANCEL_RETRY_MS = 250;
+
+/** Runs a small read-only query for the console itself. */
+export async function readRows<Row extends readonly Json[]>(
+  api: Api,
+  statement: string,
+  parameters: JsonMap = {},
+): Promise<readonly Row[]> {
+  const body = { statement, parameters, mode: "read" };
+  return (await api.post<{ rows: Row[] }>("query?types=exact&timeout=30s", body)).rows;
+}
+
+export interface QueryRequest {
+  readonly statement: string;
+  readonly parameters: JsonMap;
+  readonly mode: "read" | "write";
+}
+
+/** One execution of a user's statement. */
+export class QueryRun {
+  readonly #api: Api;
+  readonly #tag = `console-${crypto.getRandomValues(new BigUint64Array(2)).join("-")}`;
+  readonly #connection = new AbortController();
+  #isDone = false;
+
+  constructor(api: Api) {
+    this.#api = api;
+  }
+
+  /** Never rejects: a failure is the result's `problem`, beside the rows received before it. */
+  async execute(request: QueryRequest, onProgress: (rows: number) => void): Promise<QueryResult> {
+    const result = new ResultReader();
+    try {
+      const response = await this.#api.send(`query?types=exact&tag=${this.#tag}`, {
+        method: "POST",
+        headers: { accept: "application/x-ndjson", ...this.#idempotency(request) },
+        body: JSON.stringify(request),
+        signal: this.#connection.signal,
+      });
+      const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
+      const next = () => reader.read().catch(() => Promise.reject(unreachable(true)));
+      for (let chunk = await next(); !chunk.done; chunk = await next()) {
+        result.push(chunk.value);
+        onProgress(result.rowCount);
+      }
+      if (result.summary === undefined) result.problem ??= unreachable(true).problem;
+    } catch (error) {
+      result.problem = problemOf(error);
+    }
+    this.#isDone = true;
+    return result;
+  }
+
+  /**
+   * Terminates the statement on the server, whose response then says whether it wrote. Closing the
+   * connection would stop it too, but leave the outcome unknown.
+   */
+  async cancel(): Promise<void> {
+    setTimeout(() => this.#connection.abort(), CANCEL_WAIT_MS);
+    // The statement is not listed until it has passed its read barrier.
+    while (!this.#isDone && !(await this.#terminate().catch(() => false)))
+      await new Promise((resolve) => setTimeout(resolve, CANCEL_RETRY_MS));
+  }
+
+  /**
+   * A browser silently resends a request if a reused connection closes before the response, which
+   * must not apply a write twice. The server refuses a request id with `IN TRANSACTIONS`.
+   */
+  #idempotency({ statement, mode }: QueryRequest): Record<string, string> {
+    const isExempt = mode === "read" || /\bTRANSACTIONS\b/i.test(statement);
+    return isExempt ? {} : { "idempotency-key": this.#tag };
+  }
+
+  async #terminate(): Promise<boolean> {
+    const { transactions } = await this.#api.get<Transactions>("admin/transactions");
+    const own = transactions.find(({ attributes }) => attributes.metadata?.includes(this.#tag));
+    if (own === undefined) return false;
+    await this.#api.post(`admin/transactions/${encodeURIComponent(own.id)}/terminate`);
+    return true;
+  }
+}

@@ -1,0 +1,51 @@
+import type { Json, Problem, Summary } from "./types.js";
+
+export const ROWS_MAX = 10_000;
+const CHARS_MAX = 16 * 1024 * 1024;
+
+export interface QueryResult {
+  readonly columns: readonly string[];
+  /** The first rows of the result. */
+  readonly rows: readonly (readonly Json[])[];
+  /** All rows received, including those that were not kept. */
+  readonly rowCount: number;
+  readonly summary: Summary | undefined;
+  readonly problem: Problem | undefined;
+}
+
+/**
+ * Parses the JSON lines of `/query`. Rows past the limits are counted without being parsed, so
+ * memory stays bounded and the summary or error at the end still arrives.
+ */
+export class ResultReader implements QueryResult {
+  columns: readonly string[] = [];
+  readonly rows: (readonly Json[])[] = [];
+  rowCount = 0;
+  summary: Summary | undefined;
+  problem: Problem | undefined;
+  #chars = 0;
+  #partial = "";
+
+  push(chunk: string): void {
+    const lines = chunk.split("\n");
+    const rest = lines.pop() ?? "";
+    for (const line of lines) {
+      this.#read(this.#partial + line);
+      this.#partial = "";
+    }
+    this.#partial += rest;
+  }
+
+  #read(line: string): void {
+    if (line.startsWith("[")) {
+      this.rowCount += 1;
+      if (this.rows.length < ROWS_MAX && this.#chars < CHARS_MAX) this.rows.push(JSON.parse(line));
+      this.#chars += line.length;
+    } else if (line !== "") {
+      const { columns = this.columns, summary, error } = JSON.parse(line);
+      this.columns = columns;
+      this.summary = summary;
+      this.problem = error;
+    }
+  }
+}

@@ -1,0 +1,55 @@
+import { useEffect, useState } from "preact/hooks";
+import { Api, problemOf } from "../api/client.js";
+import type { Identity, Problem } from "../api/types.js";
+import { Failure, Loading } from "../ui/states.js";
+import { type Session, SessionContext } from "./session.js";
+import { Shell } from "./shell.js";
+import { Brand, SignIn } from "./sign-in.js";
+import { readStored, writeStored } from "./web-storage.js";
+
+type State =
+  | { readonly kind: "connecting" }
+  | { readonly kind: "failed"; readonly problem: Problem }
+  | { readonly kind: "signed out"; readonly problem?: Problem | undefined }
+  | { readonly kind: "signed in"; readonly session: Session };
+
+/** The credentials last as long as the browser tab, so that a reload does not sign out. */
+const CREDENTIALS = "authorization";
+
+export function App() {
+  const [state, setState] = useState<State>({ kind: "connecting" });
+  const signOut = (problem?: Problem) => {
+    writeStored("sessionStorage", CREDENTIALS, undefined);
+    setState({ kind: "signed out", problem });
+  };
+  const signIn = async (authorization: string | undefined) => {
+    const identity = await new Api(authorization).get<Identity>("whoami");
+    writeStored("sessionStorage", CREDENTIALS, authorization);
+    setState({ kind: "signed in", session: { api: new Api(authorization, signOut), identity } });
+  };
+  const connect = () =>
+    signIn(readStored("sessionStorage", CREDENTIALS)).catch((error: unknown) => {
+      const problem = problemOf(error);
+      if (problem.code === "UNAUTHENTICATED") signOut();
+      else setState({ kind: "failed", problem });
+    });
+  useEffect(() => void connect(), []);
+
+  if (state.kind === "signed in") {
+    return (
+      <SessionContext.Provider value={state.session}>
+        <Shell onSignOut={() => signOut()} />
+      </SessionContext.Provider>
+    );
+  }
+  return (
+    <main class="gate">
+      <Brand />
+      <div class="card">
+        {state.kind === "connecting" && <Loading />}
+        {state.kind === "failed" && <Failure problem={state.problem} onRetry={connect} />}
+        {state.kind === "signed out" && <SignIn reason={state.problem} onSubmit={signIn} />}
+      </div>
+    </main>
+  );
+}

@@ -1,0 +1,132 @@
+import type { ComponentChildren } from "preact";
+import { useEffect, useErrorBoundary, useMemo, useRef, useState } from "preact/hooks";
+import { ActivityView } from "../activity/activity-view.js";
+import { problemOf } from "../api/client.js";
+import type { Resource } from "../api/use-resource.js";
+import { ClusterView } from "../cluster/cluster-view.js";
+import { ConflictsView } from "../conflicts/conflicts-view.js";
+import { QueryView } from "../query/query-view.js";
+import { capitalize, time } from "../ui/format.js";
+import { Icon, IconButton } from "../ui/icon.js";
+import { Failure, NeedsRole } from "../ui/states.js";
+import { hasRole, useSession } from "./session.js";
+import { Brand } from "./sign-in.js";
+import { toggleTheme } from "./theme.js";
+import { type NodeState, useNode } from "./use-node.js";
+
+const VIEWS = ["query", "cluster", "activity", "conflicts"] as const;
+type View = (typeof VIEWS)[number];
+
+function useView(fallback: View): View {
+  const [hash, setHash] = useState(location.hash);
+  useEffect(() => {
+    const update = () => setHash(location.hash);
+    addEventListener("hashchange", update);
+    return () => removeEventListener("hashchange", update);
+  }, []);
+  return VIEWS.find((view) => hash === `#${view}`) ?? fallback;
+}
+
+export function Shell({ onSignOut }: { onSignOut(): void }) {
+  const { api, identity } = useSession();
+  const canRead = hasRole(identity, "read");
+  const view = useView(canRead ? "query" : "cluster");
+  const node = useNode(api);
+  const nodeId = node.data?.own.node_id;
+  useEffect(() => {
+    document.title = [capitalize(view), nodeId, "Nornic"].filter(Boolean).join(" · ");
+  }, [view, nodeId]);
+  const needsRead = <NeedsRole needed="read" held={identity.role} />;
+  // One element for the whole session: a statement keeps running, and its result stays, behind the
+  // other views, and a poll does not render a large result again.
+  const query = useMemo(() => (canRead ? <QueryView /> : needsRead), []);
+  const wasQueryShown = useRef(false);
+  wasQueryShown.current ||= view === "query";
+  return (
+    <>
+      <Header view={view} node={node} onSignOut={onSignOut} />
+      {node.problem?.code === "UNREACHABLE" && <Outage last={node.data} view={view} />}
+      <main hidden={view !== "query"}>
+        <ErrorBoundary>{wasQueryShown.current && query}</ErrorBoundary>
+      </main>
+      {view !== "query" && (
+        <main key={view}>
+          <ErrorBoundary>
+            {view === "cluster" && <ClusterView node={node} />}
+            {view === "activity" && (canRead ? <ActivityView /> : needsRead)}
+            {view === "conflicts" && <ConflictsView node={node} />}
+          </ErrorBoundary>
+        </main>
+      )}
+    </>
+  );
+}
+
+function ErrorBoundary({ children }: { readonly children: ComponentChildren }) {
+  const [error, reset] = useErrorBoundary();
+  return error ? <Failure problem={problemOf(error)} onRetry={reset} /> : children;
+}
+
+interface HeaderProps {
+  readonly view: View;
+  readonly node: Resource<NodeState>;
+  onSignOut(): void;
+}
+
+function Header({ view, node: { data, problem }, onSignOut }: HeaderProps) {
+  const { name, role, authenticated } = useSession().identity;
+  const tone = problem ? "bad" : data?.own.healthy ? "good" : "warn";
+  return (
+    <header class="top">
+      <Brand />
+      <nav aria-label="Views">
+        {VIEWS.map((one) => (
+          <a key={one} href={`#${one}`} aria-current={one === view ? "page" : undefined}>
+            {capitalize(one)}
+          </a>
+        ))}
+      </nav>
+      <span class="grow" />
+      {data && (
+        <span class="who" title="The node that serves this page">
+          <span class={`dot ${tone}`} />
+          <b>{data.own.node_id}</b>
+          <span class="muted">{problem ? "no response" : data.own.role}</span>
+        </span>
+      )}
+      {authenticated && (
+        <span class="who user" title="Your user name and role">
+          <b>{name}</b>
+          <span class="muted">{role}</span>
+        </span>
+      )}
+      <IconButton icon="theme" label="Switch between light and dark" onClick={toggleTheme} />
+      {authenticated && (
+        <button type="button" class="quiet" onClick={onSignOut}>
+          Sign out
+        </button>
+      )}
+    </header>
+  );
+}
+
+/** The page may connect only to its own node, so it links to the consoles of the others. */
+function Outage({ last, view }: { readonly last: NodeState | undefined; readonly view: View }) {
+  const others = [...(last?.urls ?? [])].filter(([id]) => id !== last?.own.node_id).sort();
+  const wasHealthy = (id: string) => last?.status.members.find((one) => one.id === id)?.healthy;
+  return (
+    <div class="outage" role="alert">
+      <Icon name="warning" />
+      <p class="grow">
+        <strong>{last?.own.node_id ?? "This node"} does not respond.</strong>{" "}
+        {last && `Last contact: ${time(last.atMs)}. `}The page reconnects when it is back.
+      </p>
+      {others.map(([id, url]) => (
+        <a key={id} class="button" href={`${url}/#${view}`}>
+          Open {id}
+          {!wasHealthy(id) && <span class="muted">(was down)</span>}
+        </a>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,67 @@
+import { useRef } from "preact/hooks";
+import type { Api } from "../api/client.js";
+import type { ClusterDiagnostics, HistoryEvent } from "../api/types.js";
+import { type Resource, useResource } from "../api/use-resource.js";
+import { useSession } from "../app/session.js";
+import type { NodeState } from "../app/use-node.js";
+import { Card } from "../ui/card.js";
+import { Loaded, Loading } from "../ui/states.js";
+import { BackupCard } from "./backup-card.js";
+import { Figures } from "./figures.js";
+import { Timeline } from "./timeline.js";
+import { Topology } from "./topology.js";
+import { VerificationCard } from "./verification-card.js";
+
+const DIAGNOSTICS_POLL_MS = 2_000;
+
+/**
+ * Polls the members' diagnostics. A member that stops responding keeps its last history, which
+ * explains the failover that follows.
+ */
+function useDiagnostics(api: Api): Resource<ClusterDiagnostics> {
+  const histories = useRef(new Map<string, readonly HistoryEvent[]>());
+  const load = async () => {
+    const members = Object.entries(await api.get<ClusterDiagnostics>("admin/accounts"));
+    for (const [id, { failovers }] of members) if (failovers) histories.current.set(id, failovers);
+    return Object.fromEntries(
+      members.map(([id, one]) => [id, { ...one, failovers: histories.current.get(id) ?? [] }]),
+    );
+  };
+  return useResource("diagnostics", load, DIAGNOSTICS_POLL_MS);
+}
+
+export function ClusterView({ node }: { readonly node: Resource<NodeState> }) {
+  const diagnostics = useDiagnostics(useSession().api);
+  const { data, problem } = node;
+  if (data === undefined) {
+    return (
+      <div class="page">
+        <Card title="Members">
+          <Loaded resource={node}>{() => null}</Loaded>
+        </Card>
+        {!problem && (
+          <Card title="Timeline">
+            <Loading />
+          </Card>
+        )}
+      </div>
+    );
+  }
+  // While the node is down, the last state stays visible, dimmed and without controls.
+  const isDown = problem?.code === "UNREACHABLE";
+  const details = isDown && diagnostics.data ? { ...diagnostics, problem: undefined } : diagnostics;
+  return (
+    <div class={problem ? "page stale" : "page"} inert={isDown}>
+      {problem && !isDown && <Loaded resource={node}>{() => null}</Loaded>}
+      <Figures node={data} diagnostics={diagnostics.data} />
+      <Topology node={data} diagnostics={diagnostics.data} />
+      <div class="columns">
+        <Timeline diagnostics={details} />
+        <div class="stack">
+          <VerificationCard diagnostics={details} isStandalone={data.own.mode === "standalone"} />
+          <BackupCard diagnostics={details} />
+        </div>
+      </div>
+    </div>
+  );
+}

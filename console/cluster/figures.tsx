@@ -1,0 +1,90 @@
+import type { ComponentChildren } from "preact";
+import type { ClusterDiagnostics } from "../api/types.js";
+import { type NodeState, RATE_SAMPLES } from "../app/use-node.js";
+import { duration, number } from "../ui/format.js";
+import { meanLatencies } from "./latency.js";
+
+export interface ClusterProps {
+  readonly node: NodeState;
+  readonly diagnostics: ClusterDiagnostics | undefined;
+}
+
+export function Figures({ node: { status, rates, atMs }, diagnostics = {} }: ClusterProps) {
+  const healthy = status.members.filter((member) => member.healthy).length;
+  const rate = rates.at(-1);
+  // The browser's clock may differ from the members'.
+  const nowMs = Object.values(diagnostics).find(({ at }) => at !== undefined)?.at ?? atMs;
+  const latency = (title: string, kind: "write" | "sync") => {
+    const means = meanLatencies(diagnostics, kind, nowMs);
+    const latest = means.findLast((mean) => mean !== undefined);
+    return (
+      <Figure
+        title={title}
+        value={latest === undefined ? "–" : duration(latest)}
+        note="mean per minute"
+      >
+        <Bars values={means} />
+      </Figure>
+    );
+  };
+  return (
+    <div class="figures">
+      <Figure
+        title="Leader"
+        value={status.leader?.id ?? "None"}
+        note={status.leader ? `term ${number(status.term)}` : "writes are blocked"}
+        isBad={status.leader === null}
+      >
+        <p class="muted">
+          {healthy} of {status.members.length} healthy · index {number(status.commit_index)}
+        </p>
+      </Figure>
+      <Figure
+        title="Throughput"
+        value={rate === undefined ? "–" : number(rate)}
+        note="log entries per second"
+      >
+        <Bars
+          values={[...Array<undefined>(RATE_SAMPLES - rates.length).fill(undefined), ...rates]}
+        />
+      </Figure>
+      {latency("Write latency", "write")}
+      {latency("Log sync latency", "sync")}
+    </div>
+  );
+}
+
+interface FigureProps {
+  readonly title: string;
+  readonly value: string;
+  readonly note: string;
+  readonly isBad?: boolean;
+  readonly children: ComponentChildren;
+}
+
+function Figure({ title, value, note, isBad, children }: FigureProps) {
+  return (
+    <section class="card figure" aria-label={title}>
+      <h3>{title}</h3>
+      <p>
+        <strong class={isBad ? "bad" : undefined}>{value}</strong> <span class="muted">{note}</span>
+      </p>
+      {children}
+    </section>
+  );
+}
+
+function Bars({ values }: { readonly values: readonly (number | undefined)[] }) {
+  const highest = Math.max(...values.map((value) => value ?? 0)) || 1;
+  return (
+    <div class="bars" aria-hidden="true">
+      {values.map((value, at) => (
+        <span
+          key={at}
+          class={value === undefined ? "none" : undefined}
+          style={{ height: `${(100 * (value ?? 0)) / highest}%` }}
+        />
+      ))}
+    </div>
+  );
+}

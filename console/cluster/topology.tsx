@@ -1,0 +1,149 @@
+import type { Member, RemoteRegion } from "../api/types.js";
+import { hasRole, useSession } from "../app/session.js";
+import { Badge, Card, Facts, type Tone } from "../ui/card.js";
+import { type Confirmation, useConfirm } from "../ui/confirm.js";
+import { count, duration, number } from "../ui/format.js";
+import type { ClusterProps } from "./figures.js";
+
+const MODES = {
+  standalone: "Standalone",
+  ha_standby: "Primary and standby",
+  raft: "Raft",
+  multi_region: "Multi-region",
+} as const;
+
+const REGION_STATES: Readonly<Record<string, readonly [Tone, string]>> = {
+  streaming: ["good", "streaming"],
+  waiting: ["warn", "waits for a third region"],
+  asking: ["bad", "not responding"],
+  refused: ["bad", "refuses the stream"],
+  needs_copy: ["bad", "needs a snapshot"],
+  given_up: ["plain", "given up"],
+};
+
+function lagText(entries: number | null, ms: number | null): string {
+  if (entries === null) return "lag unknown";
+  if (entries === 0) return "no lag";
+  return `${count(entries, "entry", "entries")}${ms ? `, ${duration(ms)}` : ""} behind`;
+}
+
+/** The leader, with a link to each member and region that it replicates to. */
+export function Topology(props: ClusterProps) {
+  const { own, status } = props.node;
+  const [dialog, confirm] = useConfirm();
+  const leader = status.members.find(({ id }) => id === status.leader?.id);
+  const others = status.members
+    .filter((member) => member !== leader)
+    .sort((a, b) => a.id.localeCompare(b.id));
+  const note = [
+    MODES[own.mode],
+    `cluster ${status.cluster_id}`,
+    own.region && `region ${own.region}`,
+  ];
+  return (
+    <Card title="Members" note={note.filter(Boolean).join(" · ")}>
+      <div class="topology">
+        {leader ? (
+          <MemberBox {...props} member={leader} confirm={confirm} />
+        ) : (
+          <div class="member vacant">No leader</div>
+        )}
+        <ul>
+          {others.map((member) => (
+            <li key={member.id} class={leader && member.healthy ? undefined : "broken"}>
+              <span class="link">
+                {member.healthy || member.lag ? lagText(member.lag, member.lag_ms) : "no contact"}
+              </span>
+              <MemberBox {...props} member={member} confirm={confirm} />
+            </li>
+          ))}
+          {status.regions?.map((region) => (
+            <RegionBox key={region.region} {...region} />
+          ))}
+        </ul>
+      </div>
+      {dialog}
+    </Card>
+  );
+}
+
+interface MemberProps extends ClusterProps {
+  readonly member: Member;
+  confirm(confirmation: Confirmation): void;
+}
+
+function MemberBox({ member, node: { own, status, urls }, diagnostics, confirm }: MemberProps) {
+  const { api, identity } = useSession();
+  const { id, role, state, healthy, match_index: stored } = member;
+  const health = diagnostics?.[id]?.health;
+  const isLeader = id === status.leader?.id;
+  const term = isLeader ? status.term : health?.term;
+  const canLead = !isLeader && healthy && status.leader !== null && role !== "learner";
+  const transfer = () =>
+    confirm({
+      title: `Transfer leadership to ${id}?`,
+      body: (
+        <p>
+          {status.leader?.id} stops accepting writes until {id} has caught up and taken over. No
+          acknowledged write is lost. Open transactions lose their locks.
+        </p>
+      ),
+      verb: "Transfer leadership",
+      action: () => api.post("admin/cluster/transfer-leadership", { target: id }),
+    });
+  return (
+    <article class={isLeader ? "member leader" : "member"} aria-label={`Member ${id}`}>
+      <header>
+        <span class={`dot ${healthy ? "good" : "bad"}`} />
+        <h3 title={id}>{id}</h3>
+        <Badge tone={isLeader ? "accent" : healthy ? "plain" : "bad"}>
+          {healthy || isLeader ? role.replace("_", " ") : "unhealthy"}
+        </Badge>
+      </header>
+      <Facts
+        facts={[
+          ["State", health?.state ?? state],
+          ["Term", term === undefined ? "–" : number(term)],
+          ["Log index", stored === null ? "–" : number(stored)],
+        ]}
+      />
+      {health?.reason && <p class="reason">{health.reason}</p>}
+      <footer>
+        {id === own.node_id ? (
+          <span class="muted">This node</span>
+        ) : (
+          (healthy || health) &&
+          urls.has(id) && <a href={`${urls.get(id)}/#cluster`}>Open console</a>
+        )}
+        {canLead && hasRole(identity, "admin") && (
+          <button type="button" class="small" onClick={transfer}>
+            Make leader
+          </button>
+        )}
+      </footer>
+    </article>
+  );
+}
+
+function RegionBox({ region, state, reason, address, lag_entries, lag_ms }: RemoteRegion) {
+  const [tone, text] = REGION_STATES[state] ?? ["plain", state];
+  return (
+    <li class={tone === "good" ? undefined : "broken"}>
+      <span class="link">{lagText(state === "unknown" ? null : lag_entries, lag_ms)}</span>
+      <article class="member region" aria-label={`Region ${region}`}>
+        <header>
+          <span class={`dot ${tone}`} />
+          <h3 title={region}>{region}</h3>
+          <Badge>region</Badge>
+        </header>
+        <Facts
+          facts={[
+            ["Stream", text],
+            ["Address", address ?? "–"],
+          ]}
+        />
+        {reason && <p class="reason">{reason}</p>}
+      </article>
+    </li>
+  );
+}

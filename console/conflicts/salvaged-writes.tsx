@@ -1,0 +1,92 @@
+import { type Api, problemOf } from "../api/client.js";
+import type { Json, JsonMap } from "../api/types.js";
+import { useResource } from "../api/use-resource.js";
+import { useSession } from "../app/session.js";
+import { Badge } from "../ui/card.js";
+import { count, number } from "../ui/format.js";
+import { Pager, useCursor } from "../ui/pager.js";
+import { Loaded } from "../ui/states.js";
+import { isList, isMap } from "../values/entities.js";
+import { fieldsOf, type Version, Versions } from "./versions.js";
+
+interface Entry {
+  readonly index: number;
+  readonly operations?: Json;
+  /** The Base64 payload of a command that is not JSON. */
+  readonly data?: string;
+}
+
+const PAGE_WRITES = 10;
+const OPERATIONS_MAX = 5;
+const ENTITY_WRITE = /^(put|patch|delete|increment)_(node|edge)$/;
+
+export function SalvagedWrites({ path }: { readonly path: string }) {
+  const { api } = useSession();
+  const cursor = useCursor();
+  const pagePath = `${path}?limit=${PAGE_WRITES}${cursor.parameter}`;
+  const page = useResource(pagePath, () =>
+    api.get<{ entries: readonly Entry[]; after: number | null }>(pagePath),
+  );
+  return (
+    <Loaded resource={page}>
+      {({ entries, after }) => (
+        <>
+          {entries.map((entry) => (
+            <Write key={entry.index} {...entry} />
+          ))}
+          <Pager {...cursor.pager(after)} />
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function Write({ index, operations, data }: Entry) {
+  const all = isMap(operations) && isList(operations.ops) ? operations.ops.filter(isMap) : [];
+  const shown = all.filter(({ op }) => ENTITY_WRITE.test(String(op))).slice(0, OPERATIONS_MAX);
+  const title = `Entry ${number(index)}`;
+  // SQL rows and schema changes have no single entity to compare with.
+  if (shown.length === 0)
+    return (
+      <Versions
+        versions={[{ title, content: new Map([["command", operations ?? data ?? null]]) }]}
+      />
+    );
+  return (
+    <>
+      {shown.map((operation, at) => (
+        <Operation key={at} title={title} operation={operation} />
+      ))}
+      {all.length > shown.length && (
+        <p class="muted">{`${title} has ${count(all.length - shown.length, "more operation")}: see nornicctl salvage show.`}</p>
+      )}
+    </>
+  );
+}
+
+function Operation({ title, operation }: { readonly title: string; readonly operation: JsonMap }) {
+  const { api } = useSession();
+  const [verb = "", entity] = String(operation.op).split("_");
+  const path = `${entity}s/${encodeURIComponent(String(operation.id))}?types=exact`;
+  const current = useResource(path, () => currentContent(api, path));
+  const written =
+    verb === "increment" ? `Adds ${operation.by} to ${operation.property}` : fieldsOf(operation);
+  const salvaged: Version = {
+    title,
+    note: `${verb} ${entity === "edge" ? "relationship" : "node"} ${operation.id}`,
+    content: verb === "delete" ? "Deleted" : written,
+    action: operation.if !== undefined && <Badge>guarded</Badge>,
+  };
+  return (
+    <Versions versions={[salvaged, { title: "Current", content: current.data ?? "Loading…" }]} />
+  );
+}
+
+async function currentContent(api: Api, path: string): Promise<Version["content"]> {
+  try {
+    return fieldsOf(await api.get<JsonMap>(path));
+  } catch (error) {
+    const { code, detail } = problemOf(error);
+    return code === "NOT_FOUND" ? "Does not exist" : `Could not be read: ${detail}`;
+  }
+}

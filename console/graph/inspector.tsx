@@ -1,0 +1,108 @@
+import type { Problem } from "../api/types.js";
+import { Facts } from "../ui/card.js";
+import { count, number } from "../ui/format.js";
+import { IconButton } from "../ui/icon.js";
+import { Failure } from "../ui/states.js";
+import { plainKey } from "../values/entities.js";
+import { literal } from "../values/literal.js";
+import { captionOf } from "./caption.js";
+import { colorOf } from "./colors.js";
+import type { Selection } from "./graph-canvas.js";
+import { EDGES_MAX, type Layout, NODES_MAX, type PlacedNode } from "./layout.js";
+
+const PROPERTIES_MAX = 200;
+
+export interface Expansion {
+  /** The node's relationships in the database; undefined until it has been expanded. */
+  readonly degree?: number | undefined;
+  readonly isLoading?: boolean;
+  readonly problem?: Problem;
+}
+
+interface InspectorProps {
+  readonly layout: Layout;
+  readonly selected: Selection;
+  readonly expansion: Expansion | undefined;
+  onSelect(selection: Selection | undefined): void;
+  onExpand(node: PlacedNode): void;
+}
+
+export function Inspector(props: InspectorProps) {
+  const { selected, onSelect } = props;
+  const isNode = "labels" in selected;
+  const properties = Object.entries(selected.properties);
+  return (
+    <aside class="inspector" aria-label="Details">
+      <header>
+        <h2>{isNode ? captionOf(selected) : selected.type}</h2>
+        <IconButton icon="close" label="Close the details" onClick={() => onSelect(undefined)} />
+      </header>
+      <div class="chips">
+        {isNode
+          ? selected.labels.map((label) => (
+              <span key={label} class="chip">
+                <span class="dot" style={{ background: colorOf(label) }} />
+                <span>{label}</span>
+              </span>
+            ))
+          : `${captionOf(selected.source)} → ${captionOf(selected.target)}`}
+      </div>
+      <Facts
+        facts={[
+          ["<id>", selected.id],
+          ...properties
+            .slice(0, PROPERTIES_MAX)
+            .map(([key, value]) => [plainKey(key), literal(value)] as const),
+        ]}
+      />
+      {properties.length > PROPERTIES_MAX && (
+        <p class="muted">
+          {count(properties.length - PROPERTIES_MAX, "more property", "more properties")}
+        </p>
+      )}
+      {isNode && <Relationships {...props} node={selected} />}
+    </aside>
+  );
+}
+
+function Relationships({
+  node,
+  layout,
+  expansion = {},
+  onSelect,
+  onExpand,
+}: InspectorProps & { readonly node: PlacedNode }) {
+  const edges = layout.edgesOf(node.id);
+  const { degree, isLoading, problem } = expansion;
+  const hasMore = degree === undefined || edges.length < degree;
+  return (
+    <>
+      <h3>Relationships</h3>
+      <p class="muted" role="status">
+        {degree === undefined
+          ? `${number(edges.length)} drawn`
+          : `${number(edges.length)} of ${number(degree)} drawn`}
+        {hasMore &&
+          layout.isFull &&
+          `. The drawing holds at most ${number(NODES_MAX)} nodes and ${number(EDGES_MAX)} relationships.`}
+      </p>
+      {problem && <Failure problem={problem} />}
+      {hasMore && !layout.isFull && (
+        <button type="button" aria-disabled={isLoading === true} onClick={() => onExpand(node)}>
+          {isLoading && <span class="spinner" />}
+          {degree === undefined ? "Expand" : "Draw more"}
+        </button>
+      )}
+      <div>
+        {edges.map((edge) => (
+          <button key={edge.id} type="button" class="recall" onClick={() => onSelect(edge)}>
+            <span class="muted">
+              {edge.source === node ? `${edge.type} → ` : `← ${edge.type} `}
+            </span>
+            {captionOf(edge.source === node ? edge.target : edge.source)}
+          </button>
+        ))}
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,136 @@
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { hasRole, useSession } from "../app/session.js";
+import { Badge } from "../ui/card.js";
+import { count, duration } from "../ui/format.js";
+import { Icon } from "../ui/icon.js";
+import { Empty, Loading } from "../ui/states.js";
+import { ResultPanel } from "./result-panel.js";
+import { OVERVIEW } from "./sample-graph.js";
+import { Sidebar } from "./sidebar.js";
+import type { Running } from "./use-execution.js";
+import { useWorkbench, type Workbench } from "./use-workbench.js";
+
+const RUN_KEYS = /Mac|iP/.test(navigator.userAgent) ? "⌘ Enter" : "Ctrl+Enter";
+const PROGRESS_MS = 200;
+
+export function QueryView() {
+  const workbench = useWorkbench();
+  const { state } = workbench.execution;
+  // Typing parameters must not render a large result again.
+  const result = useMemo(
+    () => state?.kind === "finished" && <ResultPanel key={state.startedMs} {...state} />,
+    [state],
+  );
+  return (
+    <div class="workbench">
+      <div class="work">
+        <section class="card editor" aria-label="Editor">
+          <div ref={workbench.element} />
+          {workbench.parameters.isShown && <Parameters {...workbench.parameters} />}
+          <Toolbar workbench={workbench} />
+        </section>
+        <section class="card result" aria-label="Result">
+          {state === undefined && <Welcome workbench={workbench} />}
+          {state?.kind === "running" && <Progress {...state} />}
+          {result}
+        </section>
+      </div>
+      <Sidebar workbench={workbench} />
+    </div>
+  );
+}
+
+function Parameters({ text, setText, error }: Workbench["parameters"]) {
+  return (
+    <div class="parameters">
+      <textarea
+        aria-label="Parameters as JSON"
+        aria-invalid={error !== undefined}
+        placeholder='{"name": "Odin", "limit": 10}'
+        rows={2}
+        spellcheck={false}
+        value={text}
+        onInput={(event) => setText(event.currentTarget.value)}
+      />
+      {error && <p role="status">{error}</p>}
+    </div>
+  );
+}
+
+function Toolbar({ workbench: { execution, parameters, run } }: { readonly workbench: Workbench }) {
+  const isRunning = execution.state?.kind === "running";
+  const canWrite = hasRole(useSession().identity, "write");
+  return (
+    <footer>
+      <button type="button" class="primary" aria-disabled={isRunning} onClick={() => run()}>
+        <Icon name="play" />
+        Run
+      </button>
+      <button type="button" onClick={isRunning ? execution.cancel : () => run("EXPLAIN ")}>
+        {isRunning && <Icon name="stop" />}
+        {isRunning ? "Cancel" : "Explain"}
+      </button>
+      <button
+        type="button"
+        class="quiet"
+        aria-expanded={parameters.isShown}
+        onClick={parameters.toggle}
+      >
+        Parameters
+        {parameters.count > 0 && <Badge tone="accent">{parameters.count}</Badge>}
+      </button>
+      <span class="grow" />
+      {!canWrite && <Badge>read-only</Badge>}
+      <span class="muted keys">
+        <kbd>{RUN_KEYS}</kbd> runs <kbd>Ctrl+Space</kbd> completes
+      </span>
+    </footer>
+  );
+}
+
+function Welcome({ workbench: { schema, browse, loadSample } }: { readonly workbench: Workbench }) {
+  const canWrite = hasRole(useSession().identity, "write");
+  if (schema.data === undefined && schema.problem === undefined) return <Loading />;
+  if (schema.data?.nodes !== 0) {
+    return (
+      <Empty icon="graph" title="Run a statement to see its result">
+        <p>Nodes and relationships appear as a graph, other values as a table.</p>
+        <button type="button" onClick={() => browse(OVERVIEW)}>
+          Show part of the graph
+        </button>
+      </Empty>
+    );
+  }
+  return (
+    <Empty icon="graph" title="The graph is empty">
+      <p>
+        {canWrite
+          ? "Create nodes with Cypher, or start with 15 figures and places from Norse mythology."
+          : "A user with the role write can load a sample graph here."}
+      </p>
+      {canWrite && (
+        <button type="button" class="primary" onClick={loadSample}>
+          Load sample graph
+        </button>
+      )}
+    </Empty>
+  );
+}
+
+function Progress({ startedMs, progress }: Running) {
+  const [nowMs, setNowMs] = useState(startedMs);
+  useEffect(() => {
+    const timer = setInterval(() => setNowMs(performance.now()), PROGRESS_MS);
+    return () => clearInterval(timer);
+  }, []);
+  return (
+    <div class="empty">
+      <span class="spinner" />
+      <strong role="status">{progress.isCancelling ? "Cancelling" : "Running"}</strong>
+      <p>
+        {duration(nowMs - startedMs)}
+        {progress.rows > 0 && ` · ${count(progress.rows, "row")} received`}
+      </p>
+    </div>
+  );
+}

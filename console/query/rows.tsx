@@ -1,0 +1,63 @@
+import type { Json } from "../api/types.js";
+import { Scroller } from "../ui/card.js";
+import { number } from "../ui/format.js";
+import { Notice } from "../ui/states.js";
+import { literal } from "../values/literal.js";
+
+const CELL_CHARS_MAX = 1_000;
+const JSON_CHARS_MAX = 200_000;
+
+interface RowsProps {
+  readonly columns: readonly string[];
+  readonly rows: readonly (readonly Json[])[];
+}
+
+export function RowsTable({ columns, rows, first }: RowsProps & { readonly first: number }) {
+  return (
+    <Scroller label="Rows">
+      <table class="rows">
+        <thead>
+          <tr>
+            <th class="ordinal">#</th>
+            {columns.map((column) => (
+              <th key={column}>{column}</th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map((row, at) => (
+            <tr key={at}>
+              <th class="ordinal" scope="row">
+                {number(first + at + 1)}
+              </th>
+              {row.map((value, column) => (
+                <td key={column} class={value === null ? "muted" : undefined}>
+                  <div>{literal(value, CELL_CHARS_MAX)}</div>
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </Scroller>
+  );
+}
+
+/** The rows in the API's `exact` format, whose type tags keep 64-bit integers and dates intact. */
+export function RowsJson({ columns, rows }: RowsProps) {
+  const records = rows.map((row) => Object.fromEntries(columns.map((name, at) => [name, row[at]])));
+  const text = JSON.stringify(records, null, 2);
+  return (
+    <>
+      {text.length > JSON_CHARS_MAX && (
+        <Notice tone="info">
+          Showing the first {number(JSON_CHARS_MAX)} of {number(text.length)} characters of this
+          page.
+        </Notice>
+      )}
+      <Scroller label="Rows as JSON">
+        <pre class="json">{text.slice(0, JSON_CHARS_MAX)}</pre>
+      </Scroller>
+    </>
+  );
+}

@@ -1,0 +1,116 @@
+import { colorOf } from "../graph/colors.js";
+import { count, number, shorten } from "../ui/format.js";
+import { IconButton } from "../ui/icon.js";
+import { Loaded } from "../ui/states.js";
+import { quoteName } from "../values/literal.js";
+import type { Schema } from "./schema.js";
+import type { Workbench } from "./use-workbench.js";
+
+const NAMES_MAX = 40;
+
+export function Sidebar({
+  workbench: { schema, history, browse, recall },
+}: {
+  readonly workbench: Workbench;
+}) {
+  return (
+    <aside class="sidebar">
+      <section aria-label="Schema">
+        <header>
+          <h2>Schema</h2>
+          <IconButton icon="refresh" label="Reload the schema" onClick={schema.reload} />
+        </header>
+        <Loaded resource={schema}>{(data) => <SchemaNames schema={data} browse={browse} />}</Loaded>
+      </section>
+      <section aria-label="History">
+        <header>
+          <h2>History</h2>
+          {history.statements.length > 0 && (
+            <button type="button" class="quiet" onClick={history.clear}>
+              Clear
+            </button>
+          )}
+        </header>
+        {history.statements.length === 0 && <p class="muted">No statements yet.</p>}
+        {history.statements.map((statement) => (
+          <button
+            key={statement}
+            type="button"
+            class="recall"
+            title={shorten(statement, 500)}
+            onClick={() => recall(statement)}
+          >
+            {shorten(statement, 200)}
+          </button>
+        ))}
+      </section>
+    </aside>
+  );
+}
+
+function SchemaNames({
+  schema,
+  browse,
+}: {
+  readonly schema: Schema;
+  browse(statement: string): void;
+}) {
+  return (
+    <>
+      <p class="muted">
+        {count(schema.nodes, "node")} · {count(schema.edges, "relationship")}
+      </p>
+      <Names
+        title="Labels"
+        names={schema.labels}
+        hasColors
+        onSelect={(name) => browse(`MATCH (n:${name}) RETURN n LIMIT 25`)}
+      />
+      <Names
+        title="Relationship types"
+        names={schema.types}
+        onSelect={(name) => browse(`MATCH path = ()-[:${name}]->() RETURN path LIMIT 25`)}
+      />
+      <Names
+        title="Property keys"
+        names={schema.keys}
+        onSelect={(name) =>
+          browse(`MATCH (n) WHERE n.${name} IS NOT NULL RETURN n.${name}, n LIMIT 25`)
+        }
+      />
+    </>
+  );
+}
+
+interface NamesProps {
+  readonly title: string;
+  readonly names: readonly string[];
+  readonly hasColors?: boolean;
+  onSelect(quoted: string): void;
+}
+
+function Names({ title, names, hasColors, onSelect }: NamesProps) {
+  if (names.length === 0) return null;
+  return (
+    <>
+      <h3>{title}</h3>
+      <div class="chips">
+        {names.slice(0, NAMES_MAX).map((name) => (
+          <button
+            key={name}
+            type="button"
+            class="chip"
+            title={name}
+            onClick={() => onSelect(quoteName(name))}
+          >
+            {hasColors && <span class="dot" style={{ background: colorOf(name) }} />}
+            <span>{name}</span>
+          </button>
+        ))}
+        {names.length > NAMES_MAX && (
+          <span class="muted">and {number(names.length - NAMES_MAX)} more</span>
+        )}
+      </div>
+    </>
+  );
+}

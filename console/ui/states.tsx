@@ -1,0 +1,103 @@
+import type { ComponentChildren } from "preact";
+import type { Problem } from "../api/types.js";
+import type { Resource } from "../api/use-resource.js";
+import { capitalize } from "./format.js";
+import { Icon, type IconName } from "./icon.js";
+
+interface EmptyProps {
+  readonly icon: IconName;
+  readonly title: string;
+  readonly children?: ComponentChildren;
+}
+
+export function Empty({ icon, title, children }: EmptyProps) {
+  return (
+    <div class="empty">
+      <Icon name={icon} />
+      <strong>{title}</strong>
+      {children}
+    </div>
+  );
+}
+
+export function Loading() {
+  return (
+    <div class="skeleton" role="status" aria-label="Loading">
+      <span />
+      <span />
+      <span />
+    </div>
+  );
+}
+
+export const OUTCOMES: Readonly<Record<Problem["outcome"], string>> = {
+  not_applied: "Nothing was changed.",
+  unknown: "The outcome is unknown: check the data before you retry.",
+  applied: "The writes were committed: do not run the statement again.",
+  partial: "Some batches were committed: do not run the statement again unchanged.",
+};
+
+interface FailureProps {
+  readonly problem: Problem;
+  /** The request could have changed something, so its outcome is shown. */
+  readonly isWrite?: boolean;
+  readonly onRetry?: () => void;
+}
+
+export function Failure({ problem, isWrite, onRetry }: FailureProps) {
+  const { title, detail, hint, outcome, position } = problem;
+  return (
+    <div class="notice bad" role="alert">
+      <Icon name="warning" />
+      <div>
+        <strong>{title}</strong>
+        {position ? <pre>{detail}</pre> : <p>{capitalize(detail)}</p>}
+        {hint && <p class="muted">{hint}</p>}
+        {isWrite && <p class="muted">{OUTCOMES[outcome]}</p>}
+      </div>
+      {onRetry && (
+        <button type="button" onClick={onRetry}>
+          Retry
+        </button>
+      )}
+    </div>
+  );
+}
+
+export function Notice({
+  tone,
+  children,
+}: {
+  readonly tone: "good" | "warn" | "info";
+  readonly children: ComponentChildren;
+}) {
+  return (
+    <div class={`notice ${tone}`} role="status">
+      <Icon name={tone === "good" ? "check" : "warning"} />
+      <div>{children}</div>
+    </div>
+  );
+}
+
+interface LoadedProps<T> {
+  readonly resource: Resource<T>;
+  children(data: T): ComponentChildren;
+}
+
+/** Renders a resource's data, its failure, or a placeholder until the first response. */
+export function Loaded<T>({ resource: { data, problem, reload }, children }: LoadedProps<T>) {
+  if (problem !== undefined) return <Failure problem={problem} onRetry={reload} />;
+  return data === undefined ? <Loading /> : children(data);
+}
+
+export function NeedsRole({ needed, held }: { readonly needed: string; readonly held: string }) {
+  return (
+    <div class="page">
+      <div class="card">
+        <Empty icon="lock" title={`This view needs the role ${needed}`}>
+          <p>You are signed in with the role {held}.</p>
+        </Empty>
+      </div>
+    </div>
+  );
+}

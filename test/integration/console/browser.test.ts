@@ -1,0 +1,375 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import type { Locator, Page } from "playwright-core";
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import {
+  button,
+  ConsoleBrowser,
+  region,
+  runStatement,
+  sees,
+  signIn,
+} from "../../harness/browser.js";
+import { HaPair } from "../../harness/ha-pair.js";
+import { httpRequest } from "../../harness/http-request.js";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
+import { requires } from "../../harness/prerequisites.js";
+import { RaftCluster } from "../../harness/raft-cluster.js";
+import { RegionsCluster } from "../../harness/regions-cluster.js";
+import { until } from "../../harness/until.js";
+
+const MARKUP = "<img/src=x/onerror=alert(1)>";
+const TOKENS = {
+  admin: "admin-0123456789abcdef",
+  read: "lesen-ä-0123456789abcdef",
+  monitor: "monitor-0123456789abcdef",
+};
+const ENDLESS = "CREATE (:Unfinished) WITH 1 AS one CALL apoc.util.sleep(600000) RETURN one";
+
+let folder: string;
+let browser: ConsoleBrowser;
+let node: Nornicd;
+
+const asAdmin = (route: string, body: object) =>
+  httpRequest(node.url + route, "POST", body, { authorization: `Bearer ${TOKENS.admin}` });
+const rowsOf = async (statement: string) => (await asAdmin("/query", { statement })).body.rows;
+const show = (page: Page, view: string) =>
+  page.getByRole("link", { name: view, exact: true }).click();
+const confirm = (page: Page, verb: string) => button(page.getByRole("dialog"), verb).click();
+
+async function openAs(role: keyof typeof TOKENS): Promise<Page> {
+  const page = await browser.open(node.url);
+  await signIn(page, "", TOKENS[role]);
+  await button(page, "Sign out").waitFor();
+  return page;
+}
+
+async function tabTo(page: Page, target: Locator): Promise<void> {
+  await target.waitFor();
+  for (let presses = 0; presses < 80; presses += 1) {
+    if (await target.evaluate((element) => element.matches(":focus"))) return;
+    await page.keyboard.press("Tab");
+  }
+  throw new Error(`Tab does not reach ${target}`);
+}
+
+async function activate(page: Page, target: Locator): Promise<void> {
+  await tabTo(page, target);
+  await page.keyboard.press("Enter");
+}
+
+describe("the console in Chromium", requires("chromium"), () => {
+  beforeAll(async () => {
+    folder = mkdtempSync(path.join(tmpdir(), "console-"));
+    browser = await ConsoleBrowser.launch();
+  });
+
+  afterEach(async () => {
+    await browser.closePages();
+    expect(browser.incidents.splice(0)).toEqual([]);
+  });
+
+  afterAll(async () => {
+    await browser?.close();
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  // These tests share one node, and the first one loads the sample graph.
+  describe("on one node", () => {
+    beforeAll(async () => {
+      const tokens = path.join(folder, "tokens");
+      writeFileSync(
+        tokens,
+        `admin alice ${TOKENS.admin}\nread ${MARKUP} ${TOKENS.read}\nmonitor watcher ${TOKENS.monitor}\n`,
+      );
+      node = await startNornicd({
+        dataDir: path.join(folder, "one"),
+        environment: { NORNICDB_AUTH_TOKENS_FILE: tokens },
+      });
+    });
+
+    afterAll(() => node?.kill("SIGKILL"));
+
+    it("signs in, loads the sample, completes a query and expands a node, by keyboard alone", async () => {
+      const page = await browser.open(node.url);
+      const { keyboard } = page;
+      await signIn(page, "alice", "wrong");
+      await sees(page, "Sign-in failed");
+      await signIn(page, "alice", TOKENS.admin);
+      await activate(page, button(page, "Load sample graph"));
+      await sees(region(page, "Schema"), "15 nodes · 17 relationships");
+      await sees(region(page, "Result"), "15 nodes · 17 relationships");
+
+      await keyboard.press("Control+A");
+      await keyboard.type("MATCH (n:No");
+      const option = page.getByRole("option", { name: /^Norn/, selected: true });
+      await until("Norn is selected", () =>
+        keyboard.press("ArrowDown").then(() => option.isVisible()),
+      );
+      await keyboard.press("Enter");
+      await keyboard.insertText(") RETURN n ORDER BY n.name");
+      await keyboard.press("Control+Enter");
+      await sees(page, "3 nodes · 0 relationships");
+      await tabTo(page, button(page, "Skuld"));
+      await keyboard.press("ArrowRight");
+      await sees(page.getByLabel("Details", { exact: true }), '"past"');
+      await keyboard.press("Enter");
+      await sees(page, "4 nodes · 1 relationship");
+      await tabTo(page, page.getByRole("tab", { name: "Graph" }));
+      await keyboard.press("ArrowRight");
+      await sees(page, '(:Norn {domain: "present", name: "Verdandi"})');
+
+      await page.reload();
+      await sees(region(page, "History"), "MATCH (n:Norn) RETURN n ORDER BY n.name");
+      await activate(page, button(page, "Sign out"));
+      await page.reload();
+      await button(page, "Sign in").waitFor();
+    });
+
+    it("shows exact integers, plans, and errors at their position, and keeps no password", async () => {
+      const page = await openAs("admin");
+      await button(page, "Parameters").click();
+      await page.getByLabel("Parameters as JSON").fill('{"big": 9223372036854775806, "f": 2.0}');
+      await runStatement(
+        page,
+        "RETURN $big + 1 AS a, -9007199254740993 AS b, $f AS c, 'password' AS d",
+      );
+      await sees(page, "1 row");
+      expect(await page.getByRole("cell").allTextContents()).toEqual([
+        "9223372036854775807",
+        "-9007199254740993",
+        "2.0",
+        '"password"',
+      ]);
+      await page.getByRole("tab", { name: "JSON" }).click();
+      await sees(page, '"$int": "9223372036854775807"');
+      expect(await page.evaluate("JSON.stringify(localStorage)")).not.toContain("password");
+
+      await runStatement(page, "PROFILE MATCH (g:God) RETURN g.name");
+      await sees(region(page, "Plan"), "NodeByLabelScan");
+      await runStatement(page, "MATCH (g:God)\nRETURN g.name, missing.name");
+      await sees(page, "Nothing was changed.");
+      expect(await page.locator(".cm-line .error").textContent()).toBe("missing");
+    });
+
+    it("applies a write once if the browser resends it, and still runs batched statements", async () => {
+      const page = await openAs("admin");
+      await page.route(/tag=/, (route) => route.fetch().then(() => route.continue()), { times: 1 });
+      await runStatement(page, "CREATE (:Once)");
+      await sees(page, "Committed");
+      expect(await rowsOf("MATCH (n:Once) RETURN count(n)")).toEqual([[1]]);
+      await runStatement(page, "MATCH (n:Once) CALL (n) { DELETE n } IN TRANSACTIONS");
+      await sees(page, "1 node deleted");
+    });
+
+    it("draws a bounded part of 100,000 rows and of 10,000 neighbours, and says what it left out", async () => {
+      await rowsOf(
+        "CREATE (h:Hub {name: 'hub'}) WITH h UNWIND range(1, 10000) AS i CREATE (h)-[:TO]->()",
+      );
+      const page = await openAs("admin");
+      await runStatement(page, "UNWIND range(1, 100000) AS i RETURN i");
+      await sees(page, "Showing the first 10,000 of 100,000 rows");
+      await button(page, "Next page").click();
+      await sees(page, "101–200 of 10,000");
+      expect(await page.getByRole("cell").count()).toBe(100);
+
+      await runStatement(page, "MATCH (h:Hub) RETURN h");
+      await button(page, "hub").click();
+      await sees(page, "50 of 10,000 drawn");
+      await button(page, "Draw more").click();
+      await sees(page, "100 of 10,000 drawn");
+      await runStatement(page, "MATCH path = (:Hub)-->() RETURN path");
+      await sees(page, "not drawn: 9,701 nodes and 9,701 relationships");
+      expect(await page.locator(".node").count()).toBe(300);
+    });
+
+    it("cancels its own statement, and terminates a transaction that blocks another", async () => {
+      const page = await openAs("admin");
+      await runStatement(page, ENDLESS);
+      await button(page, "Cancel").click();
+      await sees(page, "Cancelled. Nothing was changed.");
+
+      const holding =
+        "MATCH (g:God {name: 'Thor'}) SET g.age = 1 WITH g CALL apoc.util.sleep(600000) RETURN g";
+      await asAdmin("/db/neo4j/query/v2/tx", {
+        statement: "MATCH (g:God {name: 'Odin'}) SET g.eyes = 2",
+      });
+      const waiter = rowsOf("MATCH (g:God {name: 'Odin'}) SET g.eyes = 1 RETURN g.eyes");
+      const runaway = asAdmin("/query", { statement: holding });
+      await show(page, "Activity");
+      await sees(region(page, "Lock waits"), "SET g.eyes = 2");
+      const terminate = async (text: string) => {
+        await activate(
+          page,
+          button(region(page, "Running").getByRole("row").filter({ hasText: text }), "Terminate"),
+        );
+        await activate(page, button(page.getByRole("dialog"), "Terminate"));
+        await page.getByRole("dialog").waitFor({ state: "detached" });
+      };
+      await terminate("SET g.eyes = 2");
+      expect(await waiter).toEqual([[1]]);
+      await rowsOf("CALL apoc.util.sleep(1000)");
+      await terminate("SET g.age = 1");
+      expect((await runaway).body.outcome).toBe("not_applied");
+      await sees(page, "Nothing is running");
+      await sees(region(page, "Slow queries"), holding);
+      expect(await rowsOf("MATCH (n:Unfinished) RETURN n")).toEqual([]);
+    });
+
+    it("shows markup as text, and a read-only user can change nothing", async () => {
+      const name = `\`${MARKUP}\``;
+      await rowsOf(`CREATE (a:${name} {name: '${MARKUP}', ${name}: 1})-[:${name}]->(a)`);
+      const page = await openAs("read");
+      await sees(page.getByRole("banner"), MARKUP);
+      await button(region(page, "Schema"), MARKUP).first().click();
+      await button(page.getByLabel("Graph", { exact: true }), MARKUP).click();
+      await sees(page, "1 of 1 drawn");
+      await sees(page.getByLabel("Details", { exact: true }), `"${MARKUP}"`);
+      await runStatement(page, `RETURN '${MARKUP}' AS ${name}`);
+      await sees(page.getByRole("cell"), MARKUP);
+      await runStatement(page, `RETURN ${name}`);
+      await sees(page.getByRole("alert"), MARKUP);
+
+      await runStatement(page, `MATCH (n:${name}) DETACH DELETE n`);
+      await sees(page, "Permission denied");
+      expect(await rowsOf(`MATCH (n:${name}) RETURN count(n)`)).toEqual([[1]]);
+      await runStatement(page, `CALL apoc.util.sleep(600000) RETURN '${MARKUP}'`);
+      await show(page, "Activity");
+      await sees(region(page, "Running"), `RETURN '${MARKUP}'`);
+      await show(page, "Cluster");
+      await sees(region(page, "Verification"), "Full check");
+      expect(await button(page, "Verify now").count()).toBe(0);
+      expect(await page.locator("img").count()).toBe(1);
+      await expect(page.evaluate("document.body.innerHTML = '<b>'")).rejects.toThrow("TrustedHTML");
+      browser.incidents.splice(
+        0,
+        Infinity,
+        ...browser.incidents.filter((one) => !one.includes("TrustedHTML")),
+      );
+
+      const monitor = await openAs("monitor");
+      await sees(monitor, "1 of 1 healthy");
+      await show(monitor, "Query");
+      await sees(monitor, "This view needs the role read");
+    });
+  });
+
+  it("transfers leadership, shows a failover without a reload, and links to the others when its node dies", async () => {
+    const ids = ["n1", "n2", "n3"];
+    const cluster = await RaftCluster.make(path.join(folder, "raft"), ids, {
+      NORNICDB_AUTH: "alice:pässword",
+      NORNICDB_BACKUP_URL: `file://${folder}/backup`,
+      NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "2s",
+      NORNICDB_CLUSTER_VERIFY_INTERVAL: "1s",
+    });
+    onTestFinished(() => cluster.close());
+    await Promise.all(ids.map((id) => cluster.start(id, ids)));
+    const first = await cluster.leader();
+    const [target, last] = ids.filter((id) => id !== first) as [string, string];
+    const page = await browser.open(`${cluster.node(first).url}/#cluster`);
+    await signIn(page, "alice", "pässword");
+    await sees(region(page, "Verification"), "equal");
+    await sees(region(page, "Backup"), "archiving");
+
+    await button(page.getByLabel(`Member ${target}`), "Make leader").click();
+    await sees(page.getByRole("dialog"), `Transfer leadership to ${target}?`);
+    expect(await cluster.leader()).toBe(first);
+    await confirm(page, "Transfer leadership");
+    await sees(region(page, "Timeline"), `${target} became leader ${first} handed over`);
+
+    await cluster.kill(target);
+    const elected = await cluster.leader();
+    await sees(region(page, "Leader"), elected);
+    await sees(page, "2 of 3 healthy");
+    await sees(region(page, "Timeline"), new RegExp(`${elected} became leader .*${target}`));
+
+    await cluster.kill(first);
+    await sees(page.getByRole("alert"), `${first} does not respond`);
+    await page.getByRole("link", { name: `Open ${last}` }).click();
+    await signIn(page, "alice", "pässword");
+    await sees(page, "writes are blocked");
+    expect(page.url()).toBe(`${cluster.node(last).url}/#cluster`);
+  });
+
+  it("resolves conflicts between two regions", async () => {
+    const cluster = await RegionsCluster.make(path.join(folder, "regions"), {
+      nodes: { eu: 1, us: 1 },
+    });
+    onTestFinished(() => cluster.close());
+    await cluster.startAll();
+    cluster.cut();
+    for (const id of ["ada", "bob"]) {
+      await cluster.put("eu1", id, { city: MARKUP });
+      await cluster.put("us1", id, { city: "Ockham" });
+    }
+    cluster.heal();
+    const { winner, losers } = await cluster.conflict("eu1", "ada");
+    const page = await browser.open(`${cluster.node("eu1").url}/#conflicts`);
+    const ada = page.getByRole("article", { name: "n:ada" });
+    await ada.waitFor();
+    expect(await ada.getByRole("definition").allTextContents()).toEqual([
+      `"${winner.value}"`,
+      `"${losers[0].value}"`,
+    ]);
+    await button(ada, `Keep the version of ${losers[0].origin}`).click();
+    await confirm(page, "Resolve");
+    await cluster.waitForProperties("us1", "ada", { city: losers[0].value });
+
+    await button(page.getByRole("article", { name: "n:bob" }), "Set another value").click();
+    await page.getByLabel("Value as JSON").fill("9007199254740993");
+    await confirm(page, "Resolve");
+    await sees(page.getByRole("dialog"), "cannot hold a date, an integer beyond 2^53");
+    await page.getByLabel("Value as JSON").fill('"Cambridge"');
+    await confirm(page, "Resolve");
+    await sees(page, "No open conflicts");
+    await cluster.waitForProperties("us1", "bob", { city: "Cambridge" });
+    await show(page, "Cluster");
+    await sees(page.getByLabel("Region us"), "streaming");
+  });
+
+  it("compares a salvaged write with the current value, and replays it", async () => {
+    const pair = await HaPair.make(path.join(folder, "pair"), {
+      named: true,
+      witness: true,
+      environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" },
+    });
+    onTestFinished(() => pair.close());
+    const put = (id: string, city: string) =>
+      httpRequest(`${pair.node(id).url}/nodes/ada`, "PUT", { properties: { city } });
+    await pair.startBoth();
+    await pair.kill("b");
+    expect((await put("a", "Turin")).status).toBe(201);
+    await pair.kill("a");
+    await pair.launch("b");
+    const force = { force: true, others_stopped: true };
+    await until(
+      "b is promoted",
+      async () =>
+        (await httpRequest(`${pair.node("b").url}/admin/promote`, "POST", force)).status === 200,
+    );
+    await pair.leads("b");
+    await put("b", "London");
+    await pair.launch("a");
+    await pair.streams("a");
+
+    const page = await browser.open(`${pair.node("b").url}/#conflicts`);
+    await show(page, "Files on a");
+    await sees(page, '"Turin"');
+    await sees(page, '"London"');
+    await button(page, "Replay").click();
+    // On a loaded machine a replay can time out. The dialog then stays open, and a retry is safe.
+    const report = page.getByText(/^(1 applied, 0|0 applied, 1) already there, 0 refused$/);
+    await until("the file is replayed", async () => {
+      const replay = button(page.getByRole("dialog"), "Replay");
+      await replay.click({ timeout: 500 }).catch(() => {});
+      return report.isVisible();
+    });
+    expect((await httpRequest(`${pair.node("b").url}/nodes/ada`)).body.properties).toEqual({
+      city: "Turin",
+    });
+    await button(page, "Discard").click();
+    await confirm(page, "Discard");
+    await sees(page, "No salvage files on a");
+  });
+});
