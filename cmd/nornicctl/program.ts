@@ -48,6 +48,7 @@ import { history, lag, status, verify } from "./commands/status.js";
 import { signalTransaction, transactionList } from "./commands/transactions.js";
 import { addTransferCommands } from "./commands/transfer/options.js";
 import { upgradeFinish, upgradeStatus } from "./commands/upgrade.js";
+import { addUserCommands } from "./commands/user/commands.js";
 import { Failure, toFailure } from "./failure.js";
 import type { Io } from "./io.js";
 import type { CommandResult } from "./output.js";
@@ -139,6 +140,7 @@ function buildProgram(io: Io, print: Print): Command {
   addCypher(program, io);
   addSql(program, io);
   addTransferCommands(program, io, print);
+  addUserCommands(program, io, print);
   addMemberCommands(program, io, print);
   addStandbyCommands(program, io, print);
   addTransactionCommands(program, io, print);

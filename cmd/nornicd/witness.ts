@@ -80,12 +80,12 @@ interface Pages {
  */
 async function listen(config: Config, { witness, metricsText, authenticator }: Pages) {
   const guard = new OriginGuard(originPolicyOf(config), config.http.address.host, authenticator);
-  const refusal = (request: IncomingMessage): ReplicationError | undefined => {
+  const refusal = async (request: IncomingMessage): Promise<ReplicationError | undefined> => {
     if (request.url !== "/metrics" || !authenticator.required) return undefined;
     try {
       const credentials = toCredentials(request.headers.authorization);
       const source = request.socket.remoteAddress ?? "";
-      authenticator.authorize(authenticator.authenticate(credentials, source), "read");
+      authenticator.authorize(await authenticator.authenticate(credentials, source), "read");
       return undefined;
     } catch (error) {
       if (error instanceof ReplicationError) return error;
@@ -104,7 +104,7 @@ async function listen(config: Config, { witness, metricsText, authenticator }: P
     ["/metrics", ["text/plain; version=0.0.4", metricsText]],
   ]);
   const handler: RequestListener = async (request, response) => {
-    const refused = guard.check(request.headers) ?? refusal(request);
+    const refused = guard.check(request.headers) ?? (await refusal(request));
     if (refused !== undefined) {
       const { status } = PROBLEMS[refused.code];
       const challenge = status === 401 ? { "www-authenticate": 'Basic realm="nornic"' } : {};

@@ -90,7 +90,7 @@ export const SETTINGS = {
   auth: setting(
     auth,
     "none",
-    "Credentials required for HTTP, Bolt and SQL: `none` or `user:password`.",
+    "Requires authentication for HTTP, Bolt and SQL, and defines an administrator: `none` or `user:password`.",
     {
       secret: true,
       live: true,

@@ -88,6 +88,9 @@ export interface Catalog {
   readonly databases?: () => readonly CatalogRow[];
   /** The row of SHOW CURRENT USER. */
   readonly currentUser?: () => CatalogRow;
+  readonly users?: () => readonly CatalogRow[];
+  /** @param withUsers - a row for each member of a role */
+  readonly roles?: (withUsers: boolean) => readonly CatalogRow[];
   /** The name of the database that the statement runs on. */
   readonly database?: string;
   /** The transactions that the user may see. */

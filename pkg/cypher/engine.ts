@@ -1,6 +1,6 @@
 import { type Binder, pipeline } from "./binder/binder.js";
 import { bindOptions, withArguments } from "./binder/command-arguments.js";
-import { describesServer, worksOnSystem } from "./binder/graph-access.js";
+import { describesServer, listsUsers, worksOnSystem } from "./binder/graph-access.js";
 import {
   bindQuery,
   createBinder,
@@ -21,7 +21,13 @@ import { CYPHER_LIMITS } from "./limits.js";
 import { NamesInUse } from "./names-in-use.js";
 import { type Notice, noticesOf } from "./notices.js";
 import type { RuleName } from "./optimizer/optimize.js";
-import type { CommandArguments, Query, SchemaCommand, Statement } from "./parser/ast.js";
+import type {
+  CommandArguments,
+  Query,
+  SchemaCommand,
+  Statement,
+  UserCommand,
+} from "./parser/ast.js";
 import { parse, tooDeep } from "./parser/parse.js";
 import { PlanCache } from "./plan-cache.js";
 import { contains } from "./planner/traversal.js";
@@ -64,6 +70,8 @@ export class CypherEngine {
       return known;
     }
     const prepared = new PreparedQuery(text, parse(text), this.#binder, this.#disabledRules);
+    // The text of a user command may hold a password, which must not stay in memory.
+    if (prepared.userCommand !== undefined) return prepared;
     this.#prepared.set(text, prepared);
     const oldest = this.#prepared.keys().next().value;
     if (this.#prepared.size > CYPHER_LIMITS.preparedQueriesMax && oldest !== undefined) {
@@ -89,6 +97,10 @@ export class PreparedQuery {
   readonly listsTransactions: boolean;
   /** Whether it needs `Catalog.databases` or `Catalog.currentUser`. */
   readonly describesServer: boolean;
+  /** Whether it needs `Catalog.users` or `Catalog.roles`. */
+  readonly listsUsers: boolean;
+  /** Set for a command about users, which the caller executes instead of the engine. */
+  readonly userCommand: UserCommand | undefined;
   /** The database that its USE clause selects. */
   readonly database: Statement["database"];
   /** Set for an index or constraint command, which the caller executes instead of the engine. */
@@ -147,12 +159,15 @@ export class PreparedQuery {
     this.commitsItself = query?.parts.some(({ clauses }) => hasTransactions(clauses)) ?? false;
     this.listsTransactions = query !== undefined && listsTransactions(query);
     this.describesServer = /\b(?:show|call)\b/i.test(text) && describesServer(binder, query);
+    this.listsUsers = /\bshow\b/i.test(text) && listsUsers(query);
+    this.userCommand = statement.userCommand;
     this.database = statement.database;
     this.#binder = binder;
   }
 
   /** Whether the database `system`, which has no graph, can run it. */
   get worksOnSystem(): boolean {
+    if (this.userCommand !== undefined) return true;
     return this.#query !== undefined && worksOnSystem(this.#binder, this.#query);
   }
 

@@ -1,3 +1,5 @@
+import { passwordOffset, redactPasswords } from "../base/index.js";
+
 /**
  * The error classes of the openCypher Technology Compatibility Kit (TCK), its conformance suite.
  */
@@ -111,10 +113,12 @@ export function positionOf(text: string, offset: number): SourcePosition {
 const EXCERPT_MAX = 120;
 
 function describePosition(text: string, position: SourcePosition): string {
-  const line = text.split(/\r\n|\r|\n/)[position.line - 1] ?? "";
-  const from = Math.max(0, position.column - 1 - EXCERPT_MAX / 2);
+  // The excerpt ends before a password, and the caret then points at the mask.
+  const shownAt = positionOf(text, Math.min(position.offset, passwordOffset(text) ?? Infinity));
+  const line = redactPasswords(text).split(/\r\n|\r|\n/)[shownAt.line - 1] ?? "";
+  const from = Math.max(0, shownAt.column - 1 - EXCERPT_MAX / 2);
   const shown = line.slice(from, from + EXCERPT_MAX);
-  const caret = `${" ".repeat(position.column - 1 - from)}^`;
+  const caret = `${" ".repeat(shownAt.column - 1 - from)}^`;
   return `line ${position.line}, column ${position.column} (offset: ${position.offset}))\n"${shown}"\n ${caret}`;
 }
 

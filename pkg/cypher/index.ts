@@ -40,7 +40,7 @@ export type { EdgeEntry, Entries, NodeEntry } from "./graph/entries.js";
 export { type ReadSetEntry, WriteSet, type WriteSetOptions } from "./graph/write-set.js";
 export type { Notice } from "./notices.js";
 export { RULE_NAMES, type RuleName } from "./optimizer/optimize.js";
-export type { SchemaCommand, TypeName } from "./parser/ast.js";
+export type { SchemaCommand, TypeName, UserArgument, UserCommand } from "./parser/ast.js";
 export type { PlanStep } from "./planner/explain.js";
 export { renderPlan } from "./planner/plan-text.js";
 export type { Procedure } from "./procedure.js";

@@ -19,6 +19,7 @@ export interface Notice {
     | "DroppedCsvValues"
     | "CartesianProduct"
     | "NotSerializable"
+    | "NoAuthentication"
     | "ShadowedVariable"
     | "EmptyBatch";
   /**

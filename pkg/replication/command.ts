@@ -17,6 +17,8 @@ export const CommandType = {
   cypher: 8,
   /** An extension to NornicDB's codes: row changes of SQL tables. */
   rows: 9,
+  /** An extension to NornicDB's codes: changes of users. */
+  users: 10,
 } as const;
 
 /**

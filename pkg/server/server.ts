@@ -82,6 +82,7 @@ export async function startServer(
   };
   try {
     const components = await openComponents(node, monitoring, opened);
+    if (servesClients(config)) components.service.watchUsers();
     const tls = servesClients(config) ? clientTlsOf(config) : undefined;
     const bolt = await startBolt(config, { ...components, tls }, logger, options);
     if (bolt !== null) opened.push(() => bolt.close());

@@ -36,6 +36,7 @@ import {
 import type { TransactionManager } from "../txn/index.js";
 import { Admission } from "./admission.js";
 import { type AuthenticationPolicy, Authenticator } from "./auth/authentication.js";
+import type { Principal } from "./auth/principal.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
 import { ByteSemaphore } from "./byte-semaphore.js";
 import { ChangeFeed } from "./change-feed.js";
@@ -72,6 +73,12 @@ import type {
   WriteResult,
 } from "./service.js";
 import type { ServiceStorage } from "./service-storage.js";
+import { UserDirectory } from "./users/user-directory.js";
+import {
+  UserTransaction,
+  type UserTransactionDeps,
+  type UserTransactionOptions,
+} from "./users/user-transaction.js";
 import { VerificationRunner } from "./verification-runner.js";
 import { wrongMode } from "./wrong-mode.js";
 
@@ -127,6 +134,7 @@ class NodeService implements Service {
   readonly nodeId: string;
   readonly #deps: ServiceDeps;
   readonly #largeCommands: ByteSemaphore;
+  readonly #users: UserDirectory;
   readonly #feed: ChangeFeed;
   readonly #history: History;
   readonly #events: EventBroadcaster;
@@ -148,7 +156,13 @@ class NodeService implements Service {
       requestsMax: limits.requestsInFlightMax,
       bytesMax: limits.bytesInFlightMax,
     });
-    this.authenticator = new Authenticator(deps.authentication, deps.clock, deps.logger);
+    this.#users = new UserDirectory(deps);
+    this.authenticator = new Authenticator(
+      deps.authentication,
+      deps.clock,
+      deps.logger,
+      this.#users,
+    );
     this.#largeCommands = new ByteSemaphore(limits.largeCommandsBytesMax, deps.timers);
     this.#feed = new ChangeFeed(deps.storage, deps.timers, limits);
     this.#history = new History(limits.historyEventsMax);
@@ -190,9 +204,24 @@ class NodeService implements Service {
 
   writeRows(command: RowCommand, options: RowWriteOptions = {}): Promise<Receipt> {
     return this.#measureWrite(async () => {
-      await this.#levels.require("tables", "SQL tables", options.signal);
+      await this.requireTables(options.signal);
       return this.#replicate(encodeRows(command), options, options.claim);
     });
+  }
+
+  beginUsers(actor: Principal | undefined, options: UserTransactionOptions = {}): UserTransaction {
+    const deps: UserTransactionDeps = {
+      directory: this.#users,
+      authenticator: this.authenticator,
+      requireLevel: (signal) => this.#levels.require("users", "stored users", signal),
+      replicate: (command, given) =>
+        this.#measureWrite(() => this.#replicate(command, given, undefined)),
+    };
+    return new UserTransaction(deps, actor, options);
+  }
+
+  watchUsers(): void {
+    this.#users.watch();
   }
 
   async #measureWrite(write: () => Promise<Receipt>): Promise<Receipt> {
@@ -212,6 +241,10 @@ class NodeService implements Service {
 
   allows(feature: LevelFeature): Promise<boolean> {
     return this.#levels.allows(feature);
+  }
+
+  requireTables(signal?: AbortSignal): Promise<void> {
+    return this.#levels.require("tables", "SQL tables", signal);
   }
 
   getNode(id: string, options?: ReadOptions) {
@@ -378,6 +411,7 @@ class NodeService implements Service {
 
   close(): void {
     this.admission.close();
+    this.#users.close();
     this.#feed.close();
     this.#events.close();
     for (const stop of this.#stopRecording) stop();

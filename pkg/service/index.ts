@@ -52,15 +52,20 @@ export {
   type AuthenticationPolicy,
   Authenticator,
   type Credentials,
-  type Principal,
   parsePasswordPolicy,
   parseTokens,
-  type Role,
-  type ScramChallenge,
   SecretDigest,
   type TokenEntry,
 } from "./auth/authentication.js";
-export { ScramSalts } from "./auth/scram.js";
+export {
+  accessError,
+  mayWrite,
+  type Principal,
+  ROLES,
+  type Role,
+  rolesOf,
+} from "./auth/principal.js";
+export { type ScramChallenge, ScramSalts } from "./auth/scram.js";
 export { parseBookmark, toBookmark } from "./bookmark.js";
 export { createService, type ServiceDeps } from "./create-service.js";
 export { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
@@ -86,3 +91,5 @@ export type {
 } from "./service.js";
 export type { ServiceStorage } from "./service-storage.js";
 export { parseTimeoutMs } from "./timeout.js";
+export type { UserRequest } from "./users/user-request.js";
+export type { UserInfo, UserTransaction } from "./users/user-transaction.js";

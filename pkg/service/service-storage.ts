@@ -1,6 +1,6 @@
 import type { Awaitable, Position } from "../base/index.js";
 import type { Digest, StateMachine } from "../replication/ports/index.js";
-import type { ConflictReads, GraphReader } from "../storage/index.js";
+import type { ConflictReads, GraphReader, User } from "../storage/index.js";
 
 /**
  * The storage methods that the service uses: reads, log positions, digests (checksums of all data)
@@ -19,4 +19,6 @@ export type ServiceStorage = GraphReader &
      * node or `e:` for an edge, followed by the id.
      */
     storedBytes?(keys: readonly string[], atLeast: Position): Promise<number>;
+    /** All users, sorted by name. */
+    users?(atLeast: Position): Promise<readonly User[]>;
   } & Partial<ConflictReads>;

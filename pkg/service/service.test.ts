@@ -4,6 +4,7 @@ import { deferred, type NodeId, toLogIndex, toTerm } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { prometheusMetrics } from "../runtime/node/index.js";
 import { parseTokens, SecretDigest } from "./auth/authentication.js";
+import type { Principal } from "./auth/principal.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
 import { SERVICE_LIMITS } from "./limits.js";
 import { createTestService } from "./testing.js";
@@ -176,7 +177,7 @@ describe("authentication", () => {
     const ops = authenticator.authenticate({ kind: "bearer", token: "0123456789abcdef" }, "x");
     const app = { kind: "basic", user: "any", password: "fedcba9876543210" } as const;
     expect(ops).toEqual({ name: "ops", role: "admin" });
-    const reader = authenticator.authenticate(app, "x");
+    const reader = authenticator.authenticate(app, "x") as Principal;
     authenticator.authorize(reader, "read");
     expect(code(() => authenticator.authorize(reader, "write"))).toBe("FORBIDDEN");
     expect(() => parseTokens("admin ops\n")).toThrow("line 1");
@@ -210,7 +211,7 @@ describe("authentication", () => {
     const sign = (token: string) =>
       service.authenticator.authenticate({ kind: "bearer", token }, "proxy");
     for (let n = 0; n < 100; n += 1) expect(code(() => sign("old"))).toBe("UNAUTHENTICATED");
-    const probe = sign("0123456789abcdef");
+    const probe = sign("0123456789abcdef") as Principal;
     expect(code(() => service.authenticator.authorize(probe, "monitor"))).toBe("none");
     expect(code(() => service.authenticator.authorize(probe, "read"))).toBe("FORBIDDEN");
   });

@@ -23,9 +23,11 @@ import type {
 import type { SessionClient } from "../txn/index.js";
 import type { Admission } from "./admission.js";
 import type { Authenticator } from "./auth/authentication.js";
+import type { Principal } from "./auth/principal.js";
 import type { ServiceLimits } from "./limits.js";
 import type { CheckName, CheckResult } from "./monitoring/health-checks.js";
 import type { HistoryEntry } from "./monitoring/history.js";
+import type { UserTransaction, UserTransactionOptions } from "./users/user-transaction.js";
 
 export interface WriteOptions {
   /** The idempotency key: 1 to 128 printable ASCII characters. */
@@ -218,10 +220,23 @@ export interface Service {
   writeRows(command: RowCommand, options?: RowWriteOptions): Promise<Receipt>;
 
   /**
+   * Begins a transaction that lists or changes users.
+   * @param actor - undefined for the embedding program
+   */
+  beginUsers(actor: Principal | undefined, options?: UserTransactionOptions): UserTransaction;
+  /** Starts to apply user changes from other nodes to open connections. Call once. */
+  watchUsers(): void;
+
+  /**
    * Whether the current format level allows the feature. `nornicctl upgrade finish` raises the
    * level.
    */
   allows(feature: LevelFeature): Promise<boolean>;
+  /**
+   * In a new cluster, waits for the automatic upgrade of the format level.
+   * @throws ReplicationError `INVALID` if the level predates tables
+   */
+  requireTables(signal?: AbortSignal): Promise<void>;
 
   getNode(id: string, options?: ReadOptions): Promise<ReadResult<GraphNode | undefined>>;
   getEdge(id: string, options?: ReadOptions): Promise<ReadResult<GraphEdge | undefined>>;

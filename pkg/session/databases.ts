@@ -21,13 +21,18 @@ export function databaseNamed(name: unknown): DatabaseName {
 /** SHOW DATABASES, with a row for each database on each host, and SHOW CURRENT USER. */
 export function serverCatalog({
   user,
-  role,
+  roles,
   hosts,
 }: ServerInfo): Pick<Catalog, "databases" | "currentUser"> {
   const rowsOf = (name: DatabaseName) => hosts.map((host) => databaseRow(name, host));
   return {
     databases: () => [...rowsOf("neo4j"), ...rowsOf("system")],
-    currentUser: () => ({ user, roles: [role], passwordChangeRequired: false, suspended: false }),
+    currentUser: () => ({
+      user,
+      roles: [...roles],
+      passwordChangeRequired: false,
+      suspended: false,
+    }),
   };
 }
 

@@ -46,6 +46,7 @@ import { StatementWait } from "./statement-wait.js";
 import type { Steps } from "./steps.js";
 import { transactionCatalog } from "./transaction-catalog.js";
 import { UniqueCheck } from "./unique-values.js";
+import { toUserRequest, userCatalog } from "./user-statements.js";
 import { WriteLocks } from "./write-locks.js";
 import { toOperations } from "./write-set-operations.js";
 
@@ -92,6 +93,10 @@ export class HostedTransaction {
 
   *run(statement: Statement): Steps<Begun> {
     const prepared = this.#prepare(statement.text);
+    if (prepared.userCommand !== undefined)
+      return { userRequest: toUserRequest(prepared.userCommand, statement.parameters) };
+    if (this.#start.isRestricted) return { needs: "access" };
+    if (prepared.listsUsers && statement.users === undefined) return { needs: "users" };
     const writes = prepared.writes && prepared.mode !== "explain";
     if (writes && statement.writeMode === undefined) return { needs: "writeMode" };
     if (prepared.listsTransactions && statement.activities === undefined)
@@ -186,6 +191,7 @@ export class HostedTransaction {
   #prepare(text: string): PreparedQuery {
     this.#checkCanceled();
     const prepared = this.#deps.engine.prepare(text);
+    if (this.#start.isRestricted) return prepared;
     if (this.#databaseOf(prepared) === "system" && !prepared.worksOnSystem) throw noGraph();
     if (prepared.writes && this.#start.readOnly && prepared.mode !== "explain")
       throw readOnly(this.#start.readOnly);
@@ -292,7 +298,7 @@ export class HostedTransaction {
     wait: StatementWait,
     { terminated, csv }: { readonly terminated: string[]; readonly csv: CsvReads },
   ): QueryContext {
-    const { seed, nowMs, writeMode, activities, server } = statement;
+    const { seed, nowMs, writeMode, activities, server, users } = statement;
     const { locks, skipped } = this.#attempt;
     const random = seededNumbers(seed);
     const listing = activities && transactionCatalog(activities, nowMs, terminated);
@@ -310,7 +316,12 @@ export class HostedTransaction {
       lockShared: (entity) => locks.lockShared(entity),
       isFilling: (index, secondsMax) => wait.isFilling(index, secondsMax),
       sleep: (ms) => wait.sleep(ms),
-      catalog: Object.assign(catalogOf(writeSet.source), listing, described),
+      catalog: Object.assign(
+        catalogOf(writeSet.source),
+        listing,
+        described,
+        users && userCatalog(users),
+      ),
       checkCancelled: () => {
         this.#deps.checkpoint();
         this.#checkCanceled();
@@ -346,7 +357,7 @@ const nanos = (ms: number): bigint => BigInt(Math.trunc(ms)) * 1_000_000n;
 function readOnly(cause: true | "role"): CypherError {
   const message =
     cause === "role"
-      ? "The role read does not permit writes: use a token with the role write"
+      ? "The role read does not permit writes: sign in with the role write"
       : "This transaction may only read: open it with access mode WRITE";
   return new CypherError("ArgumentError", "AccessMode", message, { phase: "runtime" });
 }

@@ -38,6 +38,15 @@ const REPLICATION_ERROR_CODES: Readonly<Record<ErrorCode, string>> = {
   COMMIT_UNKNOWN: "Neo.DatabaseError.Transaction.TransactionCommitFailed",
 };
 
+/** More specific status codes, by error code and field. */
+const FIELD_ERROR_CODES: Readonly<Record<string, string>> = {
+  "INVALID bookmarks": "Neo.ClientError.Transaction.InvalidBookmark",
+  "INVALID after": "Neo.ClientError.Transaction.InvalidBookmark",
+  "FORBIDDEN password": "Neo.ClientError.Security.CredentialsExpired",
+  "NOT_FOUND user": "Neo.ClientError.Statement.ArgumentError",
+  "CONFLICT user": "Neo.ClientError.Statement.ArgumentError",
+};
+
 const VALUE_ERROR_CODES: Readonly<Record<ValueErrorCode, string>> = {
   TYPE: "Neo.ClientError.Statement.TypeError",
   ARGUMENT: "Neo.ClientError.Statement.ArgumentError",
@@ -57,13 +66,10 @@ export function toFailure(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
   if (error instanceof ReplicationError) {
     const { hint, field } = error.details;
-    const isBookmark = error.code === "INVALID" && (field === "bookmarks" || field === "after");
     const message =
       error.code === "CONSTRAINT_VIOLATED" ? withNeo4jWording(error.message) : error.message;
     return {
-      code: isBookmark
-        ? "Neo.ClientError.Transaction.InvalidBookmark"
-        : REPLICATION_ERROR_CODES[error.code],
+      code: FIELD_ERROR_CODES[`${error.code} ${field}`] ?? REPLICATION_ERROR_CODES[error.code],
       message: hint === undefined ? message : `${message}; ${hint}`,
     };
   }

@@ -6,7 +6,7 @@ export interface Notification {
   readonly title: string;
   readonly description: string;
   readonly severity: "WARNING" | "INFORMATION";
-  readonly category: "UNRECOGNIZED" | "PERFORMANCE" | "UNSUPPORTED" | "DEPRECATION";
+  readonly category: "UNRECOGNIZED" | "PERFORMANCE" | "UNSUPPORTED" | "DEPRECATION" | "SECURITY";
   readonly position: Notice["place"];
   /** GQL's code for it, and what that one says. */
   readonly status: string;
@@ -57,6 +57,14 @@ const KINDS: Readonly<Record<Notice["kind"], Kind>> = {
   },
   ShadowedVariable: DEPRECATED,
   EmptyBatch: DEPRECATED,
+  NoAuthentication: {
+    code: "Neo.ClientNotification.Security.AuthenticationNotRequired",
+    title: "The server does not require authentication.",
+    severity: "WARNING",
+    category: "SECURITY",
+    status: "01000",
+    condition: "authentication is not required",
+  },
   NotSerializable: {
     code: "Neo.ClientNotification.Transaction.SerializableUnavailable",
     title: "The transaction runs under snapshot isolation.",
@@ -76,6 +84,7 @@ export function toNotification(notice: Notice): Notification {
 }
 
 function describe({ kind, subject, nearest }: Notice): string {
+  if (kind === "NoAuthentication") return subject;
   if (kind === "CartesianProduct")
     return `The patterns of one MATCH have nothing in common, so that each row of one is joined with each row of the other: ${subject}`;
   if (kind === "NotSerializable")

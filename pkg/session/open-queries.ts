@@ -21,7 +21,7 @@ export interface OpenQueriesParts {
   readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader">;
   readonly storage: SqliteStorage;
   readonly transactions: TransactionManager;
-  readonly service: Pick<Service, "write" | "allows">;
+  readonly service: Pick<Service, "write" | "allows" | "beginUsers">;
   /** How fresh reads are that do not say it. */
   readonly readLevel: ReadLevel;
   /**
@@ -72,6 +72,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
       if (!isMultiRegion) inline?.commits.record(operations, receipt);
       return receipt;
     },
+    beginUsers: (actor, options) => service.beginUsers(actor, options),
     allowsNewer: () => service.allows("note"),
     onClose: () => {
       closing.abort();

@@ -1,5 +1,6 @@
 import type { Awaitable, JsonObject, Position } from "../base/index.js";
 import type { Counters, CypherError, Notice, PlanStep } from "../cypher/index.js";
+import type { UserInfo, UserRequest } from "../service/index.js";
 import type { Operation, SchemaDefinition } from "../storage/index.js";
 import type { ListedActivity, LockSet } from "../txn/index.js";
 import type { JsonFormat, PackStreamFormat } from "../values/index.js";
@@ -34,6 +35,8 @@ export interface StatementContext {
   readonly activities?: readonly ListedActivity[] | undefined;
   /** For SHOW DATABASES and SHOW CURRENT USER. */
   readonly server?: ServerInfo | undefined;
+  /** For SHOW USERS and SHOW ROLES. */
+  readonly users?: readonly UserInfo[] | undefined;
 }
 
 /** How far locks reach, which decides how MERGE chooses ids. */
@@ -47,6 +50,8 @@ export interface WriteMode {
 export interface TransactionStart {
   /** A statement that writes is refused, because of the access mode or of the user's role. */
   readonly readOnly: boolean | "role";
+  /** The user may run only user commands, which are authorized one by one. */
+  readonly isRestricted?: boolean | undefined;
   /** It is one statement, which may commit parts of its work by itself. */
   readonly isStatement: boolean;
   /** `snapshot` stands in for `serializable` where the leader cannot validate reads. */
@@ -60,11 +65,19 @@ export interface TransactionStart {
 
 export type StatementType = "r" | "rw" | "w" | "s";
 
-export type Begun = Started | Deferred;
+export type Begun = Started | Deferred | Delegated;
 
-/** The statement has not run. It must be sent again with this field. */
+/** The statement is a command about users, which the caller executes. */
+export interface Delegated {
+  readonly userRequest: UserRequest;
+}
+
+/**
+ * The statement has not run. It must be sent again with this field; `access` means that the client
+ * may not run it.
+ */
 export interface Deferred {
-  readonly needs: "writeMode" | "activities" | "server";
+  readonly needs: "writeMode" | "activities" | "server" | "users" | "access";
 }
 
 /** A statement that has started. One that writes has run to its end, or to its first batch. */
@@ -107,7 +120,7 @@ export interface SchemaCounters {
 }
 
 export interface Summary {
-  readonly counters: Readonly<Counters & Partial<SchemaCounters>>;
+  readonly counters: Readonly<Counters & Partial<SchemaCounters> & { systemUpdates?: number }>;
   readonly notices: readonly Notice[];
   /** For EXPLAIN and PROFILE. */
   readonly plan?: PlanStep | undefined;

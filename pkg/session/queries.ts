@@ -10,7 +10,7 @@ import type { CommittedResult, QueryTransaction, TransactionOptions } from "./qu
 import { terminated } from "./refusals.js";
 import { StatementContexts } from "./statement-contexts.js";
 import { OpenTransaction, type QueriesParts, type SharedState } from "./transaction.js";
-import { EMBEDDER } from "./transaction-lifetime.js";
+import { denialOf, EMBEDDER } from "./transaction-lifetime.js";
 
 /** An inline read returns before anything could cancel it. */
 const NEVER_CANCELED = new Int32Array(1);
@@ -65,7 +65,10 @@ export class Queries {
     try {
       const position = await this.#barrier(options);
       const isPlain =
-        options.requestId === undefined && !options.serializable && options.database !== "system";
+        options.requestId === undefined &&
+        !options.serializable &&
+        options.database !== "system" &&
+        denialOf(options) === undefined;
       const profile = isPlain ? inline?.choose(given) : undefined;
       if (inline !== undefined && profile?.writes === false) {
         const result = await this.#readInline(inline, { given, profile, position }, options);

@@ -2,6 +2,7 @@
 
 import type { JsonObject, Position } from "../base/index.js";
 import type { ReadLevel } from "../replication/index.js";
+import type { Principal } from "../service/index.js";
 import type { SessionClient, Viewer } from "../txn/index.js";
 import type { DatabaseName } from "./databases.js";
 import type { Batch, RowFormat, StatementType, Summary } from "./protocol.js";
@@ -16,8 +17,8 @@ export interface PlaceOptions {
 
 export interface QueryClient extends SessionClient, Viewer {
   readonly connectionId?: string | undefined;
-  /** Shown by SHOW CURRENT USER. The default is `admin`. */
-  readonly role?: string | undefined;
+  /** Undefined for the embedding program, which is an administrator. */
+  readonly principal?: Principal | undefined;
 }
 
 export interface TransactionOptions extends PlaceOptions {

@@ -62,7 +62,7 @@ describe("SHOW TRANSACTIONS and TERMINATE TRANSACTIONS", () => {
     expect(await failure).toMatchObject(TERMINATED);
   });
 
-  it.each(["SHOW SETTINGS", "SHOW USERS"])("%s is refused by name", async (text) => {
+  it.each(["SHOW SETTINGS", "SHOW PRIVILEGES"])("%s is refused by name", async (text) => {
     await expect((await open()).rows(text)).rejects.toThrow(`${text} is not supported`);
   });
 });

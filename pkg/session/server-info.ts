@@ -10,6 +10,6 @@ export interface DatabaseHost {
 /** What only the client's thread knows about the server and the session. */
 export interface ServerInfo {
   readonly user: string;
-  readonly role: string;
+  readonly roles: readonly string[];
   readonly hosts: readonly DatabaseHost[];
 }

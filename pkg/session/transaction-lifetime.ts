@@ -1,4 +1,5 @@
 import type { Clock } from "../runtime/index.js";
+import { accessError, type ReplicationError } from "../service/index.js";
 import type { CancelReason, Session, TransactionManager } from "../txn/index.js";
 import type { QueryError } from "./error.js";
 import { QUERY_LIMITS } from "./limits.js";
@@ -19,6 +20,12 @@ export interface LifetimeDeps {
 }
 
 export const EMBEDDER: QueryClient = { protocol: "library", user: "", isAdmin: true };
+
+/** The error for a user who may not query: one without the role, or who must change the password. */
+export function denialOf({ client }: TransactionOptions): ReplicationError | undefined {
+  return client?.principal && accessError(client.principal, "read");
+}
+
 /** A timer may fire this many milliseconds before the clock reaches its deadline. */
 const TIMER_SLACK_MS = 10;
 /** The end of the year 9999, the last time that RFC 3339 can express. */

@@ -1,6 +1,7 @@
 import type { JsonObject, JsonValue, LogIndex, Position } from "../base/index.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../replication/index.js";
 import type { Random, Timers } from "../runtime/index.js";
+import { rolesOf, type Service, type UserRequest } from "../service/index.js";
 import { mayHaveFloats, type Operation } from "../storage/index.js";
 import type { Execution, Transaction, TransactionManager } from "../txn/index.js";
 import {
@@ -22,6 +23,7 @@ import {
   type Batch,
   type BatchFailure,
   type Changes,
+  type Delegated,
   type Intent,
   NO_SUMMARY,
   type QueryHost,
@@ -52,7 +54,8 @@ import {
 import { ClientRows } from "./row-batches.js";
 import { settled } from "./settled.js";
 import type { StatementContexts } from "./statement-contexts.js";
-import { type LifetimeDeps, TransactionLifetime } from "./transaction-lifetime.js";
+import { denialOf, type LifetimeDeps, TransactionLifetime } from "./transaction-lifetime.js";
+import { mixedTransaction, UserChanges } from "./user-changes.js";
 import { isNewer, withoutNewer } from "./write-set-operations.js";
 
 export interface QueriesParts extends LifetimeDeps {
@@ -71,6 +74,7 @@ export interface QueriesParts extends LifetimeDeps {
   /** Replicates the operations as one atomic command. */
   readonly write: (operations: readonly Operation[], options: CommitOptions) => Promise<Receipt>;
   readonly findRequest: FindRequest;
+  readonly beginUsers: Service["beginUsers"];
   /** Whether every member knows the operations of format level 2. */
   readonly allowsNewer: () => Promise<boolean>;
   readonly onClose?: (() => void) | undefined;
@@ -130,6 +134,9 @@ export class OpenTransaction implements QueryTransaction {
   readonly #request: IdempotentRequest | undefined;
   readonly #statements: Statement[] = [];
   readonly #openResults = new Set<Statement>();
+  /** Set if the user may run only user commands. */
+  readonly #denial: ReplicationError | undefined;
+  #userChanges: UserChanges | undefined;
   #transaction: Transaction;
   #isInHost = false;
   /** The bookmark: a position that covers its reads and commits. */
@@ -157,9 +164,11 @@ export class OpenTransaction implements QueryTransaction {
     this.#host = own.inlineWrite ?? deps.host;
     this.#deps = deps;
     this.#position = position;
+    this.#denial = denialOf(options);
     this.#hasLeaderState = this.#coversLeader(options.level ?? deps.readLevel);
     this.#startedMs = clock.wallMs();
-    if (options.requestId !== undefined)
+    // The idempotency cache must not answer a user who may not query.
+    if (options.requestId !== undefined && this.#denial === undefined)
       this.#request = new IdempotentRequest(options.requestId, findRequest);
     this.#lifetime = new TransactionLifetime(deps, options, (why) => this.#stop(why));
     this.#transaction = this.#lifetime.session.begin();
@@ -187,7 +196,8 @@ export class OpenTransaction implements QueryTransaction {
     return this.#call(async () => {
       const [{ host }, { id }] = [this.#deps, this.#own];
       const request = this.#request;
-      if (!request?.isCached && (this.#hasWrites || request?.appliedAt !== undefined)) {
+      if (this.#userChanges?.isUsed) await this.#commitUsers();
+      else if (!request?.isCached && (this.#hasWrites || request?.appliedAt !== undefined)) {
         this.#lifetime.startStatement("COMMIT");
         await this.#commit(settled(await host.changes(id)), false);
       }
@@ -264,7 +274,9 @@ export class OpenTransaction implements QueryTransaction {
     await this.#passBarrier();
     const started = await this.#start(given, fingerprint);
     if (started === undefined) return this.#cachedResult(given.format, fingerprint, isAutocommit);
+    if ("userRequest" in started) return this.#changeUsers(started.userRequest, isAutocommit);
     const { columns, type, first } = started;
+    if (type !== "r" && this.#userChanges?.isUsed) throw mixedTransaction();
     const next = async () => settled(await host.fetch(id, number));
     const rows = new ClientRows(first, next, this.#request ? KEPT_MAX : 0);
     const statement = { fingerprint, columns, type, format: given.format, rows };
@@ -275,6 +287,27 @@ export class OpenTransaction implements QueryTransaction {
     this.#terminateOthers(started.terminated ?? []);
     const discard = async () => settled(await host.discard(id, number)).summary as Summary;
     return this.#resultOf(statement, discard, isAutocommit);
+  }
+
+  #users(): UserChanges {
+    this.#userChanges ??= new UserChanges(this.#deps.beginUsers, this.#own.options);
+    return this.#userChanges;
+  }
+
+  async #changeUsers(request: UserRequest, isAutocommit: boolean): Promise<QueryResult> {
+    if (this.#hasWrites) throw mixedTransaction();
+    const result = await this.#users().run(request);
+    if (isAutocommit) await this.#commitUsers();
+    this.#lifetime.session.endStatement(false);
+    if (isAutocommit) void this.rollback();
+    return result;
+  }
+
+  async #commitUsers(): Promise<void> {
+    this.#checkOpen();
+    this.#isProposing = true;
+    const position = await this.#users().commit();
+    if (position !== undefined) this.#advanceTo(position);
   }
 
   /** The read barrier of a statement. In autocommit it is that of BEGIN, which came just before. */
@@ -312,11 +345,15 @@ export class OpenTransaction implements QueryTransaction {
    * Sends a statement to the host, again if it asks for something that only this thread can get.
    * @returns undefined if the idempotency cache has the result
    */
-  async #start(given: StatementText, fingerprint: number): Promise<Started | undefined> {
+  async #start(
+    given: StatementText,
+    fingerprint: number,
+  ): Promise<Started | Delegated | undefined> {
     const [host, { id }, { transactions }] = [this.#host, this.#own, this.#deps];
     const statement = this.#shared.contexts.statementOf(given);
     if (this.#shared.hasClusterLocks) this.#writeMode ??= this.#modeOf(true);
     let server: ServerInfo | undefined;
+    let users: Parameters<QueryHost["run"]>[1]["users"];
     for (let activities: Parameters<QueryHost["run"]>[1]["activities"]; ; ) {
       if (this.#request && this.#statements.length === 0) await this.#request.lookUp(fingerprint);
       if (this.#request?.isCached) return undefined;
@@ -325,10 +362,12 @@ export class OpenTransaction implements QueryTransaction {
       this.#isInHost = true;
       const writeMode = this.#hasLeaderState ? this.#writeMode : undefined;
       const begun = settled(
-        await host.run(id, { ...statement, writeMode, activities, server }, start),
+        await host.run(id, { ...statement, writeMode, activities, server, users }, start),
       );
       if (!("needs" in begun)) return begun;
-      if (begun.needs === "activities")
+      if (begun.needs === "access") throw this.#denial;
+      if (begun.needs === "users") users = await this.#users().list();
+      else if (begun.needs === "activities")
         activities = await transactions.registry.list(this.#lifetime.client);
       else if (begun.needs === "server") server = await this.#serverInfo();
       else {
@@ -339,8 +378,9 @@ export class OpenTransaction implements QueryTransaction {
   }
 
   async #serverInfo(): Promise<ServerInfo> {
-    const { user, role = "admin" } = this.#lifetime.client;
-    return { user, role, hosts: await this.#shared.listHosts() };
+    const { user, principal } = this.#lifetime.client;
+    const roles = principal === undefined ? ["admin"] : rolesOf(principal);
+    return { user, roles, hosts: await this.#shared.listHosts() };
   }
 
   #modeOf(hasClusterLocks: boolean): WriteMode {
@@ -360,7 +400,8 @@ export class OpenTransaction implements QueryTransaction {
     const { cancelFlag: cancel } = this.#lifetime.session;
     let isolation: TransactionStart["isolation"] = "read committed";
     if (serializable) isolation = (await this.#isClusterWide()) ? "serializable" : "snapshot";
-    return { readOnly, isStatement, isolation, startedMs: this.#startedMs, database, cancel };
+    const [startedMs, isRestricted] = [this.#startedMs, this.#denial !== undefined];
+    return { readOnly, isRestricted, isStatement, isolation, startedMs, database, cancel };
   }
 
   #terminateOthers(ids: readonly string[]): void {

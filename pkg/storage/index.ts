@@ -179,3 +179,10 @@ export {
   serveCalls,
 } from "./threads/thread-calls.js";
 export type { WriterWorkerData } from "./threads/worker-messages.js";
+export { USER_ROLES, type User, type UserRole } from "./users/user.js";
+export {
+  encodeUserCommand,
+  USER_OPERATIONS_MAX,
+  type UserOperation,
+} from "./users/user-command.js";
+export { UserWriteSet } from "./users/user-write-set.js";

@@ -1,4 +1,4 @@
-import { TransientMap } from "../base/index.js";
+import { redactPasswords, TransientMap } from "../base/index.js";
 import type { Clock, Counter, Histogram, Logger, Metrics } from "../runtime/index.js";
 import { TXN_LIMITS } from "./limits.js";
 import type { LockWait } from "./protocol.js";
@@ -153,7 +153,7 @@ export class Registry {
   /** Records a statement that succeeded without opening a session. */
   recordSessionless(client: SessionClient, text: string, ms: number): void {
     if (this.#measure(client.protocol, ms, "ok"))
-      this.#recordSlow({ ...client, id: "", statement: truncateStatement(text) }, ms, "ok");
+      this.#recordSlow({ ...client, id: "", statement: displayedStatement(text) }, ms, "ok");
   }
 
   /** @returns whether the statement was slow */
@@ -182,5 +182,6 @@ export class Registry {
 const isVisible = ({ user }: SessionClient, viewer: Viewer): boolean =>
   viewer.isAdmin || user === viewer.user;
 
-export const truncateStatement = (text: string): string =>
-  text.slice(0, TXN_LIMITS.statementCharsMax);
+/** The statement as lists and the log show it: truncated, and without passwords. */
+export const displayedStatement = (text: string): string =>
+  redactPasswords(text.slice(0, TXN_LIMITS.statementCharsMax));

@@ -8,7 +8,12 @@ import type { Lock } from "./locks/lock-modes.js";
 import { type AcquireOptions, LockOwner } from "./locks/lock-owner.js";
 import type { LockService } from "./locks/lock-service.js";
 import { NO_SNAPSHOT } from "./protocol.js";
-import { type Activity, type Registry, type SessionClient, truncateStatement } from "./registry.js";
+import {
+  type Activity,
+  displayedStatement,
+  type Registry,
+  type SessionClient,
+} from "./registry.js";
 import { Transaction } from "./transaction.js";
 
 /**
@@ -239,7 +244,7 @@ export class Session {
       address,
       processId,
       state: this.#runningSinceMs === undefined ? idleState : "active",
-      statement: truncateStatement(this.#statement),
+      statement: displayedStatement(this.#statement),
       startedMs: this.#startedMs,
       transactionStartedMs: isInTransaction ? this.#transactionStartedMs : null,
       statementStartedMs: this.#statementStartedMs,

@@ -1,4 +1,4 @@
-/** usage: bench standalone | raft | ha | regions | wal | storage | transport | sizes | statements | queries | fulltext | vectors | backup | transfer | console; BENCH_SECONDS sets the length of a case */
+/** usage: bench standalone | raft | ha | regions | wal | storage | transport | sizes | statements | queries | fulltext | vectors | backup | transfer | console | users; BENCH_SECONDS sets the length of a case */
 const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>> = {
   standalone: () => import("./standalone.js"),
   raft: () => import("./raft.js"),
@@ -15,6 +15,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   backup: () => import("./backup.js"),
   console: () => import("./console.js"),
   transfer: () => import("./transfer.js"),
+  users: () => import("./users.js"),
 };
 
 const names = process.argv.slice(2);

@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import pg from "pg";
-import { LEVEL_NEWEST } from "../../pkg/storage/index.js";
 import { httpRequest } from "./http-request.js";
 import { RaftCluster } from "./raft-cluster.js";
 import { until } from "./until.js";
@@ -40,11 +39,6 @@ async function startCluster(): Promise<Database> {
   const cluster = await RaftCluster.make(folder, IDS, sql);
   await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
   const leader = cluster.node(await cluster.leader());
-  const level = async () => (await httpRequest(`${leader.url}/admin/upgrade`)).body?.level;
-  await until(
-    "the cluster has the newest format level",
-    async () => (await level()) === LEVEL_NEWEST,
-  );
   for (const { id, ...properties } of PEOPLE) {
     const person = { labels: ["Person"], properties };
     const { status, text } = await httpRequest(`${leader.url}/nodes/${id}`, "PUT", person);

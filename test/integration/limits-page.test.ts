@@ -8,6 +8,7 @@ import { FULLTEXT_LIMITS as fulltext } from "../../pkg/fulltext/limits.js";
 import { DEFAULT_LIMITS as replication } from "../../pkg/replication/limits.js";
 import { MEMBERS_MAX } from "../../pkg/replication/raft/core/membership.js";
 import { SERVICE_LIMITS as service } from "../../pkg/service/limits.js";
+import { USER_LIMITS as users } from "../../pkg/service/users/user-request.js";
 import { QUERY_LIMITS as query } from "../../pkg/session/limits.js";
 import { SQL_LIMITS as sql } from "../../pkg/session/sql/limits.js";
 import { REGION_LIMITS as region } from "../../pkg/storage/crdt/limits.js";
@@ -120,6 +121,15 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ["SQL connections", count(postgres.connectionsMax), "`53300`"],
     ["idle time of an HTTP connection", seconds(http.keepAliveTimeoutMs), "it is closed"],
     ["idle time of a Bolt connection", seconds(bolt.idleTimeoutMs), "it is closed"],
+  ],
+  Users: [
+    ["stored users", count(users.usersMax), "`TOO_LARGE`"],
+    ["characters of a user name", count(users.nameCharsMax), "`INVALID`"],
+    [
+      "characters of a password",
+      `${users.passwordCharsMin} to ${count(users.passwordCharsMax)}`,
+      "`INVALID`",
+    ],
   ],
   Imports: [
     [

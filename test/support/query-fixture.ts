@@ -108,6 +108,7 @@ export async function openQueryFixture({
     committed: (at) => storage.committed(at),
     findRequest: (requestId) => storage.findRequest(requestId),
     write,
+    beginUsers: (actor, options) => service.beginUsers(actor, options),
     allowsNewer: () => service.allows("note"),
     ...overrides,
   });

@@ -7,6 +7,7 @@ import type { Io } from "../io.js";
 import { type CommandResult, table } from "../output.js";
 import { directoriesOf, type SettingsOptions, settingsFrom } from "../settings.js";
 import { checkClocks, ownEndpoint } from "./clocks.js";
+import { checkCredentials } from "./credentials.js";
 import { checkConfiguration, checkDirectories, checkLog, checkSync } from "./data.js";
 import type { Finding } from "./finding.js";
 import {
@@ -55,18 +56,23 @@ function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>>
     sync: () => checkSync(directories),
     log: () => checkLog(directories),
     ports: () => checkPorts(loaded.config),
-    clocks: () => clocksOf(loaded, io),
+    clocks: () => viaOwnNode(loaded, io, checkClocks),
+    credentials: () => viaOwnNode(loaded, io, (own) => checkCredentials(own, io.env)),
   };
 }
 
 /**
- * Checks the members' clocks through the local node, which queries the others. Returns no findings
+ * Runs a check of all members through the local node. Returns no findings
  * if that node is not running or is not in a cluster.
  */
-async function clocksOf({ config }: LoadedConfig, io: Io): Promise<readonly Finding[]> {
+async function viaOwnNode(
+  { config }: LoadedConfig,
+  io: Io,
+  check: (own: Client) => Promise<readonly Finding[]>,
+): Promise<readonly Finding[]> {
   if (config.mode === "standalone" || config.witness || !config.http.enabled) return [];
   if ((await nodeAt(config.http.address, config.clientTls.enabled)) === undefined) return [];
-  return checkClocks(new Client({ endpoint: ownEndpoint(config) }, io.env));
+  return check(new Client({ endpoint: ownEndpoint(config) }, io.env));
 }
 
 /** A check that throws is reported as a failed finding. */

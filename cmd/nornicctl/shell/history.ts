@@ -1,8 +1,9 @@
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { passwordOffset } from "../../../pkg/base/index.js";
 
 export const HISTORY_LINES_MAX = 1000;
 
-/** Shell history, newest first, persisted in a file with mode 0600. */
+/** Shell history, newest first, persisted in a file with mode 0600. It omits passwords. */
 export class History {
   readonly #file: string;
   readonly #entries: string[];
@@ -21,7 +22,7 @@ export class History {
   }
 
   add(entry: string): void {
-    if (entry === this.#entries[0]) return;
+    if (entry === this.#entries[0] || mayHavePassword(entry)) return;
     this.#entries.unshift(entry);
     this.#entries.splice(HISTORY_LINES_MAX);
     this.#write(() => appendFileSync(this.#file, `${entry}\n`, { mode: 0o600 }));
@@ -34,6 +35,10 @@ export class History {
     } catch {}
   }
 }
+
+/** A statement that sets a password, or a `:param` whose name suggests one. */
+const mayHavePassword = (entry: string): boolean =>
+  passwordOffset(entry) !== undefined || /^:params?\s.*(?:pass|pw|secret)/is.test(entry);
 
 function read(file: string): readonly string[] {
   try {

@@ -103,6 +103,8 @@ class Summarizer {
         deleted: noRecords(),
       };
       for (const [space, counts] of rows) addRows(summary, space, counts);
+      if (envelope.type === CommandType.users)
+        summary.changed.schema += (result.value as { readonly updates: number }).updates;
       summaries.set(entry.index, summary);
     }
     // A bare index would be rejected as ambiguous if the store was once restored or has forked.

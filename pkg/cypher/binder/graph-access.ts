@@ -46,6 +46,14 @@ export function describesServer(b: Binder, part: unknown): boolean {
   return Object.values(part).some((child) => describesServer(b, child));
 }
 
+/** Whether the query needs `Catalog.users` or `Catalog.roles`, at any depth. */
+export function listsUsers(part: unknown): boolean {
+  if (typeof part !== "object" || part === null) return false;
+  const clause = part as Clause;
+  if (clause.kind === "show") return /^(?:USERS|ROLES)/.test(clause.show.target);
+  return Object.values(part).some(listsUsers);
+}
+
 /** Of `names`, those whose values the clauses may inspect or return. `count(n)` does neither. */
 export function inspectedNames(
   clauses: readonly Clause[],

@@ -55,6 +55,9 @@ const COLUMNS: Readonly<Record<ShowTarget, readonly string[]>> = {
     "constituents",
   ],
   "CURRENT USER": ["user", "roles", "passwordChangeRequired", "suspended", "home"],
+  USERS: ["user", "roles", "passwordChangeRequired", "suspended", "home"],
+  ROLES: ["role"],
+  "ROLES WITH USERS": ["role", "member"],
   TRANSACTIONS: [
     "database",
     "transactionId",

@@ -1,15 +1,13 @@
 /** Neo4j's administration commands that this server does not have. Each is rejected by name. */
 
-import { syntaxError } from "../errors.js";
+import { type CypherError, syntaxError } from "../errors.js";
 
-const USERS = "users and roles are set in the server's auth settings";
+const ROLES = "the roles and their privileges are fixed; assign them with GRANT ROLE";
 const DATABASES = "this server has one graph database, neo4j";
 
 /** The alternative for each kind of object. */
 const OBJECTS: ReadonlyMap<string, string> = new Map([
-  ...["USER", "USERS", "ROLE", "ROLES", "POPULATED", "PRIVILEGE", "PRIVILEGES", "CURRENT"].map(
-    (word) => [word, USERS] as const,
-  ),
+  ...["USER", "ROLE", "PRIVILEGE", "PRIVILEGES", "SUPPORTED"].map((word) => [word, ROLES] as const),
   ...["DATABASE", "COMPOSITE", "ALIAS", "ALIASES"].map((word) => [word, DATABASES] as const),
   ...["SERVER", "SERVERS"].map((word) => [word, "manage members with nornicctl"] as const),
   ...["SETTING", "SETTINGS"].map(
@@ -20,7 +18,7 @@ const OBJECTS: ReadonlyMap<string, string> = new Map([
 const VERBS = new Set(["SHOW", "CREATE", "ALTER", "DROP", "RENAME", "START", "STOP", "ENABLE"]);
 const PRIVILEGE_VERBS = new Set(["GRANT", "DENY", "REVOKE"]);
 /** Words that only qualify the noun after them. */
-const QUALIFIERS = new Set(["POPULATED", "CURRENT", "COMPOSITE"]);
+const QUALIFIERS = new Set(["SUPPORTED", "COMPOSITE"]);
 
 /**
  * @param words - the first words of a statement, in upper case
@@ -31,8 +29,19 @@ export function refuseAdministration(words: readonly string[], at: number): void
   const nounAt = words[1] === "OR" && words[2] === "REPLACE" ? 3 : 1;
   const noun = words[nounAt] ?? "";
   const isPrivilege = PRIVILEGE_VERBS.has(verb);
-  const instead = isPrivilege ? USERS : VERBS.has(verb) ? OBJECTS.get(noun) : undefined;
+  const instead = isPrivilege ? ROLES : VERBS.has(verb) ? OBJECTS.get(noun) : undefined;
   if (instead === undefined || (verb === "SHOW" && noun === "DATABASE")) return;
   const name = words.slice(0, isPrivilege ? 1 : nounAt + (QUALIFIERS.has(noun) ? 2 : 1)).join(" ");
-  throw syntaxError("UnsupportedAdministrationCommand", `${name} is not supported: ${instead}`, at);
+  throw unsupportedAdministration(name, instead, at);
 }
+
+export function unsupportedAdministration(name: string, instead: string, at: number): CypherError {
+  return syntaxError(
+    "UnsupportedAdministrationCommand",
+    `${name} is not supported: ${instead}`,
+    at,
+  );
+}
+
+export const refusePrivileges = (command: string, at: number): CypherError =>
+  unsupportedAdministration(command, ROLES, at);

@@ -392,6 +392,9 @@ export type ShowTarget =
   | "PROCEDURES"
   | "DATABASES"
   | "CURRENT USER"
+  | "USERS"
+  | "ROLES"
+  | "ROLES WITH USERS"
   | "TRANSACTIONS"
   /** `TERMINATE TRANSACTIONS`, which returns rows as SHOW does. */
   | "TERMINATIONS";
@@ -448,6 +451,45 @@ export type SchemaCommand =
       readonly described: Extract<SchemaCommand, { readonly kind: `create-${string}` }>;
     };
 
+/** A name or password: a literal, or the parameter that supplies it. */
+export type UserArgument = string | { readonly parameter: string };
+
+/** A parsed command about users or their roles. The engine's caller executes it. */
+export type UserCommand =
+  | {
+      readonly kind: "create";
+      readonly name: UserArgument;
+      readonly password: UserArgument;
+      readonly changeRequired: boolean;
+      readonly suspended: boolean;
+      readonly onConflict: "fail" | "skip" | "replace";
+    }
+  | {
+      readonly kind: "alter";
+      readonly name: UserArgument;
+      readonly ifExists: boolean;
+      readonly password?: UserArgument | undefined;
+      readonly changeRequired?: boolean | undefined;
+      readonly suspended?: boolean | undefined;
+    }
+  | {
+      readonly kind: "change-password";
+      readonly oldPassword: UserArgument;
+      readonly password: UserArgument;
+    }
+  | {
+      readonly kind: "rename";
+      readonly name: UserArgument;
+      readonly to: UserArgument;
+      readonly ifExists: boolean;
+    }
+  | { readonly kind: "drop"; readonly name: UserArgument; readonly ifExists: boolean }
+  | {
+      readonly kind: "grant" | "revoke";
+      readonly roles: readonly UserArgument[];
+      readonly names: readonly UserArgument[];
+    };
+
 export interface CommandArguments {
   /** The parameter that supplies the name. */
   name?: string;
@@ -460,6 +502,7 @@ export interface Statement {
   readonly database?: "neo4j" | "system" | undefined;
   readonly query?: Query | undefined;
   readonly command?: SchemaCommand | undefined;
+  readonly userCommand?: UserCommand | undefined;
   /** The parts of the command that are evaluated at execution. */
   readonly commandArguments?: CommandArguments | undefined;
 }

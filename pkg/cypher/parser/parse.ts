@@ -1,7 +1,8 @@
+import { passwordOffset } from "../../base/index.js";
 import { CypherError, syntaxError } from "../errors.js";
-import { refuseAdministration } from "./administration.js";
+import { refuseAdministration, unsupportedAdministration } from "./administration.js";
 import type { CommandArguments, SchemaCommand, Statement } from "./ast.js";
-import { QueryParser } from "./query-parser.js";
+import { UserParser } from "./user-parser.js";
 
 /**
  * Parses one statement, with an optional trailing semicolon.
@@ -11,10 +12,23 @@ export function parse(source: string): Statement {
   try {
     return new StatementParser(source).statement();
   } catch (error) {
-    if (error instanceof CypherError) throw error.locate(source);
+    if (error instanceof CypherError) throw withoutPassword(error, source).locate(source);
     if (error instanceof RangeError) throw tooDeep();
     throw error;
   }
+}
+
+/** Removes the quoted input from a syntax error that may lie in a password. */
+function withoutPassword(error: CypherError, source: string): CypherError {
+  const { at, reason, detail } = error;
+  if (at === undefined || at < (passwordOffset(source) ?? Infinity)) return error;
+  if (detail === "UnsupportedAdministrationCommand") return error;
+  const expectedAt = reason.lastIndexOf(": expected ");
+  const advice =
+    expectedAt < 0
+      ? ": write a password in quotes, with a backslash before each quote or backslash in it"
+      : reason.slice(expectedAt);
+  return syntaxError(detail, `Invalid input${advice}`, at);
 }
 
 /** The error for a stack overflow, caused for example by 10,000 terms joined by `+`. */
@@ -39,7 +53,7 @@ const INDEX_TYPES: Readonly<Record<string, IndexType>> = {
   VECTOR: "VECTOR",
 };
 
-class StatementParser extends QueryParser {
+class StatementParser extends UserParser {
   readonly #commandArguments: CommandArguments = {};
 
   statement(): Statement {
@@ -51,16 +65,29 @@ class StatementParser extends QueryParser {
         : "run";
     this.options();
     this.use();
-    const command = this.command();
-    const statement =
-      command === undefined
-        ? { mode, query: this.query() }
-        : { mode, command, commandArguments: this.#commandArguments };
+    const statement = this.body(mode);
     while (this.acceptSymbol(";"));
     if (this.token.kind !== "end") {
-      throw this.unexpected(command === undefined ? "a clause or the end" : "the end of the query");
+      throw this.unexpected(statement.query ? "a clause or the end" : "the end of the query");
     }
-    return { ...statement, database: this.usedDatabase } as Statement;
+    return { ...statement, database: this.usedDatabase };
+  }
+
+  private body(mode: Statement["mode"]): Statement {
+    const at = this.token.start;
+    // In `CREATE user = (…)`, the second word is a variable.
+    const userCommand = this.isSymbol("=", 2) ? undefined : this.userCommand();
+    if (userCommand !== undefined) {
+      if (mode === "run") return { mode, userCommand };
+      throw unsupportedAdministration(
+        `${mode.toUpperCase()} of a user command`,
+        "it has no plan",
+        at,
+      );
+    }
+    const command = this.command();
+    if (command === undefined) return { mode, query: this.query() };
+    return { mode, command, commandArguments: this.#commandArguments };
   }
 
   /** Skips Neo4j's query options, such as `CYPHER 5 runtime=slotted`, which have no effect here. */

@@ -1,6 +1,10 @@
 import { syntaxError } from "../errors.js";
 import { suggest } from "../nearest.js";
-import { refuseAdministration } from "./administration.js";
+import {
+  refuseAdministration,
+  refusePrivileges,
+  unsupportedAdministration,
+} from "./administration.js";
 import type {
   Clause,
   DynamicLabels,
@@ -525,21 +529,42 @@ export class QueryParser extends ExpressionParser {
     throw this.unexpected("TRANSACTIONS");
   }
 
+  /** Parses `USER[S]` and `[ALL | POPULATED] ROLE[S] [WITH USER[S]]`. */
+  private userTarget(): Pick<ShowCommand, "target" | "only"> | undefined {
+    const at = this.token.start;
+    const isNoun = (noun: string, ahead = 0) =>
+      this.isWord(noun, ahead) || this.isWord(`${noun}S`, ahead);
+    const isPopulated = this.isWord("POPULATED");
+    if ((isPopulated || this.isWord("ALL")) && isNoun("ROLE", 1)) this.next();
+    const isUsers = isNoun("USER") && !this.isWord("DEFINED", 1);
+    if (!isUsers && !isNoun("ROLE")) return undefined;
+    const { upper: noun } = this.next();
+    if (isUsers && this.acceptWords("WITH", "AUTH"))
+      throw unsupportedAdministration("SHOW USERS WITH AUTH", "users have only passwords", at);
+    const withUsers = !isUsers && this.isWord("WITH") && isNoun("USER", 1);
+    if (withUsers) this.acceptWords("WITH", this.ahead(1).upper);
+    const isEnd = this.isQueryEnd() || this.isWord("YIELD") || this.isWord("WHERE");
+    if (!isEnd && /\bPRIVILEGES?\b/i.test(this.source))
+      throw refusePrivileges(`SHOW ${noun} PRIVILEGES`, at);
+    const only = isPopulated ? [{ column: "isPopulated", values: [true] }] : [];
+    return { target: isUsers ? "USERS" : withUsers ? "ROLES WITH USERS" : "ROLES", only };
+  }
+
   /** Parses the kind of object that SHOW lists, with its modifiers. */
   private showTarget(): Pick<ShowCommand, "target" | "only"> {
     const at = this.token.start;
     if (this.acceptWords("CURRENT", "USER")) return { target: "CURRENT USER", only: [] };
+    const listed = this.userTarget();
+    if (listed !== undefined) return listed;
     const modifiers: string[] = [];
     while (this.token.kind === "word" && SHOW_MODIFIERS.has(this.token.upper))
       modifiers.push(this.next().upper);
     const { kind, upper, start } = this.token;
-    // USER is also the first word of the modifier USER DEFINED.
-    const noun = modifiers.at(-1) === "USER" ? "USER" : upper;
-    refuseAdministration(["SHOW", noun], start);
+    refuseAdministration(["SHOW", upper, this.ahead(1).upper], start);
     const target = SHOW_TARGETS[kind === "word" ? upper : ""];
     if (target === undefined)
       throw this.unexpected(
-        "INDEXES, CONSTRAINTS, FUNCTIONS, PROCEDURES, DATABASES or TRANSACTIONS",
+        "INDEXES, CONSTRAINTS, FUNCTIONS, PROCEDURES, DATABASES, USERS, ROLES or TRANSACTIONS",
       );
     this.next();
     if ((target === "FUNCTIONS" || target === "PROCEDURES") && this.acceptWords("EXECUTABLE"))

@@ -187,6 +187,8 @@ export class BoltConnection {
     });
     if (this.#isFull) this.#stream.pause();
     if (!this.#isProcessing) void this.#processQueue(protocol);
+    // The size limit of pipelined requests depends on the outcome of authentication.
+    if (this.#isProcessing && !protocol.isAuthenticated) this.#stream.pause();
   }
 
   get #isFull(): boolean {
@@ -212,7 +214,8 @@ export class BoltConnection {
       await this.#handleMessage(message, protocol);
       const isLast = this.#queue.length === 0;
       if (isLast || protocol.writer.length >= this.#deps.limits.sendBytes) await this.#send();
-      if (!this.#isFull && this.#stream.isPaused()) this.#stream.resume();
+      const mayRead = !this.#isFull && (protocol.isAuthenticated || this.#queue.length === 0);
+      if (mayRead && this.#stream.isPaused()) this.#stream.resume();
     }
     cancel();
     this.#isProcessing = false;

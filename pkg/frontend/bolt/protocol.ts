@@ -59,7 +59,7 @@ export interface BoltProtocolDeps {
   readonly remote: string;
   /** Flushes pending responses and waits for the socket to drain. */
   readonly flush: () => Promise<void>;
-  /** Called when a configuration reload revokes the credentials of the session. */
+  /** Called when the credentials of the session are revoked. */
   readonly onRevoked: (error: ReplicationError) => void;
 }
 
@@ -83,6 +83,8 @@ export class BoltProtocol {
   #format: { readonly elementIds: boolean; readonly utc: boolean };
   #session: QuerySession | undefined;
   #unsubscribe = () => {};
+  /** Counts calls of `close`, which may come while a password is being verified. */
+  #closes = 0;
   #hasHello = false;
   #inTransaction = false;
   #mode: TransactionOptions["mode"] = "write";
@@ -174,6 +176,7 @@ export class BoltProtocol {
   }
 
   async close(): Promise<void> {
+    this.#closes += 1;
     const session = this.#session;
     this.#session = undefined;
     this.#unsubscribe();
@@ -185,7 +188,7 @@ export class BoltProtocol {
     this.#results.clear();
   }
 
-  #hello(request: BoltRequest): void {
+  async #hello(request: BoltRequest): Promise<void> {
     if (this.#hasHello) throw invalidRequest("HELLO was already sent");
     const extra = mapField(request, 0);
     const requestedPatches = extra.get("patch_bolt");
@@ -196,7 +199,7 @@ export class BoltProtocol {
     this.#writer = new MessageWriter(this.#format);
     this.#agent = String(extra.get("user_agent") ?? "unknown").slice(0, 200);
     this.#isRouted = extra.get("routing") instanceof Map;
-    if (!isAtLeast(this.#version, 5, 1)) this.#openSession(extra);
+    if (!isAtLeast(this.#version, 5, 1)) await this.#openSession(extra);
     this.#hasHello = true;
     this.#connectionFilter = notificationFilter(extra, ALL_NOTIFICATIONS);
     const fields = new Map<string, Value>([
@@ -210,12 +213,12 @@ export class BoltProtocol {
     this.success(fields);
   }
 
-  #logon(request: BoltRequest): void {
+  async #logon(request: BoltRequest): Promise<void> {
     if (!this.#hasHello || !isAtLeast(this.#version, 5, 1))
       throw invalidRequest("LOGON requires Bolt 5.1 or later and must follow HELLO");
     if (this.#session !== undefined)
       throw invalidRequest("already authenticated; send LOGOFF before LOGON");
-    this.#openSession(mapField(request, 0));
+    await this.#openSession(mapField(request, 0));
     this.success();
   }
 
@@ -225,9 +228,11 @@ export class BoltProtocol {
     this.success();
   }
 
-  #openSession(extra: ValueMap): void {
+  async #openSession(extra: ValueMap): Promise<void> {
     const { authenticator, onRevoked, remote, runner } = this.#deps;
-    const principal = this.#authenticate(extra);
+    const closes = this.#closes;
+    const principal = await this.#authenticate(extra);
+    if (this.#closes !== closes) throw invalidRequest("the connection was closed");
     this.#session = runner.openSession({
       principal,
       agent: this.#agent,
@@ -243,11 +248,12 @@ export class BoltProtocol {
    * Authenticates the client and returns its principal. Rate limiting is reported as a client
    * error, not as overload, so that drivers do not retry.
    */
-  #authenticate(extra: ValueMap): Principal {
+  async #authenticate(extra: ValueMap): Promise<Principal> {
     const { authenticator, remote } = this.#deps;
     try {
-      const principal = authenticator.authenticate(credentialsOf(extra), remote);
-      authenticator.authorize(principal, "read");
+      const principal = await authenticator.authenticate(credentialsOf(extra), remote);
+      // A stored user may always change the password, so each statement is authorized instead.
+      if (principal.stored === undefined) authenticator.authorize(principal, "read");
       return principal;
     } catch (error) {
       if (!(error instanceof ReplicationError) || error.code !== "OVERLOADED") throw error;

@@ -1,5 +1,6 @@
 import type { Awaitable } from "../../base/index.js";
 import {
+  mayWrite,
   parseBookmark,
   ReplicationError,
   SERVICE_LIMITS,
@@ -185,7 +186,7 @@ class Session implements QuerySession {
       client: {
         protocol: "bolt",
         user: principal.name,
-        role: principal.role,
+        principal,
         isAdmin: principal.role === "admin",
         address: remote,
         connectionId,
@@ -197,7 +198,7 @@ class Session implements QuerySession {
       timeoutMs: timeoutMs && Math.min(timeoutMs, SERVICE_LIMITS.timeoutMsMax),
       openMsMax: timeoutMs,
       requestId,
-      readOnly: principal.role === "read" ? "role" : mode === "read",
+      readOnly: mayWrite(principal) ? mode === "read" : "role",
       signal: this.#abortController.signal,
     };
   }

@@ -58,7 +58,8 @@ function statsOf(counters: QuerySummary["counters"]): ValueMap {
     const count = counters[name] as number;
     if (count > 0) stats.set(kebabCase(name), count);
   }
-  if (stats.size > 0) stats.set("contains-updates", true);
+  if (stats.has("system-updates")) stats.set("contains-system-updates", true);
+  else if (stats.size > 0) stats.set("contains-updates", true);
   return stats;
 }
 

@@ -116,7 +116,10 @@ export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw invalidBody(`not JSON: ${(error as Error).message.slice(0, 120)}`);
+    const { message } = error as Error;
+    // V8 quotes the input around the error.
+    const isSecret = message.includes('"') && /password/i.test(text);
+    throw invalidBody(isSecret ? "not JSON" : `not JSON: ${message.slice(0, 120)}`);
   }
 }
 

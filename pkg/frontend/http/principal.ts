@@ -24,8 +24,7 @@ export function principalOf(request: FastifyRequest): Principal | undefined {
 }
 
 /**
- * Returns the error to report if a configuration reload has revoked the credentials of this
- * request.
+ * Returns the error to report if the credentials of this request have been revoked.
  */
 export function revocationOf(
   { service }: Context,

@@ -1,5 +1,12 @@
+import type { IncomingMessage } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest, FastifySchema } from "fastify";
-import { type Credentials, ReplicationError, type Role } from "../../service/index.js";
+import { type Awaitable, andThen } from "../../base/index.js";
+import {
+  type Credentials,
+  type Principal,
+  ReplicationError,
+  type Role,
+} from "../../service/index.js";
 import type { HttpContext } from "./context.js";
 import { type Dialect, setDialect } from "./dialect.js";
 import { orRevocation, revocationOf, setPrincipal } from "./principal.js";
@@ -22,6 +29,8 @@ export interface Route {
   readonly description?: string;
   /** The minimum role. `open` requires no authentication. */
   readonly role: Role | "open";
+  /** Admits any stored user, even one who must change the password. The handler authorizes them. */
+  readonly admitsStoredUsers?: boolean;
   readonly query?: Readonly<Record<string, Schema>>;
   /** Ignore unknown query parameters. Some monitors add one to bypass caches. */
   readonly anyQuery?: boolean;
@@ -60,7 +69,14 @@ export function addRoute(app: FastifyInstance, context: HttpContext, route: Rout
     onRequest: (request, reply, done) => {
       if (route.dialect !== undefined) setDialect(request, route.dialect);
       try {
-        admit(context, route.role, request, reply);
+        const admitting = admit(context, route, request, reply);
+        if (admitting !== undefined) {
+          admitting.then(
+            () => done(),
+            (error) => fail(request, reply, error),
+          );
+          return;
+        }
       } catch (error) {
         fail(request, reply, error);
         return;
@@ -69,7 +85,7 @@ export function addRoute(app: FastifyInstance, context: HttpContext, route: Rout
     },
     handler: (request, reply) => {
       try {
-        // A configuration reload may have revoked the credentials while the body was arriving.
+        // The credentials may have been revoked while the body was arriving.
         const revocation = revocationOf(context, request);
         if (revocation !== undefined) throw revocation;
         let query = NO_QUERY;
@@ -88,31 +104,41 @@ export function addRoute(app: FastifyInstance, context: HttpContext, route: Rout
   });
 }
 
+/** @returns a promise only while a password is being verified */
 function admit(
   context: HttpContext,
-  role: Role | "open",
+  { role, admitsStoredUsers }: Route,
   request: FastifyRequest,
   reply: FastifyReply,
-): void {
-  const { service, limits, closing } = context;
-  if (closing.aborted) {
+): Awaitable<void> {
+  if (context.closing.aborted) {
     if (role === "open") return;
     throw new ReplicationError("SHUTTING_DOWN", "this node is shutting down", {
       retryAfterMs: 1000,
     });
   }
-  const headers = request.raw.headers;
-  if (role !== "open") {
-    const { authenticator } = service;
-    const principal = authenticator.required
-      ? authenticator.authenticate(
-          toCredentials(headers.authorization),
-          context.addressOf(request.raw),
-        )
-      : authenticator.authenticate(NO_CREDENTIALS, "");
-    authenticator.authorize(principal, role);
+  if (role === "open") return admitBody(context, request, reply);
+  const authorize = (principal: Principal): void => {
+    if (!admitsStoredUsers || principal.stored === undefined)
+      context.service.authenticator.authorize(principal, role);
     setPrincipal(request, principal);
-  }
+    // A reservation for a closed connection would never be released.
+    if (!request.raw.socket.destroyed) admitBody(context, request, reply);
+  };
+  return andThen(authenticate(context, request.raw), authorize);
+}
+
+/** @throws ReplicationError `UNAUTHENTICATED` or `OVERLOADED`, also as a rejection */
+export function authenticate(context: HttpContext, request: IncomingMessage): Awaitable<Principal> {
+  const { authenticator } = context.service;
+  if (!authenticator.readsCredentials) return authenticator.authenticate(NO_CREDENTIALS, "");
+  const credentials = toCredentials(request.headers.authorization, authenticator.required);
+  return authenticator.authenticate(credentials, context.addressOf(request));
+}
+
+function admitBody(context: HttpContext, request: FastifyRequest, reply: FastifyReply): void {
+  const { limits } = context;
+  const { headers } = request.raw;
   if (headers["transfer-encoding"] !== undefined) {
     reserveBody(context, request, reply, limits.bodyBytesMax);
   } else if (headers["content-length"] !== undefined) {
@@ -143,8 +169,8 @@ function reserveBody(
   reply.raw.once("close", release);
 }
 
-/** @throws ReplicationError `UNAUTHENTICATED` for an unknown scheme */
-export function toCredentials(header: string | undefined): Credentials {
+/** @throws ReplicationError `UNAUTHENTICATED` for an unknown scheme, if `isStrict` */
+export function toCredentials(header: string | undefined, isStrict = true): Credentials {
   if (header === undefined) return NO_CREDENTIALS;
   const [scheme = "", value = ""] = header.split(" ", 2);
   if (/^bearer$/i.test(scheme)) return { kind: "bearer", token: value };
@@ -155,6 +181,7 @@ export function toCredentials(header: string | undefined): Credentials {
       return { kind: "basic", user: plain.slice(0, colon), password: plain.slice(colon + 1) };
     }
   }
+  if (!isStrict) return NO_CREDENTIALS;
   throw new ReplicationError(
     "UNAUTHENTICATED",
     "Authorization: the scheme must be Basic or Bearer",

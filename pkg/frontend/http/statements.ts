@@ -1,6 +1,11 @@
 import type { FastifyRequest } from "fastify";
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { isReadOnlyRequest, parseBookmark, ReplicationError } from "../../service/index.js";
+import {
+  isReadOnlyRequest,
+  mayWrite,
+  parseBookmark,
+  ReplicationError,
+} from "../../service/index.js";
 import {
   type DatabaseName,
   QueryError,
@@ -64,7 +69,7 @@ export function parseStatementRequest(
 }
 
 /**
- * Builds the transaction options. A principal with the `read` role always gets a read-only
+ * Builds the transaction options. A principal without the role `write` always gets a read-only
  * transaction.
  */
 export function transactionOptions(
@@ -82,10 +87,10 @@ export function transactionOptions(
     .sort((a, b) => a.term - b.term || a.index - b.index)
     .at(-1);
   const principal = principalOf(request);
-  const readOnly = principal?.role === "read" ? "role" : parsed.readOnly;
+  const readOnly = principal === undefined || mayWrite(principal) ? parsed.readOnly : "role";
   const client = {
     ...clientOf(request),
-    role: principal?.role,
+    principal,
     isAdmin: principal?.role === "admin",
   };
   const openMsMax = parsed.openMsMax ?? timeoutMs;

@@ -191,9 +191,7 @@ export class PostgresConnection {
       case "end":
         return this.#flush();
       case "challenge":
-        return authenticator.required
-          ? (authenticator.challenge(effect.user) ?? "password")
-          : "none";
+        return authenticator.challenge(effect.user);
       case "authenticate":
         return authenticator.authenticate(effect.credentials, remote);
       case "prove":
@@ -298,8 +296,10 @@ export class PostgresConnection {
       startedMs,
       address: this.#deps.remote,
       viewer: {
-        user: authenticator.required ? principal.name : "",
-        isAdmin: principal.role === "admin",
+        user: authenticator.required || principal.stored ? principal.name : "",
+        get isAdmin() {
+          return principal.role === "admin";
+        },
       },
       expectsLeader: !isStandby,
       channels: () => this.#listener.channels,

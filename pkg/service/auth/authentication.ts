@@ -1,33 +1,23 @@
-import { createHash, timingSafeEqual } from "node:crypto";
-import { invariant } from "../../base/index.js";
+import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import { type Awaitable, invariant } from "../../base/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import { type Clock, type Logger, silentLogger } from "../../runtime/index.js";
 import { Grant } from "./grant.js";
+import { accessError, includesRole, type Principal, ROLES, type Role } from "./principal.js";
 import {
   matchesStoredKey,
   recoverStoredKey,
+  type ScramChallenge,
   type ScramKeys,
   type ScramSalts,
   serverSignature,
 } from "./scram.js";
-
-const ROLES = ["monitor", "read", "write", "admin", "backup"] as const;
-/**
- * An access role. In ascending order: `monitor`, `read`, `write`, `admin`; each includes the rights
- * of the lower ones. `monitor` can read health and metrics, but no data. `backup` adds only the
- * download of snapshots to `monitor`; of the others only `admin` includes it.
- */
-export type Role = (typeof ROLES)[number];
-
-/** An authenticated identity. It holds no secret, so it is safe to log. */
-export interface Principal {
-  readonly name: string;
-  readonly role: Role;
-}
+import { SignInThrottle } from "./sign-in-throttle.js";
+import { StoredUsers, type StoredUsersDeps } from "./stored-users.js";
 
 /**
  * The credentials that a client presented, in any protocol. If the server is configured with a file
- * of access tokens, a password is treated as a token.
+ * of access tokens, a password may also be a token.
  */
 export type Credentials =
   | { readonly kind: "none" }
@@ -59,6 +49,10 @@ export class SecretDigest {
 
   equals(other: SecretDigest): boolean {
     return other.matches(this.#sha256);
+  }
+
+  keyedHash(text: string): string {
+    return createHmac("sha256", this.#sha256).update(text).digest("hex");
   }
 
   toJSON(): string {
@@ -190,21 +184,6 @@ function parseTokenLine(words: readonly string[], line: number): ParsedToken {
   return { name, role: role as Role, token: SecretDigest.of(token), text: token };
 }
 
-interface AuthenticationLimits {
-  /** Distinct wrong secrets allowed per client address before it is rate limited. */
-  readonly failuresMax: number;
-  /** Interval at which the failure count drops by one. */
-  readonly decayIntervalMs: number;
-  /** Maximum client addresses tracked. The oldest is evicted first. */
-  readonly sourcesMax: number;
-}
-
-const AUTHENTICATION_LIMITS: AuthenticationLimits = {
-  failuresMax: 10,
-  decayIntervalMs: 6000,
-  sourcesMax: 10_000,
-};
-
 /** How a client authenticated: by sending its secret, or by SCRAM. */
 type Method = "secret" | "scram";
 
@@ -212,11 +191,6 @@ type Method = "secret" | "scram";
 interface UsedCredential extends TokenEntry {
   readonly method: Method;
   readonly principal: Principal;
-}
-
-function hasRole(role: Role, requiredRole: Role): boolean {
-  if (role === "backup") return requiredRole === "backup" || requiredRole === "monitor";
-  return role === "admin" || ROLES.indexOf(role) >= ROLES.indexOf(requiredRole);
 }
 
 /**
@@ -230,17 +204,14 @@ function isValid(policy: AuthenticationPolicy, used: TokenEntry, method: Method)
   const entries = policy.tokens.filter(({ token }) => token.equals(used.token));
   const entry =
     method === "scram" ? entries.find(({ name }) => name === used.name) : entries.at(-1);
-  return entry?.name === used.name && hasRole(entry.role, used.role);
+  return entry?.name === used.name && includesRole(entry.role, used.role);
 }
 
-interface Failures {
-  /**
-   * Digests of the wrong secrets. Repeating one indicates a stale credential, not a guess, so it
-   * counts once.
-   */
-  readonly secrets: Set<string>;
-  count: number;
-  sinceMs: number;
+function entriesOf(policy: AuthenticationPolicy): readonly TokenEntry[] {
+  if (policy.kind === "tokens") return policy.tokens;
+  return policy.kind === "none"
+    ? []
+    : [{ name: policy.user, role: "admin", token: policy.password }];
 }
 
 /**
@@ -249,10 +220,8 @@ interface Failures {
  */
 export class Authenticator {
   #policy: AuthenticationPolicy;
-  readonly #clock: Clock;
-  readonly #logger: Logger;
-  readonly #limits: AuthenticationLimits;
-  readonly #failures = new Map<string, Failures>();
+  readonly #throttle: SignInThrottle;
+  readonly #users: StoredUsers | undefined;
   /**
    * Digests of credentials that have authenticated. They bypass the rate limit, so that a guessing
    * client cannot lock out others at its address.
@@ -267,16 +236,23 @@ export class Authenticator {
   /** The principal of every client while authentication is off. */
   #anonymous = this.#newPrincipal("everybody", "admin");
 
+  /** @param directory - the users in the replicated state; a witness has none */
   constructor(
     policy: AuthenticationPolicy,
     clock: Clock,
     logger: Logger = silentLogger,
-    limits = AUTHENTICATION_LIMITS,
+    directory?: StoredUsersDeps["directory"],
   ) {
     this.#policy = policy;
-    this.#clock = clock;
-    this.#logger = logger;
-    this.#limits = limits;
+    this.#throttle = new SignInThrottle(clock, logger);
+    this.#users =
+      directory &&
+      new StoredUsers({
+        directory,
+        throttle: this.#throttle,
+        grants: this.#grants,
+        isConfigured: (name) => this.isConfigured(name),
+      });
   }
 
   /**
@@ -286,9 +262,10 @@ export class Authenticator {
   reload(policy: AuthenticationPolicy): void {
     this.#policy = policy;
     this.#knownGood.clear();
+    this.#users?.reconcile();
     if (this.required) {
       const anonymous = this.#anonymous;
-      this.#anonymous = this.#newPrincipal(anonymous.name, anonymous.role);
+      this.#anonymous = this.#newPrincipal(anonymous.name, "admin");
       this.grantOf(anonymous).revoke("the server now requires authentication");
     }
     for (const [name, all] of this.#used) {
@@ -314,13 +291,45 @@ export class Authenticator {
     return this.#policy.kind !== "none";
   }
 
+  /** Whether credentials can affect a client's access. If not, they need not be parsed. */
+  get readsCredentials(): boolean {
+    return this.required || this.#users?.isEmpty === false;
+  }
+
+  /** Whether `NORNICDB_AUTH` or the tokens file defines the name. It then hides a stored user. */
+  isConfigured(name: string): boolean {
+    return entriesOf(this.#policy).some((entry) => entry.name === name);
+  }
+
   /**
-   * Verifies credentials and returns their principal.
+   * The names and roles in this node's configuration, with a checksum that also covers their secrets.
+   * It suffices to compare nodes, and is too short to identify a secret.
+   */
+  configured(): {
+    readonly credentials: readonly Pick<TokenEntry, "name" | "role">[];
+    readonly checksum: string;
+  } {
+    const entries = entriesOf(this.#policy);
+    const lines = entries.map(({ name, role, token }) => token.keyedHash(`${role} ${name}`)).sort();
+    return {
+      credentials: entries.map(({ name, role }) => ({ name, role })),
+      checksum: sha256(lines.join()).toString("hex", 0, 2),
+    };
+  }
+
+  /**
+   * Verifies credentials and returns their principal. Only the first use of a stored user's password,
+   * and a wrong password, are asynchronous. Without authentication a client is anonymous, unless it
+   * names a stored user.
    * @param source - the client address, for rate limiting
    * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures from `source`
    */
-  authenticate(credentials: Credentials, source: string): Principal {
-    if (this.#policy.kind === "none") return this.#anonymous;
+  authenticate(credentials: Credentials, source: string): Awaitable<Principal> {
+    const users = this.#users;
+    if (this.#policy.kind === "none") {
+      if (credentials.kind !== "basic" || !users?.has(credentials.user)) return this.#anonymous;
+      return users.authenticate(credentials, fingerprintOf(credentials), source);
+    }
     if (credentials.kind === "none") {
       throw new ReplicationError(
         "UNAUTHENTICATED",
@@ -328,44 +337,58 @@ export class Authenticator {
       );
     }
     const fingerprint = fingerprintOf(credentials);
-    if (!this.#knownGood.has(fingerprint)) this.#checkRateLimit(source);
     const principal = this.#find(credentials);
-    if (principal) {
-      this.#knownGood.add(fingerprint);
-      return principal;
-    }
-    this.#countFailure(source, fingerprint);
-    throw new ReplicationError("UNAUTHENTICATED", "wrong user, password or token");
+    if (principal === undefined && credentials.kind === "basic" && users !== undefined)
+      return users.authenticate(credentials, fingerprint, source);
+    if (principal !== undefined && this.#knownGood.has(fingerprint)) return principal;
+    // The address's earlier guesses must be counted before this one is answered.
+    if (!this.#throttle.isBusy(source)) return this.#accept(credentials, source);
+    return this.#throttle.serialize(source, async () => this.#accept(credentials, source));
+  }
+
+  #accept(credentials: Exclude<Credentials, { kind: "none" }>, source: string): Principal {
+    this.#throttle.check(source);
+    const [fingerprint, principal] = [fingerprintOf(credentials), this.#find(credentials)];
+    if (principal === undefined) throw this.#throttle.fail(source, fingerprint);
+    this.#knownGood.add(fingerprint);
+    return principal;
   }
 
   /**
-   * Starts a SCRAM exchange.
+   * Chooses how a SQL client authenticates.
    * @param user - the user or token name
-   * @returns undefined if the server has only a hash of the secret, so the client must send it in
-   * cleartext
+   * @returns `password` if the server has only a hash of the secret, so the client must send it in
+   * cleartext; `none` if the client is anonymous
    */
-  challenge(user: string): ScramChallenge | undefined {
-    if (this.#policy.kind === "none" || this.#policy.scram === undefined) return undefined;
+  challenge(user: string): Awaitable<ScramChallenge | "password" | "none"> {
+    const users = this.#users;
+    const configured = () => this.#configuredChallenge(user);
+    const mayBeStored = this.required ? !this.isConfigured(user) : users?.has(user);
+    if (users === undefined || !mayBeStored) return configured();
+    return users.challenge(user).then((challenge) => challenge ?? configured());
+  }
+
+  #configuredChallenge(user: string): ScramChallenge | "password" | "none" {
+    if (this.#policy.kind === "none") return "none";
+    if (this.#policy.scram === undefined) return "password";
     const { salts, keys } = this.#policy.scram;
     const known = keys.get(user);
-    if (known?.length === 0) return undefined;
+    if (known?.length === 0) return "password";
     return {
       salt: salts.saltOf(user),
       iterations: salts.iterations,
       prove: (message, proof, source) => {
         const first: ScramKeys = known?.[0] ?? salts.mockKeys(user);
         const fingerprint = `scram ${user} ${recoverStoredKey(first, message, proof).toString("base64")}`;
-        if (!this.#knownGood.has(fingerprint)) this.#checkRateLimit(source);
+        if (!this.#knownGood.has(fingerprint)) this.#throttle.check(source);
         const right = known?.find((one) =>
           matchesStoredKey(one, recoverStoredKey(one, message, proof)),
         );
         // The credential is checked against the current policy, which may have been reloaded since
         // the SCRAM challenge was sent.
         const entry = right && { name: user, role: right.role, token: right.token };
-        if (right === undefined || entry === undefined || !isValid(this.#policy, entry, "scram")) {
-          this.#countFailure(source, fingerprint);
-          throw new ReplicationError("UNAUTHENTICATED", "wrong user, password or token");
-        }
+        if (right === undefined || entry === undefined || !isValid(this.#policy, entry, "scram"))
+          throw this.#throttle.fail(source, fingerprint);
         this.#knownGood.add(fingerprint);
         const principal = this.#principalOf(entry, "scram");
         return { principal, signature: serverSignature(right, message) };
@@ -375,11 +398,8 @@ export class Authenticator {
 
   /** @throws ReplicationError `FORBIDDEN` */
   authorize(principal: Principal, requiredRole: Role): void {
-    if (hasRole(principal.role, requiredRole)) return;
-    throw new ReplicationError(
-      "FORBIDDEN",
-      `${principal.name} has the role ${principal.role}; this request requires ${requiredRole}`,
-    );
+    const error = accessError(principal, requiredRole);
+    if (error !== undefined) throw error;
   }
 
   #find(credentials: Exclude<Credentials, { kind: "none" }>): Principal | undefined {
@@ -417,63 +437,6 @@ export class Authenticator {
     this.#grants.set(principal, new Grant());
     return principal;
   }
-
-  #checkRateLimit(source: string): void {
-    const count = this.#failuresOf(source);
-    if (count < this.#limits.failuresMax) return;
-    throw new ReplicationError("OVERLOADED", "too many failed authentication attempts", {
-      retryAfterMs: this.#limits.decayIntervalMs,
-    });
-  }
-
-  #failuresOf(source: string): number {
-    const failures = this.#failures.get(source);
-    if (!failures) return 0;
-    const decayed = Math.floor(
-      (this.#clock.monotonicMs() - failures.sinceMs) / this.#limits.decayIntervalMs,
-    );
-    if (decayed >= failures.count) {
-      this.#failures.delete(source);
-      return 0;
-    }
-    if (decayed > 0) failures.secrets.clear();
-    failures.count -= decayed;
-    failures.sinceMs += decayed * this.#limits.decayIntervalMs;
-    return failures.count;
-  }
-
-  #countFailure(source: string, fingerprint: string): void {
-    const failures = this.#failures.get(source);
-    if (failures === undefined) {
-      if (this.#failures.size >= this.#limits.sourcesMax) {
-        const oldest = this.#failures.keys().next();
-        if (!oldest.done) this.#failures.delete(oldest.value);
-      }
-      const sinceMs = this.#clock.monotonicMs();
-      this.#failures.set(source, { secrets: new Set([fingerprint]), count: 1, sinceMs });
-      return;
-    }
-    if (failures.secrets.has(fingerprint)) return;
-    failures.secrets.add(fingerprint);
-    failures.count += 1;
-    if (failures.count < this.#limits.failuresMax) return;
-    const message = "Too many failed authentication attempts from one address; rate limiting it";
-    this.#logger.log("warn", "sign_in_refused", message, { source });
-  }
-}
-
-export interface ScramChallenge {
-  readonly salt: Buffer;
-  readonly iterations: number;
-  /**
-   * Verifies the client's SCRAM proof, and returns the principal and the server signature.
-   * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures from `source`
-   */
-  prove(
-    message: string,
-    proof: Buffer,
-    source: string,
-  ): { readonly principal: Principal; readonly signature: Buffer };
 }
 
 /** A fingerprint that identifies credentials without revealing them. */

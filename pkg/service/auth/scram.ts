@@ -1,4 +1,13 @@
-import { createHash, createHmac, pbkdf2Sync, timingSafeEqual } from "node:crypto";
+import {
+  createHash,
+  createHmac,
+  pbkdf2,
+  pbkdf2Sync,
+  randomBytes,
+  timingSafeEqual,
+} from "node:crypto";
+import { promisify } from "node:util";
+import type { Principal } from "./principal.js";
 
 const ITERATIONS = 4096;
 const SALT_BYTES = 16;
@@ -10,6 +19,23 @@ export interface ScramKeys {
   readonly serverKey: Buffer;
 }
 
+export interface Verifier extends ScramKeys {
+  readonly salt: Buffer;
+  readonly iterations: number;
+}
+
+export interface ScramChallenge extends Pick<Verifier, "salt" | "iterations"> {
+  /**
+   * Verifies the client's SCRAM proof, and returns the principal and the server signature.
+   * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures from `source`
+   */
+  prove(
+    message: string,
+    proof: Buffer,
+    source: string,
+  ): { readonly principal: Principal; readonly signature: Buffer };
+}
+
 const hmac = (key: Uint8Array, text: string) => createHmac("sha256", key).update(text).digest();
 const sha256 = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest();
 
@@ -19,7 +45,7 @@ const sha256 = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest(
 export class ScramSalts {
   readonly #key: Uint8Array;
 
-  /** @param key - random bytes, regenerated at each startup */
+  /** @param key - secret random bytes */
   constructor(key: Uint8Array) {
     this.#key = key;
   }
@@ -43,9 +69,41 @@ export class ScramSalts {
 
   keysOf(user: string, secret: string): ScramKeys {
     const text = saslPrep(secret);
-    const salted = pbkdf2Sync(text, this.saltOf(user), ITERATIONS, KEY_BYTES, "sha256");
-    return { storedKey: sha256(hmac(salted, "Client Key")), serverKey: hmac(salted, "Server Key") };
+    return toKeys(pbkdf2Sync(text, this.saltOf(user), ITERATIONS, KEY_BYTES, "sha256"));
   }
+}
+
+const toKeys = (salted: Buffer): ScramKeys => ({
+  storedKey: sha256(hmac(salted, "Client Key")),
+  serverKey: hmac(salted, "Server Key"),
+});
+
+/** Runs on libuv's thread pool. */
+async function deriveKeys(password: string, salt: Buffer, iterations: number): Promise<ScramKeys> {
+  return toKeys(await promisify(pbkdf2)(saslPrep(password), salt, iterations, KEY_BYTES, "sha256"));
+}
+
+/** A verifier with a random salt, in PostgreSQL's text form (RFC 5803). */
+export async function createVerifier(password: string): Promise<string> {
+  const salt = randomBytes(SALT_BYTES);
+  const { storedKey, serverKey } = await deriveKeys(password, salt, ITERATIONS);
+  const keys = `${storedKey.toString("base64")}:${serverKey.toString("base64")}`;
+  return `SCRAM-SHA-256$${ITERATIONS}:${salt.toString("base64")}$${keys}`;
+}
+
+const VERIFIER = /^SCRAM-SHA-256\$([1-9]\d{0,6}):([\w+/=]+)\$([\w+/]{43}=):([\w+/]{43}=)$/;
+
+/** @returns undefined for any other form, such as a later version's */
+export function parseVerifier(text: string): Verifier | undefined {
+  const [, iterations, ...parts] = VERIFIER.exec(text) ?? [];
+  const [salt, storedKey, serverKey] = parts.map((part) => Buffer.from(part, "base64"));
+  if (salt === undefined || storedKey === undefined || serverKey === undefined) return undefined;
+  return { salt, iterations: Number(iterations), storedKey, serverKey };
+}
+
+export async function matchesPassword(verifier: Verifier, password: string): Promise<boolean> {
+  const { storedKey } = await deriveKeys(password, verifier.salt, verifier.iterations);
+  return matchesStoredKey(verifier, storedKey);
 }
 
 const NON_ASCII_SPACE = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u3000]/g;

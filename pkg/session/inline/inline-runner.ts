@@ -166,7 +166,7 @@ const BARRIER_MS = 0.3;
 function runWhole(transaction: HostedTransaction, statement: Statement): Started | undefined {
   try {
     const step = transaction.run(statement).next();
-    if (!step.done || "needs" in step.value) return undefined;
+    if (!step.done || !("first" in step.value)) return undefined;
     return step.value.first.summary === undefined ? undefined : step.value;
   } catch {
     return undefined;

@@ -44,6 +44,8 @@ export interface SqlSessionDeps {
   readonly timers: Timers;
   /** Commits row changes atomically. */
   replicate(command: RowCommand, claim: Parameters<Propose>[0]): Promise<Receipt>;
+  /** Rejects unless the format level has tables. In a new cluster, first waits for it. */
+  requireTables(): Promise<void>;
   /** Returns a number that is unique on this node, for a cursor or a transaction. */
   nextId(): number;
 }

@@ -165,7 +165,9 @@ export class SqlSession {
       action.kind === "write" &&
       ["create-table", "create-schema", "create-sequence"].includes(action.what);
     if (isCreate && !this.#deps.hasTables) throw tablesUnsupported();
-    return this.#use(() => this.#run(statement, settings).write(given));
+    const write = () => this.#run(statement, settings).write(given);
+    // A new cluster raises its format level in one step. A definition must be made at the final one.
+    return this.#use(isCreate ? () => this.#deps.requireTables().then(write) : write);
   }
 
   /** `LOCK TABLE`, in a transaction block. */

@@ -14,7 +14,9 @@ export class TableParser extends SequenceParser {
   protected unsupportedClause(prefix: string): SqlError {
     const { kind, text, position } = this.token;
     if (kind !== "word") return this.unexpected();
-    return unsupported(`${prefix} ${text.toUpperCase()}`, position);
+    const isUser = /^(?:CREATE|ALTER|DROP)$/.test(prefix) && (text === "user" || text === "role");
+    const instead = isUser ? "use nornicctl user, or the user commands of Cypher" : undefined;
+    return unsupported(`${prefix} ${text.toUpperCase()}`, position, instead);
   }
 
   protected names(): readonly string[] {

@@ -65,6 +65,8 @@ export const FEATURE_LEVELS = {
    * expressions, a unique predicate or NULLS NOT DISTINCT.
    */
   extendedDdl: 6,
+  /** Commands that change users, and the replication of users between regions. */
+  users: 7,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

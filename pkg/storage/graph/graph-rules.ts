@@ -16,6 +16,7 @@ import { hasSameEntries } from "../index/definitions.js";
 import type { DigestSums } from "../integrity/digest-sums.js";
 import { readRows } from "../tables/row-rules.js";
 import type { RowStore } from "../tables/row-store.js";
+import { isUserCommand, readUserCommand } from "../users/user-rules.js";
 import { applyOperations, writeSetTooLarge } from "./apply-operations.js";
 import { type DecodedCommand, readCommand } from "./commands.js";
 import { effectsText, resultsText } from "./effects.js";
@@ -62,7 +63,7 @@ export class GraphRules implements StateRules {
   #nodes = 0;
   #edges = 0;
 
-  /** @param rows - storage of SQL tables; omitted if the store has none */
+  /** @param rows - storage of SQL tables and users; omitted if the store has none */
   constructor(store: GraphStore, rows?: RowStore) {
     this.#store = store;
     this.#rows = rows;
@@ -86,6 +87,8 @@ export class GraphRules implements StateRules {
       envelope.type === CommandType.rows && isFeatureEnabled("tables", this.level);
     if (isRowCommand && this.#rows !== undefined && envelope.refusal === undefined)
       return readRows(this.#rows, envelope.data, this.level);
+    if (this.#rows !== undefined && isUserCommand(envelope, this.level))
+      return readUserCommand(this.#rows, envelope.data);
     const command = readCommand(envelope, this.level);
     const { operations } = command;
     return {

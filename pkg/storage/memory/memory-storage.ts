@@ -29,6 +29,7 @@ import { sumContent } from "../integrity/digest-sums.js";
 import { inspectContent } from "../integrity/inspect-content.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Storage } from "../storage.js";
+import { decodeUser, USER_KEYSPACE, type User } from "../users/user.js";
 import { MemoryContent, repairMemory } from "./memory-content.js";
 import { decodeSnapshot, encodeSnapshot } from "./memory-snapshot.js";
 import { MemoryStore } from "./memory-store.js";
@@ -216,6 +217,12 @@ export class MemoryStorage extends OfflineWrites implements Storage {
       .filter((index) => !isDefinition(index))
       .map(({ label, property }) => ({ label, property }))
       .sort((a, b) => compareUtf8(a.label, b.label) || compareUtf8(a.property, b.property));
+  }
+
+  async users(atLeast: Position): Promise<readonly User[]> {
+    this.#assertReadable(atLeast);
+    const users = this.#store.tableRows.heads(USER_KEYSPACE).map(decodeUser);
+    return users.sort((a, b) => compareUtf8(a.name, b.name));
   }
 
   async histories(atLeast: Position) {

@@ -13,6 +13,10 @@ export class MemoryTableRows implements RowStore {
   }
 
   head(space: string, key: string): RowHead | undefined {
+    return this.row(space, key);
+  }
+
+  row(space: string, key: string): RowRecord | undefined {
     return this.#keyspaces.get(space)?.get(key);
   }
 

@@ -4,6 +4,7 @@ import { LEVEL_FIRST, LEVEL_NEWEST } from "../apply/format-level.js";
 import { type EngineState, type StateRules, toPosition } from "../apply/state-engine.js";
 import { correctBitFlip } from "../integrity/bit-flip.js";
 import { corruptionError } from "../integrity/corruption.js";
+import { USER_KEYSPACE } from "../users/user.js";
 import type { Connection, Statement } from "./connection.js";
 import {
   decodeFormat,
@@ -111,7 +112,8 @@ export function openProblem(
 function conversionProblem(connection: Connection): string | undefined {
   const hasRows = (space: string) =>
     connection.prepare(`SELECT 1 FROM ${keyspaceTable(space)} LIMIT 1`).get() !== undefined;
-  if (!listKeyspaces(connection).some(hasRows)) return undefined;
+  const tables = listKeyspaces(connection).filter((space) => space !== USER_KEYSPACE);
+  if (!tables.some(hasRows)) return undefined;
   return "the store has SQL tables, which multi_region mode does not support; start in the previous mode and drop them";
 }
 

@@ -119,6 +119,10 @@ export class SingleThreadStorage<
     return this.#machine.readerAt(atLeast).indexes();
   }
 
+  async users(atLeast: Position) {
+    return this.#machine.readerAt(atLeast).users();
+  }
+
   async forks(atLeast: Position) {
     return this.#machine.readerAt(atLeast).forks();
   }

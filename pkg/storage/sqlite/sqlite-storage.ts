@@ -3,6 +3,7 @@ import type { Digest } from "../../replication/ports/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import type { Storage } from "../storage.js";
+import type { User } from "../users/user.js";
 
 /** Graph storage in one SQLite file. */
 export interface SqliteStorage extends Storage {
@@ -14,6 +15,8 @@ export interface SqliteStorage extends Storage {
    * @throws ReplicationError `LAGGING` if `atLeast` is not applied yet
    */
   committed(atLeast: Position): Promise<Position>;
+  /** All users, sorted by name. The array is the same for as long as none changes. */
+  users(atLeast: Position): Promise<readonly User[]>;
   /** Looks a request id up in the idempotency cache, which covers the entries applied here. */
   findRequest(requestId: string): Promise<CachedRequest | undefined>;
   /**

@@ -36,7 +36,7 @@ function prepare(store: RowStore, command: RowCommand, version: number): Prepare
     outcome: { ok: true, value: [] },
     // Row changes are not in the change stream, which carries only graph changes and notifications.
     effects: JSON.stringify(notificationsOf(command)),
-    commit: (digest) => commit(store, command, version, digest),
+    commit: (digest) => writeRows(store, command, version, digest),
   };
 }
 
@@ -82,7 +82,8 @@ function checkRowPrecondition(
     : `${name} has version ${now}, not ${condition.version}`;
 }
 
-function commit(
+/** Writes the rows without checking their preconditions, and updates the digest. */
+export function writeRows(
   store: RowStore,
   { rows, drop = [] }: RowCommand,
   version: number,

@@ -7,6 +7,7 @@ import type { RowHead, RowRecord } from "./row.js";
  */
 export interface RowStore {
   head(space: string, key: string): RowHead | undefined;
+  row(space: string, key: string): RowRecord | undefined;
   /** Count and highest version of the rows whose keys begin with `prefix`. */
   prefixStats(space: string, prefix: string): { readonly count: number; readonly newest: number };
   /** Key, version and hash of every row in a keyspace, in any order. */

@@ -275,6 +275,10 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return (await this.#readerAt(atLeast)).indexes();
   }
 
+  async users(atLeast: Position) {
+    return (await this.#readerAt(atLeast)).users();
+  }
+
   async forks(atLeast: Position) {
     return (await this.#readerAt(atLeast)).forks();
   }

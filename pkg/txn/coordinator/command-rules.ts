@@ -38,6 +38,7 @@ export const STORAGE_COMMAND_RULES: CommandRules = {
 
 function footprint(payload: Uint8Array): readonly string[] | undefined {
   const envelope = decodeEnvelope(payload);
+  if (envelope.type === CommandType.users) return [];
   if (envelope.type !== CommandType.rows && envelope.type !== REGION_COMMAND) {
     const { operations, refusal } = readCommand(envelope, LEVEL_NEWEST);
     return refusal === undefined ? graphFootprint(operations) : undefined;

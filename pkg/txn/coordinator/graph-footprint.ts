@@ -152,7 +152,7 @@ export function mergeFootprint(entityKeys: readonly string[]): string[] {
   const keys = new Set<string>([P.any, P.merged]);
   for (const key of entityKeys) {
     if (key.startsWith("n:")) keys.add(key).add(existenceKey(key.slice(2)));
-    else keys.add(key.startsWith("e:") ? key : P.schema);
+    else if (!key.startsWith("u:")) keys.add(key.startsWith("e:") ? key : P.schema);
   }
   return [...keys];
 }

@@ -7,14 +7,14 @@ import { connect, type Socket } from "node:net";
  */
 export class HttpLoad {
   readonly #socket: Socket;
-  readonly #host: string;
+  readonly #headers: string;
   #text = "";
   #done: ((status: number) => void) | undefined;
   #failed: ((error: Error) => void) | undefined;
 
-  private constructor(socket: Socket, host: string) {
+  private constructor(socket: Socket, headers: string) {
     this.#socket = socket;
-    this.#host = host;
+    this.#headers = headers;
     socket.setNoDelay(true);
     socket.setEncoding("latin1");
     socket.on("data", (chunk: string) => this.#onData(chunk));
@@ -22,10 +22,13 @@ export class HttpLoad {
     socket.on("close", () => this.#failed?.(new Error("the server closed the connection")));
   }
 
-  static open(url: string): Promise<HttpLoad> {
+  /** @param headers - further header lines for every request, each ending in CRLF */
+  static open(url: string, headers = ""): Promise<HttpLoad> {
     const { hostname, port, host } = new URL(url);
     return new Promise((resolve, reject) => {
-      const socket = connect(Number(port), hostname, () => resolve(new HttpLoad(socket, host)));
+      const socket = connect(Number(port), hostname, () =>
+        resolve(new HttpLoad(socket, `host: ${host}\r\n${headers}`)),
+      );
       socket.once("error", reject);
     });
   }
@@ -36,7 +39,7 @@ export class HttpLoad {
       this.#done = resolve;
       this.#failed = reject;
       this.#socket.write(
-        `${method} ${path} HTTP/1.1\r\nhost: ${this.#host}\r\ncontent-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n${body}`,
+        `${method} ${path} HTTP/1.1\r\n${this.#headers}content-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n${body}`,
         "latin1",
       );
     });

@@ -51,14 +51,14 @@ describe("errors that libraries branch on", () => {
   });
 
   it.each([
-    ["CREATE OR REPLACE USER", "ann SET PASSWORD 'x'"],
-    ["ALTER USER", "ann SET PASSWORD 'x'"],
-    ["ALTER CURRENT USER", "SET PASSWORD FROM 'a' TO 'b'"],
+    ["CREATE OR REPLACE ROLE", "auditor"],
+    ["DROP ROLE", "reader"],
     ["DROP DATABASE", "movies"],
     ["CREATE COMPOSITE DATABASE", "all"],
-    ["GRANT", "ROLE reader TO ann"],
-    ["SHOW ROLES", ""],
-    ["SHOW USER", "PRIVILEGES"],
+    ["GRANT", "IMPERSONATE (ann) ON DBMS TO admin"],
+    ["GRANT", "ROLE MANAGEMENT ON DBMS TO admin"],
+    ["SHOW PRIVILEGES", ""],
+    ["SHOW USER PRIVILEGES", ""],
   ])("%s is rejected by name", async (command, rest) => {
     await expect(rows(`${command} ${rest}`)).rejects.toMatchObject({
       code: "Neo.ClientError.Statement.UnsupportedAdministrationCommand",

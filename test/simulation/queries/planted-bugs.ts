@@ -21,7 +21,7 @@ export function hasLocalLocks(bug: PlantedBug | undefined): boolean {
   return bug !== undefined && bug !== "cached results dropped" && bug !== "request ids dropped";
 }
 
-type Writer = Pick<Service, "write" | "allows">;
+type Writer = Pick<Service, "write" | "allows" | "beginUsers">;
 
 export function withPlantedBug(
   service: Service,
@@ -31,6 +31,7 @@ export function withPlantedBug(
   if (bug === undefined || bug === "local locks") return service;
   return {
     allows: (feature) => service.allows(feature),
+    beginUsers: (actor, options) => service.beginUsers(actor, options),
     write: async (operations, options) => {
       const given = operations as readonly Operation[];
       if (bug === "request ids dropped") {

@@ -56,7 +56,11 @@ function sqlOf(
   fixture: SqlFixture,
   waits: Set<() => void>,
   calls: string[],
-  { isLeader, hasTables }: { readonly isLeader: boolean; readonly hasTables: boolean },
+  {
+    isLeader,
+    hasTables,
+    requireTables,
+  }: { readonly isLeader: boolean } & Pick<SqlSessionDeps, "hasTables" | "requireTables">,
 ): Sql {
   const run = (method: string, args: readonly unknown[]) =>
     (fixture.host[method as keyof SqlHost] as (...given: readonly unknown[]) => unknown)(...args);
@@ -70,6 +74,7 @@ function sqlOf(
     tell: (method: string, ...args: readonly unknown[]) => void run(method, args),
   } as unknown as SqlPlace;
   const deps: SqlSessionDeps = {
+    requireTables,
     threads: { pick: () => worker },
     inline: fixture.inline,
     transactions: fixture.transactions,
@@ -109,7 +114,7 @@ export function openBareConnection(
   fixture: SqlFixture,
   limits: Partial<PostgresLimits> = {},
   policy: AuthenticationPolicy = { kind: "none" },
-  { isLeader = true, hasTables = true, processId = 1 } = {},
+  { isLeader = true, hasTables = true, processId = 1, requireTables = async () => {} } = {},
 ) {
   const received: DecodedMessage[] = [];
   const loggedErrors: unknown[] = [];
@@ -127,7 +132,7 @@ export function openBareConnection(
   const waits = new Set<() => void>();
   const workerCalls: string[] = [];
   const connection = new PostgresConnection(stream, {
-    sql: sqlOf(fixture, waits, workerCalls, { isLeader, hasTables }),
+    sql: sqlOf(fixture, waits, workerCalls, { isLeader, hasTables, requireTables }),
     authenticator: new Authenticator(policy, clock),
     isReplica: async () => !isLeader,
     isLeader: () => isLeader,

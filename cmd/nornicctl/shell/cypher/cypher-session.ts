@@ -182,9 +182,10 @@ export class CypherSession {
     }
     const summary = await result.summary();
     if (this.#format === "table") this.#deps.out(footer(summary, columns, rows, width()));
-    // These warnings mean that data was not loaded, which a script would not otherwise show.
+    // These warnings mean that data was not loaded or is not protected, which a script would not otherwise show.
     for (const { code, description } of summary.notifications)
-      if (code.includes("Csv")) this.#deps.err(printableLines(`warning: ${description}\n`));
+      if (/Csv|\.Security\./.test(code))
+        this.#deps.err(printableLines(`warning: ${description}\n`));
   }
 
   async #runCommand(text: string): Promise<string> {
@@ -302,7 +303,10 @@ function footer(
   const plan = summary.profile || summary.plan;
   const shownPlan = plan ? planText(plan, width) : "";
   const count = columns.length === 0 ? [] : [`${rows} ${rows === 1 ? "row" : "rows"}`];
-  const items = [...count, ...changes(summary)];
+  const updates = summary.counters.systemUpdates();
+  const users =
+    updates === 0 ? [] : [`made ${updates} user ${updates === 1 ? "change" : "changes"}`];
+  const items = [...count, ...changes(summary), ...users];
   const nothing = plan ? "" : "no changes\n";
   return shownPlan + (items.length === 0 ? nothing : `${items.join(", ")}\n`);
 }

@@ -54,6 +54,11 @@ function rowsOf(
     }
     case "CURRENT USER":
       return catalog?.currentUser === undefined ? [] : [catalog.currentUser()];
+    case "USERS":
+      return catalog?.users?.() ?? [];
+    case "ROLES":
+    case "ROLES WITH USERS":
+      return catalog?.roles?.(target === "ROLES WITH USERS") ?? [];
     case "TRANSACTIONS": {
       const rows = catalog?.transactions?.() ?? [];
       return rows.filter(({ transactionId }) => ids?.has(transactionId as string) ?? true);

@@ -12,7 +12,7 @@ export function summaryFields({ counters, notices, plan, mode }: Summary, hasCou
   };
 }
 
-function countersOf(counters: Summary["counters"]) {
+function countersOf({ systemUpdates = 0, ...counters }: Summary["counters"]) {
   return {
     containsUpdates: Object.values(counters).some((count) => count > 0),
     indexesAdded: 0,
@@ -20,8 +20,8 @@ function countersOf(counters: Summary["counters"]) {
     constraintsAdded: 0,
     constraintsRemoved: 0,
     ...counters,
-    containsSystemUpdates: false,
-    systemUpdates: 0,
+    containsSystemUpdates: systemUpdates > 0,
+    systemUpdates,
   };
 }
 

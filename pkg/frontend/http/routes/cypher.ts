@@ -39,6 +39,7 @@ export function addCypherRoutes(
     url: "/query",
     tag: "graph",
     role: "read",
+    admitsStoredUsers: true,
     summary: "Run an openCypher query",
     description:
       "Each row is an array in the order of `columns`. With Accept: application/x-ndjson the response " +

@@ -5,7 +5,7 @@ import { stringifyJson } from "../../../base/index.js";
 import { type Principal, ReplicationError } from "../../../service/index.js";
 import type { HttpContext } from "../context.js";
 import { toProblem, toReplicationError } from "../problem.js";
-import { toCredentials } from "../route.js";
+import { authenticate } from "../route.js";
 import { replicationHealth } from "./health-body.js";
 
 /** Serves `WS /events`: the node's current state, then one JSON message per event. */
@@ -20,14 +20,13 @@ export class EventSockets {
   /** Handles a WebSocket upgrade request, or rejects it with an HTTP error. */
   onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     socket.on("error", () => socket.destroy());
-    let principal: Principal;
-    try {
-      principal = this.#admit(request);
-    } catch (error) {
-      refuse(socket, this.#context, error);
-      return;
-    }
-    this.#server.handleUpgrade(request, socket, head, (client) => this.#serve(client, principal));
+    this.#admit(request).then(
+      (principal) =>
+        this.#server.handleUpgrade(request, socket, head, (client) =>
+          this.#serve(client, principal),
+        ),
+      (error) => refuse(socket, this.#context, error),
+    );
   }
 
   close(): void {
@@ -39,7 +38,7 @@ export class EventSockets {
     for (const client of this.#server.clients) client.terminate();
   }
 
-  #admit(request: IncomingMessage): Principal {
+  async #admit(request: IncomingMessage): Promise<Principal> {
     const { service, closing, guard } = this.#context;
     const { headers } = request;
     // Check Origin even with authentication on: browsers add cached credentials to a WebSocket.
@@ -49,10 +48,8 @@ export class EventSockets {
     const path = (request.url ?? "/").split("?", 1)[0];
     if (path !== "/events")
       throw new ReplicationError("NOT_FOUND", "the only WebSocket endpoint is /events");
-    const { authenticator } = service;
-    const credentials = toCredentials(authenticator.required ? headers.authorization : undefined);
-    const principal = authenticator.authenticate(credentials, this.#context.addressOf(request));
-    authenticator.authorize(principal, "read");
+    const principal = await authenticate(this.#context, request);
+    service.authenticator.authorize(principal, "read");
     return principal;
   }
 

@@ -9,6 +9,7 @@ import { addExportRoute } from "./export.js";
 import { addGraphRoutes } from "./graph.js";
 import { addHealthRoutes } from "./health.js";
 import { addTransactionRoutes } from "./transactions.js";
+import { addUserRoutes } from "./users.js";
 
 /**
  * No-op schema compilers, which keep Fastify from loading its default ones. Requests are validated
@@ -31,5 +32,6 @@ export function addRoutes(app: FastifyInstance, context: HttpContext, queries?: 
   if (context.dump !== undefined) addExportRoute(app, context, context.dump);
   addHealthRoutes(app, context);
   addAdminRoutes(app, context);
+  addUserRoutes(app, context);
   if (context.registry !== undefined) addTransactionRoutes(app, context, context.registry);
 }

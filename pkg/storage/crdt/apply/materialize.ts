@@ -3,7 +3,7 @@ import { type EdgeRecord, edgeRecord, type NodeRecord, nodeRecord } from "../../
 import { WriteSet } from "../../graph/write-set.js";
 import { hasConflicts } from "../conflicts/conflict.js";
 import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.js";
-import { type Entity, isEdgeKey } from "../merge/entity.js";
+import { type Entity, isEdgeKey, isUserKey } from "../merge/entity.js";
 import type { RegionState } from "../merge/region-state.js";
 import type { Register } from "../merge/register.js";
 import { Mark, type RegionStore } from "../store/region-store.js";
@@ -43,6 +43,11 @@ export function materialize(
   for (const key of keys) {
     if (isEdgeKey(key)) {
       edges.add(key);
+      continue;
+    }
+    if (isUserKey(key)) {
+      const versions = entities.get(key)?.existence.versions ?? [];
+      entities.mark(key, versions.every(({ value }) => value === false) ? Mark.hasTombstone : 0);
       continue;
     }
     if (isSchemaKey(key)) {

@@ -16,6 +16,12 @@ import { GraphRules } from "../../graph/graph-rules.js";
 import { type IndexRecord, indexId } from "../../graph/records.js";
 import { WriteSet } from "../../graph/write-set.js";
 import type { DigestSums } from "../../integrity/digest-sums.js";
+import {
+  evaluateUserCommand,
+  isUserCommand,
+  resultOf,
+  writeUsers,
+} from "../../users/user-rules.js";
 import { REGION_COMMAND, readRegionOperation } from "../codec/region-commands.js";
 import { CLOSED_NOTE, encodeRegion, REGION_NOTE, type Region } from "../codec/region-record.js";
 import { type ClosedEntry, closedName, diffClosed } from "../conflicts/closed-conflicts.js";
@@ -25,6 +31,7 @@ import {
 } from "../conflicts/notifications.js";
 import { ViolationMarks } from "../conflicts/violation-marks.js";
 import { REGION_LIMITS } from "../limits.js";
+import { isUserKey } from "../merge/entity.js";
 import { join } from "../merge/version-vector.js";
 import type { EntityWrite } from "../merge/write-change.js";
 import { PendingChanges } from "../store/pending-changes.js";
@@ -42,6 +49,7 @@ import { materialize, type Session } from "./materialize.js";
 import { openSession, type RegionalOptions, regionOfNotes } from "./open-session.js";
 import { runRegionOperation } from "./region-operations.js";
 import { schemaKeyOf, schemaWrites, unpublishedSchema } from "./schema-replication.js";
+import { mergedUser, unpublishedUsers, userWrites } from "./user-replication.js";
 
 /**
  * Placeholder for a command's change stream events when they exceed the size limit. The command is
@@ -70,14 +78,14 @@ export class RegionalRules implements StateRules {
   #closed = new Map<string, TextRecord>();
   #droppedTo: Region["floor"] = new Map();
   /**
-   * True once a scan has found no index or constraint that still has to be replicated to other
+   * True once a scan has found no index, constraint or user that still has to be replicated to other
    * regions. Later schema writes are replicated as they happen, so the scan need not be repeated.
    */
   #isSchemaPublished = false;
 
   constructor(store: RegionStore, options: RegionalOptions) {
     this.#store = store;
-    this.#graph = new GraphRules(store);
+    this.#graph = new GraphRules(store, store.tableRows);
     this.#options = options;
     this.reload();
   }
@@ -158,6 +166,7 @@ export class RegionalRules implements StateRules {
   }
 
   prepare(envelope: Envelope, index: number): Prepared {
+    if (isUserCommand(envelope, this.level)) return this.#prepareUsers(envelope, index);
     if (envelope.type !== REGION_COMMAND) {
       return this.prepareCommand(readCommand(envelope, this.level), index);
     }
@@ -204,16 +213,33 @@ export class RegionalRules implements StateRules {
     });
   }
 
+  #prepareUsers(envelope: Envelope, version: number): Prepared {
+    const region = this.#region;
+    if (region === undefined) return this.#graph.prepare(envelope, version);
+    return this.#orRefused(() => {
+      const writeSet = evaluateUserCommand(this.#store.tableRows, envelope.data);
+      const session = this.#open(region);
+      const published = this.#publishSchema(session, envelope.timestampMs);
+      const writes = userWrites(writeSet);
+      const changes = [...published];
+      if (writes.length > 0)
+        changes.push(
+          encodeLocalChange(session.state.write(writes, envelope.timestampMs), this.level),
+        );
+      return this.#prepared({ ...session, changes, published, value: resultOf(writeSet) }, version);
+    });
+  }
+
   #unpublishedSchema(): readonly EntityWrite[] {
     const isReplicated = this.#region !== undefined && isFeatureEnabled("regionSchema", this.level);
     if (!isReplicated || this.#isSchemaPublished) return [];
-    const writes = unpublishedSchema(this.#store);
+    const writes = [...unpublishedSchema(this.#store), ...unpublishedUsers(this.#store)];
     this.#isSchemaPublished = writes.length === 0;
     return writes;
   }
 
   /**
-   * Returns one change per index or constraint that is not replicated to other regions yet. A
+   * Returns one change per index, constraint or user that is not replicated to other regions yet. A
    * single change for all of them could exceed the size limit.
    */
   #publishSchema({ state }: Session, wallMs: number): readonly EncodedChange[] {
@@ -240,6 +266,9 @@ export class RegionalRules implements StateRules {
     const changed = entities.changedKeys();
     const keys = work.keys === undefined ? changed : [...new Set([...changed, ...work.keys])];
     const writeSet = materialize(work, keys, { own: work.writeSet, version });
+    const users = keys
+      .filter(isUserKey)
+      .map((key) => [key.slice(2), mergedUser(entities.get(key))] as const);
     return {
       outcome: { ok: true, value },
       effects: effectsText(writeSet) ?? OMITTED,
@@ -251,6 +280,7 @@ export class RegionalRules implements StateRules {
         const isBulk = keys.length > 1 && writeSet.indexes.size === 0;
         if (isBulk && this.#store.batchInserts !== undefined) this.#store.batchInserts(write);
         else write();
+        if (users.length > 0) writeUsers(this.#store.tableRows, users, version, digest);
         for (const { change, text } of changes) this.#pending.add(change, text);
         const region = work.region ?? (this.#region as Region);
         const floor = join(region.floor, state.stable());

@@ -3,8 +3,10 @@ import { invalid } from "../../apply/envelope.js";
 import { isFeatureEnabled, LEVEL_FIRST, LEVEL_NEWEST } from "../../apply/format-level.js";
 import { packFloats, unpackFloats } from "../../packed-floats.js";
 import { isSchemaKey, isShapeOf } from "../apply/schema-replication.js";
+import { isUserChange } from "../apply/user-replication.js";
 import type { ClosedConflict, ConflictVersion } from "../conflicts/conflict.js";
 import type { Change, EntityChange, PropertyWrite } from "../merge/change.js";
+import { isUserKey } from "../merge/entity.js";
 import { COUNTER_MAX, parseHlc } from "../merge/hlc.js";
 import type { CounterRun } from "../merge/register.js";
 import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
@@ -106,14 +108,16 @@ function toEntityChange(data: unknown, keys: RegExp, level: number): EntityChang
     gone,
     runs,
   } = toFields(data, "things[]");
-  check(typeof key === "string" && keys.test(key), "key");
+  check(typeof key === "string", "key");
+  const isUser = isUserKey(key) && isFeatureEnabled("users", level);
+  check(isUser || keys.test(key), "key");
   check(typeof existence === "boolean", "life");
   check(fresh === undefined || typeof fresh === "boolean", "fresh");
   if (shape !== undefined) checkShape(key, shape, level);
-  check(fresh !== true || key.startsWith("n:") || shape !== undefined, "shape");
+  check(fresh !== true || isUser || key.startsWith("n:") || shape !== undefined, "shape");
   const parsePut = isFeatureEnabled("packedVectors", level) ? toPackedPut : toPut;
   // Every field is always set: one object shape keeps the code that merges changes monomorphic.
-  return {
+  const change: EntityChange = {
     key,
     existence,
     fresh: fresh === true ? fresh : undefined,
@@ -123,6 +127,8 @@ function toEntityChange(data: unknown, keys: RegExp, level: number): EntityChang
     properties: addAll(addAll([], put, "put", parsePut), gone, "gone", toRemoval),
     runs: addAll([], runs, "runs", toNamedRun),
   };
+  check(!isUser || isUserChange(change), "user");
+  return change;
 }
 
 /** Parses each element of the optional array `data`, appends it to `items` and returns `items`. */

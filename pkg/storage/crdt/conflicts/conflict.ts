@@ -1,5 +1,5 @@
 import type { JsonValue, RegionId } from "../../../base/index.js";
-import type { Entity } from "../merge/entity.js";
+import { type Entity, isUserKey } from "../merge/entity.js";
 import { formatHlc, type HlcTimestamp } from "../merge/hlc.js";
 import {
   type CounterRun,
@@ -74,12 +74,13 @@ export interface ClosedConflict extends Conflict {
 /**
  * Returns the conflicts between concurrent versions of the entity's fields. An entity deleted
  * without a concurrent update has none, because a delete resolves all conflicts that its writer had
- * observed.
+ * observed. Nor has a user, whose versions merge by a fixed rule and must stay secret.
  */
 export function conflictsOf(
   entity: Entity,
   conflictResolver: ConflictResolver,
 ): readonly Conflict[] {
+  if (isUserKey(entity.key)) return [];
   const found: Conflict[] = [];
   const existence = existenceConflict(entity, conflictResolver);
   if (existence !== undefined) found.push(existence);
@@ -98,6 +99,7 @@ export function conflictsOf(
 
 /** Whether `conflictsOf` would find a conflict, without the cost of building the list. */
 export function hasConflicts(entity: Entity, conflictResolver: ConflictResolver): boolean {
+  if (isUserKey(entity.key)) return false;
   if (disagrees(entity.existence)) return true;
   if (!conflictResolver.isAlive(entity)) return false;
   if (disagrees(entity.shape)) return true;

@@ -1,8 +1,8 @@
 import { EMPTY_REGISTER, type Register } from "./register.js";
 
 /**
- * The CRDT state of a node (`n:id`), an edge (`e:id`), or an index or constraint (see
- * `schema-replication.ts`). After a delete it remains as a tombstone until the delete is causally
+ * The CRDT state of a node (`n:id`), an edge (`e:id`), a user (`u:name`), or an index or
+ * constraint (see `schema-replication.ts`). After a delete it remains as a tombstone until the delete is causally
  * stable.
  */
 export interface Entity {
@@ -26,6 +26,10 @@ export function emptyEntity(key: string): Entity {
 
 export function isNodeKey(key: string): boolean {
   return key.startsWith("n:");
+}
+
+export function isUserKey(key: string): boolean {
+  return key.startsWith("u:");
 }
 
 export function isEdgeKey(key: string): boolean {

@@ -1,6 +1,7 @@
 import { contentHash } from "../../canonical.js";
 import type { GraphStore } from "../../graph/graph-rules.js";
 import type { IndexRecord } from "../../graph/records.js";
+import type { RowStore } from "../../tables/row-store.js";
 
 /**
  * A row of encoded CRDT metadata. Its hash is summed into the state digest, the checksum that
@@ -56,6 +57,8 @@ export interface ChangeRun {
  * the changes that other regions may still need.
  */
 export interface RegionStore extends GraphStore {
+  /** Holds the users. A region has no SQL tables. */
+  readonly tableRows: RowStore;
   /** Named and unnamed indexes and constraints, in no particular order. */
   allIndexes(): Iterable<IndexRecord>;
   entity(key: string): TextRecord | undefined;

@@ -22,10 +22,12 @@ import { needsFullScan, remainingIds, selectNodes } from "../../graph/select-nod
 import { isDefinition } from "../../index/definitions.js";
 import { guardRead } from "../../integrity/corruption.js";
 import { sumContent } from "../../integrity/digest-sums.js";
+import type { RowRecord } from "../../tables/row.js";
+import { decodeUser, USER_KEYSPACE, type User } from "../../users/user.js";
 import { readChanges } from "../applied-rows.js";
 import { type Connection, limitedBy, type Statement } from "../connection.js";
 import { readState } from "../schema.js";
-import { allTableRows } from "../tables/table-rows.js";
+import { allTableRows, keyspaceTable } from "../tables/table-rows.js";
 import { chooseIndex, type IndexAccess } from "./find-access.js";
 import { IndexList } from "./index-entries.js";
 import { PROPERTIES, propertiesSql } from "./stored-properties.js";
@@ -33,6 +35,8 @@ import { labelKey, typeKey } from "./tokens.js";
 
 const NODE = `id, labels, ${PROPERTIES}, version, hash`;
 const EDGE = `id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`;
+
+const NO_USERS: readonly User[] = [];
 
 /** Sorting this many edges by id takes a few milliseconds. */
 const SORTED_EDGES_MAX = 2_000;
@@ -52,6 +56,7 @@ export class SqliteReader {
   readonly #window: number;
   readonly #statements = new Map<string, Statement>();
   #indexes: IndexList | undefined;
+  #users: { readonly checksum: string; readonly all: readonly User[] } | undefined;
 
   constructor(connection: Connection, rememberedRequestsMax: number) {
     this.#connection = connection;
@@ -147,6 +152,24 @@ export class SqliteReader {
     const sql = "SELECT label, property FROM indexes ORDER BY label, property";
     const all = () => this.#prepared(sql).all() as { label: string; property: string }[];
     return guardRead(all).filter((index) => !isDefinition(index));
+  }
+
+  /** Returns the same array for as long as no user changes, which makes polling cheap. */
+  users(): readonly User[] {
+    return this.#inSnapshot(() => {
+      const table = keyspaceTable(USER_KEYSPACE);
+      const exists = this.#prepared("SELECT 1 FROM sqlite_schema WHERE name = ?").get(table);
+      if (exists === undefined) return NO_USERS;
+      const summary = `SELECT count(*) || ' ' || coalesce(sum(hash % 1099511627776), 0) FROM ${table}`;
+      const checksum = this.#prepared(summary).pluck().get() as string;
+      if (checksum !== this.#users?.checksum) {
+        const sql = `SELECT key, data, version, hash FROM ${table} ORDER BY key`;
+        const rows = this.#prepared(sql).all() as RowRecord[];
+        const all = rows.map((row) => decodeUser({ ...row, space: USER_KEYSPACE }));
+        this.#users = { checksum, all };
+      }
+      return this.#users.all;
+    });
   }
 
   /** @throws ReplicationError `COMPACTED` */

@@ -74,6 +74,13 @@ export class TableRows implements RowStore {
     return this.#statements(space)?.head.get(key) as RowHead | undefined;
   }
 
+  row(space: string, key: string): RowRecord | undefined {
+    if (!this.#keyspaces.has(space)) return undefined;
+    const sql = `SELECT key, data, version, hash FROM ${keyspaceTable(space)} WHERE key = ?`;
+    const row = this.#connection.prepare(sql).get(key) as RowRecord | undefined;
+    return row && { ...row, space };
+  }
+
   prefixStats(space: string, prefix: string): { readonly count: number; readonly newest: number } {
     if (!this.#keyspaces.has(space)) return { count: 0, newest: 0 };
     const all = `SELECT count(*) AS count, coalesce(max(version), 0) AS newest FROM ${keyspaceTable(space)}`;

@@ -1,0 +1,71 @@
+import type { JsonValue } from "../../base/index.js";
+import { CommandType } from "../../replication/command.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { Envelope } from "../apply/envelope.js";
+import { isFeatureEnabled } from "../apply/format-level.js";
+import { type ParsedCommand, type Prepared, refusedCommand } from "../apply/state-engine.js";
+import type { DigestSums } from "../integrity/digest-sums.js";
+import { writeRows } from "../tables/row-rules.js";
+import type { RowStore } from "../tables/row-store.js";
+import { decodeUser, encodeUser, USER_KEYSPACE, type User } from "./user.js";
+import { decodeUserCommand } from "./user-command.js";
+import { UserWriteSet } from "./user-write-set.js";
+
+/** The shortest operation takes about this many bytes. */
+const OPERATION_BYTES = 24;
+
+export function isUserCommand({ type, refusal }: Envelope, level: number): boolean {
+  return type === CommandType.users && refusal === undefined && isFeatureEnabled("users", level);
+}
+
+export function readUserCommand(rows: RowStore, data: Buffer): ParsedCommand {
+  return {
+    cost: () => Math.ceil(data.length / OPERATION_BYTES),
+    prepare: (version) => prepare(rows, data, version),
+  };
+}
+
+function prepare(rows: RowStore, data: Buffer, version: number): Prepared {
+  try {
+    const writeSet = evaluateUserCommand(rows, data);
+    const users = [...writeSet.writes].map(([name, { user }]) => [name, user] as const);
+    return {
+      outcome: { ok: true, value: resultOf(writeSet) },
+      // Users never appear in the change stream.
+      effects: "[]",
+      commit: (digest) => writeUsers(rows, users, version, digest),
+    };
+  } catch (error) {
+    if (!(error instanceof ReplicationError)) throw error;
+    return refusedCommand({ code: error.code, message: error.message });
+  }
+}
+
+/** @throws ReplicationError if the command is refused */
+export function evaluateUserCommand(rows: RowStore, data: Buffer): UserWriteSet {
+  const writeSet = new UserWriteSet((name) => storedUser(rows, name));
+  for (const operation of decodeUserCommand(data)) writeSet.apply(operation);
+  return writeSet;
+}
+
+export const resultOf = ({ updates }: UserWriteSet): JsonValue => ({ updates });
+
+export function storedUser(rows: RowStore, name: string): User | undefined {
+  const row = rows.row(USER_KEYSPACE, name);
+  return row && decodeUser(row);
+}
+
+/** @param users - by name; undefined deletes */
+export function writeUsers(
+  rows: RowStore,
+  users: readonly (readonly [string, User | undefined])[],
+  version: number,
+  digest: DigestSums,
+): void {
+  const steps = users.map(([key, user]) => ({
+    space: USER_KEYSPACE,
+    key,
+    data: user === undefined ? null : encodeUser(user),
+  }));
+  writeRows(rows, { rows: steps }, version, digest);
+}

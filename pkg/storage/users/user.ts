@@ -1,0 +1,56 @@
+import { corruptionError } from "../integrity/corruption.js";
+import { type RowRecord, rowHash } from "../tables/row.js";
+
+/** The roles that a user can hold. The list and its order are part of format level 7. */
+export const USER_ROLES = ["monitor", "read", "write", "admin", "backup"] as const;
+export type UserRole = (typeof USER_ROLES)[number];
+
+/** A user in the replicated state. */
+export interface User {
+  readonly name: string;
+  /** A salted SCRAM-SHA-256 verifier, in PostgreSQL's text form. */
+  readonly verifier: string;
+  /** In the order of `USER_ROLES`. */
+  readonly roles: readonly UserRole[];
+  /** The user may do nothing except change the password. */
+  readonly changeRequired: boolean;
+  readonly suspended: boolean;
+  /**
+   * An opaque value. When it changes, each node closes the user's connections, even a node that never
+   * observed the intermediate state, such as a drop before a create.
+   */
+  readonly generation: string;
+  /** A secret from which all nodes derive the same SCRAM salt for a name that is no user's. */
+  readonly mockKey: string;
+}
+
+/**
+ * Users are rows, so digests, repairs and snapshots cover them. The name is not a valid keyspace name,
+ * which keeps row commands and SQL from reaching it.
+ */
+export const USER_KEYSPACE = "_users";
+
+export function encodeUser(user: User): string {
+  const { verifier, roles, changeRequired, suspended, generation, mockKey } = user;
+  const flags = [Number(changeRequired), Number(suspended)];
+  return JSON.stringify([verifier, roles.join(" "), ...flags, generation, mockKey]);
+}
+
+type StoredFields = [string, string, number, number, string, string];
+
+/** @throws StateMachineError `STORAGE_DAMAGED` if the row does not match its hash */
+export function decodeUser(row: RowRecord): User {
+  if (rowHash(row) !== row.hash) throw corruptionError(`the user ${JSON.stringify(row.key)}`);
+  const [verifier, roles, changeRequired, suspended, generation, mockKey] = JSON.parse(
+    row.data,
+  ) as StoredFields;
+  return {
+    name: row.key,
+    verifier,
+    roles: roles === "" ? [] : (roles.split(" ") as UserRole[]),
+    changeRequired: changeRequired === 1,
+    suspended: suspended === 1,
+    generation,
+    mockKey,
+  };
+}

@@ -1,0 +1,94 @@
+import { expect, it } from "vitest";
+import {
+  createMemoryStorage,
+  encodeRegionOperation,
+  encodeRows,
+  openRegionStorage,
+  openSqliteStorage,
+} from "../../../pkg/api/storage.js";
+import type { RegionId } from "../../../pkg/base/index.js";
+import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
+import { encodeUserCommand, type UserOperation } from "../../../pkg/storage/index.js";
+import { createUser } from "../../support/user-operations.js";
+import { type Cases, expectFixture } from "./fixture.js";
+import { openStateLog, readStored } from "./state-log.js";
+
+const COMMANDS: Readonly<Record<string, readonly UserOperation[]>> = {
+  create: [createUser("ann", ["backup", "read"]), createUser("bøb"), createUser("cat")],
+  skip: [
+    { ...createUser("ann"), onConflict: "skip" },
+    { op: "drop", name: "x", ifExists: true },
+  ],
+  replace: [{ ...createUser("bøb", ["admin"]), onConflict: "replace", changeRequired: true }],
+  alter: [{ op: "alter", name: "cat", roles: ["monitor"], suspended: true, generation: "g2" }],
+  "own password": [
+    {
+      op: "alter",
+      name: "ann",
+      verifier: "v2",
+      changeRequired: false,
+      ifVerifier: "verifier of ann",
+    },
+  ],
+  roles: [
+    { op: "grant", name: "ann", roles: ["write"] },
+    { op: "revoke", name: "ann", roles: ["read"] },
+  ],
+  rename: [{ op: "rename", name: "cat", to: "dan", generation: "g3" }],
+  drop: [{ op: "drop", name: "bøb" }],
+  exists: [createUser("eve"), createUser("ann")],
+  "rename to existing": [{ op: "rename", name: "dan", to: "ann", generation: "g4" }],
+  missing: [{ op: "drop", name: "eve" }],
+  "stale password": [{ op: "alter", name: "ann", verifier: "v3", ifVerifier: "verifier of ann" }],
+  "unknown role": [{ op: "grant", name: "ann", roles: ["owner" as never] }],
+  "unknown operation": [{ op: "toString" as never, name: "ann" }],
+  "unknown field": [{ op: "drop", name: "ann", cascade: true } as UserOperation],
+  "unpaired surrogate": [createUser("\ud800")],
+};
+
+const outcomeOf = (result: ApplyResult): string =>
+  result.ok ? JSON.stringify(result.value) : `${result.code} ${result.message}`;
+
+async function applyAll(
+  log: Pick<Awaited<ReturnType<typeof openStateLog>>, "apply" | "raiseLevel">,
+) {
+  await log.raiseLevel(6);
+  const cases: Cases = { "level 6": outcomeOf(await log.apply(encodeUserCommand([]))) };
+  await log.raiseLevel(7);
+  for (const [name, operations] of Object.entries(COMMANDS)) {
+    const command = encodeUserCommand(operations);
+    cases[name] =
+      `${command.type} ${Buffer.from(command.data)} ${outcomeOf(await log.apply(command))}`;
+  }
+  return cases;
+}
+
+const STORED = {
+  user: "SELECT * FROM rows__users ORDER BY key",
+  state: "SELECT value FROM meta WHERE key = 'state'",
+};
+
+it("ST-83 user commands, their outcomes and records keep their bytes at format level 7", async () => {
+  const store = await openStateLog((path) => openSqliteStorage({ path, threads: "single" }));
+  const memory = await openStateLog(async () => createMemoryStorage());
+  const cases = await applyAll(store);
+  expect(await applyAll(memory)).toEqual(cases);
+  expect(memory.machine.digest()).toEqual(await store.machine.recomputeDigest());
+  const byRows = await store.apply(encodeRows({ rows: [], drop: ["_users"] }));
+  await store.machine.close();
+  const stored = readStored(store.path, STORED);
+  expectFixture("users", { ...cases, "row command": outcomeOf(byRows), ...stored });
+});
+
+it("users keep their bytes in the changes and the state of a region", async () => {
+  const region = await openStateLog((path) => openRegionStorage({ path }));
+  const [self, other] = ["eu", "us"] as [RegionId, RegionId];
+  const settings = { self, others: [other], strategy: "manual", driftMsMax: 1_000 } as const;
+  await region.apply(encodeRegionOperation({ op: "settle", settings }));
+  const cases = await applyAll(region);
+  const { texts } = region.machine.regions.changes(self, 0, { countMax: 100, charsMax: 1e6 });
+  for (const [at, text] of texts.entries()) cases[`change ${at + 1}`] = text;
+  await region.machine.close();
+  const stored = readStored(region.path, { ...STORED, entity: "SELECT * FROM region_things" });
+  expectFixture("region-users", { ...cases, ...stored });
+});

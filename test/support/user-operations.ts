@@ -1,0 +1,18 @@
+import type { UserOperation, UserRole } from "../../pkg/storage/index.js";
+
+/** Creates a user. Storage does not interpret the verifier. */
+export const createUser = (
+  name: string,
+  roles: readonly UserRole[] = [],
+  verifier = `verifier of ${name}`,
+): UserOperation & { readonly op: "create" } => ({
+  op: "create",
+  name,
+  roles,
+  verifier,
+  changeRequired: false,
+  suspended: false,
+  generation: "g1",
+  mockKey: "key",
+  onConflict: "fail",
+});
