@@ -24,7 +24,7 @@ async function withBacklog(): Promise<Node> {
   return eu;
 }
 
-test("a backlog is committed after 500 ms, or as soon as it is read", async () => {
+test("a backlog is committed after 1 s, or as soon as it is read", async () => {
   const eu = await withBacklog();
   const [time, stopped] = [new VirtualTime(), new VirtualTime()];
   const [idle, read] = [
@@ -33,7 +33,7 @@ test("a backlog is committed after 500 ms, or as soon as it is read", async () =
   ];
   await time.advance(100);
   for (const us of [idle, read]) await us.pullFrom(eu);
-  await time.advance(499);
+  await time.advance(999);
   expect(committedRows(idle, "nodes")).toBe(0);
   await time.advance(1);
   expect(committedRows(idle, "nodes")).toBe(CHANGES);
