@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, expect, it } from "vitest";
 import { VirtualTime } from "../../test/support/index.js";
 import { parseRegionId, type RegionId } from "../base/index.js";
-import { prometheusMetrics } from "../runtime/node/index.js";
+import { prometheusMetrics, systemRandom } from "../runtime/node/index.js";
 import { encodeRegionOperation, openRegionStorage } from "../storage/index.js";
 import type { ServiceEvent } from "./service.js";
 import { createTestService } from "./testing.js";
@@ -25,7 +25,11 @@ async function setUp() {
   const time = new VirtualTime();
   const metrics = prometheusMetrics();
   const parts = { clock: time, timers: time, metrics };
-  const { service, replicator } = createTestService(parts, {}, storage);
+  const { service, replicator } = createTestService(
+    { ...parts, random: systemRandom },
+    {},
+    storage,
+  );
   const settings = { self: EU, others: [US], strategy: "manual", driftMsMax: 1_000 } as const;
   await replicator.apply(encodeRegionOperation({ op: "settle", settings }));
   let received = 0;

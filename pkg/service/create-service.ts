@@ -9,7 +9,7 @@ import {
   type Replicator,
 } from "../replication/index.js";
 import type { SnapshotReader } from "../replication/ports/index.js";
-import type { Clock, Logger, Metrics, Timers } from "../runtime/index.js";
+import type { Clock, Logger, Metrics, Random, Timers } from "../runtime/index.js";
 import type {
   ConflictReads,
   EdgeQuery,
@@ -93,6 +93,7 @@ export interface ServiceDeps {
   readonly storage: ServiceStorage;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly random: Random;
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly authentication: AuthenticationPolicy;
@@ -213,6 +214,7 @@ class NodeService implements Service {
     const deps: UserTransactionDeps = {
       directory: this.#users,
       authenticator: this.authenticator,
+      random: this.#deps.random,
       requireLevel: (signal) => this.#levels.require("users", "stored users", signal),
       replicate: (command, given) =>
         this.#measureWrite(() => this.#replicate(command, given, undefined)),

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { settle, VirtualTime } from "../../test/support/index.js";
 import { deferred, type NodeId, toLogIndex, toTerm } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
-import { prometheusMetrics } from "../runtime/node/index.js";
+import { prometheusMetrics, systemRandom } from "../runtime/node/index.js";
 import { parseTokens, SecretDigest } from "./auth/authentication.js";
 import type { Principal } from "./auth/principal.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
@@ -12,7 +12,7 @@ import { parseTimeoutMs } from "./timeout.js";
 
 const time = new VirtualTime();
 const setUp = (deps: Partial<Parameters<typeof createTestService>[0]> = {}) =>
-  createTestService({ clock: time, timers: time, ...deps });
+  createTestService({ clock: time, timers: time, random: systemRandom, ...deps });
 const put = (id: string) => [{ op: "put_node", id }];
 const code = (run: () => unknown) => {
   try {
@@ -136,7 +136,7 @@ describe("changes", () => {
 
   it("SV-5 a waiting stream stays open across any number of entries without changes", async () => {
     const { service } = createTestService(
-      { clock: time, timers: time },
+      { clock: time, timers: time, random: systemRandom },
       { rememberedRequestsMax: 4 },
     );
     const { signal } = new AbortController();
@@ -465,7 +465,7 @@ describe("operators", () => {
 
   it("SV-5 opening a stream at a compacted position fails with COMPACTED (FC-157)", async () => {
     const { service } = createTestService(
-      { clock: time, timers: time },
+      { clock: time, timers: time, random: systemRandom },
       { rememberedRequestsMax: 2 },
     );
     for (const id of ["a", "b", "c", "d"]) await service.write(put(id));

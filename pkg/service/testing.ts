@@ -174,7 +174,7 @@ function unlessAborted(held: Promise<void>, signal?: AbortSignal): Promise<void>
  * @param machine - a storage to use instead of the memory storage
  */
 export function createTestService(
-  deps: Pick<ServiceDeps, "clock" | "timers"> & Partial<ServiceDeps>,
+  deps: Pick<ServiceDeps, "clock" | "timers" | "random"> & Partial<ServiceDeps>,
   storageOptions?: MemoryStorageOptions,
   machine?: StateMachine & ServiceStorage,
 ): { readonly service: Service; readonly replicator: DirectReplicator } {

@@ -22,7 +22,10 @@ async function serve(
   parts: Pick<Partial<HttpServerDeps>, "limits" | "tls">,
   storage?: Parameters<typeof createTestService>[1],
 ) {
-  const fixture = createTestService({ clock: systemClock, timers: systemTimers }, storage);
+  const fixture = createTestService(
+    { clock: systemClock, timers: systemTimers, random: systemRandom },
+    storage,
+  );
   ({ replicator, service } = fixture);
   lines = [];
   const logger: Logger = {

@@ -27,6 +27,7 @@ async function serve(
   ({ service, replicator } = createTestService({
     clock: systemClock,
     timers: systemTimers,
+    random: systemRandom,
     authentication: parsePasswordPolicy(options.authentication ?? "none"),
     limits: options.service,
   }));

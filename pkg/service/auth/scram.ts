@@ -1,12 +1,6 @@
-import {
-  createHash,
-  createHmac,
-  pbkdf2,
-  pbkdf2Sync,
-  randomBytes,
-  timingSafeEqual,
-} from "node:crypto";
+import { createHash, createHmac, pbkdf2, pbkdf2Sync, timingSafeEqual } from "node:crypto";
 import { promisify } from "node:util";
+import type { Random } from "../../runtime/index.js";
 import type { Principal } from "./principal.js";
 
 const ITERATIONS = 4096;
@@ -84,8 +78,8 @@ async function deriveKeys(password: string, salt: Buffer, iterations: number): P
 }
 
 /** A verifier with a random salt, in PostgreSQL's text form (RFC 5803). */
-export async function createVerifier(password: string): Promise<string> {
-  const salt = randomBytes(SALT_BYTES);
+export async function createVerifier(password: string, random: Random): Promise<string> {
+  const salt = Buffer.from(random.bytes(SALT_BYTES));
   const { storedKey, serverKey } = await deriveKeys(password, salt, ITERATIONS);
   const keys = `${storedKey.toString("base64")}:${serverKey.toString("base64")}`;
   return `SCRAM-SHA-256$${ITERATIONS}:${salt.toString("base64")}$${keys}`;

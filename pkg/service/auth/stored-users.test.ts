@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
 import { NO_POSITION } from "../../base/index.js";
 import { ReplicationError } from "../../replication/index.js";
+import { systemRandom } from "../../runtime/node/index.js";
 import { createMemoryStorage, encodeUserCommand } from "../../storage/index.js";
 import { createTestService } from "../testing.js";
 import type { UserRequest } from "../users/user-request.js";
@@ -26,7 +27,11 @@ const policyOf = (text: string) => parsePasswordPolicy(text, new ScramSalts(Buff
 function startNode(storage?: ReturnType<typeof createMemoryStorage>) {
   const time = new VirtualTime();
   const deps = { clock: time, timers: time, authentication: policyOf("root:configured") };
-  const { service, replicator } = createTestService(deps, undefined, storage);
+  const { service, replicator } = createTestService(
+    { ...deps, random: systemRandom },
+    undefined,
+    storage,
+  );
   const { authenticator } = service;
   const signIn = (user: string, password: string, source = "here") =>
     authenticator.authenticate({ kind: "basic", user, password }, source);

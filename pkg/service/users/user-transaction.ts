@@ -1,5 +1,5 @@
-import { randomBytes } from "node:crypto";
 import { type Command, type Receipt, ReplicationError } from "../../replication/index.js";
+import type { Random } from "../../runtime/index.js";
 import {
   encodeUserCommand,
   USER_OPERATIONS_MAX,
@@ -30,6 +30,7 @@ export interface UserTransactionOptions {
 export interface UserTransactionDeps {
   readonly directory: UserDirectory;
   readonly authenticator: Authenticator;
+  readonly random: Random;
   /** @throws ReplicationError `INVALID` if the format level has no users */
   requireLevel(signal: AbortSignal | undefined): Promise<void>;
   replicate(command: Command, options: UserTransactionOptions): Promise<Receipt>;
@@ -39,8 +40,6 @@ type Request<Kind extends UserRequest["kind"]> = Extract<UserRequest, { readonly
 
 const NO_AUTHENTICATION =
   "This node does not require authentication: a client that names no stored user is an administrator. Set NORNICDB_AUTH or NORNICDB_AUTH_TOKENS_FILE on every node to require it";
-
-const randomToken = (): string => randomBytes(16).toString("base64url");
 
 /**
  * The user changes of one transaction, which become one command. Each request is checked against the
@@ -152,7 +151,7 @@ export class UserTransaction {
       case "rename": {
         const { name, to, ifExists } = request;
         this.#checkNewName(to);
-        return [{ op: "rename", name, to, generation: randomToken(), ifExists }];
+        return [{ op: "rename", name, to, generation: this.#randomToken(), ifExists }];
       }
       case "drop":
         this.#checkOther(request.name, "drop");
@@ -173,11 +172,11 @@ export class UserTransaction {
       op: "create",
       name,
       roles: [...new Set(request.roles.map(toRole))],
-      verifier: await createVerifier(password),
+      verifier: await createVerifier(password, this.#deps.random),
       changeRequired,
       suspended,
-      generation: randomToken(),
-      mockKey: this.#deps.directory.mockKey ?? randomToken(),
+      generation: this.#randomToken(),
+      mockKey: this.#deps.directory.mockKey ?? this.#randomToken(),
       onConflict,
     };
   }
@@ -192,10 +191,12 @@ export class UserTransaction {
       name,
       ifExists,
       ...(roles === undefined ? {} : { roles: [...new Set(roles.map(toRole))] }),
-      ...(password === undefined ? {} : { verifier: await createVerifier(password) }),
+      ...(password === undefined
+        ? {}
+        : { verifier: await createVerifier(password, this.#deps.random) }),
       ...(changeRequired === undefined ? {} : { changeRequired }),
       ...(suspended === undefined ? {} : { suspended }),
-      ...(closesConnections ? { generation: randomToken() } : {}),
+      ...(closesConnections ? { generation: this.#randomToken() } : {}),
     };
   }
 
@@ -213,8 +214,12 @@ export class UserTransaction {
       const isWrong = error instanceof ReplicationError && error.code === "UNAUTHENTICATED";
       throw isWrong ? invalidPassword("the old password is wrong") : error;
     }
-    const verifier = await createVerifier(password);
+    const verifier = await createVerifier(password, this.#deps.random);
     return { op: "alter", name, verifier, changeRequired: false, ifVerifier: user.verifier };
+  }
+
+  #randomToken(): string {
+    return Buffer.from(this.#deps.random.bytes(16)).toString("base64url");
   }
 
   #requireAdmin(): void {

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
+import { systemRandom } from "../../runtime/node/index.js";
 import type { Health } from "../../service/index.js";
 import { createTestService } from "../../service/testing.js";
 import { encodeOperations } from "../../storage/index.js";
@@ -13,7 +14,10 @@ const notice = (payload: string) => ({ channel: "x", payload, processId: 1 });
 async function listening() {
   const time = new VirtualTime();
   const parts = { clock: time, timers: time };
-  const { service, replicator } = createTestService(parts, { rememberedRequestsMax: 2 });
+  const { service, replicator } = createTestService(
+    { ...parts, random: systemRandom },
+    { rememberedRequestsMax: 2 },
+  );
   const put = (id: string) => replicator.apply(encodeOperations([{ op: "put_node", id }]));
   await put("first");
   const feed = new NoticeFeed(service);

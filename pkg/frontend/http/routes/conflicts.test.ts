@@ -21,7 +21,11 @@ beforeEach(async () => {
   const folder = mkdtempSync(join(tmpdir(), "conflicts-"));
   folders.push(folder);
   const storage = await openRegionStorage({ path: join(folder, "graph.db") });
-  const fixture = createTestService({ clock: systemClock, timers: systemTimers }, {}, storage);
+  const fixture = createTestService(
+    { clock: systemClock, timers: systemTimers, random: systemRandom },
+    {},
+    storage,
+  );
   replicator = fixture.replicator;
   const server: HttpServer = await createHttpServer({
     service: fixture.service,

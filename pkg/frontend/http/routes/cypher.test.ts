@@ -15,6 +15,7 @@ beforeEach(async () => {
   const { service } = createTestService({
     clock: systemClock,
     timers: systemTimers,
+    random: systemRandom,
     authentication: parseTokens(
       "read reader reader-token-1234567890\nwrite writer writer-token-1234567890\n",
     ),
