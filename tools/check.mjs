@@ -1,5 +1,5 @@
-// Runs every check that main must pass, and continues after a failure. Ends with the line `N
-// passed, N failed, N skipped`.
+// Runs every check that main must pass, and continues after a failure. Ends with the result of each
+// step, the failed tests, and the line `N passed, N failed, N skipped`.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
@@ -28,6 +28,8 @@ const SIMULATIONS = {
 
 const REPORTERS = ["default", "json", "./tools/summary-reporter.mjs"];
 
+const print = (line) => process.stdout.write(`${line}\n`);
+
 /** @param root - the checkout @returns the exit code */
 export async function check(root) {
   const results = mkdtempSync(path.join(os.tmpdir(), "nornic-check-"));
@@ -36,10 +38,10 @@ export async function check(root) {
   for (const step of STEPS) counts.push(await runStep(step, { root, results }));
   counts.push(await simulations);
   rmSync(results, { recursive: true });
+  for (const { summary } of counts) print(summary);
+  for (const { failures } of counts) for (const name of failures) print(`FAILED ${name}`);
   const sum = (key) => counts.reduce((total, count) => total + count[key], 0);
-  process.stdout.write(
-    `${sum("passed")} passed, ${sum("failed")} failed, ${sum("skipped")} skipped\n`,
-  );
+  print(`${sum("passed")} passed, ${sum("failed")} failed, ${sum("skipped")} skipped`);
   return sum("failed") === 0 ? 0 : 1;
 }
 
@@ -64,8 +66,19 @@ async function runStep({ name, command, flags, isBackground }, { root, results }
   const tests = existsSync(report) ? JSON.parse(readFileSync(report, "utf8")) : undefined;
   const counts = countTests(tests, status);
   const seconds = Math.round((performance.now() - startMs) / 1000);
-  process.stdout.write(`${name}: ${counts.failed === 0 ? "ok" : "failed"} after ${seconds} s\n`);
-  return counts;
+  const summary = `${name}: ${counts.failed === 0 ? "ok" : "failed"} after ${seconds} s`;
+  return { ...counts, summary, failures: failedTests(tests, root) };
+}
+
+/** Names each failed test, and each file that failed to load, with the first line of its error. */
+export function failedTests(report, root) {
+  const firstLine = (text = "") => text.split("\n", 1)[0];
+  return (report?.testResults ?? []).flatMap(({ name, status, message, assertionResults }) => {
+    const file = path.relative(root, name);
+    const failed = assertionResults.filter((test) => test.status === "failed");
+    if (failed.length === 0) return status === "failed" ? [`${file}: ${firstLine(message)}`] : [];
+    return failed.map((test) => `${file}: ${test.title}: ${firstLine(test.failureMessages[0])}`);
+  });
 }
 
 /** @param report - vitest's JSON report, if the step wrote one @param status - the step's exit code */

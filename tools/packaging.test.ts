@@ -86,8 +86,11 @@ it("counts passed, failed and skipped tests of a vitest run", async () => {
   const vitest = (await tool("programs")).toolScript(ROOT, "vitest");
   const args = [vitest, "run", "--globals", "--reporter=json"];
   const { stdout, status } = spawnSync(process.execPath, args, { cwd: folder, encoding: "utf8" });
-  const { countTests } = await tool("check");
+  const { countTests, failedTests } = await tool("check");
   expect(countTests(JSON.parse(stdout), status)).toEqual({ passed: 1, failed: 1, skipped: 3 });
+  expect(failedTests(JSON.parse(stdout), folder)).toEqual([
+    expect.stringMatching(/a\.test\.js: b: /),
+  ]);
   expect(countTests(undefined, 1)).toEqual({ passed: 0, failed: 1, skipped: 0 });
 });
 
