@@ -49,12 +49,12 @@ describe("concurrent transactions under crashes and partitions", () => {
 /** By mode, the first seed to try: one that has exposed the bug before. */
 const PLANTED: Readonly<Record<(typeof PLANTED_BUGS)[number], readonly (number | null)[]>> = {
   // On a standalone node, locks alone exclude every writer of this simulation.
-  "versions not validated": [null, 2, 1, 1],
-  "versions read at commit": [null, 14, 8, 5],
-  "touches dropped": [null, 7, 20, 2],
+  "versions not validated": [null, 2, 2, 3],
+  "versions read at commit": [null, 14, 19, 10],
+  "touches dropped": [null, 7, 20, 11],
   "patch overwrites from a stale read": [1, 6, 2, 3],
-  "cached results dropped": [22, 32, 5, 4],
-  "request ids dropped": [22, 2, 10, 9],
+  "cached results dropped": [22, 34, 19, 15],
+  "request ids dropped": [22, 13, 15, 11],
 };
 const CASES = PLANTED_BUGS.flatMap((bug) =>
   MODES.flatMap((mode, at) => {
