@@ -53,10 +53,12 @@ export class PendingWrites {
   }
 
   resolve(call: number, receipt: Receipt): void {
-    if (receipt.index > this.lastAcknowledged.index) {
-      this.lastAcknowledged = { index: receipt.index, term: receipt.term };
-    }
+    this.acknowledge(receipt);
     this.#take(call)?.resolve(receipt);
+  }
+
+  acknowledge({ index, term }: Position): void {
+    if (index > this.lastAcknowledged.index) this.lastAcknowledged = { index, term };
   }
 
   reject(call: number, error: ReplicationError): void {

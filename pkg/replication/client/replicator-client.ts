@@ -321,7 +321,13 @@ export class ReplicatorClient implements Replicator {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#phase !== "open" && this.#phase !== "closing") throw this.#refusal();
     const order = (call: number): ToNode => ({ kind: "order", call, order: { action, args } });
-    return (await this.#request(order, options, "COMMIT_UNKNOWN")) as JsonValue;
+    const result = (await this.#request(order, options, "COMMIT_UNKNOWN")) as JsonValue;
+    // Later reads must see the new format level, whose log entry has no receipt.
+    if (action === "finish upgrade" && this.#deps.mode === "standalone") {
+      const { appliedIndex: index, term } = await this.health();
+      this.#pending.acknowledge({ index, term });
+    }
+    return result;
   }
 
   /**
