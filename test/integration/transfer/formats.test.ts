@@ -81,6 +81,7 @@ describe("export, then import", () => {
       "CREATE CONSTRAINT one FOR (p:P) REQUIRE (p.a, p.`$b`) IS NODE KEY",
       "CREATE CONSTRAINT two FOR ()-[r:R]-() REQUIRE r.w IS :: FLOAT",
       "CREATE INDEX FOR (p:P) ON (p.name)",
+      "CREATE INDEX FOR ()-[r:R]-() ON (r.since)",
       "CREATE FULLTEXT INDEX words FOR (p:P|Q) ON EACH [p.name]",
       "CREATE VECTOR INDEX near FOR (p:P) ON (p.v) OPTIONS {indexConfig: {`vector.dimensions`: 2}}",
     ])
