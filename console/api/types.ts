@@ -10,6 +10,7 @@ export interface Problem {
   readonly title: string;
   readonly detail: string;
   readonly outcome: "not_applied" | "unknown" | "applied" | "partial";
+  readonly field?: string;
   readonly hint?: string;
   readonly position?: { readonly offset: number };
 }

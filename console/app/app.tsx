@@ -31,6 +31,7 @@ export function App() {
     signIn(readStored("sessionStorage", CREDENTIALS)).catch((error: unknown) => {
       const problem = problemOf(error);
       if (problem.code === "UNAUTHENTICATED") signOut();
+      else if (problem.code === "FORBIDDEN") signOut(problem);
       else setState({ kind: "failed", problem });
     });
   useEffect(() => void connect(), []);

@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { basicAuthorization, problemOf } from "../api/client.js";
+import { Api, ApiError, basicAuthorization, problemOf } from "../api/client.js";
 import type { Problem } from "../api/types.js";
 import { Failure } from "../ui/states.js";
 
@@ -24,19 +24,64 @@ function toAuthorization(user: string, secret: string): string {
   return isBearer ? `Bearer ${secret}` : basicAuthorization(user, secret);
 }
 
+/** Replaces the password if the form has a new one. @returns the authorization to sign in with */
+async function authorize(form: FormData): Promise<string> {
+  const [user, secret] = [String(form.get("user")), String(form.get("secret"))];
+  const password = form.get("new-password");
+  if (typeof password !== "string") return toAuthorization(user, secret);
+  if (password !== form.get("repeated")) {
+    const detail = "The two new passwords differ.";
+    throw new ApiError({ code: "INVALID", title: "", detail, outcome: "not_applied" });
+  }
+  const api = new Api(basicAuthorization(user, secret));
+  await api.post("account/password", { old_password: secret, password });
+  return basicAuthorization(user, password);
+}
+
+function NewPassword() {
+  const first = useRef<HTMLInputElement>(null);
+  useEffect(() => first.current?.focus(), []);
+  return (
+    <>
+      <p role="status">You must choose a new password.</p>
+      <label>
+        New password
+        <input
+          ref={first}
+          name="new-password"
+          type="password"
+          autocomplete="new-password"
+          required
+        />
+      </label>
+      <label>
+        Repeat it
+        <input name="repeated" type="password" autocomplete="new-password" required />
+      </label>
+    </>
+  );
+}
+
 export function SignIn({ reason, onSubmit }: SignInProps) {
   const first = useRef<HTMLInputElement>(null);
   const [problem, setProblem] = useState(reason);
   const [isBusy, setBusy] = useState(false);
+  const [mustChange, setMustChange] = useState(false);
   useEffect(() => first.current?.focus(), []);
   const submit = async (event: Event) => {
     event.preventDefault();
     if (isBusy) return;
     const form = new FormData(event.currentTarget as HTMLFormElement);
     setBusy(true);
-    await onSubmit(toAuthorization(String(form.get("user")), String(form.get("secret")))).catch(
-      (error: unknown) => setProblem({ ...problemOf(error), title: "Sign-in failed" }),
-    );
+    try {
+      await onSubmit(await authorize(form));
+    } catch (error) {
+      const failure = problemOf(error);
+      const isExpired = failure.code === "FORBIDDEN" && failure.field === "password";
+      // After a refused new password, the fields stay.
+      setMustChange(isExpired || (mustChange && failure.code === "INVALID"));
+      setProblem(isExpired ? undefined : { ...failure, title: "Sign-in failed" });
+    }
     setBusy(false);
   };
   return (
@@ -59,6 +104,7 @@ export function SignIn({ reason, onSubmit }: SignInProps) {
         Password or token
         <input name="secret" type="password" autocomplete="current-password" required />
       </label>
+      {mustChange && <NewPassword />}
       {!isSecureContext && (
         <p class="muted">This connection is not encrypted. Enable TLS to protect the password.</p>
       )}

@@ -127,6 +127,30 @@ describe("the console in Chromium", requires("chromium"), () => {
       await button(page, "Sign in").waitFor();
     });
 
+    it("lets a new user choose a password, and signs the user out when dropped", async () => {
+      await rowsOf("CREATE USER grace SET PASSWORD 'first-password'");
+      await rowsOf("GRANT ROLE read TO grace");
+      const page = await browser.open(node.url);
+      const choose = async (password: string, repeated: string) => {
+        await page.getByLabel("New password").fill(password);
+        await page.getByLabel("Repeat it").fill(repeated);
+        await page.keyboard.press("Enter");
+      };
+      await signIn(page, "grace", "first-password");
+      await choose("second-password", "secnod-password");
+      await sees(page, "The two new passwords differ.");
+      await choose("short", "short");
+      await sees(page, "8 to");
+      await choose("second-password", "second-password");
+      await sees(region(page, "Schema"), "15 nodes");
+      const authorization = `Basic ${btoa("grace:second-password")}`;
+      const { body } = await httpRequest(`${node.url}/whoami`, "GET", undefined, { authorization });
+      expect(body).toMatchObject({ name: "grace", role: "read" });
+
+      await rowsOf("DROP USER grace");
+      await button(page, "Sign in").waitFor();
+    });
+
     it("shows exact integers, plans, and errors at their position, and keeps no password", async () => {
       const page = await openAs("admin");
       await button(page, "Parameters").click();
