@@ -1,7 +1,15 @@
 /** Array constructors and subscripts. */
 import { SqlError, unsupported } from "../errors.js";
 import { DIMENSIONS_MAX, tooManyDimensions } from "../types/arrays.js";
-import { elementOf, isArray, isText, type SqlType, typeInfo } from "../types/types.js";
+import {
+  elementOf,
+  isArray,
+  isNumber,
+  isOid,
+  isText,
+  type SqlType,
+  typeInfo,
+} from "../types/types.js";
 import { type CastContext, cast } from "./casts.js";
 import { meteredArray } from "./metering.js";
 import { call, list, literal, outputName, runsOf, type Sql, sql } from "./tree.js";
@@ -51,8 +59,30 @@ export const flattened = ({ sql: array, type }: Typed): Sql =>
 export const arrayOfQuery = (query: Sql, type: SqlType): Typed =>
   arrayOfInputs(sql`(${meteredArray(outputName(0), sql`(${query})`)})`, type);
 
-/** `array[index]…`, and the same of `jsonb` */
+/** `array[index]…`, and the same of `jsonb`. The subscripts of NULL are not evaluated. */
 export function subscript(
+  array: Typed,
+  indexes: readonly Typed[],
+  context: CastContext,
+  position: number,
+): Typed {
+  const element = elementAt(array, indexes, context, position);
+  const cannotFail = indexes.every(
+    (index) => index.sql.children.length === 0 && ["unknown", "int2", "int4"].includes(index.type),
+  );
+  if (cannotFail) return element;
+  return { ...element, sql: sql`CASE WHEN (${array.sql}) IS NOT NULL THEN ${element.sql} END` };
+}
+
+/** A subscript needs an assignment cast to `integer`, which strings, booleans and JSON lack. */
+function integerSubscript(index: Typed, context: CastContext, position: number): Sql {
+  if (index.type === "unknown" || isNumber(index.type) || isOid(index.type))
+    return cast(index, "int4", context).sql;
+  const hint = "cast it to integer";
+  throw new SqlError("42804", "array subscript must have type integer", { position, hint });
+}
+
+function elementAt(
   array: Typed,
   indexes: readonly Typed[],
   context: CastContext,
@@ -65,7 +95,7 @@ export function subscript(
     return { sql: call("_json_path", array.sql, path, literal("jsonb")), type: "jsonb" };
   }
   if (indexes.length > DIMENSIONS_MAX) throw tooManyDimensions();
-  const all = indexes.map((index) => cast(index, "int4", context).sql);
+  const all = indexes.map((index) => integerSubscript(index, context, position));
   if (array.type === "int2vector" || array.type === "oidvector")
     return {
       sql: sql`(SELECT value FROM json_each(_vector_items(${array.sql})) WHERE key = ${all[0] as Sql})`,
