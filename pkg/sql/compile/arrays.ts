@@ -12,7 +12,7 @@ import {
 } from "../types/types.js";
 import { type CastContext, cast } from "./casts.js";
 import { meteredArray } from "./metering.js";
-import { call, list, literal, outputName, runsOf, type Sql, sql } from "./tree.js";
+import { call, hasTrait, list, literal, outputName, runsOf, type Sql, sql, TRAIT } from "./tree.js";
 import type { Typed } from "./typed.js";
 import { unified } from "./unify.js";
 
@@ -67,11 +67,14 @@ export function subscript(
   position: number,
 ): Typed {
   const element = elementAt(array, indexes, context, position);
-  const cannotFail = indexes.every(
-    (index) => index.sql.children.length === 0 && ["unknown", "int2", "int4"].includes(index.type),
-  );
-  if (cannotFail) return element;
+  if (!indexes.some(canFailPerRow)) return element;
   return { ...element, sql: sql`CASE WHEN (${array.sql}) IS NOT NULL THEN ${element.sql} END` };
+}
+
+/** PostgreSQL evaluates a constant subscript during planning, so it fails for a NULL array too. */
+function canFailPerRow({ sql: index, type }: Typed): boolean {
+  if (index.kind === "column") return type !== "int2" && type !== "int4";
+  return hasTrait(index, TRAIT.column | TRAIT.volatile);
 }
 
 /** A subscript needs an assignment cast to `integer`, which strings, booleans and JSON lack. */

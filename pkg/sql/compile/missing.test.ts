@@ -58,3 +58,13 @@ it.each([
 ])("reports limit %# of SQLite in its own words", (text, code, message) => {
   expect(() => database.run(text)).toThrow(expect.objectContaining({ code, message }));
 });
+
+it.each([
+  ["SELECT generate_series(1, 3) LIMIT '1'::text OFFSET '1'::text", "2"],
+  ["SELECT format(12)", "12"],
+  ["SELECT jsonb_extract_path('[7, 8]', 1)", "8"],
+  ["SELECT percentile_disc('1'::text) WITHIN GROUP (ORDER BY 4)", "4"],
+  ["SELECT string_to_table(102, 0)", "1\n2"],
+])("%s needs no cast, as the SQL guide lists", (statement, rows) => {
+  expect(database.show(statement)).toBe(rows);
+});
