@@ -59,7 +59,7 @@ export const flattened = ({ sql: array, type }: Typed): Sql =>
 export const arrayOfQuery = (query: Sql, type: SqlType): Typed =>
   arrayOfInputs(sql`(${meteredArray(outputName(0), sql`(${query})`)})`, type);
 
-/** `array[index]…`, and the same of `jsonb`. The subscripts of NULL are not evaluated. */
+/** `array[index]…` or `jsonb[key]…`. For a NULL container, per-row subscripts are skipped. */
 export function subscript(
   array: Typed,
   indexes: readonly Typed[],
