@@ -46,6 +46,7 @@ import {
 } from "./context.js";
 import { checkDependentViews } from "./dependent-views.js";
 import { checkIndexExpressions } from "./index-expressions.js";
+import { pinViewColumns } from "./pin-view-columns.js";
 import { putTable } from "./put-table.js";
 import { withQualifiedSequences } from "./qualified-names.js";
 import { registerReferences, unregisterReferences, withoutReferencesTo } from "./references.js";
@@ -71,6 +72,9 @@ export function alterTable(
   checkCalledSequences(after, table, ddl);
   checkExpressions(after, ddl);
   putTable(table, after, ddl.changes);
+  const names = addedColumns(table, steps);
+  const position = steps[0]?.position ?? 1;
+  if (names.length > 0) pinViewColumns({ before: table, after, names, position }, ddl);
   unregisterReferences(table, new Set(), ddl);
   registerReferences(after, ddl);
   if (after.name !== table.name) {
@@ -93,6 +97,14 @@ export function alterTable(
       error.message,
     );
   }
+}
+
+/** Omits the columns that `IF NOT EXISTS` skips. */
+function addedColumns(table: TableDefinition, steps: readonly AlterAction[]): readonly string[] {
+  const dropped = steps.flatMap((step) => (step.kind === "drop-column" ? step.column : []));
+  return steps
+    .flatMap((step) => (step.kind === "add-column" ? step.column.name : []))
+    .filter((name) => dropped.includes(name) || !table.columns.some((one) => one.name === name));
 }
 
 /** Updates the foreign keys that reference a renamed table, because they store its name. */

@@ -1,12 +1,9 @@
-import { inStoredView, type Relations } from "../compile/relations.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { AlterAction, Select } from "../parser/ast.js";
-import { prepareQuery } from "../prepare.js";
-import { primaryKeyOf, type TableDefinition, type VersionedTable } from "../tables/definition.js";
-import { tableRelation } from "../tables/relation.js";
+import { unsupported } from "../errors.js";
+import type { AlterAction } from "../parser/ast.js";
+import { primaryKeyOf, type TableDefinition } from "../tables/definition.js";
 import { type DdlContext, dependentObjects } from "./context.js";
 import { dropRelations } from "./drop.js";
-import { viewRelation } from "./views.js";
+import { analyzeView, bindsEqually, namesColumn, withColumnNames } from "./view-analysis.js";
 
 /**
  * Rejects an ALTER TABLE action that would break a view, or with CASCADE drops the view. A view is
@@ -29,7 +26,7 @@ export function checkDependentViews(
   const views = ddl.tables.filter(
     (one) =>
       one.view?.dependencies.includes(table.name) &&
-      (kind === "rename" || usesColumn(one, table, step.column, ddl)),
+      (step.kind === "rename" || usesColumn(one, table, step, ddl)),
   );
   const name = views[0]?.name;
   if (name === undefined) return;
@@ -53,7 +50,8 @@ function checkGroupingViews(
   const unique = table.unique.filter((one) => one.name !== name);
   const after = { ...table, primary: null, unique };
   const views = ddl.tables.filter(
-    (one) => one.view?.dependencies.includes(table.name) && isBrokenBy(one, after, ddl),
+    (one) =>
+      one.view?.dependencies.includes(table.name) && analyzeView(one, after, ddl) === undefined,
   );
   if (views.length > 0 && !isCascade)
     throw dependentObjects(`constraint ${name} on table ${table.name}`, `view ${views[0]?.name}`);
@@ -61,28 +59,30 @@ function checkGroupingViews(
 }
 
 function usesColumn(
-  view: VersionedTable,
+  view: TableDefinition,
   table: TableDefinition,
-  column: string,
+  step: Extract<AlterAction, { readonly kind: "rename-column" | "set-type" | "drop-column" }>,
   ddl: DdlContext,
 ): boolean {
-  const columns = table.columns.map((one) => (one.name === column ? { ...one, name: "\0" } : one));
-  return isBrokenBy(view, { ...table, columns }, ddl);
-}
-
-/** Whether a view's query fails, or lacks an output, with this definition of a table. */
-function isBrokenBy(view: VersionedTable, table: TableDefinition, ddl: DdlContext): boolean {
-  const find: Relations["find"] = (path, position) => {
-    const found = ddl.relations.find(path, position);
-    return found.table?.name === table.name ? tableRelation(table, false) : found;
-  };
-  const select = viewRelation(view).view?.select as Select;
-  try {
-    const options = { relations: inStoredView({ find }), text: ddl.context.text, types: [] };
-    const outputs = prepareQuery({ kind: "select", select }, options)?.columns ?? [];
-    return !view.view?.outputs.every((name) => outputs.some((one) => one.name === name));
-  } catch (error) {
-    if (error instanceof SqlError) return true;
-    throw error;
+  const { column, position } = step;
+  const exists = (name: string) => table.columns.some((one) => one.name === name);
+  // An unknown column, or a new name that is taken, fails later with its own error.
+  if (!exists(column) || (step.kind === "rename-column" && exists(step.name))) return false;
+  const analysis = analyzeView(view, table, ddl);
+  if (analysis === undefined) return true;
+  const isExpanded = analysis.references.some((one) => one.isExpanded);
+  const renamedTo = (next: string) =>
+    withColumnNames(table, (name) => (name === column ? next : name));
+  if (step.kind === "rename-column")
+    return (
+      (isExpanded && analysis.showsStarNames) ||
+      !bindsEqually(view, [table, renamedTo(step.name)], ddl)
+    );
+  if (analysis.references.some(({ isRenamed }) => isRenamed)) {
+    const what = `Changing the columns of a table that the view ${view.name} names by position`;
+    throw unsupported(what, position, "drop the view first");
   }
+  if ((isExpanded && analysis.isPositional) || namesColumn(view, table, column, ddl)) return true;
+  // A leading NUL marks a dropped column.
+  return analyzeView(view, renamedTo("\0"), ddl) === undefined;
 }

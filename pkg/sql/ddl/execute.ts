@@ -25,6 +25,7 @@ import {
 } from "./context.js";
 import { dependentViews, dropSchemas, dropTables } from "./drop.js";
 import { createIndex, dropIndex, renameIndex } from "./indexes.js";
+import { pinViewColumns } from "./pin-view-columns.js";
 import { putTable } from "./put-table.js";
 import { withQualifiedSequences } from "./qualified-names.js";
 import { registerReferences } from "./references.js";
@@ -231,6 +232,9 @@ function createView(command: CreateView, ddl: DdlContext): void {
     comment: before?.columns[at]?.comment,
   }));
   putTable(before, { ...after, columns, comment: before?.comment }, ddl.changes);
+  const names = columns.slice(before?.columns.length).map((column) => column.name);
+  if (before !== undefined && names.length > 0)
+    pinViewColumns({ before, after, names, position }, ddl);
   // Make the commit fail if a relation that the view reads is dropped or altered concurrently.
   for (const used of after.view?.dependencies ?? []) {
     const table = ddl.tables.find((one) => one.name === used);
