@@ -1,7 +1,7 @@
 import { DEFAULT_PATH, type Relation, type Relations } from "../compile/relations.js";
 import { oneNamed } from "../compile/scope.js";
 import { quoteText } from "../compile/typed.js";
-import { SqlError } from "../errors.js";
+import { SqlError, unsupported } from "../errors.js";
 import type { Name } from "../parser/ast.js";
 import {
   type RelationName,
@@ -266,6 +266,9 @@ export class Catalog implements Relations, Naming {
       const isList = name.startsWith("_") || name.endsWith("[]");
       const known = typeNamed(isList ? name.replace(/^_|\[\]$/g, "") : name);
       if (known !== undefined) return typeInfo(isList ? `${known}[]` : known).oid;
+      const schemas = schema === undefined ? this.searchPath : [schema];
+      if (this.#oidIn(schemas, name.replace(/\[\]$/, "")) !== undefined)
+        throw unsupported(`The row type of ${text}`);
       throw new SqlError("42704", `type "${text}" does not exist`);
     }
     if (type === "regnamespace") {

@@ -1,4 +1,4 @@
-import { unsupported } from "../errors.js";
+import { SqlError, unsupported } from "../errors.js";
 import type { Lock, Name, Select, SelectCore, Source, Target } from "../parser/ast.js";
 import { unqualifiedName } from "../tables/definition.js";
 import { ROW_KEY, targetRelation } from "../tables/relation.js";
@@ -72,4 +72,15 @@ export function lockedRows(
         return call("_lock", literal(space), key, Number(lock.isShared), literal(lock.wait));
       }),
   };
+}
+
+/** In a query that aggregates, the row keys are ungrouped columns at the position of the clause. */
+export function withoutAggregates<T>({ position }: Lock, compile: () => T): T {
+  try {
+    return compile();
+  } catch (error) {
+    if (error instanceof SqlError && error.code === "42803" && error.details.position === position)
+      throw unsupported("FOR UPDATE with aggregate functions or HAVING", position);
+    throw error;
+  }
 }

@@ -14,6 +14,7 @@ import {
 import { bitwise, calculate, operandType, prefixed, raise } from "./arithmetic.js";
 import { type CastContext, cast, decide } from "./casts.js";
 import { missingOperator } from "./missing.js";
+import { temporalComparand } from "./temporal-casts.js";
 import { isTemporal, temporalArithmetic } from "./temporal-operators.js";
 import { call, collated, hasTrait, infix, literal, type Sql, sql, TRAIT } from "./tree.js";
 import type { Typed } from "./typed.js";
@@ -125,7 +126,7 @@ function asInteger({ sql: value }: Typed, operator: string, isRight: boolean): S
 export function comparand(value: Typed, type: SqlType, context: CastContext): Sql {
   const isExact = isInteger(type) || (type === "float8" && value.type !== "int8");
   if (isInteger(value.type) && isExact) return value.sql;
-  return sortable(cast(value, type, context));
+  return temporalComparand(value.sql, value.type, type) ?? sortable(cast(value, type, context));
 }
 
 /** Whether SQLite must compare values of the type by a key that `sortable` computes. */

@@ -15,7 +15,7 @@ import { type CastContext, cast, decide } from "./casts.js";
 import { outputNames, type SelectClauses, selectSql } from "./clauses.js";
 import { setOperationSql, withCollations } from "./duplicates.js";
 import { ExpressionCompiler, type Query } from "./expressions.js";
-import { lockedRows, withKeyed } from "./locked-rows.js";
+import { lockedRows, withKeyed, withoutAggregates } from "./locked-rows.js";
 import { checkSortable, sortable } from "./operators.js";
 import { inStoredView, type Relations } from "./relations.js";
 import { Scope } from "./scope.js";
@@ -104,7 +104,7 @@ export class SelectCompiler extends ExpressionCompiler {
     const isNamed = (name: string) =>
       this.#known.has(name) || select.with.some(({ alias }) => alias.name === name);
     const found = lockedRows({ ...select, body }, lock, { relations: this.#relations, isNamed });
-    const { sql: rows, columns } = this.select(found.select, outer);
+    const { sql: rows, columns } = withoutAggregates(lock, () => this.select(found.select, outer));
     for (const table of found.tables) this.#recorder.lock(table, "row share");
     const locks = found.locks(columns.length);
     const shown = columns.slice(0, -locks.length);

@@ -15,6 +15,19 @@ const CASTS: Readonly<Record<string, readonly string[]>> = {
   "interval time": ["_interval_to_time"],
 };
 
+/** The same for the operands of a comparison, which may be outside the range of the other type. */
+const COMPARANDS: typeof CASTS = {
+  "date timestamp": ["_date_comparand"],
+  "date timestamptz": ["_date_comparand", "_local_comparand"],
+  "timestamp timestamptz": ["_local_comparand"],
+};
+
+const applied = (names: readonly string[] | undefined, value: Sql): Sql | undefined =>
+  names?.reduce((argument, name) => call(name, argument), value);
+
+export const temporalComparand = (value: Sql, from: SqlType, to: SqlType): Sql | undefined =>
+  applied(COMPARANDS[`${from} ${to}`], value);
+
 /** @returns undefined unless there is a cast between these date and time types */
 export const temporalCast = (value: Sql, from: SqlType, to: SqlType): Sql | undefined =>
-  CASTS[`${from} ${to}`]?.reduce((argument, name) => call(name, argument), value);
+  applied(CASTS[`${from} ${to}`], value);

@@ -1,5 +1,5 @@
 import { resolveWritable } from "../dml/compile.js";
-import { SqlError } from "../errors.js";
+import { SqlError, unsupported } from "../errors.js";
 import type { DdlCommand, DropCommand, IndexKeySpec, Name } from "../parser/ast.js";
 import { parseExpression } from "../parser/commands.js";
 import {
@@ -133,6 +133,9 @@ export function withIndexChange(
 export function renameIndex(command: Omit<Of<"rename-index">, "kind">, ddl: DdlContext): void {
   const { path, ifExists, name, position } = command;
   const before = path.at(-1)?.text as string;
+  const stored = resolveName(path, ddl);
+  if (ddl.tables.some((one) => one.name === stored))
+    throw unsupported("ALTER INDEX of a table or view", position, "use ALTER TABLE");
   const table = findIndexTable(path, position, ddl);
   if (table === undefined) {
     if (ifExists) return;

@@ -34,6 +34,12 @@ ALTER TABLE t SET SCHEMA other | SET SCHEMA
 ALTER TABLE t ADD CHECK (id > 1) NOT VALID | NOT VALID
 ALTER TABLE t RENAME name TO title | view v
 ALTER TABLE t RENAME TO u | view v
+ALTER INDEX t RENAME TO u | ALTER INDEX of a table
+CREATE VIEW w (a, b) AS SELECT id, id FROM t | two columns named "id"
+CREATE UNIQUE INDEX ON t (name) WHERE id > 0; INSERT INTO t VALUES (2) ON CONFLICT (name) WHERE id > 1 DO NOTHING | predicate
+INSERT INTO t AS excluded VALUES (1) ON CONFLICT (id) DO UPDATE SET name = 'x' | named "excluded"
+SELECT 't[]'::regtype | row type of t[]
+SELECT * FROM collation for ('x'::text) c | COLLATION FOR
 DROP SCHEMA public CASCADE | public
 GRANT SELECT ON t TO PUBLIC | GRANT`
   .trim()

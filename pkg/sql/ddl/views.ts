@@ -1,7 +1,7 @@
 import type { CastContext } from "../compile/casts.js";
 import type { Relation, Relations } from "../compile/relations.js";
 import { SelectCompiler } from "../compile/selects.js";
-import { SqlError } from "../errors.js";
+import { SqlError, unsupported } from "../errors.js";
 import type { CreateView, Select } from "../parser/ast.js";
 import { parseStatements } from "../parser/commands.js";
 import { nodesOf } from "../parser/walk.js";
@@ -12,6 +12,9 @@ function selectOf(text: string): Select {
   const command = parseStatements(text, { isStored: true })[0]?.command;
   return (command as { readonly select: Select }).select;
 }
+
+const duplicateIn = (names: readonly string[]) =>
+  names.find((one, at) => names.indexOf(one) !== at);
 
 /** A view as a relation. Its query is compiled at each use. */
 export function viewRelation(table: TableDefinition): Relation {
@@ -64,11 +67,15 @@ export function newView(
     isNotNull: false,
     default: null,
   }));
-  for (const list of [outputs, own.map((column) => column.name)]) {
-    const duplicate = list.find((one, at) => list.indexOf(one) !== at);
-    if (duplicate !== undefined)
-      throw new SqlError("42701", `column "${duplicate}" specified more than once`, { position });
-  }
+  const duplicate = duplicateIn(own.map((column) => column.name));
+  if (duplicate !== undefined)
+    throw new SqlError("42701", `column "${duplicate}" specified more than once`, { position });
+  if (duplicateIn(outputs) !== undefined)
+    throw unsupported(
+      `A view whose query returns two columns named "${duplicateIn(outputs)}"`,
+      position,
+      "give them different names with AS",
+    );
   const view = {
     text: withQualifiedRelations(text, bindings),
     outputs,

@@ -336,6 +336,8 @@ class WriteCompiler {
         hint: "For example, ON CONFLICT (column_name).",
       });
     }
+    if (this.#name === "excluded")
+      throw unsupported('DO UPDATE of a table named "excluded"', position, "give it an alias");
     const ordinals = set.map((one) => this.#ordinal(one.column, one.position));
     this.#checkOnce(set, ordinals);
     const values = set.map(({ value }, index) => this.#assigned(value, ordinals[index] as number));

@@ -18,8 +18,10 @@ import {
   zoneOfConstructor,
 } from "../temporal/constructors.js";
 import {
+  dateToComparand,
   dateToTimestamp,
   instantToTimestamp,
+  timestampToComparand,
   timestampToDate,
   timestampToInstant,
   timestampToTime,
@@ -86,6 +88,7 @@ const INTERVAL_FUNCTIONS: Functions = {
 /** The functions that do not depend on the session's time zone. */
 const LOCAL_FUNCTIONS: Functions = {
   date_to_timestamp: dateToTimestamp,
+  date_comparand: dateToComparand,
   timestamp_to_date: timestampToDate,
   timestamp_to_time: timestampToTime,
   round_time: (micros: bigint, digits: bigint) => roundMicros(micros, Number(digits)),
@@ -129,6 +132,7 @@ export function timeFunctions(context: FunctionContext): Functions {
     clock_timestamp: () => context.clock(),
     to_local: (instant: bigint) => instantToTimestamp(instant, zone()),
     from_local: (local: bigint) => timestampToInstant(local, zone()),
+    local_comparand: (local: bigint) => timestampToComparand(local, zone()),
     add_to_timestamptz: (instant: bigint, packed: string) =>
       addInterval(instant, unpack(packed), zone()),
     age_timestamptz: (later: bigint, earlier: bigint) => pack(age(later, earlier, zone())),

@@ -251,6 +251,7 @@ export class SelectParser extends ExpressionParser {
     if (this.isWord("xmltable") && this.isSymbol("(", 1)) throw unsupported("XMLTABLE", position);
     if (this.isWord("cast") || this.isWord("current_date") || this.isWord("current_timestamp"))
       throw unsupported(`${this.token.text.toUpperCase()} in FROM`, position);
+    if (this.isWord("collation", "for")) throw unsupported("COLLATION FOR", position);
     if (this.takeWord("only") && this.isSymbol("("))
       return this.#relation(
         this.inParentheses(() => this.path()),

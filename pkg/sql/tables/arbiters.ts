@@ -1,13 +1,14 @@
 import { oneNamed } from "../compile/scope.js";
-import { SqlError } from "../errors.js";
+import { SqlError, unsupported } from "../errors.js";
 import type { Expression, Name, OnConflict } from "../parser/ast.js";
 import { parseExpression } from "../parser/commands.js";
+import { columnsIn } from "../parser/walk.js";
 import { indexKeysOf, type TableDefinition, type TableIndex } from "./definition.js";
 
 /**
  * Infers the unique indexes that the target of ON CONFLICT names. A partial index qualifies if the
  * target's WHERE clause repeats each condition of its predicate.
- * @throws SqlError `42P10` or `42704` if there is none
+ * @throws SqlError `42P10` or `42704` if there is none, `0A000` if the clause may imply a predicate
  */
 export function arbitersOf(
   table: TableDefinition,
@@ -39,9 +40,16 @@ export function arbitersOf(
     return required.every((one) => given.includes(canonical(one)));
   });
   if (found.length > 0) return found;
+  const hint = candidates[0] && `repeat the index's predicate: WHERE ${candidates[0].where}`;
+  // PostgreSQL also accepts a clause that implies the predicate, as `a > 1` implies `a > 0`.
+  const columnsOf = (condition: Expression) => columnsIn(condition).map(canonical);
+  const named = on.where === null ? [] : columnsOf(on.where);
+  const mayImply = ({ where = "" }: TableIndex) =>
+    columnsOf(parseExpression(where)).some((column) => named.includes(column));
+  if (candidates.some(mayImply))
+    throw unsupported("An ON CONFLICT predicate that differs from the index's", position, hint);
   const message =
     "there is no unique or exclusion constraint matching the ON CONFLICT specification";
-  const hint = candidates[0] && `repeat the index's predicate: WHERE ${candidates[0].where}`;
   throw new SqlError("42P10", message, { position, hint });
 }
 

@@ -8,6 +8,7 @@ import {
   isInfiniteDate,
   SECOND,
   splitMicros,
+  TIMESTAMP_END,
   TIMESTAMP_INFINITY,
 } from "../types/datetime.js";
 import type { Interval } from "../types/interval.js";
@@ -19,6 +20,18 @@ export function dateToTimestamp(days: bigint): bigint {
   if (isInfiniteDate(days)) return (days / DATE_INFINITY) * TIMESTAMP_INFINITY;
   return checkTimestamp(days * DAY_MICROS);
 }
+
+/** Later than every finite timestamp, in every time zone. */
+const BEYOND_TIMESTAMPS = TIMESTAMP_END + 8n * DAY_MICROS;
+
+/** For a comparison, which also accepts the dates that no timestamp can hold. */
+export function dateToComparand(days: bigint): bigint {
+  if (isInfiniteDate(days)) return dateToTimestamp(days);
+  return days * DAY_MICROS < BEYOND_TIMESTAMPS ? days * DAY_MICROS : BEYOND_TIMESTAMPS;
+}
+
+export const timestampToComparand = (local: bigint, zone: TimeZone): bigint =>
+  isInfinite(local) || local === BEYOND_TIMESTAMPS ? local : toInstant(local, zone);
 
 export const timestampToDate = (local: bigint): bigint =>
   isInfinite(local) ? (local / TIMESTAMP_INFINITY) * DATE_INFINITY : floorDiv(local, DAY_MICROS);

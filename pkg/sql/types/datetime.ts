@@ -28,7 +28,7 @@ const DATE_END = BigInt(daysOf(5_874_898, 1, 1));
 const TIMESTAMP_MIN = DATE_MIN * DAY_MICROS;
 /** PostgreSQL counts from 2000, so its 64 bits reach 30 years further. */
 const POSTGRES_TIMESTAMP_END = BigInt(daysOf(294_277, 1, 1)) * DAY_MICROS;
-const TIMESTAMP_END = BigInt(daysOf(294_247, 1, 1)) * DAY_MICROS;
+export const TIMESTAMP_END = BigInt(daysOf(294_247, 1, 1)) * DAY_MICROS;
 
 export function outOfRange(type: string, input?: string): SqlError {
   return new SqlError("22008", `${type} out of range${input === undefined ? "" : `: "${input}"`}`);
