@@ -7,7 +7,7 @@ beforeAll(async () => {
   const rows = "SELECT g, nullif(g % 40, 7), 'n' || g % 9 FROM generate_series(1, 60) g";
   database.run(`CREATE TABLE plain (id int, ref int, name text); INSERT INTO plain ${rows};
     CREATE TABLE indexed (id int PRIMARY KEY, ref int, name text); INSERT INTO indexed ${rows};
-    CREATE INDEX ON indexed (ref, name); CREATE SEQUENCE pairs`);
+    CREATE INDEX ON indexed (ref, name)`);
 });
 afterAll(() => database.close());
 
@@ -28,7 +28,11 @@ it.each([
   expect(rowsOf("plain")).toContain("\n");
 });
 
-it("a LEFT JOIN on an indexed column examines only the matching rows", () => {
-  database.run("SELECT * FROM plain a LEFT JOIN indexed b ON nextval('pairs') > 0 AND b.id = a.id");
-  expect(database.show("SELECT nextval('pairs')")).toBe("61");
+it.each([
+  ["left_pairs", "plain a LEFT JOIN indexed b"],
+  ["right_pairs", "indexed b RIGHT JOIN plain a"],
+])("an outer join on an indexed column examines only the matching rows: %s", (pairs, join) => {
+  database.run(`CREATE SEQUENCE ${pairs}`);
+  database.run(`SELECT * FROM ${join} ON nextval('${pairs}') > 0 AND b.id = a.id`);
+  expect(database.show(`SELECT nextval('${pairs}')`)).toBe("61");
 });

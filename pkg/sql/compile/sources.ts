@@ -87,9 +87,8 @@ export function compileFrom(sources: readonly Source[], scope: Scope, parts: Sou
   };
   for (const source of sources) {
     const next = scope.within("FROM", () => compileSource(source, scope, parts, false));
-    const isOuter = source.kind === "join" && hasOuterRight(source);
     const isFirst = all.sql === EMPTY;
-    const item = isOuter && !isFirst ? sql`(${next.sql})` : next.sql;
+    const item = hasFullJoin(source) && !isFirst ? sql`(${next.sql})` : next.sql;
     all = {
       sql: isFirst ? item : list([all.sql, item]),
       tables: [...all.tables, ...next.tables],
@@ -108,9 +107,10 @@ export function compileFrom(sources: readonly Source[], scope: Scope, parts: Sou
   return all;
 }
 
-const hasOuterRight = (source: Source): boolean =>
+/** Whether the chain of joins has a FULL JOIN outside of parentheses, as SQLite receives it. */
+const hasFullJoin = (source: Source): boolean =>
   source.kind === "join" &&
-  (source.join === "right" || source.join === "full" || hasOuterRight(source.left));
+  (source.join === "full" || hasFullJoin(source.join === "right" ? source.right : source.left));
 
 /** @param isEnclosed - SQLite may finish this join before it evaluates the WHERE clause */
 function compileSource(
@@ -120,7 +120,7 @@ function compileSource(
   isEnclosed: boolean,
 ): From {
   if (source.kind === "join")
-    return compileJoin(source, scope, parts, isEnclosed || hasOuterRight(source));
+    return compileJoin(source, scope, parts, isEnclosed || hasFullJoin(source));
   if (source.kind === "call") return compileCall(source, scope, parts);
   const alias = parts.nextName();
   if (source.kind === "select") {
@@ -335,11 +335,12 @@ function compileLists(
   return single(rows, sqlName, tableOf(alias, call.name, columns, sqlName, position));
 }
 
+/** SQLite uses no index for the inner side of a RIGHT JOIN, so its operands are swapped. */
 const WORDS = {
   inner: "JOIN",
   cross: "JOIN",
   left: "LEFT JOIN",
-  right: "RIGHT JOIN",
+  right: "LEFT JOIN",
   full: "FULL JOIN",
 };
 
@@ -350,15 +351,17 @@ function compileJoin(
   isEnclosed: boolean,
 ): From {
   const before = scope.tables;
-  const left = compileSource(join.left, scope, parts, isEnclosed);
+  const isSwapped = join.join === "right";
+  const left = compileSource(join.left, scope, parts, isEnclosed || isSwapped);
   scope.tables = [...before, ...left.tables];
-  const right = compileSource(join.right, scope, parts, true);
+  const right = compileSource(join.right, scope, parts, isEnclosed || !isSwapped);
   if ((join.join === "right" || join.join === "full") && namesAny(right.sql, left.items)) {
     const message = "the combining JOIN type must be INNER or LEFT for a LATERAL reference";
     throw new SqlError("42P10", message, { position: join.position });
   }
   const joined = [...left.tables, ...right.tables];
-  const items = [...left.items, ...right.items];
+  const [outer, inner] = isSwapped ? [right, left] : [left, right];
+  const items = [...outer.items, ...inner.items];
   scope.tables = joined;
   scope.rowTables = items;
   const { tables, conditions } =
@@ -374,21 +377,23 @@ function compileJoin(
   }
   // An outer join tests ON before WHERE, so its cancellation points belong in ON. The first table
   // has no ON clause; a function, which can be endless, gets one from a join with a single row.
-  const on = [...(isEnclosed || join.join === "left" ? right.watches : []), ...conditions];
-  if (join.join === "left" && join.right.kind !== "join")
-    on.push(...leftJoinLookups(right.items[0] as Table, conditions));
-  const leftSql =
-    isEnclosed && join.left.kind === "call"
-      ? sql`${left.sql} JOIN (SELECT 1) ON ${left.watches[0] as Sql}`
-      : left.sql;
-  const rightSql = join.right.kind === "join" ? sql`(${right.sql})` : right.sql;
-  const both = sql`${leftSql} ${verbatim(WORDS[join.join])} ${rightSql}`;
+  const isLeft = join.join === "left" || isSwapped;
+  const [outerSource, innerSource] = isSwapped ? [join.right, join.left] : [join.left, join.right];
+  const on = [...(isEnclosed || isLeft ? inner.watches : []), ...conditions];
+  if (isLeft && innerSource.kind !== "join")
+    on.push(...leftJoinLookups(inner.items[0] as Table, conditions));
+  const outerSql =
+    isEnclosed && outerSource.kind === "call"
+      ? sql`${outer.sql} JOIN (SELECT 1) ON ${outer.watches[0] as Sql}`
+      : outer.sql;
+  const innerSql = innerSource.kind === "join" ? sql`(${inner.sql})` : inner.sql;
+  const both = sql`${outerSql} ${verbatim(WORDS[join.join])} ${innerSql}`;
   return {
     sql: on.length === 0 ? both : sql`${both} ON ${list(on, " AND ")}`,
     tables: join.alias ? [aliased(tables, join.alias, join.position)] : tables,
     items,
     isWatched: false,
-    watches: join.join === "left" ? left.watches : [...left.watches, ...right.watches],
+    watches: isLeft ? outer.watches : [...outer.watches, ...inner.watches],
     filters: new Map([...left.filters, ...right.filters]),
   };
 }

@@ -37,6 +37,9 @@ describe("cancellation", () => {
     `SELECT count(*) FROM t LEFT JOIN ${endless} g ON g < 0`,
     `SELECT count(*) FROM ${endless} g FULL JOIN (SELECT 1 WHERE false) e ON g < 0 WHERE g < 0`,
     `SELECT count(*) FROM t LEFT JOIN (${endless} g LEFT JOIN t u ON false) ON g < 0`,
+    `SELECT count(*) FROM ${endless} g RIGHT JOIN t ON g < 0`,
+    `SELECT count(*) FROM t RIGHT JOIN ${endless} g ON false WHERE g < 0`,
+    `SELECT count(*) FROM ${endless} g LEFT JOIN t u ON false RIGHT JOIN t ON g < 0`,
     `SELECT 1 WHERE EXISTS (SELECT FROM ${endless} g WHERE g < 0)`,
     "WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n FROM r) SELECT n FROM r WHERE n < 0",
     `SELECT max(id) OVER (ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING EXCLUDE CURRENT ROW)
