@@ -38,7 +38,9 @@ export function pinViewColumns(added: AddedColumns, ddl: DdlContext): void {
       isRebound ? !isPinned(one) : one.isRenamed || (one.isExpanded && analysis.isPositional),
     );
     if (affected.length === 0 && !isRebound) continue;
-    const kept = after.columns.map((column) => column.name).filter((one) => !names.includes(one));
+    const kept = after.columns
+      .map((column) => column.name)
+      .filter((one) => !names.includes(one) && !one.startsWith("\0"));
     const used = kept.filter((column) => namesColumn(stored, before, column, ddl));
     const text = [...affected]
       .sort((a, b) => b.source.position - a.source.position)

@@ -6,7 +6,8 @@ import { dialFixture, dialPostgres, WireClient } from "../../support/sql/wire-cl
 
 const SCHEMA = `
   CREATE TABLE a (k int PRIMARY KEY, x int, spare int);
-  CREATE TABLE b (k int, y int, z int);
+  CREATE TABLE b (k int, dropped int, y int, z int);
+  ALTER TABLE b DROP dropped;
   INSERT INTO a VALUES (1, 10, 7), (2, 10, 8), (3, 30, 9);
   INSERT INTO b VALUES (1, 5, 1), (1, 5, 1), (2, 6, 3), (4, 6, 4);
   CREATE VIEW inner_view AS SELECT k, y FROM b`;
