@@ -208,8 +208,8 @@ export class Scope {
   }
 }
 
-/** What statements cannot say is there for those that write. */
-const isNamed = ({ name }: Field) => !name.startsWith("\0");
+/** False for a dropped or internal column. */
+export const isNamed = ({ name }: Column): boolean => !name.startsWith("\0");
 const isListed = ({ isSystem }: Field) => isSystem !== true;
 const isShown = (field: Field) => field.isHidden !== true && isNamed(field);
 

@@ -10,7 +10,15 @@ import { leftJoinLookups } from "./join-indexes.js";
 import { joinUsing } from "./join-using.js";
 import { meteredGroup, meteredInput } from "./metering.js";
 import type { Relation, Relations } from "./relations.js";
-import { type Field, type Filter, namesAny, type Scope, shownFields, type Table } from "./scope.js";
+import {
+  type Field,
+  type Filter,
+  isNamed,
+  namesAny,
+  type Scope,
+  shownFields,
+  type Table,
+} from "./scope.js";
 import { zipped } from "./set-functions.js";
 import { givesRows, type Rows, rowsOf } from "./table-functions.js";
 import {
@@ -251,12 +259,13 @@ function tableOf(
   position: number,
 ): Table {
   const names = alias?.columns ?? [];
-  if (names.length > columns.length)
-    throw new SqlError("42P10", `table has ${columns.length} columns, ${names.length} are named`, {
+  const shown = names.length === 0 ? [] : columns.filter(isNamed);
+  if (names.length > shown.length)
+    throw new SqlError("42P10", `table has ${shown.length} columns, ${names.length} are named`, {
       position,
     });
   const fields = columns.map((column, at) => ({
-    ...columnOf(names[at] ?? column.name, column),
+    ...columnOf(names[shown.indexOf(column)] ?? column.name, column),
     type: column.type === "unknown" ? ("text" as const) : column.type,
     sql: columnRef(sqlName, `c${at + 1}`),
   }));

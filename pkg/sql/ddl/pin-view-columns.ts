@@ -1,4 +1,5 @@
 import { identifier } from "../catalog/deparse.js";
+import { isNamed } from "../compile/scope.js";
 import { unsupported } from "../errors.js";
 import { tokenize } from "../parser/lexer.js";
 import { TABLES, type TableDefinition } from "../tables/definition.js";
@@ -39,8 +40,8 @@ export function pinViewColumns(added: AddedColumns, ddl: DdlContext): void {
     );
     if (affected.length === 0 && !isRebound) continue;
     const kept = after.columns
-      .map((column) => column.name)
-      .filter((one) => !names.includes(one) && !one.startsWith("\0"));
+      .filter((column) => isNamed(column) && !names.includes(column.name))
+      .map((column) => column.name);
     const used = kept.filter((column) => namesColumn(stored, before, column, ddl));
     const text = [...affected]
       .sort((a, b) => b.source.position - a.source.position)
