@@ -24,6 +24,10 @@ export function toStateMachineError(
   return new StateMachineError(isFull ? "STORAGE_FULL" : otherCode, message, { cause: error });
 }
 
+export function isStorageFull(error: unknown): error is StateMachineError {
+  return error instanceof StateMachineError && error.code === "STORAGE_FULL";
+}
+
 /**
  * Probes for a full disk with a test write. SQLite recognizes only some ENOSPC cases, and reports
  * the rest and exceeded quotas as I/O errors. Free space figures do not reflect quotas.

@@ -1,4 +1,3 @@
-import { statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { NO_POSITION, type Position } from "../../base/index.js";
@@ -12,8 +11,8 @@ import {
   type RegionLog,
   StateMachineError,
 } from "../../replication/ports/index.js";
-import type { Cancel, Logger, Timers } from "../../runtime/index.js";
-import { freeBytes, syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
+import type { Cancel, Timers } from "../../runtime/index.js";
+import { syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
 import { drivenByLogError } from "../apply/offline-writes.js";
 import type { Slices } from "../apply/slices.js";
 import {
@@ -28,6 +27,7 @@ import { changesFloor } from "../graph/queries.js";
 import { isSqliteCorruption } from "../integrity/corruption.js";
 import { areRowsValid, SqliteRows } from "./applied-rows.js";
 import { BULK_COMMIT_INTERVAL_MS, BulkCache, hasBulkEntry } from "./bulk-writes.js";
+import { Checkpointer, type CheckpointOptions } from "./checkpointer.js";
 import { type Connection, closeWithoutCheckpoint } from "./connection.js";
 import { checkExpectedDigest } from "./integrity/repair.js";
 import {
@@ -46,25 +46,18 @@ import {
   type StoreIdentity,
   writeState,
 } from "./schema.js";
-import { toStateMachineError } from "./sqlite-error.js";
+import { isStorageFull, toStateMachineError } from "./sqlite-error.js";
 
-export interface WriterOptions<Rules extends StateRules> {
+export interface WriterOptions<Rules extends StateRules> extends CheckpointOptions {
   readonly model: SqliteModel<Rules>;
-  readonly path: string;
   readonly identity: StoreIdentity;
   /**
    * The timers for group commit and background sync. If undefined, every batch is committed
    * immediately, and only `flush` makes it durable.
    */
   readonly timers: Timers | undefined;
-  readonly logger: Logger;
   /** Maximum size of the database file; undefined for no limit. */
   readonly sizeBytesMax: number | undefined;
-  /**
-   * Requests a checkpoint from another thread. If undefined, the writer runs checkpoints in its own
-   * thread.
-   */
-  readonly requestCheckpoint: (() => void) | undefined;
 }
 
 /** Group commit interval: the longest time that applied entries stay in an open transaction. */
@@ -75,25 +68,6 @@ const COMMIT_ENTRIES_MAX = 16_384;
 const LOW_SPACE_RETRY_MS = 5_000;
 /** Maximum delay between a commit and its `fdatasync`. */
 const SYNC_INTERVAL_MS = 1_000;
-/** Size of the -wal file, in pages, that triggers a checkpoint. */
-const WAL_PAGES_TARGET = 16_384;
-/**
- * If at most this many -wal pages remain to be checkpointed, the writer does so itself instead of
- * using another thread. No write can then intervene, so the -wal file can be reset.
- */
-const WAL_PAGES_SMALL = 2_048;
-/** Size of the -wal file, in pages, at which the writer checkpoints even if that blocks writes. */
-const WAL_PAGES_MAX = 262_144;
-/**
- * Free disk space below which every batch is committed immediately and checkpoints are frequent.
- * The space needed by pending commits and checkpoints then stays well below the node's disk
- * reserve.
- */
-const LOW_SPACE_BYTES = 256 * 1024 * 1024;
-/** How long `close` waits for other processes that are reading the file. */
-const CLOSE_BUSY_TIMEOUT_MS = 1_000;
-/** Free space that a checkpoint must leave, so that the node can still start. */
-const CHECKPOINT_RESERVE_BYTES = 1024 * 1024;
 /**
  * The `applied` table keeps the results of recent commands for a fixed number of log entries, to
  * deduplicate retries. Older rows are pruned once the excess is above this fraction of that number.
@@ -138,7 +112,7 @@ export class SqliteWriter<Rules extends StateRules> {
   readonly #engine: StateEngine<Rules>;
   readonly #beginTransaction;
   readonly #commit;
-  readonly #walStatus;
+  readonly #checkpointer: Checkpointer;
   readonly #bulkCache: BulkCache;
   #committed: Position = NO_POSITION;
   #durable: Position = NO_POSITION;
@@ -152,7 +126,6 @@ export class SqliteWriter<Rules extends StateRules> {
   /** An error from a background commit or sync, thrown to the next caller. */
   #failure: unknown;
   #closed = false;
-  #isLowOnSpace = false;
   #isSlicing = false;
   /** The commit interval ended between the slices of a batch. */
   #isCommitOverdue = false;
@@ -172,7 +145,9 @@ export class SqliteWriter<Rules extends StateRules> {
       this.#engine = new StateEngine(rules, this.#rows, identity.rememberedRequestsMax, seed);
       this.#beginTransaction = this.#connection.prepare("BEGIN IMMEDIATE");
       this.#commit = this.#connection.prepare("COMMIT");
-      this.#walStatus = this.#connection.prepare("PRAGMA wal_checkpoint(NOOP)");
+      this.#checkpointer = new Checkpointer(this.#connection, options, (error) => {
+        this.#failure = error;
+      });
       this.#load();
       if (readState(this.#connection) === undefined) {
         assertNothingStored(this.#connection);
@@ -298,7 +273,9 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#uncommitted += entries.length;
     const { timers } = this.#options;
     const isDue =
-      this.#isCommitOverdue || this.#isLowOnSpace || this.#uncommitted >= COMMIT_ENTRIES_MAX;
+      this.#isCommitOverdue ||
+      this.#checkpointer.isLowOnSpace ||
+      this.#uncommitted >= COMMIT_ENTRIES_MAX;
     if (timers === undefined || isDue) this.commit();
     else {
       const delayMs = hasBulkEntry(entries) ? BULK_COMMIT_INTERVAL_MS : COMMIT_INTERVAL_MS;
@@ -357,7 +334,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#committed = this.applied;
     this.#uncommitted = 0;
     logRepaired(this.#options.logger, this.#store.takeRepaired?.() ?? []);
-    this.#checkpoint();
+    this.#checkpointer.runIfDue();
     this.#cancelSync ??= this.#options.timers?.after(SYNC_INTERVAL_MS, () => this.#onSyncDue());
     this.#scheduleWork();
     return this.#committed;
@@ -446,6 +423,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#cancelSync?.();
     this.#cancelWork?.();
     this.#bulkCache.close();
+    this.#checkpointer.close();
     closeWithoutCheckpoint(this.#connection, this.#options.path);
   }
 
@@ -462,12 +440,13 @@ export class SqliteWriter<Rules extends StateRules> {
     try {
       if (options.discard !== true) await this.#flushAtEnd();
       if (this.#connection.inTransaction) this.#connection.exec("ROLLBACK");
-      isCheckpointed = this.#finalCheckpoint(options.discard === true);
+      isCheckpointed = this.#checkpointer.runFinal(options.discard === true);
     } finally {
       this.#cancelCommit?.();
       this.#cancelSync?.();
       this.#cancelWork?.();
       this.#bulkCache.close();
+      this.#checkpointer.close();
       await this.#syncing?.catch(() => {});
       if (isCheckpointed) this.#connection.close();
       else closeWithoutCheckpoint(this.#connection, this.#options.path);
@@ -479,28 +458,11 @@ export class SqliteWriter<Rules extends StateRules> {
     try {
       await this.flush();
     } catch (error) {
-      if (!this.#isDrivenByLog || !isFull(error)) throw error;
-      this.#warn(
-        "storage_behind",
-        "The disk is full: the remaining entries are applied at the next start",
-        error,
-      );
+      if (!this.#isDrivenByLog || !isStorageFull(error)) throw error;
+      const text =
+        "[storage] The disk is full: the remaining entries are applied at the next start";
+      this.#options.logger.log("warn", "storage_behind", text, { reason: error.message });
     }
-  }
-
-  #finalCheckpoint(mustBeEmpty: boolean): boolean {
-    const { path } = this.#options;
-    if (this.#hasSpaceForCheckpoint()) {
-      this.#connection.pragma(`busy_timeout = ${CLOSE_BUSY_TIMEOUT_MS}`);
-      const [result] = this.#connection.pragma("wal_checkpoint(TRUNCATE)") as [{ busy: number }];
-      if (result.busy === 0) return true;
-      if (!mustBeEmpty) return false;
-      const message = `${path} cannot be replaced: another program is reading it; close that program`;
-      throw new StateMachineError("STORAGE_FAILED", message);
-    }
-    if (mustBeEmpty)
-      throw new StateMachineError("STORAGE_FULL", `not enough disk space to checkpoint ${path}`);
-    return false;
   }
 
   #ensureTransaction(): void {
@@ -526,7 +488,7 @@ export class SqliteWriter<Rules extends StateRules> {
     const { timers } = this.#options;
     if (timers === undefined || this.#closed || !this.#store.work?.isPending) return;
     const run = () => this.#onWorkDue();
-    this.#cancelWork ??= this.#isLowOnSpace
+    this.#cancelWork ??= this.#checkpointer.isLowOnSpace
       ? timers.after(LOW_SPACE_RETRY_MS, run)
       : timers.soon(run);
   }
@@ -534,7 +496,7 @@ export class SqliteWriter<Rules extends StateRules> {
   #onWorkDue(): void {
     this.#cancelWork = undefined;
     try {
-      if (this.#isLowOnSpace) this.#checkpoint();
+      if (this.#checkpointer.isLowOnSpace) this.#checkpointer.runIfDue();
       else {
         this.#inTransaction(() => this.#store.work?.step());
         this.#cancelCommit ??= this.#options.timers?.after(COMMIT_INTERVAL_MS, () =>
@@ -595,7 +557,7 @@ export class SqliteWriter<Rules extends StateRules> {
   #throwFailure(): void {
     const failure = this.#failure;
     if (failure === undefined) return;
-    if (isFull(failure)) this.#failure = undefined;
+    if (isStorageFull(failure)) this.#failure = undefined;
     throw failure;
   }
 
@@ -611,6 +573,7 @@ export class SqliteWriter<Rules extends StateRules> {
         reason: failure instanceof Error ? failure.message : String(failure),
       });
       this.#rollBack();
+      if (isStorageFull(failure)) this.#checkpointer.onDiskFull();
       throw failure;
     }
   }
@@ -649,66 +612,8 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#prunedTo = upTo;
   }
 
-  /**
-   * Checkpoints the -wal file if it is large enough. A full disk is not an error here: committed
-   * data stays in the -wal file.
-   */
-  #checkpoint(): void {
-    try {
-      this.#isLowOnSpace = freeBytes(dirname(this.#options.path)) < LOW_SPACE_BYTES;
-      this.#checkpointIfDue();
-    } catch (error) {
-      const failure = toStateMachineError(error, this.#options.path);
-      if (!isFull(failure)) throw failure;
-      this.#warn(
-        "checkpoint_failed",
-        "The disk is full: the -wal file was not checkpointed",
-        failure,
-      );
-    }
-  }
-
-  #checkpointIfDue(): void {
-    const now = this.#walStatus.get() as { readonly log: number; readonly checkpointed: number };
-    if (this.#isLowOnSpace) {
-      if (now.log >= WAL_PAGES_SMALL && this.#hasSpaceForCheckpoint()) this.#truncateWal();
-      return;
-    }
-    if (now.log < WAL_PAGES_TARGET) return;
-    const rest = now.log - now.checkpointed;
-    const request = this.#options.requestCheckpoint;
-    if (request !== undefined && rest > WAL_PAGES_SMALL && now.log < WAL_PAGES_MAX) request();
-    else this.#connection.pragma("wal_checkpoint(PASSIVE)");
-  }
-
-  /**
-   * Checkpoints and truncates the -wal file without waiting for readers. The next commit retries.
-   */
-  #truncateWal(): void {
-    const busyTimeoutMs = this.#connection.pragma("busy_timeout", { simple: true });
-    this.#connection.pragma("busy_timeout = 0");
-    try {
-      this.#connection.pragma("wal_checkpoint(TRUNCATE)");
-    } finally {
-      this.#connection.pragma(`busy_timeout = ${busyTimeoutMs}`);
-    }
-  }
-
-  /** Whether the disk has enough free space for the database to grow by a checkpoint. */
-  #hasSpaceForCheckpoint(): boolean {
-    const { path } = this.#options;
-    const sizeBytes = this.#pragma("page_count") * this.#pragma("page_size");
-    const growth = Math.max(0, sizeBytes - statSync(path).size);
-    return growth === 0 || growth + CHECKPOINT_RESERVE_BYTES <= freeBytes(dirname(path));
-  }
-
-  #pragma(name: "page_count" | "page_size" | "freelist_count"): number {
+  #pragma(name: "page_size" | "freelist_count"): number {
     return this.#connection.pragma(name, { simple: true }) as number;
-  }
-
-  #warn(event: string, message: string, error: unknown): void {
-    const reason = error instanceof Error ? error.message : String(error);
-    this.#options.logger.log("warn", event, `[storage] ${message}`, { reason });
   }
 
   #limitSize(): void {
@@ -721,10 +626,6 @@ export class SqliteWriter<Rules extends StateRules> {
 
 function isCorruptionError(error: unknown): error is StateMachineError {
   return error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
-}
-
-function isFull(error: unknown): boolean {
-  return error instanceof StateMachineError && error.code === "STORAGE_FULL";
 }
 
 async function syncWal(path: string): Promise<void> {

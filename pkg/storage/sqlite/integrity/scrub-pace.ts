@@ -1,6 +1,8 @@
 import { statSync } from "node:fs";
+import { dirname } from "node:path";
 import { StateMachineError } from "../../../replication/ports/index.js";
 import type { Clock, Timers } from "../../../runtime/index.js";
+import { freeBytes } from "../../../runtime/node/index.js";
 
 /** A scrub pauses this many times as long as its last step took, and so uses a fifth of a core. */
 const PAUSE_FACTOR = 4;
@@ -40,10 +42,13 @@ export function isWalNearLimit(path: string): boolean {
 
 /**
  * Call when a scrub takes its snapshot.
- * @returns a function that throws `STORAGE_FULL` once the -wal file has grown past its limit
+ * @returns a function that throws `STORAGE_FULL` once the -wal file has grown past its limit, or
+ * by half of the free disk space
  */
 export function walGrowthGuard(path: string): () => void {
-  const bytesMax = Math.max(walBytesMax(path), bytesOf(`${path}-wal`));
+  const bytes = bytesOf(`${path}-wal`);
+  const affordable = bytes + freeBytes(dirname(path)) / 2;
+  const bytesMax = Math.min(Math.max(walBytesMax(path), bytes), affordable);
   return () => {
     if (bytesOf(`${path}-wal`) <= bytesMax) return;
     const mib = Math.floor(bytesMax / 2 ** 20);
