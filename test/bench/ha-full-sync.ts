@@ -6,6 +6,7 @@ import { printTable, type Row, saveResults } from "./support/report.js";
 const ENTRIES = Number(process.env.BENCH_ENTRIES ?? 1_000_000);
 const IN_FLIGHT = 2_000;
 const COMPACT_MS = 60_000;
+const SYNC_MS = 600_000;
 
 /**
  * Writes in standalone mode and compacts the WAL, so that a standby needs a snapshot. @returns the
@@ -41,9 +42,8 @@ export async function benchFullSync(directory: string): Promise<void> {
   const beginMs = performance.now();
   const server = await cluster.launch("standby");
   try {
-    await waitFor("the standby to catch up", async () =>
-      (await standbyLag(library.replicator)) === 0 ? true : undefined,
-    );
+    const isInSync = async () => (await standbyLag(library.replicator)) === 0 || undefined;
+    await waitFor("the standby to catch up", isInSync, SYNC_MS);
     const syncMs = performance.now() - beginMs;
     const row = (name: string, ms: number): Row => ({
       name,
