@@ -244,6 +244,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await using cluster = await three("frozen");
       const leader = await cluster.leader();
       const load = under(() => [leader]);
+      await prometheus.waitForScrape(`frozen-${leader.id}`);
       await sleep(5_000);
       for (const follower of cluster.followers(leader)) follower.pause();
       await prometheus.waitForAlerts("frozen", [
