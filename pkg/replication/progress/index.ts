@@ -25,6 +25,7 @@ export {
   type Inflight,
   maySend,
   onAcknowledged,
+  onDisconnected,
   onHeartbeatAcknowledged,
   onRejected,
   onSendRequested,

@@ -6,6 +6,7 @@ import {
   createProgress,
   maySend,
   onAcknowledged,
+  onDisconnected,
   onHeartbeatAcknowledged,
   onRejected,
   onSendRequested,
@@ -108,7 +109,7 @@ describe("progress", () => {
           (p: Progress) =>
             heartbeat(p, tick, verified),
       ),
-      fc.constantFrom((p: Progress) => onSendRequested(p, 1), toProbe),
+      fc.constantFrom((p: Progress) => onSendRequested(p, 1), toProbe, onDisconnected),
       index.map((min) => (p: Progress) => (min >= p.next ? toSnapshot(p, min) : p)),
     );
     fc.assert(

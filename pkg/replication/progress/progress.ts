@@ -193,6 +193,17 @@ export function toProbe(progress: Progress): Progress {
   };
 }
 
+/**
+ * Pauses sending after a broken connection, until the receiver's next heartbeat response. A probe
+ * keeps its position: the match index may still be unknown, and probing from there would request
+ * compacted entries and so a snapshot.
+ */
+export function onDisconnected(progress: Progress): Progress {
+  if (progress.phase === "snapshot") return progress;
+  const probe = toProbe(progress);
+  return { ...probe, next: progress.phase === "probe" ? progress.next : probe.next, paused: true };
+}
+
 /** The entry at `next` was compacted, so the receiver needs a snapshot at or above `minIndex`. */
 export function toSnapshot(progress: Progress, minIndex: LogIndex): Progress {
   return { ...toProbe(progress), phase: "snapshot", next: (minIndex + 1) as LogIndex };

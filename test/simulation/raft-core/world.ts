@@ -15,6 +15,7 @@ import type { Timeline } from "../support/timeline.js";
 import type { Application } from "./application.js";
 import { Checker } from "./checker.js";
 import { type RaftKind, SimNode } from "./sim-node.js";
+import { SnapshotNeed } from "./snapshot-need.js";
 import type { Swarm } from "./swarm.js";
 
 export const ELECTION_TICKS = 10;
@@ -22,6 +23,7 @@ type Of<Kind extends RaftEffect["kind"]> = Extract<RaftEffect, { kind: Kind }>;
 
 /** A simulation of Raft cores, their disks and the network, in virtual time and from one seed. */
 export class World extends CoreWorld<RaftKind, SimNode> {
+  readonly #snapshotNeed = new SnapshotNeed();
   readonly checker = new Checker();
   readonly #app: Application | undefined;
 
@@ -71,6 +73,8 @@ export class World extends CoreWorld<RaftKind, SimNode> {
 
   protected override onStep(node: SimNode, before: RaftState): void {
     this.checker.onStep(node, before, this.nodes);
+    if (node.state.role === "leader" && before.role !== "leader")
+      this.#snapshotNeed.onElected(node, this.nodes.values());
   }
 
   protected override onStepped(node: SimNode): void {
@@ -123,6 +127,7 @@ export class World extends CoreWorld<RaftKind, SimNode> {
 
   #sendSnapshot(node: SimNode, effect: Of<"send_snapshot">): void {
     const { to, term } = effect;
+    this.#snapshotNeed.onSnapshot(node, this.node(to));
     const position = this.position(node);
     const config = node.live.configs(node.applied).at(-1);
     this.#app?.copied(node);

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../../base/index.js";
 import { type EntriesSent, markSent, requestEntries } from "../../core/sending.js";
 import { leadershipOf, setPeer } from "../../core/turn.js";
-import { maySend, toProbe } from "../../progress/index.js";
+import { maySend, onDisconnected } from "../../progress/index.js";
 import type { Turn } from "./turn.js";
 
 /** HA-12: sends the standby its next entries, as far as its flow-control window allows. */
@@ -30,5 +30,5 @@ export function onEntriesSent(turn: Turn, input: EntriesSent): void {
 export function onUnreachable(turn: Turn, id: NodeId): void {
   const peer = turn.s.lead?.peers.get(id);
   if (peer === undefined) return;
-  setPeer(turn, id, { progress: { ...toProbe(peer.progress), paused: true } });
+  setPeer(turn, id, { progress: onDisconnected(peer.progress) });
 }

@@ -315,6 +315,33 @@ describe("raft core: replication", () => {
     expect(cluster.node("n3").effects.map((effect) => effect.kind)).toContain("discard_snapshot");
   });
 
+  it("RA-21 sends no snapshot to a follower whose connection broke before its log was matched", () => {
+    const cluster = threeNodes();
+    cluster.elect("n1");
+    cluster.propose("n1", 1, 2, 3);
+    cluster.tick(["n1", "n2", "n3"], 4);
+    cluster.input("n2", { kind: "compacted", base: { index: at(3), term: inTerm(2) } });
+    cluster.droppedKind = "append";
+    cluster.elect("n2");
+    cluster.tick(["n1", "n2", "n3"], 2);
+    cluster.input("n2", { kind: "unreachable", peer: cluster.node("n3").id });
+    cluster.droppedKind = null;
+    cluster.tick(["n1", "n2", "n3"], 12);
+    expect(cluster.node("n2").effects.map(({ kind }) => kind)).not.toContain("send_snapshot");
+    expect(cluster.terms("n3")).toEqual([1, 2, 2, 2, 2, 3]);
+  });
+
+  it("RA-21 sends no snapshot to a follower whose log diverges right after the compacted entries", () => {
+    const cluster = threeNodes({ n1: [2, 2, 3], n2: [2, 2, 3], n3: [2, 2, 2, 2] });
+    cluster.isolate("n3");
+    cluster.elect("n1");
+    cluster.input("n1", { kind: "compacted", base: { index: at(3), term: inTerm(2) } });
+    cluster.cut.clear();
+    cluster.tick(["n1", "n2", "n3"], 12);
+    expect(cluster.node("n1").effects.map(({ kind }) => kind)).not.toContain("send_snapshot");
+    expect(cluster.terms("n3")).toEqual([1, 2, 2, 3, 4]);
+  });
+
   it("RA-1 RA-21 adopts the term of a staged snapshot after a crash lost that term", () => {
     const cluster = threeNodes();
     const term = inTerm(7);

@@ -6,6 +6,7 @@ import {
   lastUpToTerm,
   maySend,
   onAcknowledged,
+  onDisconnected,
   onRejected,
   termAt,
   toProbe,
@@ -57,9 +58,7 @@ export function onEntriesSent(turn: Turn, input: EntriesSent): void {
 export function onUnreachable(turn: Turn, id: NodeId): void {
   const peer = turn.s.lead?.peers.get(id);
   if (peer === undefined) return;
-  const { progress } = peer;
-  const next = progress.phase === "snapshot" ? progress : { ...toProbe(progress), paused: true };
-  setPeer(turn, id, { progress: next, cutOff: true });
+  setPeer(turn, id, { progress: onDisconnected(peer.progress), cutOff: true });
 }
 
 export function onSnapshotSent(turn: Turn, input: Of<"snapshot_sent">): void {
@@ -102,7 +101,7 @@ function retryIndex(turn: Turn, response: Rejection): LogIndex {
   const { log } = turn.s;
   if (response.conflictTerm === null) return response.conflictIndex;
   const ours = lastUpToTerm(log, response.conflictTerm);
-  const shared = termAt(log, ours) === response.conflictTerm && ours > log.base.index;
+  const shared = termAt(log, ours) === response.conflictTerm;
   return shared
     ? ((ours + 1) as LogIndex)
     : (Math.min(response.conflictIndex, ours + 1) as LogIndex);
