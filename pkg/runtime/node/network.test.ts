@@ -112,9 +112,12 @@ describe("nodeNetwork", () => {
   });
 });
 
-/** A server whose accept backlog holds only two connections. It prints its port. */
+/** A server whose accept backlog holds only two connections. It prints its port, and answers late. */
 const SMALL_BACKLOG_SERVER = `
-const server = require("node:net").createServer((socket) => setTimeout(() => socket.end("served"), 600));
+const server = require("node:net").createServer((socket) => {
+  socket.on("error", () => {});
+  socket.once("data", () => setTimeout(() => socket.end("served"), 600));
+});
 server.listen({ port: 0, host: "127.0.0.1", backlog: 1 }, () => console.log(server.address().port));
 `;
 const BACKLOG_SLOTS = 2;
@@ -155,6 +158,8 @@ describe("a lost SYN", () => {
     hear();
     const stream = await dialled;
     opened.push(stream);
+    // With a full backlog the kernel can drop the last ACK of the handshake. Only data repeats it.
+    stream.write(Buffer.from("request"));
     expect(await collect(stream)).toEqual({ text: "served", error: undefined });
     await expect.poll(sockets, waiting).toBeLessThanOrEqual(before);
   });
