@@ -152,7 +152,7 @@ describe("MultiRegionReplicator", () => {
     eu = await world.start("eu", manual);
 
     const open = async (node: typeof eu) => (await node.replicator.listConflicts()).conflicts;
-    await expect.poll(() => open(eu), WAIT).toHaveLength(1);
+    for (const node of [eu, us]) await expect.poll(() => open(node), WAIT).toHaveLength(1);
     const [{ id, losers }] = (await open(eu)) as [api.RegionConflict];
     const [loser] = losers as [api.ConflictSide];
     await expect(eu.replicator.resolveConflict(id, {} as never)).rejects.toMatchObject({
@@ -168,6 +168,7 @@ describe("MultiRegionReplicator", () => {
     });
 
     const stateOfUs = async () => (await eu.replicator.regions())[0]?.state;
+    await expect.poll(() => eu.replicator.regions(), WAIT).toMatchObject([{ lagEntries: 0 }]);
     await eu.replicator.giveUpRegion("us");
     await expect.poll(stateOfUs, WAIT).toBe("given_up");
     await eu.replicator.readmitRegion("us");

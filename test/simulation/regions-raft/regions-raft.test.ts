@@ -39,7 +39,7 @@ describe("regions of simulated raft clusters", () => {
   }, 120_000);
 });
 
-const KINDS = [40, 47, 121, 126];
+const KINDS = [16, 40, 47, 121, 126];
 const WANTED = [
   "crash",
   "restart",

@@ -72,6 +72,16 @@ test("MR-33 duplicate changes create no log entry", () => {
   ]);
 });
 
+test("MR-34 a probe is told of acknowledged changes before the metadata is read again", () => {
+  const node = leader();
+  const contains = vector({ us: 2 });
+  const ticket = ticketOf(node.request({ runs: [runOf(US, 1, 2)], contains }));
+  node.input({ kind: "proposed", ticket, outcome: result({ us: 2 }) });
+  expect(node.request({ runs: [], contains }, 2)).toMatchObject([
+    { call: 2, answer: { kind: "accepted", have: contains } },
+  ]);
+});
+
 test("MR-34 the response is sent after apply and carries the applied version vector", () => {
   const node = leader();
   const message = { runs: [runOf(US, 1, 2)], contains: vector({ us: 2 }) };

@@ -94,7 +94,12 @@ export function onProposed(turn: Turn, ticket: number, outcome: Proposed): void 
   const proposal = receiver.proposals.find((candidate) => candidate.ticket === ticket) as Proposal;
   const proposals = receiver.proposals.filter((candidate) => candidate !== proposal);
   const isPlain = outcome.ok && outcome.stopped === null;
-  setReceiver(turn, from, { proposals, planned: isPlain ? receiver.planned : EMPTY_VECTOR });
+  const planned = isPlain ? receiver.planned : EMPTY_VECTOR;
+  setReceiver(turn, from, {
+    proposals,
+    planned,
+    applied: outcome.ok ? outcome.have : receiver.applied,
+  });
   if (outcome.ok && outcome.clockAheadMs > 0) {
     note(turn, "region_clock_ahead", from, `its clock is ${outcome.clockAheadMs / 1_000} s ahead`);
   }
@@ -118,7 +123,7 @@ export function endReceiving(turn: Turn): void {
 }
 
 function contained(turn: Turn, receiver: Receiver): Vector {
-  return turn.rules.contained(turn.s.view.have, receiver.planned);
+  return turn.rules.contained(join(turn.s.view.have, receiver.applied), receiver.planned);
 }
 
 function respond(turn: Turn, call: number, body: ChangesResponse): void {

@@ -77,6 +77,8 @@ export interface Receiver {
    * The version vector that this region will have once all Raft proposals in flight are applied.
    */
   readonly planned: Vector;
+  /** The version vector after the last applied proposal. `view` may not show it until the next tick. */
+  readonly applied: Vector;
   readonly proposals: readonly Proposal[];
   readonly learnedAt: number;
 }
@@ -123,7 +125,12 @@ export const NEW_SENDER: Sender = {
   refused: null,
 };
 
-export const NEW_RECEIVER: Receiver = { planned: EMPTY_VECTOR, proposals: [], learnedAt: 0 };
+export const NEW_RECEIVER: Receiver = {
+  planned: EMPTY_VECTOR,
+  applied: EMPTY_VECTOR,
+  proposals: [],
+  learnedAt: 0,
+};
 
 export const INITIAL_REGION_STATE: RegionState = {
   now: 0,
