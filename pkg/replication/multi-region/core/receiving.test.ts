@@ -72,7 +72,7 @@ test("MR-33 duplicate changes create no log entry", () => {
   ]);
 });
 
-test("MR-34 a probe is told of acknowledged changes before the metadata is read again", () => {
+test("MR-34 the response to a probe includes acknowledged changes before the metadata is read again", () => {
   const node = leader();
   const contains = vector({ us: 2 });
   const ticket = ticketOf(node.request({ runs: [runOf(US, 1, 2)], contains }));
