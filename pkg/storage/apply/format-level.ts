@@ -67,6 +67,8 @@ export const FEATURE_LEVELS = {
   extendedDdl: 6,
   /** Commands that change users, and the replication of users between regions. */
   users: 7,
+  /** Logs, snapshots, peer messages and backups identify the history that they belong to. */
+  historyIdentity: 8,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;
