@@ -178,6 +178,7 @@ export interface Config {
   readonly nodeId: string | null;
   readonly dataDir: string;
   readonly diskReserveBytes: number;
+  readonly setAsideMaxBytes: number;
   readonly http: HttpConfig;
   readonly scrubIntervalMs: number;
   readonly bolt: BoltConfig;
@@ -278,6 +279,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     nodeId: v["cluster.node_id"],
     dataDir: v.data_dir,
     diskReserveBytes: v.disk_reserve_bytes,
+    setAsideMaxBytes: v.set_aside_max_bytes,
     http: httpConfig(v),
     scrubIntervalMs: v.scrub_interval,
     bolt: { ...endpoint(v, "bolt"), tlsLevel: v["bolt.tls_level"] },

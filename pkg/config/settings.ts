@@ -82,6 +82,11 @@ export const SETTINGS = {
     "16777216",
     "Free disk space in bytes below which writes are refused.",
   ),
+  set_aside_max_bytes: setting(
+    count(0, 1e12),
+    "4294967296",
+    "Automatic repair stops once the data that earlier repairs have set aside reaches this size.",
+  ),
   scrub_interval: setting(
     duration({ minMs: 1_000, maxMs: DAY }),
     "15m",

@@ -186,7 +186,18 @@ export interface Health {
   readonly failoverPausedUntilMs?: number | null | undefined;
   /** Absent unless continuous backup is configured. */
   readonly backup?: BackupHealth | undefined;
+  readonly setAside?: SetAsideHealth | undefined;
   readonly peers: readonly PeerHealth[];
+}
+
+/** The data that repairs, rejoins and restores have replaced: `nornicctl set-aside list`. */
+export interface SetAsideHealth {
+  readonly items: number;
+  readonly bytes: number;
+  /** Why a needed repair cannot start; null if none waits. */
+  readonly blocked: string | null;
+  /** True if the next start sets this node's data aside, as `nornicctl rejoin` requested. */
+  readonly rejoinRequested: boolean;
 }
 
 export type ReplicatorEvent =

@@ -10,7 +10,6 @@ import { decodeImage, totalBytes } from "./snapshot-codec.js";
  */
 const SNAPSHOT_NAME = /^(\d{12})-\d+\.snapshot$/;
 const TEMPORARY_NAME = "snapshot.tmp";
-const CORRUPT_NAME = "snapshot.corrupt";
 const READ_BYTES = 1024 * 1024;
 
 export interface SnapshotStoreDeps {
@@ -40,8 +39,7 @@ export class SnapshotStore {
   }
 
   /**
-   * Returns the newest valid snapshot, or undefined if there is none. The last corrupt file is kept
-   * for inspection.
+   * Returns the newest valid snapshot, or undefined if there is none. Corrupt files are set aside.
    */
   async load(): Promise<MachineImage | undefined> {
     const { fileSystem, logger } = this.#deps;
@@ -51,7 +49,7 @@ export class SnapshotStore {
         return await decodeImage(readFile(file)).finally(() => file.close());
       } catch (error) {
         if (!(error instanceof StateMachineError)) throw error;
-        fileSystem.rename(this.#path(name), this.#path(CORRUPT_NAME));
+        fileSystem.rename(this.#path(name), this.#corruptPath(name));
         const text = "[snapshot] A snapshot is corrupt; recovering from an older one and the log";
         logger.log("error", "snapshot_corrupt", text, { file: name, reason: error.message });
       }
@@ -99,6 +97,14 @@ export class SnapshotStore {
       file?.close();
       this.#removeTemporary();
       throw isNoSpace(error) ? full() : error;
+    }
+  }
+
+  /** A later snapshot may get the name of one that was set aside. */
+  #corruptPath(name: string): string {
+    for (let copy = 1; ; copy += 1) {
+      const path = this.#path(`${name}.${copy}.corrupt`);
+      if (!this.#deps.fileSystem.exists(path)) return path;
     }
   }
 

@@ -25,7 +25,12 @@ export { originPolicyOf } from "./listeners/origin-policy.js";
 export { arbiterSettings } from "./modes/arbiter-settings.js";
 export { hasRegionHistory } from "./modes/check-store-mode.js";
 export { toPeerCredentials } from "./modes/node-setup.js";
-export { loadOrCreateIdentity, type StoredIdentity } from "./node-identity.js";
+export {
+  IDENTITY_FILE,
+  loadOrCreateIdentity,
+  readIdentity,
+  type StoredIdentity,
+} from "./node-identity.js";
 export {
   openReplicator,
   type PreparedNode,
@@ -34,6 +39,14 @@ export {
 } from "./open-replicator.js";
 export { openStorage, setAside } from "./open-storage.js";
 export { openWitness, type RunningWitness } from "./open-witness.js";
+export {
+  cancelRejoin,
+  clearRejoin,
+  holdsState,
+  pendingRejoin,
+  rejoin,
+  requestRejoin,
+} from "./rejoin.js";
 export { expiryOf, toCertificates } from "./settings/certificates.js";
 export { type ConfigSources, loadSources, warn } from "./settings/config-sources.js";
 export { loadSettings } from "./settings/load-settings.js";

@@ -2,7 +2,7 @@ import { type NodeId, parseNodeId } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import type { FileSystem, Random } from "../runtime/index.js";
 
-const FILE = "node.json";
+export const IDENTITY_FILE = "node.json";
 const FORMAT = 1;
 
 export interface StoredIdentity {
@@ -27,7 +27,7 @@ export async function loadOrCreateIdentity(
 ): Promise<StoredIdentity> {
   await fileSystem.makeDirectory(directory);
   const identity = resolveIdentity(wanted, directory, { fileSystem, random });
-  if (!fileSystem.exists(`${directory}/${FILE}`))
+  if (!fileSystem.exists(`${directory}/${IDENTITY_FILE}`))
     await writeIdentity(fileSystem, directory, identity);
   return identity;
 }
@@ -38,7 +38,7 @@ export function resolveIdentity(
   directory: string,
   { fileSystem, random }: { readonly fileSystem: FileSystem; readonly random: Random },
 ): StoredIdentity {
-  const path = `${directory}/${FILE}`;
+  const path = `${directory}/${IDENTITY_FILE}`;
   if (fileSystem.exists(path)) return confirm(wanted, readIdentity(fileSystem, path), path);
   const nodeId = parseNodeId(
     wanted.nodeId ?? `node-${Buffer.from(random.bytes(4)).toString("hex")}`,
@@ -85,7 +85,7 @@ function confirm(
   return stored;
 }
 
-function readIdentity(fileSystem: FileSystem, path: string): StoredIdentity {
+export function readIdentity(fileSystem: FileSystem, path: string): StoredIdentity {
   const file = fileSystem.open(path, "read");
   try {
     const bytes = new Uint8Array(Math.min(file.sizeBytes(), 64 * 1024));
@@ -101,7 +101,7 @@ function readIdentity(fileSystem: FileSystem, path: string): StoredIdentity {
       "INVALID",
       `${path}, the node's identity file, is corrupt or from a newer version`,
       {
-        hint: "if nornicctl snapshot restore or region revert was interrupted, run it again; otherwise restore the file from a backup, or restore the node: nornicctl snapshot restore FILE --force",
+        hint: "if nornicctl rejoin, snapshot restore or region revert was interrupted, run it again; otherwise restore the file from a backup, or restore the node: nornicctl snapshot restore FILE --force",
       },
       { cause },
     );
@@ -110,12 +110,12 @@ function readIdentity(fileSystem: FileSystem, path: string): StoredIdentity {
   }
 }
 
-async function writeIdentity(
+export async function writeIdentity(
   fileSystem: FileSystem,
   directory: string,
   identity: StoredIdentity,
 ): Promise<void> {
-  const temporary = `${directory}/${FILE}.tmp`;
+  const temporary = `${directory}/${IDENTITY_FILE}.tmp`;
   if (fileSystem.exists(temporary)) fileSystem.remove(temporary);
   const file = fileSystem.open(temporary, "create");
   const text = {
@@ -127,6 +127,6 @@ async function writeIdentity(
   file.write(Buffer.from(`${JSON.stringify(text)}\n`), 0);
   await file.sync();
   file.close();
-  fileSystem.rename(temporary, `${directory}/${FILE}`);
+  fileSystem.rename(temporary, `${directory}/${IDENTITY_FILE}`);
   await fileSystem.syncDirectory(directory);
 }

@@ -10,16 +10,19 @@ import {
   type ToNode,
 } from "../replication/index.js";
 import type { Entry, LogStore, StateMachine } from "../replication/ports/index.js";
+import { SetAside } from "../replication/set-aside/index.js";
 import { FormatLevelCache } from "../replication/upgrade/index.js";
 import { ReplaceableState } from "../replication/verification/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { decodeCommand } from "../storage/index.js";
 import { LeaderGate, STORAGE_COMMAND_RULES } from "../txn/index.js";
 import { openSegmentedLog } from "../wal/index.js";
+import { databaseFile } from "./data-layout.js";
 import { ClusterTransports } from "./modes/cluster-transports.js";
 import { checkModeChange } from "./modes/mode-change.js";
 import type { NodeSetup } from "./modes/node-setup.js";
 import type { NodeSystem } from "./node-system.js";
+import { holdsState, toRejoiningSetup } from "./rejoin.js";
 
 export interface OpenHostDeps {
   readonly setup: NodeSetup;
@@ -58,24 +61,27 @@ export function onlyDeletes(payload: Uint8Array): boolean {
  * to open.
  */
 export async function openHost(deps: OpenHostDeps): Promise<Host> {
-  const { setup, logger, metrics } = deps;
+  const { logger, metrics } = deps;
   const { fileSystem, clock, timers } = deps.system;
   const log = await openSegmentedLog({
-    directory: setup.logDirectory,
+    directory: deps.setup.logDirectory,
     fileSystem,
     logger,
     metrics,
-    clusterId: setup.identity.clusterId,
+    clusterId: deps.setup.identity.clusterId,
     segmentEntriesMax: deps.limits.segmentEntries,
     clock,
   });
   try {
+    const setup = await toRejoiningSetup(deps.setup, log.last.index === 0, { fileSystem, logger });
     checkModeChange(setup, log, fileSystem);
     const watchdog = openWatchdog(deps);
-    const stateMachine = await withReplicas(deps, watchdog ?? deps.stateMachine, log);
+    const watched = watchdog ?? deps.stateMachine;
+    const setAside = openSetAside(deps, watched);
+    const stateMachine = await withReplicas(deps, watched, log, setAside);
     const level = await FormatLevelCache.of(stateMachine);
     const links = new ClusterTransports();
-    const levelled = { ...deps, stateMachine, level, links };
+    const levelled = { ...deps, setup, setAside, stateMachine, level, links };
     const common = {
       ...levelled,
       log,
@@ -119,6 +125,25 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
   }
 }
 
+function openSetAside(
+  { setup, limits, system, logger }: OpenHostDeps,
+  stateMachine: StateMachine,
+): SetAside {
+  const { directory, dataDirectory, identity } = setup;
+  // An application that opens its own state machine need not have a data directory.
+  const dataDir = holdsState(dataDirectory, system.fileSystem) ? dataDirectory : directory;
+  return new SetAside({
+    ...system,
+    directories: { dataDir, replicationDir: directory },
+    origin: { clusterId: identity.clusterId, nodeId: identity.nodeId },
+    stateMachine,
+    storeFile: databaseFile({ dataDir }),
+    bytesMax: setup.setAsideBytesMax,
+    reserveBytes: limits.freeBytesMin,
+    logger,
+  });
+}
+
 function openWatchdog({ stateMachine, limits, system, logger }: OpenHostDeps) {
   const timeoutMs = limits.applyTimeoutMs;
   if (timeoutMs === 0) return undefined;
@@ -133,7 +158,8 @@ async function withReplicas(
   { setup, logger }: OpenHostDeps,
   stateMachine: StateMachine,
   log: LogStore,
+  setAside: SetAside,
 ): Promise<StateMachine> {
   if (setup.raft === undefined && setup.ha === undefined) return stateMachine;
-  return ReplaceableState.open(stateMachine, log.base, logger);
+  return ReplaceableState.open(stateMachine, log.base, logger, setAside);
 }

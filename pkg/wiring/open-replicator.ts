@@ -6,8 +6,10 @@ import { nodeFileSystem } from "../runtime/node/index.js";
 import type { SqliteStorage } from "../storage/index.js";
 import { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
 import { openDirectories } from "./data-layout.js";
+import { nodeSystem } from "./node-system.js";
 import { openStorage } from "./open-storage.js";
 import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.js";
+import { rejoinIfPending } from "./rejoin.js";
 import { type ConfigSources, toConfig } from "./settings/config-sources.js";
 
 /** One node of the replicated graph, without front ends. */
@@ -79,6 +81,7 @@ export async function prepareNode(
     return closing;
   };
   try {
+    await rejoinIfPending(directories, nodeSystem(), parent);
     const bindsClusterPort = options.network === undefined;
     const nodeId = await preflight(loaded, { listeners, bindsClusterPort });
     const config = { ...loaded, nodeId };

@@ -13,6 +13,7 @@ import {
 import { type CreateReplicatorOptions, createReplicatorOn } from "./create-replicator.js";
 import { databaseFile, openDirectories } from "./data-layout.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
+import { rejoinIfPending } from "./rejoin.js";
 import { type ConfigSources, toConfig } from "./settings/config-sources.js";
 
 /**
@@ -52,6 +53,7 @@ export async function openStateMachine<State extends object, Command, Result, Sn
     isLocked = false;
   };
   try {
+    await rejoinIfPending(directories, system, logger);
     const all = { ...options, logger, onClosed };
     return await openStateMachineOn({ ...system, network }, definition, config, all);
   } catch (error) {

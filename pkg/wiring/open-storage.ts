@@ -1,10 +1,17 @@
-import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { existsSync, renameSync } from "node:fs";
+import { dirname } from "node:path";
 import type { Config } from "../config/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { StateMachineError } from "../replication/ports/index.js";
+import { boundProblem, listSetAside, SET_ASIDE_HINT } from "../replication/set-aside/inventory.js";
 import type { Logger } from "../runtime/index.js";
-import { nodeFileSystem, systemClock, systemTimers, threadProgram } from "../runtime/node/index.js";
+import {
+  nodeFileSystem,
+  syncDirectoryNow,
+  systemClock,
+  systemTimers,
+  threadProgram,
+} from "../runtime/node/index.js";
 import { openRegionStorage, openSqliteStorage, type SqliteStorage } from "../storage/index.js";
 import { firstIndexOf } from "../wal/index.js";
 import { databaseFile, walDirectory } from "./data-layout.js";
@@ -13,7 +20,7 @@ import { databaseFile, walDirectory } from "./data-layout.js";
  * Opens the storage of the configured mode. A corrupt store is moved aside if it can be rebuilt,
  * either by replaying a complete log or from another node's snapshot.
  * @throws ReplicationError `STORAGE_FAILED` for a corrupt store on a standalone node whose log is
- * compacted
+ * compacted, or if the set-aside data has reached its bound
  */
 export async function openStorage(config: Config, logger: Logger): Promise<SqliteStorage> {
   try {
@@ -26,6 +33,20 @@ export async function openStorage(config: Config, logger: Logger): Promise<Sqlit
       const hint = "nornicctl damage list shows the corrupt data and the next step";
       throw new ReplicationError("STORAGE_FAILED", error.message, { hint }, { cause: error });
     }
+    const directories = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
+    const bound = boundProblem(
+      listSetAside(nodeFileSystem(), directories),
+      config.setAsideMaxBytes,
+    );
+    if (bound !== undefined) {
+      const message = `${error.message}; the store is not rebuilt, because ${bound}`;
+      throw new ReplicationError(
+        "STORAGE_FAILED",
+        message,
+        { hint: SET_ASIDE_HINT },
+        { cause: error },
+      );
+    }
     const kept = setAside(databaseFile(config), systemClock.wallMs());
     const source = isLogComplete ? "the log" : "another node";
     const text = `[storage] The store is corrupt and is rebuilt from ${source}`;
@@ -35,18 +56,16 @@ export async function openStorage(config: Config, logger: Logger): Promise<Sqlit
 }
 
 /**
- * Moves a corrupt store aside. Only the newest is kept, because each is as large as the database.
+ * Moves a corrupt store aside.
  * @returns its new path
  */
 export function setAside(path: string, nowMs: number): string {
-  const [directory, name] = [dirname(path), basename(path)];
-  for (const old of readdirSync(directory)) {
-    if (old.startsWith(`${name}.damaged-`)) rmSync(join(directory, old));
-  }
+  if (existsSync(`${path}.damaged-${nowMs}`)) return setAside(path, nowMs + 1);
   const kept = `${path}.damaged-${nowMs}`;
   for (const side of ["-wal", "-shm", ""]) {
     if (existsSync(`${path}${side}`)) renameSync(`${path}${side}`, `${kept}${side}`);
   }
+  syncDirectoryNow(dirname(path));
   return kept;
 }
 

@@ -35,6 +35,7 @@ import {
 import { Entries } from "../contract/entries.js";
 import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../support/index.js";
 import { type Rot, rot } from "./rot.js";
+import { simSetAside } from "./support/sim-set-aside.js";
 
 /** Injected bugs that the checks must detect. Each disables one defence. */
 export type InjectedBug = "no scrub" | "rows unchecked" | "corruption unreported";
@@ -154,10 +155,20 @@ export class BitRotCluster {
       },
       child: () => logger,
     };
-    const state = await ReplaceableState.open(storage, this.#base, logger);
+    const setAside = simSetAside({ stateMachine: storage, fileSystem: disk, clock: time, logger });
+    const keepState = setAside.keepState.bind(setAside);
+    setAside.keepState = (isLost) => this.#withRealIo(keepState(isLost));
+    const state = await ReplaceableState.open(storage, this.#base, logger, setAside);
     const ports = { clock: time, timers: time, logger, metrics: noMetrics };
     const verification = new Verification(
-      { ...ports, stateMachine: state, fileSystem: disk, directory: "/found", intervalMs: 1_000 },
+      {
+        ...ports,
+        setAside,
+        stateMachine: state,
+        fileSystem: disk,
+        directory: "/found",
+        intervalMs: 1_000,
+      },
       this.#host(id),
     );
     const { mistake } = this.#options;

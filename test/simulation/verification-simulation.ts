@@ -6,6 +6,7 @@ import { type Logger, noMetrics } from "../../pkg/runtime/index.js";
 import { createMemoryStorage, type Operation, type Storage } from "../../pkg/storage/index.js";
 import { Entries } from "../contract/entries.js";
 import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../support/index.js";
+import { simSetAside } from "./support/sim-set-aside.js";
 
 type TestStorage = Storage & { recomputeDigest(): unknown };
 
@@ -13,6 +14,7 @@ export interface SimulationOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly intervalMs?: number;
+  readonly setAsideBytesMax?: number;
   /** Percentage of requests and responses that are lost. */
   readonly lossPercent?: number;
   /** Opens a node's storage. Default: in memory. */
@@ -72,6 +74,10 @@ export class VerificationSimulation {
     const verification = new Verification(
       {
         stateMachine: storage,
+        setAside: simSetAside(
+          { stateMachine: storage, fileSystem: disk, clock: this.time, logger: this.#logger(id) },
+          this.#options.setAsideBytesMax,
+        ),
         fileSystem: disk,
         directory: "/found",
         clock: this.time,

@@ -5,7 +5,11 @@ import Database from "better-sqlite3";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { NodeId } from "../../pkg/base/index.js";
 import type { ContentRecord } from "../../pkg/replication/ports/index.js";
-import { openSqliteStorage } from "../../pkg/storage/index.js";
+import { StateMachineError } from "../../pkg/replication/ports/index.js";
+import { listSetAside } from "../../pkg/replication/set-aside/index.js";
+import { decodeSnapshot, readChunks } from "../../pkg/replication/snapshot/index.js";
+import { toStream } from "../../pkg/state-machine/snapshot-codec.js";
+import { createMemoryStorage, openSqliteStorage } from "../../pkg/storage/index.js";
 import { VerificationSimulation } from "./verification-simulation.js";
 
 /** Records that the log never wrote, used to make a replica diverge. */
@@ -382,5 +386,100 @@ describe("VF-16 reseeding a replica", () => {
     });
     simulation.load(10);
     expect(await simulation.reseed(id)).toBe(code);
+  });
+});
+
+describe("a repair keeps what it replaces", () => {
+  async function started(options: { nodes?: number; setAsideBytesMax?: number } = {}) {
+    const simulation = await VerificationSimulation.make({ seed: 3, nodes: 3, ...options });
+    simulation.write([{ op: "put_node", id: "a", properties: { v: 1 } }]);
+    await simulation.settled();
+    const { disk, storage, verification } = simulation.node("n3");
+    const kept = () =>
+      listSetAside(disk, { dataDir: "/", replicationDir: "/" }).flatMap(({ paths }) => paths);
+    return { simulation, disk, storage, verification, kept };
+  }
+
+  test("VF-19 repaired records survive a power failure as JSON", async () => {
+    const { simulation, disk, kept } = await started();
+    await diverge(simulation, "n3", ["a", "extra"]);
+    await simulation.verify();
+    await expectEqual(simulation);
+    disk.crash({ keepPercent: 0 });
+    const files = kept().map((path) =>
+      JSON.parse(Buffer.concat([...readChunks(disk, path)]).toString()),
+    );
+    expect(files).toMatchObject([{ records: bogusRecords(["a", "extra"]) }]);
+  });
+
+  test("VF-19 a replaced state survives a power failure as a snapshot", async () => {
+    const { simulation, disk, storage, kept } = await started();
+    await diverge(simulation, "n3", names(11));
+    const { shards } = await storage.digest();
+    await simulation.verify();
+    await expectEqual(simulation);
+    disk.crash({ keepPercent: 0 });
+    expect(kept()).toHaveLength(1);
+    const restored = createMemoryStorage();
+    await restored.restore((await decodeSnapshot(toStream(readChunks(disk, kept()[0]!)))).chunks());
+    expect((await restored.digest()).shards).toEqual(shards);
+  });
+
+  test("VF-19 rejected snapshots leave no copies", async () => {
+    const { simulation, storage, kept } = await started();
+    storage.restore = () => Promise.reject(new StateMachineError("SNAPSHOT_INVALID", "torn"));
+    await diverge(simulation, "n3", names(11));
+    await simulation.verify();
+    expect(simulation.events("data_set_aside").length).toBeGreaterThan(1);
+    expect(kept()).toEqual([]);
+  });
+
+  test.each([1, 11])("VF-19 %i records stay if their copy cannot be synced", async (count) => {
+    const { simulation, disk, kept } = await started();
+    await diverge(simulation, "n3", names(count));
+    disk.failNextSync("EIO");
+    await simulation.verify();
+    const events = simulation.lines.filter(({ node }) => node === "n3").map(({ event }) => event);
+    expect(events.slice(0, 2)).toEqual(["replica_not_repaired", "data_set_aside"]);
+    expect(kept()).toHaveLength(1);
+  });
+
+  test.each([1, 11])(
+    "VF-20 at the bound, %i records wait for a discard, and other replicas do not",
+    async (count) => {
+      const { simulation, disk, storage, verification, kept } = await started({
+        nodes: 5,
+        setAsideBytesMax: 1,
+      });
+      await diverge(simulation, "n3", ["first"]);
+      await simulation.verify();
+      const before = kept();
+      await diverge(simulation, "n3", names(count));
+      await diverge(simulation, "n4", ["other"]);
+      const { shards } = await storage.digest();
+      await simulation.time.advance(20_000);
+      expect((await storage.digest()).shards).toEqual(shards);
+      expect(kept()).toEqual(before);
+      expect(verification.defect).toContain("NORNICDB_SET_ASIDE_MAX_BYTES");
+      expect(simulation.refusal("n3")).toBeDefined();
+      expect(simulation.events("repair_blocked")).toHaveLength(1);
+      expect(simulation.events("replica_repaired").map(({ node }) => node)).toEqual(["n3", "n4"]);
+      disk.remove(before[0]!);
+      await simulation.time.advance(10_000);
+      await expectEqual(simulation);
+      expect(simulation.refusal("n3")).toBeUndefined();
+    },
+  );
+
+  test("VF-20 a repair waits for disk space", async () => {
+    const { simulation, disk, verification } = await started();
+    disk.capacityBytes = 100;
+    await diverge(simulation, "n3", names(11));
+    await simulation.time.advance(10_000);
+    expect(verification.defect).toContain("free disk space");
+    expect(simulation.events("replica_repaired")).toEqual([]);
+    disk.capacityBytes = 1_000_000;
+    await simulation.time.advance(10_000);
+    await expectEqual(simulation);
   });
 });

@@ -11,6 +11,7 @@ import { ReplicationError } from "../errors.js";
 import type { ReplicationLimits } from "../limits.js";
 import { type Entry, type LogStore, type StateMachine, StateMachineError } from "../ports/index.js";
 import type { Health, Mode as ModeName, ReplicatorEvent } from "../replicator.js";
+import type { SetAside } from "../set-aside/index.js";
 import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
 import type { ApplyWatchdog } from "./apply-watchdog.js";
 import { Compactor } from "./compactor.js";
@@ -48,6 +49,7 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> {
   readonly level?: FormatLevelCache | undefined;
   /** Detects a stalled state machine. If undefined, applies have no timeout. */
   readonly watchdog?: Pick<ApplyWatchdog, "stall"> | undefined;
+  readonly setAside?: Pick<SetAside, "health"> | undefined;
   readonly fileSystem: FileSystem;
   /** The WAL directory. The node monitors the free space of the volume that holds it. */
   readonly logDirectory: string;
@@ -686,6 +688,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       lagEntries: lag,
       region: null,
       ...ofMode,
+      setAside: this.#deps.setAside?.health(),
       ...(this.#archive && { backup: this.#archive.health() }),
       ...(damage === undefined || failed !== undefined ? {} : { healthy: false, reason: damage }),
       ...(outage === undefined ? {} : { state: "unavailable", healthy: false, reason: outage }),

@@ -11,6 +11,7 @@ import {
 } from "../../runtime/index.js";
 import { FailoverLog } from "../failover-log.js";
 import type { Arbiter, LogStore, StateMachine, Transport, VersionGuards } from "../ports/index.js";
+import type { SetAside } from "../set-aside/index.js";
 import type { FormatLevelCache } from "../upgrade/index.js";
 import { Verification } from "../verification/index.js";
 import { DEFAULT_HA_LIMITS, type HaTicks, type SyncMode } from "./core/options.js";
@@ -75,6 +76,7 @@ export interface OpenHaStandbyDeps {
   readonly directory: string;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
+  readonly setAside: SetAside;
   readonly level?: FormatLevelCache | undefined;
   /**
    * Rewrites the expected record versions of conditional writes when writes lost in a failover are
@@ -126,6 +128,7 @@ export async function openHaStandby(deps: OpenHaStandbyDeps): Promise<HaMode> {
     openVerification: (host) =>
       new Verification(
         {
+          setAside: deps.setAside,
           stateMachine,
           fileSystem,
           directory: join(directory, "verification"),

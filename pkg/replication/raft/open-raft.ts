@@ -11,6 +11,7 @@ import {
 } from "../../runtime/index.js";
 import { FailoverLog } from "../failover-log.js";
 import type { LogStore, StateMachine, Transport } from "../ports/index.js";
+import type { SetAside } from "../set-aside/index.js";
 import type { FormatLevelCache } from "../upgrade/index.js";
 import { Verification } from "../verification/index.js";
 import { DEFAULT_RAFT_LIMITS, type RaftLimits, type RaftTicks } from "./core/options.js";
@@ -57,6 +58,7 @@ export interface OpenRaftDeps {
   readonly directory: string;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
+  readonly setAside: SetAside;
   readonly level?: FormatLevelCache | undefined;
   readonly transport: Transport;
   readonly fileSystem: FileSystem;
@@ -126,6 +128,7 @@ export async function openRaft(deps: OpenRaftDeps): Promise<RaftMode> {
     openVerification: (host) =>
       new Verification(
         {
+          setAside: deps.setAside,
           stateMachine,
           fileSystem,
           directory: join(deps.directory, "verification"),

@@ -10,6 +10,7 @@
  * - The correct content is that of a majority of all voters, not of those that respond. Without a
  *   majority nothing is repaired.
  * - A replica pauses apply at the marker while it is repaired, so no write is lost.
+ * - A replica sets its old content aside before a repair, and is not repaired if it cannot.
  * - A replica that does not respond is `unknown`, never `equal`.
  * - A replica under repair is quarantined: it refuses linearizable reads and does not lead.
  *

@@ -11,6 +11,7 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
+import type { SetAside } from "../set-aside/index.js";
 
 interface Lost {
   readonly reason: string;
@@ -34,10 +35,12 @@ export class ReplaceableState implements StateMachine {
   readonly regions: RegionLog | undefined;
   readonly #inner: StateMachine;
   readonly #logger: Logger;
+  readonly #setAside: SetAside;
   #lost: Lost | undefined;
   #format: FormatInfo | undefined;
 
-  private constructor(inner: StateMachine, logger: Logger) {
+  private constructor(inner: StateMachine, logger: Logger, setAside: SetAside) {
+    this.#setAside = setAside;
     this.#inner = inner;
     this.#logger = logger;
     this.applyAheadMax = inner.applyAheadMax ?? 1;
@@ -53,8 +56,9 @@ export class ReplaceableState implements StateMachine {
     inner: StateMachine,
     base: Position,
     logger: Logger,
+    setAside: SetAside,
   ): Promise<ReplaceableState> {
-    const state = new ReplaceableState(inner, logger);
+    const state = new ReplaceableState(inner, logger, setAside);
     await state.format();
     const { index } = await inner.getWALPosition();
     if (index < base.index) {
@@ -138,7 +142,10 @@ export class ReplaceableState implements StateMachine {
    * applied twice or skipped. The old state is already gone, so the data is marked as lost.
    */
   async restore(chunks: AsyncIterable<Uint8Array>, expected?: Position): Promise<Position> {
+    // A lost state is also replaced by the snapshot of an ordinary catch-up.
+    if (this.#lost !== undefined) await this.#setAside.keepState(true);
     const position = await this.#inner.restore(chunks, expected);
+    this.#setAside.onRestored();
     if (expected === undefined || position.index === expected.index) {
       this.#lost = undefined;
       return position;

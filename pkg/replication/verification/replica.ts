@@ -1,6 +1,7 @@
 import { type Deferred, deferred, type LogIndex, type NodeId } from "../../base/index.js";
 import type { Cancel, Clock, Logger, Timers } from "../../runtime/index.js";
 import {
+  type ComparableContent,
   type ContentCheck,
   type ContentRecord,
   type Digest,
@@ -9,6 +10,7 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
+import type { KeptCopy, SetAside } from "../set-aside/index.js";
 import { majorityChecksums, placeholderChecksum } from "./core/judge.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker, VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
@@ -51,6 +53,7 @@ export interface ReplicaHost {
 
 export interface ReplicaDeps {
   readonly stateMachine: StateMachine;
+  readonly setAside: SetAside;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -269,6 +272,9 @@ export class Replica {
       await this.#release();
       return null;
     }
+    // VF-20: a leader of any release orders no repair for a replica that it cannot compare.
+    const { blocked } = this.#deps.setAside;
+    if (blocked !== undefined) throw new Error(blocked);
     if (this.#needsSnapshot) return placeholderContent(this.#deps.host.self, query);
     const { content } = this.#deps.stateMachine;
     if (query.kind === "digest" && (query.sample === null || content === undefined)) {
@@ -373,16 +379,36 @@ export class Replica {
       return `no majority agrees on the checksums; responses from: ${answered}`;
     }
     const texts = new Set(records.map(({ result }) => JSON.stringify(result)));
-    let problem = "no peer returned the records";
+    if (texts.size === 0) return "no peer returned the records";
+    const copy = await this.#keepRecords(content, keys, index).catch(notKept);
+    if (typeof copy === "string") return copy;
+    let problem = "";
+    let isUnchanged = true;
     for (const text of texts) {
       try {
         await content.repair(JSON.parse(text) as readonly ContentRecord[], proof);
         return null;
       } catch (error) {
         problem = error instanceof Error ? error.message : String(error);
+        isUnchanged &&= error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
       }
     }
+    if (isUnchanged) this.#deps.setAside.withdraw(copy);
     return problem;
+  }
+
+  /** Sets the records aside, or the whole state if they cannot be read. */
+  async #keepRecords(
+    content: ComparableContent,
+    keys: readonly string[],
+    index: LogIndex,
+  ): Promise<KeptCopy> {
+    const { setAside, stateMachine } = this.#deps;
+    const records = this.#pinned?.content
+      ? await content.inspect({ kind: "records", keys }).catch(() => undefined)
+      : undefined;
+    if (records !== undefined) return setAside.keepRecords(index, records);
+    return setAside.keepState(stateMachine.lost !== undefined);
   }
 
   /** @returns the results of the nodes that responded */
@@ -438,14 +464,21 @@ export class Replica {
     const snapshot = this.#incoming;
     this.#incoming = undefined;
     if (snapshot === undefined) return `no snapshot arrived from ${source}`;
-    const { stateMachine } = this.#deps;
-    const usable = snapshot.index === index && !this.#closed;
+    const { stateMachine, setAside } = this.#deps;
+    const copy =
+      snapshot.index === index && !this.#closed
+        ? await setAside.keepState(stateMachine.lost !== undefined).catch(notKept)
+        : "the snapshot has another position than the marker";
+    if (typeof copy === "string") {
+      await snapshot.done(false);
+      return copy;
+    }
     try {
-      if (usable)
-        await stateMachine.restore(snapshot.chunks(), await stateMachine.getWALPosition());
-      await snapshot.done(usable);
+      await stateMachine.restore(snapshot.chunks(), await stateMachine.getWALPosition());
+      await snapshot.done(true);
     } catch (error) {
       if (error instanceof StateMachineError && error.code === "SNAPSHOT_INVALID") {
+        setAside.withdraw(copy);
         await snapshot.done(false);
         return error.message;
       }
@@ -453,9 +486,7 @@ export class Replica {
       // node; crash recovery determines which.
       this.#deps.host.fail(error);
     }
-    return usable
-      ? (stateMachine.lost ?? null)
-      : "the snapshot has another position than the marker";
+    return stateMachine.lost ?? null;
   }
 
   async #awaitSnapshot(source: NodeId, index: LogIndex): Promise<void> {
@@ -516,6 +547,10 @@ export class Replica {
       reason,
     });
   }
+}
+
+function notKept(error: unknown): string {
+  return `nothing was replaced: ${error instanceof Error ? error.message : String(error)}`;
 }
 
 /**

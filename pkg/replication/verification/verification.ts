@@ -25,6 +25,7 @@ import type {
   SnapshotReader,
   StateMachine,
 } from "../ports/index.js";
+import type { SetAside } from "../set-aside/index.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
 import { NOT_DETERMINISTIC_HINT } from "./divergence-diagnosis.js";
@@ -58,6 +59,7 @@ export interface VerificationHost {
 
 export interface VerificationDeps {
   readonly stateMachine: StateMachine;
+  readonly setAside: SetAside;
   readonly fileSystem: FileSystem;
   /** A dedicated directory for report files. */
   readonly directory: string;
@@ -211,11 +213,11 @@ export class Verification {
   }
 
   /**
-   * Describes the state machine bug, such as nondeterministic apply, that repairs cannot fix;
-   * undefined if none was found.
+   * Describes the state machine bug, such as nondeterministic apply, that repairs cannot fix, or
+   * why a repair cannot start; otherwise undefined.
    */
   get defect(): string | undefined {
-    return this.#replica.defect;
+    return this.#replica.defect ?? this.#deps.setAside.blocked;
   }
 
   /** The last round that this node ran as leader; undefined if it ran none since startup. */

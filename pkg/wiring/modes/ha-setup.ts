@@ -21,6 +21,7 @@ export function toHaSetup(config: Config, identity: StoredIdentity): NodeSetup {
     directory,
     logDirectory: walDirectory({ replicationDir: directory }),
     dataDirectory: config.dataDir,
+    setAsideBytesMax: config.setAsideMaxBytes,
     backup: toBackupSetup(config, identity),
     ha: {
       settings: { ...haSettings(config, identity), open: isOpen && config.ha.peer !== null },

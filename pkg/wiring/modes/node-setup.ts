@@ -45,6 +45,7 @@ export interface NodeSetup {
   readonly logDirectory: string;
   /** Directory of the state machine's files. */
   readonly dataDirectory: string;
+  readonly setAsideBytesMax: number;
   /** The Raft setup. Set only for a Raft member; a standalone node has neither `raft` nor `ha`. */
   readonly raft?: RaftSetup | undefined;
   /** The primary/standby setup. Set only in mode `ha_standby`. */
@@ -65,6 +66,7 @@ export function toNodeSetup(config: Config, identity: StoredIdentity, resolves =
     directory,
     logDirectory: walDirectory({ replicationDir: directory }),
     dataDirectory: config.dataDir,
+    setAsideBytesMax: config.setAsideMaxBytes,
     backup: toBackupSetup(config, identity),
   };
   if (config.mode === "standalone") return common;

@@ -1,6 +1,7 @@
 import { openArbiter } from "../../replication/arbiter/index.js";
 import { openHaStandby } from "../../replication/ha-standby/index.js";
 import type { LogStore, StateMachine } from "../../replication/ports/index.js";
+import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { HttpClient, HttpRequest, Logger, Metrics } from "../../runtime/index.js";
 import { nodeHttpClient } from "../../runtime/node/index.js";
@@ -19,6 +20,7 @@ export function openHaMode(
   deps: {
     readonly setup: NodeSetup;
     readonly stateMachine: StateMachine;
+    readonly setAside: SetAside;
     readonly level: FormatLevelCache;
     readonly links: ClusterTransports;
     readonly logger: Logger;
@@ -50,6 +52,7 @@ export function openHaMode(
     diskId,
     settings,
     directory: setup.directory,
+    setAside: deps.setAside,
     log,
     stateMachine,
     level,

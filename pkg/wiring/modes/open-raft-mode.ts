@@ -1,6 +1,7 @@
 import { type MultiRegionSettings, openMultiRegion } from "../../replication/multi-region/index.js";
 import type { LogStore, StateMachine } from "../../replication/ports/index.js";
 import { openRaft } from "../../replication/raft/index.js";
+import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { Logger, Metrics } from "../../runtime/index.js";
 import { encodeRegionOperation, keysOfCommand } from "../../storage/index.js";
@@ -11,6 +12,7 @@ import { crossRegionNodeId, type NodeSetup, type RaftSetup } from "./node-setup.
 export interface OpenRaftModeDeps {
   readonly setup: NodeSetup;
   readonly stateMachine: StateMachine;
+  readonly setAside: SetAside;
   readonly level: FormatLevelCache;
   readonly links: ClusterTransports;
   readonly logger: Logger;
@@ -76,6 +78,7 @@ function memberDeps(
     diskId,
     settings,
     directory: deps.setup.directory,
+    setAside: deps.setAside,
     log,
     stateMachine: deps.stateMachine,
     level: deps.level,

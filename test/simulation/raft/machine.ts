@@ -26,6 +26,7 @@ import {
   type SimNetwork,
   type VirtualTime,
 } from "../../support/index.js";
+import { simSetAside } from "../support/sim-set-aside.js";
 import { StateFile, type StorageObserver, SurvivingStorage } from "../support/surviving-storage.js";
 import {
   type CallFaults,
@@ -248,6 +249,7 @@ export class Machine {
       settings: this.#settings,
       directory: "/",
       log,
+      setAside: simSetAside({ ...ports, stateMachine: storage }),
       stateMachine: storage,
       transport,
       keysOf: keysOfCommand,

@@ -48,6 +48,7 @@ import {
   seededRandom,
   VirtualTime,
 } from "../../support/index.js";
+import { simSetAside } from "./sim-set-aside.js";
 
 export const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name) as RegionId) as [
   RegionId,
@@ -185,6 +186,7 @@ export class LabNode {
       },
       directory: "/",
       log,
+      setAside: simSetAside({ ...ports, stateMachine }),
       stateMachine,
       transport: transport(this.id),
       links: transport(`${this.region}.${this.id}`),

@@ -11,6 +11,7 @@ import { basename, dirname, join } from "node:path";
 import { type NodeId, parseNodeId } from "../../../../pkg/base/index.js";
 import type { FileLock, FileSystem } from "../../../../pkg/runtime/index.js";
 import {
+  clearRejoin,
   type DataDirectories,
   databaseFile,
   modificationFile,
@@ -150,6 +151,7 @@ export class RestoreTarget {
     const backup = this.contents().length > 0 ? `before-restore-${suffix}` : undefined;
     if (backup !== undefined) await this.#backUpIdentity(backup);
     await this.#writeMarker(nodeId);
+    await clearRejoin(this.#paths, fileSystem);
     for (const { directory, names } of this.#directories) {
       for (const name of names) {
         const path = join(directory, name);

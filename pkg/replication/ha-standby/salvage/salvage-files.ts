@@ -94,7 +94,7 @@ export class SalvageFiles {
    * Saves a log tail. `read` must return at least one entry, starting at the given index.
    * @param keepState - saves a snapshot in this directory and resolves with its file name; passed
    * if the log does not hold all divergent writes
-   * @returns the file's id, once the file is durable
+   * @returns the id of the durable file, which is an earlier one if that holds the same tail
    */
   async write(
     origin: SalvageOrigin,
@@ -107,20 +107,47 @@ export class SalvageFiles {
     const temporary = `${this.#directory}/${id}.tmp`;
     if (this.#fileSystem.exists(temporary)) this.#fileSystem.remove(temporary);
     const file = this.#fileSystem.open(temporary, "create");
+    let state: string | null;
     try {
       const written = writeAll(file, origin, at, read);
       // Save the entries before taking the snapshot: while a long snapshot runs, the node may
       // follow yet another primary and truncate its log.
-      const state = await keepState();
+      state = await keepState();
       const end = { ...written.end, ...(state === null ? {} : { state }) };
       file.write(Buffer.from(`${JSON.stringify(end)}\n`), written.bytes);
       await file.sync();
     } finally {
       file.close();
     }
-    this.#fileSystem.rename(temporary, this.#path(id));
+    // A restart or another failover before the truncation salvages the same tail again.
+    const earlier = this.list().find(
+      (one) =>
+        one.first === origin.first.index &&
+        one.last === origin.last &&
+        (state === null || one.state === this.#stateAt(state)) &&
+        this.#hasSameEntries(one.id, temporary),
+    );
+    if (earlier === undefined) this.#fileSystem.rename(temporary, this.#path(id));
+    else this.#fileSystem.remove(temporary);
     await this.#fileSystem.syncDirectory(this.#directory);
-    return id;
+    return earlier?.id ?? id;
+  }
+
+  /** Whether the salvage file `id` is intact and has the entries of the file at `path`. */
+  #hasSameEntries(id: string, path: string): boolean {
+    const file = this.#fileSystem.open(path, "read");
+    try {
+      const reader = new LineReader(file);
+      reader.next();
+      for (const entry of this.entries(id))
+        if (toLine(entry) !== `${reader.next()}\n`) return false;
+      return true;
+    } catch (error) {
+      if (error instanceof ReplicationError) return false;
+      throw error;
+    } finally {
+      file.close();
+    }
   }
 
   /** Lists the files, oldest first, skipping unreadable ones. */

@@ -26,9 +26,9 @@ async function open() {
   const salvageSnapshots = new SalvageSnapshots({ ...ports, stateMachine, clusterId: "c", nodeId });
   const files = new SalvageFiles(ports);
   const first = { index: toLogIndex(6), term: toTerm(3) };
-  const save = (primary: string) => {
+  const save = (primary: string, term = 3) => {
     const origin = { node: nodeId, primary: primary as NodeId, epoch: toTerm(4), first };
-    const read = (from: LogIndex) => [noop(from)];
+    const read = (from: LogIndex) => [{ ...noop(from), term: toTerm(term) }];
     return files.write({ ...origin, last: toLogIndex(7) }, read, () => salvageSnapshots.keep());
   };
   return { disk, time, files, stateMachine, save };
@@ -62,13 +62,23 @@ describe("salvage snapshots", () => {
     const snapshots = () => disk.list(DIRECTORY).filter((name) => name.startsWith("state-"));
     const both = [save("n2")];
     await time.advance(5);
-    both.push(save("n3"));
+    both.push(save("n3", 4));
     const [one, other] = await Promise.all(both);
     expect(snapshots()).toEqual(["state-7-3.snapshot"]);
     await files.discard(one ?? "");
     expect(files.summary(other ?? "").state).toBe(`${DIRECTORY}/state-7-3.snapshot`);
     await files.discard(other ?? "");
     expect(disk.list(DIRECTORY)).toEqual([]);
+  });
+
+  it("LW-4 a tail that is salvaged again gets no second file, unless the first is corrupt", async () => {
+    const { disk, time, files, save } = await open();
+    const id = await save("n2");
+    await time.advance(5);
+    expect(await save("n3")).toBe(id);
+    expect(disk.list(DIRECTORY)).toEqual([`${id}.salvage`, "state-7-3.snapshot"]);
+    disk.corrupt(`${DIRECTORY}/${id}.salvage`, 120, 1);
+    expect([...files.entries(await save("n3"))]).toHaveLength(2);
   });
 
   it("LW-4 fail on a full disk, with an error that names the writes at risk", async () => {

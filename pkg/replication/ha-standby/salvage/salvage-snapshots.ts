@@ -2,14 +2,10 @@ import type { NodeId, Position } from "../../../base/index.js";
 import type { Clock, FileSystem, Timers } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
 import type { StateMachine } from "../../ports/index.js";
-import { encodeSnapshot, removeIncrementally } from "../../snapshot/index.js";
+import { removeIncrementally, toSnapshotFile, writeChunks } from "../../snapshot/index.js";
 
 const SUFFIX = ".snapshot";
 const TEMP_SUFFIX = `${SUFFIX}.tmp`;
-/** SQLite's file magic. Any other snapshot body is in its state machine's own format. */
-const SQLITE = Buffer.from("SQLite format 3\0", "latin1");
-/** Sync after this many bytes: one large fsync at the end would stall the WAL's fsyncs. */
-const SYNC_BYTES = 64 * 1024 * 1024;
 
 export interface SalvageSnapshotsDeps {
   readonly clusterId: string;
@@ -68,44 +64,15 @@ export class SalvageSnapshots {
   async #writeSnapshot(): Promise<string> {
     const { stateMachine, fileSystem, directory, clusterId, nodeId, clock } = this.#deps;
     const reader = await stateMachine.snapshot();
-    const { position } = reader;
-    const name = nameOf(position);
-    const temporary = `${directory}/${name}.tmp`;
-    const file = fileSystem.open(temporary, "create");
+    const name = nameOf(reader.position);
     try {
-      const { storage, body } = await withFormat(reader.chunks());
-      const manifest = { clusterId, nodeId, position, createdAt: clock.wallMs(), storage };
-      let [bytes, synced] = [0, 0];
-      for await (const part of encodeSnapshot(manifest, body)) {
-        file.write(part, bytes);
-        bytes += part.length;
-        if (bytes - synced < SYNC_BYTES) continue;
-        await file.sync();
-        synced = bytes;
-      }
-      await file.sync();
+      const chunks = toSnapshotFile(reader, { clusterId, nodeId, createdAt: clock.wallMs() });
+      await writeChunks(fileSystem, `${directory}/${name}`, chunks);
     } finally {
-      file.close();
       await reader.close();
     }
-    fileSystem.rename(temporary, `${directory}/${name}`);
-    await fileSystem.syncDirectory(directory);
     return name;
   }
 }
 
 const nameOf = ({ index, term }: Position) => `state-${index}-${term}${SUFFIX}`;
-
-/**
- * Returns the snapshot's storage format, detected from its first chunk, and the complete body. The
- * format is needed up front, because the manifest that names it precedes the body.
- */
-async function withFormat(chunks: AsyncIterable<Uint8Array>) {
-  const rest = chunks[Symbol.asyncIterator]();
-  const first = await rest.next();
-  const head = first.done === true ? new Uint8Array() : first.value.subarray(0, SQLITE.length);
-  async function* body(): AsyncGenerator<Uint8Array> {
-    for (let next = first; next.done !== true; next = await rest.next()) yield next.value;
-  }
-  return { storage: SQLITE.equals(head) ? "sqlite" : "own", body: body() };
-}

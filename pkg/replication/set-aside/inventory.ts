@@ -1,0 +1,115 @@
+import { join, resolve } from "node:path";
+import type { FileSystem } from "../../runtime/index.js";
+
+export const SET_ASIDE_DIRECTORY = "set-aside";
+/** In the replication directory: the next start sets the node's data aside. */
+export const REJOIN_REQUEST = "rejoin-requested";
+/** Bounds the number of small repairs, which would never reach the limit in bytes. */
+export const SET_ASIDE_ITEMS_MAX = 1_000;
+export const SET_ASIDE_HINT = "nornicctl set-aside list, then nornicctl set-aside discard NAME";
+
+export interface NodeDirectories {
+  readonly dataDir: string;
+  readonly replicationDir: string;
+}
+
+export interface SetAsideItem {
+  readonly name: string;
+  readonly kind: "repair" | "corrupt" | "rejoin" | "restore" | "cut";
+  /** Its files and directories. */
+  readonly paths: readonly string[];
+  readonly bytes: number;
+}
+
+/** The subdirectory and file names of each kind. The first group is the item's name. */
+const LOCATIONS: readonly (readonly [SetAsideItem["kind"], string, RegExp])[] = [
+  ["repair", SET_ASIDE_DIRECTORY, /^(repair-.+)\.(?:json|snapshot)$/],
+  ["corrupt", SET_ASIDE_DIRECTORY, /^(corrupt-.+)\.db(?:-wal|-shm)?$/],
+  ["corrupt", ".", /^(graph\.db\.damaged-\d+)(?:-wal|-shm)?$/],
+  ["corrupt", "snapshots", /^(.+\.corrupt)$/],
+  ["rejoin", SET_ASIDE_DIRECTORY, /^(rejoin-.+)$/],
+  ["restore", ".", /^(before-restore-.+)$/],
+  ["cut", "wal", /^(.+\.cut)$/],
+];
+
+/** Lists all set-aside data of a node, by name. Another process may discard items meanwhile. */
+export function listSetAside(
+  fileSystem: FileSystem,
+  { dataDir, replicationDir }: NodeDirectories,
+): SetAsideItem[] {
+  const items = new Map<string, SetAsideItem>();
+  for (const root of new Set([resolve(dataDir), resolve(replicationDir)])) {
+    for (const [kind, directory, pattern] of LOCATIONS) {
+      for (const entry of entriesOf(fileSystem, join(root, directory)) ?? []) {
+        const name = pattern.exec(entry)?.[1];
+        if (name === undefined) continue;
+        const path = join(root, directory, entry);
+        const { paths = [], bytes = 0 } = items.get(name) ?? {};
+        const total = bytes + sizeOf(fileSystem, path);
+        items.set(name, { name, kind, paths: [...paths, path], bytes: total });
+      }
+    }
+  }
+  return [...items.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+export function totalBytes(items: readonly SetAsideItem[]): number {
+  return items.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+/**
+ * Why no further repair may start; undefined below the bound. The next copy does not count, so a
+ * store of any size can be repaired once. Neither does what an operator's command has set aside.
+ */
+export function boundProblem(items: readonly SetAsideItem[], bytesMax: number): string | undefined {
+  const automatic = items.filter(({ kind }) => kind === "repair" || kind === "corrupt");
+  const bytes = totalBytes(automatic);
+  if (bytes >= bytesMax)
+    return `repairs have set aside ${bytes} bytes, and NORNICDB_SET_ASIDE_MAX_BYTES is ${bytesMax}`;
+  if (automatic.length < SET_ASIDE_ITEMS_MAX) return undefined;
+  return `repairs have set aside ${automatic.length} items, and the limit is ${SET_ASIDE_ITEMS_MAX}`;
+}
+
+/** A name such as `repair-20261121T060602.955Z` that no item has, even if the clock repeats. */
+export function unusedName(
+  items: readonly SetAsideItem[],
+  kind: SetAsideItem["kind"],
+  wallMs: number,
+): string {
+  for (let atMs = wallMs; ; atMs += 1) {
+    const name = `${kind}-${new Date(atMs).toISOString().replace(/[-:]/g, "")}`;
+    if (!items.some((item) => item.name === name)) return name;
+  }
+}
+
+/** The file at `path`, or all files below that directory. */
+export function filesUnder(fileSystem: FileSystem, path: string): string[] {
+  const entries = entriesOf(fileSystem, path);
+  return entries?.flatMap((entry) => filesUnder(fileSystem, join(path, entry))) ?? [path];
+}
+
+/** The size of a file or a directory tree; 0 if it has vanished or is unreadable. */
+export function sizeOf(fileSystem: FileSystem, path: string): number {
+  let bytes = 0;
+  try {
+    for (const name of filesUnder(fileSystem, path)) {
+      const file = fileSystem.open(name, "read");
+      bytes += file.sizeBytes();
+      file.close();
+    }
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code !== "ENOENT" && code !== "EACCES") throw error;
+  }
+  return bytes;
+}
+
+/** Undefined for a file; empty for a path that does not exist. */
+function entriesOf(fileSystem: FileSystem, path: string): string[] | undefined {
+  try {
+    return fileSystem.exists(path) ? fileSystem.list(path) : [];
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOTDIR") return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,218 @@
+/**
+ * Rejoin: moves a node's data into `set-aside/rejoin-TIME`, which is then a complete data directory,
+ * and leaves an empty node with the same id.
+ *
+ * While files are moved, node.json holds a marker that no release accepts as an identity, so nothing
+ * opens half a node. The next start, or the command, resumes from the marker.
+ */
+
+import { basename, dirname, join, relative } from "node:path";
+import { ReplicationError } from "../replication/index.js";
+import {
+  filesUnder,
+  listSetAside,
+  REJOIN_REQUEST,
+  SET_ASIDE_DIRECTORY,
+  unusedName,
+} from "../replication/set-aside/inventory.js";
+import { readChunks, writeChunks } from "../replication/snapshot/snapshot-file.js";
+import type { FileSystem, Logger } from "../runtime/index.js";
+import type { DataDirectories } from "./data-layout.js";
+import type { NodeSetup } from "./modes/node-setup.js";
+import { IDENTITY_FILE, readIdentity, writeIdentity } from "./node-identity.js";
+import type { NodeSystem } from "./node-system.js";
+
+/** In the replication directory: this empty node must not bootstrap a cluster or a pair. */
+const REJOINING = "rejoining";
+/** The `format` of node.json during the move. */
+const IN_PROGRESS = "a rejoin is in progress";
+
+/** Only these are moved: the directories may also hold the operator's settings and certificates. */
+const STATE_FILES = ["graph.db", "graph.db-wal", "graph.db-shm", "snapshots"];
+const REPLICATION_FILES = [
+  "wal",
+  "history.json",
+  "members.json",
+  "modified-at",
+  "incoming",
+  "installing.json",
+  "salvage",
+];
+
+type RejoinSystem = Pick<NodeSystem, "fileSystem" | "clock" | "random">;
+type ReplicationDirectory = Pick<DataDirectories, "replicationDir">;
+
+/** `requested`: nothing is moved yet. `interrupted`: a crash has left some files moved. */
+export function pendingRejoin(
+  directories: ReplicationDirectory,
+  fileSystem: FileSystem,
+): "requested" | "interrupted" | undefined {
+  if (interruptedName(directories, fileSystem) !== undefined) return "interrupted";
+  return fileSystem.exists(join(directories.replicationDir, REJOIN_REQUEST))
+    ? "requested"
+    : undefined;
+}
+
+/** Whether the data directory holds the built-in store or the snapshots of `defineStateMachine`. */
+export function holdsState(dataDir: string, fileSystem: FileSystem): boolean {
+  return STATE_FILES.some((name) => fileSystem.exists(join(dataDir, name)));
+}
+
+/** Makes the next start rejoin. Safe while the node runs. */
+export function requestRejoin(
+  { replicationDir }: ReplicationDirectory,
+  fileSystem: FileSystem,
+): Promise<void> {
+  return writeChunks(fileSystem, join(replicationDir, REJOIN_REQUEST), []);
+}
+
+/**
+ * Withdraws a request. Without one, allows an emptied node to bootstrap again.
+ * @returns false if there was nothing to cancel
+ */
+export async function cancelRejoin(
+  { replicationDir }: ReplicationDirectory,
+  fileSystem: FileSystem,
+): Promise<boolean> {
+  const hadRequest = await removeFile(fileSystem, join(replicationDir, REJOIN_REQUEST));
+  return hadRequest || removeFile(fileSystem, join(replicationDir, REJOINING));
+}
+
+/** Call when a restore replaces the data that a rejoin applied to. */
+export async function clearRejoin(
+  { replicationDir }: ReplicationDirectory,
+  fileSystem: FileSystem,
+): Promise<void> {
+  for (const name of [REJOIN_REQUEST, REJOINING])
+    await removeFile(fileSystem, join(replicationDir, name));
+}
+
+/** Call at startup, with the directory locked and before any file is opened. */
+export async function rejoinIfPending(
+  directories: DataDirectories,
+  system: RejoinSystem,
+  logger: Logger,
+): Promise<void> {
+  if (pendingRejoin(directories, system.fileSystem) === undefined) return;
+  const kept = await rejoin(directories, system);
+  const text = "This node's data is set aside, as nornicctl rejoin requested";
+  logger.log("warn", "data_set_aside", text, { item: basename(kept) });
+}
+
+/**
+ * WI-20: sets the data of a stopped node aside. The caller holds the directory lock.
+ * @returns the directory that holds the old data
+ */
+export async function rejoin(directories: DataDirectories, system: RejoinSystem): Promise<string> {
+  const { dataDir, replicationDir } = directories;
+  const { fileSystem, random } = system;
+  const name = interruptedName(directories, fileSystem) ?? (await begin(directories, system));
+  const kept = keptDirectories(dataDir, name);
+  // A killed process may have left the marker unsynced.
+  await fileSystem.syncDirectory(replicationDir);
+  await removeFile(fileSystem, join(replicationDir, REJOIN_REQUEST));
+  await writeChunks(fileSystem, join(replicationDir, REJOINING), []);
+  await moveFiles(fileSystem, STATE_FILES, dataDir, kept.dataDir);
+  await moveFiles(fileSystem, REPLICATION_FILES, replicationDir, kept.replicationDir);
+  // The new disk id tells the peers that this node has forgotten its votes and entries.
+  const diskId = Buffer.from(random.bytes(8)).toString("hex");
+  const identity = readIdentity(fileSystem, join(kept.replicationDir, IDENTITY_FILE));
+  await writeIdentity(fileSystem, replicationDir, { ...identity, diskId });
+  return kept.dataDir;
+}
+
+async function begin(
+  directories: DataDirectories,
+  { fileSystem, clock }: RejoinSystem,
+): Promise<string> {
+  const path = join(directories.replicationDir, IDENTITY_FILE);
+  const identity = readIdentity(fileSystem, path);
+  const name = unusedName(listSetAside(fileSystem, directories), "rejoin", clock.wallMs());
+  const { replicationDir } = keptDirectories(directories.dataDir, name);
+  await fileSystem.makeDirectory(replicationDir);
+  await writeIdentity(fileSystem, replicationDir, identity);
+  const marker = { format: IN_PROGRESS, node_id: identity.nodeId, name };
+  await writeChunks(fileSystem, path, [Buffer.from(`${JSON.stringify(marker)}\n`)]);
+  return name;
+}
+
+function keptDirectories(dataDir: string, name: string): DataDirectories {
+  const kept = join(dataDir, SET_ASIDE_DIRECTORY, name);
+  return { dataDir: kept, replicationDir: join(kept, "replication") };
+}
+
+function interruptedName(
+  { replicationDir }: ReplicationDirectory,
+  fileSystem: FileSystem,
+): string | undefined {
+  try {
+    const chunks = [...readChunks(fileSystem, join(replicationDir, IDENTITY_FILE))];
+    const { format, name } = JSON.parse(Buffer.concat(chunks).toString("utf8"));
+    return format === IN_PROGRESS ? String(name) : undefined;
+  } catch {
+    // Startup creates a missing identity, and reports a corrupt one.
+    return undefined;
+  }
+}
+
+async function moveFiles(
+  fileSystem: FileSystem,
+  names: readonly string[],
+  from: string,
+  to: string,
+): Promise<void> {
+  for (const source of names.flatMap((name) => filesUnder(fileSystem, join(from, name)))) {
+    if (basename(source).startsWith("LOCK")) continue;
+    const target = join(to, relative(from, source));
+    await fileSystem.makeDirectory(dirname(target));
+    try {
+      fileSystem.rename(source, target);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EXDEV") throw error;
+      await writeChunks(fileSystem, target, readChunks(fileSystem, source));
+      fileSystem.remove(source);
+    }
+  }
+  // Derived from the moved files, so that the moves of an interrupted run are synced too.
+  const moved = names.flatMap((name) => filesUnder(fileSystem, join(to, name)));
+  for (const directory of new Set(moved.map((path) => relative(to, dirname(path))))) {
+    await fileSystem.syncDirectory(join(to, directory));
+    await fileSystem.syncDirectory(join(from, directory));
+  }
+}
+
+async function removeFile(fileSystem: FileSystem, path: string): Promise<boolean> {
+  if (!fileSystem.exists(path)) return false;
+  fileSystem.remove(path);
+  await fileSystem.syncDirectory(dirname(path));
+  return true;
+}
+
+/**
+ * Disables bootstrap for a node that rejoins, until it has received its first entries.
+ * @throws ReplicationError `INVALID` if the node cannot rejoin as it was started
+ */
+export async function toRejoiningSetup(
+  setup: NodeSetup,
+  isLogEmpty: boolean,
+  { fileSystem, logger }: { readonly fileSystem: FileSystem; readonly logger: Logger },
+): Promise<NodeSetup> {
+  const { raft, ha, directory } = setup;
+  if (fileSystem.exists(join(directory, REJOIN_REQUEST))) {
+    const message = `a rejoin is requested in ${directory}, but the state machine is already open`;
+    const hint =
+      "run nornicctl rejoin --yes while the node is stopped, or nornicctl rejoin --cancel";
+    throw new ReplicationError("INVALID", message, { hint });
+  }
+  if (!isLogEmpty) await removeFile(fileSystem, join(directory, REJOINING));
+  if (!fileSystem.exists(join(directory, REJOINING))) return setup;
+  logger.log("info", "rejoining", "Rejoining: waiting for the data of the other nodes");
+  if (raft !== undefined)
+    return { ...setup, raft: { ...raft, settings: { ...raft.settings, bootstrap: false } } };
+  if (ha !== undefined)
+    return { ...setup, ha: { ...ha, settings: { ...ha.settings, startsAsPrimary: false } } };
+  throw new ReplicationError("INVALID", `${directory} waits to rejoin a cluster or a pair`, {
+    field: "NORNICDB_CLUSTER_MODE",
+    hint: "set it to the mode of the other nodes; to start an empty database: nornicctl rejoin --cancel",
+  });
+}
