@@ -151,7 +151,8 @@ const COMMANDS = {
   bench: (args) => runBench(args),
   simulate: async (args) => runSimulation(args),
   scenario: async (args) => runScenarios(args),
-  schedules: (args) => runSchedules(args),
+  schedules: (args) => runChecker("schedules", "test/support/schedules/main.ts", args),
+  accidents: (args) => runChecker("accidents", "test/simulation/accidents/main.ts", args),
   chaos: async (args) => vitest("--config", "vitest.chaos.config.ts", ...args),
 };
 
@@ -160,18 +161,18 @@ async function runBench(args) {
   await runBuilt("bench/test/bench/main.js", args);
 }
 
-/** Bundled on demand, to keep the database drivers out of the regular build. */
-async function runSchedules(args) {
+/** Bundled on demand, to keep test code and the database drivers out of the regular build. */
+async function runChecker(name, entry, args) {
   const esbuild = await import("esbuild");
   await esbuild.build({
-    entryPoints: [at("test/support/schedules/main.ts")],
-    outfile: at("dist/lib/own-schedules.js"),
+    entryPoints: [at(entry)],
+    outfile: at(`dist/lib/own-${name}.js`),
     bundle: true,
     packages: "external",
     format: "esm",
     platform: "node",
   });
-  await runBuilt("lib/own-schedules.js", args);
+  await runBuilt(`lib/own-${name}.js`, args);
 }
 
 /** usage: simulate [--seed N] [--count M] [test file filter] */

@@ -1,5 +1,5 @@
 import type { ObjectStore } from "../backup/index.js";
-import type { Clock, FileSystem, Network, Random, Timers } from "../runtime/index.js";
+import type { Clock, FileSystem, HttpClient, Network, Random, Timers } from "../runtime/index.js";
 import {
   nodeFileSystem,
   nodeNetwork,
@@ -18,6 +18,8 @@ export interface NodeSystem {
   readonly network: Network;
   /** Replaces the directory or bucket of the continuous backup. */
   readonly backupStore?: ObjectStore | undefined;
+  /** Replaces the HTTP client that connects to etcd. */
+  readonly etcdClient?: HttpClient | undefined;
 }
 
 export const nodeSystem = (): NodeSystem => ({

@@ -60,7 +60,7 @@ export function openHaMode(
     transport,
     arbiter: openArbiter(arbiter, {
       transport,
-      http: withNewestTls(nodeHttpClient(), deps.links),
+      http: withNewestTls(deps.system.etcdClient ?? nodeHttpClient(), deps.links),
       timers: ports.timers,
     }),
     ...ports,

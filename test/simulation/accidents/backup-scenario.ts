@@ -1,0 +1,99 @@
+import { BackupChecker } from "./backup-checker.js";
+import { Deployment } from "./deployment.js";
+import { without } from "./ledger.js";
+import { EMPTY_IMAGE, type Image, type Machine, STOPS } from "./machine.js";
+import { restoreSnapshot, saveSnapshot } from "./snapshots.js";
+import { observe } from "./status.js";
+import type { World } from "./world.js";
+
+const FAULTS = [
+  "only crashes",
+  "empty disk",
+  "earlier image",
+  "diverged clone",
+  "foreign disk",
+  "restored snapshot",
+  "concurrent clone",
+  "concurrent foreign node",
+] as const;
+
+const nodeOf = ({ machines }: Deployment): Machine => machines[0] as Machine;
+
+/** One generated run of a standalone node with a continuous backup. */
+export async function backupScenario(world: World): Promise<void> {
+  const { random } = world;
+  const fault = random.pick(FAULTS);
+  world.tags.add(`fault: ${fault}`);
+  const own = await Deployment.create(world, "own");
+  const node = nodeOf(own);
+  const checker = new BackupChecker(world, own.bucket);
+  await work([own], checker);
+  const earlier = await node.image();
+  const snapshot = await saveSnapshot(node);
+  await work([own], checker);
+  await checker.requireArchiving(node);
+  node.trace(`GETS ${fault}`);
+  if (fault === "concurrent clone" || fault === "concurrent foreign node") {
+    const isClone = fault === "concurrent clone";
+    const isCurrent = isClone && random.chance(1, 2);
+    const other = await Deployment.create(world, isClone ? "clone" : "foreign", own.bucket);
+    if (isClone) await nodeOf(other).mount(isCurrent ? await node.image() : earlier);
+    await work([own, other], checker);
+    await checker.requireTruthfulStatus(nodeOf(other));
+    if (isCurrent) {
+      world.tags.add("exception: a current clone is indistinguishable from a restart");
+      return checker.requireTruthfulStatus(node);
+    }
+  } else if (fault === "restored snapshot") {
+    await node.stop(random.pick(STOPS));
+    await restoreSnapshot(world, node, snapshot, "roll back");
+    checker.recordRestore(await node.content());
+  } else if (fault !== "only crashes") {
+    await node.stop(random.pick(STOPS));
+    const original = await node.image();
+    const isRelated = fault === "earlier image" || fault === "diverged clone";
+    const image = isRelated ? earlier : EMPTY_IMAGE;
+    const ranElsewhere = fault === "foreign disk" || fault === "diverged clone";
+    await node.mount(ranElsewhere ? await runElsewhere(world, image) : image);
+    await work([own], checker);
+    await checker.requireTruthfulStatus(node);
+    await node.stop(random.pick(STOPS));
+    node.trace("GETS its original disk");
+    await node.mount(original);
+  }
+  world.tags.add("outcome: recovery required");
+  await work([own], checker);
+  await checker.requireArchiving(node);
+}
+
+/** Writes and restarts, over enough time for snapshots and pruning. The nodes are left running. */
+async function work(deployments: readonly Deployment[], checker: BackupChecker): Promise<void> {
+  const { world } = deployments[0] as Deployment;
+  const { random } = world;
+  for (let rounds = random.between(1, 3); rounds > 0; rounds -= 1) {
+    for (const deployment of random.shuffle(deployments)) {
+      const node = nodeOf(deployment);
+      const before = await node.content();
+      if (random.chance(1, 3)) await node.stop(random.pick(STOPS));
+      await node.start();
+      await world.sleep(random.pick([0, 10, 600]));
+      if (!(await deployment.writeTo(node)))
+        world.violate("not recovered", `the node takes no writes: ${node.failure}`);
+      await deployment.write(random.pick([0, 2, 10]));
+      const lost = without(before, await node.content());
+      if (lost.length > 0) world.violate("destroyed", `the node has lost ${lost.join()}`);
+      await observe(deployment);
+    }
+    await world.sleep(random.pick([5, 510, 2_500]));
+    await checker.check();
+  }
+}
+
+/** Runs a disk with a backup of its own, and returns the disk. */
+async function runElsewhere(world: World, image: Image): Promise<Image> {
+  const other = await Deployment.create(world, image === EMPTY_IMAGE ? "foreign" : "clone");
+  await nodeOf(other).mount(image);
+  await work([other], new BackupChecker(world, other.bucket));
+  await other.stop("kill");
+  return nodeOf(other).image();
+}

@@ -1,0 +1,215 @@
+import { posix } from "node:path";
+import { type Config, loadConfig } from "../../../pkg/config/index.js";
+import type { AnyReplicator } from "../../../pkg/replication/client/index.js";
+import type { Logger } from "../../../pkg/runtime/index.js";
+import { readLog } from "../../../pkg/wal/index.js";
+import { createReplicatorOn } from "../../../pkg/wiring/create-replicator.js";
+import type { NodeSystem } from "../../../pkg/wiring/node-system.js";
+import { type NodeTime, ProcessNetwork, SimDisk, type SimNetwork } from "../../support/index.js";
+import { limitsOf, REPLICATION_DIRECTORY, type Settings, settingsOf } from "./layout.js";
+import { union, type Writes, writesInBytes, writesInGraph } from "./ledger.js";
+import { type Files, openMemoryStore, openRegionStore, type Store } from "./stores.js";
+import type { World } from "./world.js";
+
+/** A copy of a data directory. */
+export interface Image {
+  readonly replication: Files;
+  readonly store: Files;
+}
+
+export const EMPTY_IMAGE: Image = { replication: new Map(), store: new Map() };
+
+export const STOPS = ["kill", "power failure", "shutdown"] as const;
+export type Stop = (typeof STOPS)[number];
+
+/** The acknowledged writes on a disk. */
+export interface Holdings {
+  /** In the store, or in the log up to the stored commit index. */
+  readonly committed: Writes;
+  /** In the store or anywhere in the log. */
+  readonly held: Writes;
+}
+
+export interface MachineDeps {
+  readonly world: World;
+  readonly network: SimNetwork;
+  readonly deployment: string;
+  readonly connect: (clock: NodeTime) => Pick<NodeSystem, "backupStore" | "etcdClient">;
+  readonly onElected: (machine: Machine) => void;
+}
+
+interface NodeProcess {
+  readonly clock: NodeTime;
+  readonly network: ProcessNetwork;
+  readonly store: Store;
+  readonly replicator: AnyReplicator;
+  readonly startedAtMs: number;
+}
+
+const configs = new Map<string, Config>();
+
+/** A simulated machine that runs one production node, and whose disk can be copied and replaced. */
+export class Machine {
+  readonly name: string;
+  settings: Settings;
+  disk: SimDisk;
+  process: NodeProcess | undefined;
+  /** The error with which the node refused to start, or failed. */
+  failure: string | undefined;
+  readonly #deps: MachineDeps;
+  #storeFiles: Files = new Map();
+
+  constructor(name: string, deps: MachineDeps) {
+    this.name = name;
+    this.#deps = deps;
+    this.settings = settingsOf(deps.world.layout, name);
+    this.disk = new SimDisk(deps.world);
+  }
+
+  get config(): Config {
+    const key = JSON.stringify(this.settings);
+    if (!configs.has(key)) configs.set(key, loadConfig({ env: this.settings }).config);
+    return configs.get(key) as Config;
+  }
+
+  get isLeader(): boolean {
+    return this.process?.replicator.isLeader() === true;
+  }
+
+  trace(line: string): void {
+    this.#deps.world.trace?.(`${this.#deps.deployment}/${this.name} ${line}`);
+  }
+
+  async openStore(files: Files, clock: NodeTime): Promise<Store> {
+    const { mode, cluster } = this.config;
+    const store = await (mode === "multi_region"
+      ? openRegionStore(files, cluster.clusterId, clock)
+      : openMemoryStore(files));
+    this.#deps.world.stores.push(store);
+    return store;
+  }
+
+  async start(): Promise<void> {
+    if (this.process !== undefined) return;
+    const { world, connect } = this.#deps;
+    this.trace("STARTS");
+    this.failure = undefined;
+    const random = world.random.fork(`process-${world.stores.length}`);
+    this.disk.syncDelayMs = random.pick([0, 0, 2]);
+    const clock = world.time.clock({ skewMs: random.between(-50, 50) });
+    const network = new ProcessNetwork(this.#deps.network.host(this.name), clock);
+    const store = await this.openStore(this.#storeFiles, clock);
+    const system = {
+      clock,
+      timers: clock,
+      random,
+      network,
+      fileSystem: this.disk,
+      ...connect(clock),
+    };
+    const options = { logger: this.#logger(), limits: limitsOf(world.layout) };
+    const replicator = createReplicatorOn(system, this.config, store.storage, options);
+    this.process = { clock, network, store, replicator, startedAtMs: world.time.monotonicMs() };
+    this.#watch(replicator);
+    await replicator
+      .start()
+      .catch((error: Error) => this.#exit(`refuses to start: ${error.message}`));
+  }
+
+  #watch(replicator: AnyReplicator): void {
+    let wasLeader = false;
+    replicator.onEvent((event) => {
+      if (this.process?.replicator !== replicator) return;
+      if (event.kind === "state" && event.state === "failed")
+        void this.#exit(`failed: ${event.reason}`);
+      if (this.isLeader && !wasLeader) this.#deps.onElected(this);
+      wasLeader = this.isLeader;
+    });
+  }
+
+  #exit(failure: string): Promise<void> {
+    this.trace(failure);
+    this.failure = failure;
+    return this.stop("kill");
+  }
+
+  #logger(): Logger {
+    const { world } = this.#deps;
+    const logger: Logger = {
+      log: (level, event, message, fields) => {
+        if (level === "debug") return;
+        world.tags.add(`event: ${event}`);
+        if (world.trace) this.trace(`${event}: ${message} ${JSON.stringify(fields ?? {})}`);
+      },
+      child: () => logger,
+    };
+    return logger;
+  }
+
+  async stop(how: Stop): Promise<void> {
+    const { process } = this;
+    if (process === undefined) return;
+    this.trace(`STOPS: ${how}`);
+    this.process = undefined;
+    if (how === "shutdown") {
+      this.#storeFiles = await process.store.files(false);
+      await process.replicator.shutdown();
+    }
+    process.clock.halt();
+    process.network.end();
+    if (how === "power failure") {
+      this.disk.crash();
+      this.#deps.network.vanishHost(this.name);
+    } else {
+      this.disk.kill();
+      this.#deps.network.killHost(this.name);
+    }
+    this.#storeFiles = await process.store.files(how === "power failure");
+  }
+
+  /** Copies the disk at one instant, as a volume snapshot does. */
+  async image(): Promise<Image> {
+    const replication = this.disk.snapshotFiles();
+    return { replication, store: (await this.process?.store.files(false)) ?? this.#storeFiles };
+  }
+
+  /** Replaces the disk of the stopped node. */
+  async mount({ replication, store }: Image): Promise<void> {
+    this.disk = new SimDisk(this.#deps.world);
+    this.#storeFiles = store;
+    for (const [path, bytes] of replication) {
+      await this.disk.makeDirectory(posix.dirname(path));
+      const file = this.disk.open(path, "create");
+      file.write(bytes, 0);
+      await file.sync();
+      file.close();
+      await this.disk.syncDirectory(posix.dirname(path));
+    }
+  }
+
+  /** The writes in the store, which a local read returns. */
+  async content(): Promise<Writes> {
+    if (this.process !== undefined) return writesInGraph(this.process.store.storage);
+    return union(...[...this.#storeFiles.values()].map(writesInBytes));
+  }
+
+  async holdings(): Promise<Holdings> {
+    const { ledger } = this.#deps.world;
+    const log = readLog({ directory: `${REPLICATION_DIRECTORY}/wal`, fileSystem: this.disk });
+    const entries = [...log.batchesAfter(0)].flat();
+    const content = await this.content();
+    const upTo = (last: number): Writes => {
+      const due = entries.filter(({ index, kind }) => kind === "command" && index <= last);
+      return ledger.acknowledgedOf(
+        union(content, ...due.map(({ payload }) => writesInBytes(payload))),
+      );
+    };
+    return { committed: upTo(log.hardState.commit), held: upTo(log.last.index) };
+  }
+
+  /** The writes in salvage files, and in the data that a repair has set aside. */
+  setAside(): Writes {
+    const files = [...this.disk.snapshotFiles()].filter(([path]) => /salvage|aside/.test(path));
+    return union(...files.map(([, bytes]) => writesInBytes(bytes)));
+  }
+}

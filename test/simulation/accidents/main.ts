@@ -1,0 +1,50 @@
+/** usage: npm run accidents -- [--seed N] [--count M] [--trace] [CONFIGURATION …] */
+
+import { parseArgs } from "node:util";
+import { CONFIGURATIONS, type Configuration } from "./layout.js";
+import { runSeed } from "./run.js";
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    seed: { type: "string", default: "1" },
+    count: { type: "string", default: "100" },
+    trace: { type: "boolean", default: false },
+  },
+});
+const first = Number(values.seed);
+const count = values.trace ? 1 : Number(values.count);
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+
+async function sweep(configuration: Configuration): Promise<void> {
+  const totals = new Map<string, number>();
+  const before = process.cpuUsage();
+  let failed = 0;
+  for (let seed = first; seed < first + count; seed += 1) {
+    const { violations, tags } = await runSeed(
+      configuration,
+      seed,
+      values.trace ? print : undefined,
+    );
+    for (const { invariant, detail } of violations) {
+      print(`${configuration} --seed ${seed}: ${invariant}: ${detail}`);
+      tags.add(`violation: ${invariant}`);
+    }
+    if (violations.length > 0) failed += 1;
+    for (const tag of tags)
+      if (!tag.startsWith("event")) totals.set(tag, (totals.get(tag) ?? 0) + 1);
+  }
+  const { user, system } = process.cpuUsage(before);
+  const cpuMs = Math.round((user + system) / 1_000 / count);
+  print(`${configuration}: ${failed} of ${count} seeds failed; ${cpuMs} ms of CPU time per seed`);
+  for (const [tag, total] of [...totals].sort()) print(`${String(total).padStart(8)}  ${tag}`);
+  if (failed > 0) process.exitCode = 1;
+}
+
+const chosen = CONFIGURATIONS.filter(
+  (name) => positionals.length === 0 || positionals.includes(name),
+);
+if (chosen.length < positionals.length || !Number.isInteger(first + count) || count < 1) {
+  print(`usage: accidents [--seed N] [--count M] [--trace] [${CONFIGURATIONS.join(" | ")}] …`);
+  process.exitCode = 64;
+} else for (const configuration of chosen) await sweep(configuration);

@@ -1,0 +1,103 @@
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Position } from "../../../pkg/base/index.js";
+import type { SnapshotReader } from "../../../pkg/replication/ports/index.js";
+import { openRegionStorage, type Storage } from "../../../pkg/storage/index.js";
+import { MemoryStorage } from "../../../pkg/storage/memory/memory-storage.js";
+import type { NodeTime } from "../../support/index.js";
+
+export type Files = ReadonlyMap<string, Uint8Array>;
+
+/** The state machine of one process. */
+export interface Store {
+  readonly storage: Storage;
+  /** The files that the next process would find if this one ended now. */
+  files(isPowerLost: boolean): Promise<Files>;
+  dispose(): Promise<void>;
+}
+
+export async function bytesOf(snapshot: SnapshotReader): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of snapshot.chunks()) chunks.push(chunk);
+  await snapshot.close();
+  return Buffer.concat(chunks);
+}
+
+export async function* streamOf(bytes: Uint8Array): AsyncIterable<Uint8Array> {
+  yield bytes;
+}
+
+const FILE = "graph.db";
+/** More than a run writes. The default allocates megabytes at each start. */
+export const REMEMBERED_REQUESTS = 1_000;
+
+/** The in-memory graph with checkpoints, which costs a fraction of SQLite's CPU time. */
+class CheckpointedStorage extends MemoryStorage {
+  // Continuous backup recognizes the built-in store by these two members.
+  readonly path: string = FILE;
+  readonly committed: undefined = undefined;
+  checkpoint: Promise<SnapshotReader> = this.snapshot();
+  #durable: Position = this.getWALPosition();
+
+  override durablePosition(): Position {
+    return this.#durable.index === this.getWALPosition().index ? this.#durable : this.flush();
+  }
+
+  override flush(): Position {
+    this.checkpoint = this.snapshot();
+    this.#durable = this.getWALPosition();
+    return this.#durable;
+  }
+
+  override async restore(chunks: AsyncIterable<Uint8Array>): Promise<Position> {
+    await super.restore(chunks);
+    return this.flush();
+  }
+
+  override async close(): Promise<void> {
+    this.flush();
+  }
+}
+
+export async function openMemoryStore(files: Files): Promise<Store> {
+  const storage = new CheckpointedStorage(REMEMBERED_REQUESTS);
+  const stored = files.get(FILE);
+  if (stored !== undefined) await storage.restore(streamOf(stored));
+  return {
+    storage,
+    files: async (isPowerLost) => {
+      const snapshot = await (isPowerLost ? storage.checkpoint : storage.snapshot());
+      return new Map([[FILE, await bytesOf(snapshot)]]);
+    },
+    dispose: async () => {},
+  };
+}
+
+/** Regions exist only in SQLite, which needs real files. They keep all commits in a power failure. */
+export async function openRegionStore(
+  files: Files,
+  clusterId: string,
+  clock: NodeTime,
+): Promise<Store> {
+  const folder = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "accidents-"));
+  for (const [name, bytes] of files) writeFileSync(join(folder, name), bytes);
+  const storage = await openRegionStorage({
+    path: join(folder, FILE),
+    clusterId,
+    clock,
+    timers: clock,
+    rememberedRequestsMax: REMEMBERED_REQUESTS,
+  });
+  return {
+    storage,
+    files: async () => {
+      const names = [FILE, `${FILE}-wal`].filter((name) => existsSync(join(folder, name)));
+      return new Map(names.map((name) => [name, readFileSync(join(folder, name))]));
+    },
+    dispose: async () => {
+      await storage.close();
+      rmSync(folder, { recursive: true });
+    },
+  };
+}
