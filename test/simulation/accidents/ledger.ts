@@ -25,7 +25,7 @@ export const areEqual = (a: Writes, b: Writes): boolean =>
 /** Finds writes in a log entry or an uncompressed file. Commands hold their data in base64. */
 export function writesInBytes({ buffer, byteOffset, length }: Uint8Array): Writes {
   const text = Buffer.from(buffer, byteOffset, length).toString("latin1");
-  const commands = text.match(/(?<="data":")[\w+/=]+/g) ?? [];
+  const commands = text.match(/(?<="Data":")[\w+/=]+/g) ?? [];
   const decoded = commands.map((data) => Buffer.from(data, "base64").toString("latin1"));
   return new Set([text, ...decoded].join().match(/write-\d{3}/g));
 }
