@@ -45,6 +45,8 @@ export {
   DURABILITIES,
   type Durability,
   type Health,
+  type HistoryConflict,
+  type HistoryHealth,
   MODES,
   type Mode,
   type PeerHealth,

@@ -126,6 +126,29 @@ export interface BackupHealth {
   readonly snapshotAtMs: number | null;
 }
 
+/** A peer whose log and this node's cannot both be kept. The two exchange no data. */
+export interface HistoryConflict {
+  readonly peer: string;
+  /** `forked`: the logs differ after `commonIndex`. `foreign`: they belong to two databases. */
+  readonly relation: "forked" | "foreign";
+  readonly commonIndex: number;
+  /** The last index of this node's log, and of the peer's. */
+  readonly ownIndex: number;
+  readonly peerIndex: number;
+  readonly peerLeads: boolean;
+}
+
+/** The identity of a node's committed data. */
+export interface HistoryHealth {
+  /** The random id of the database; null until an entry is committed under one. */
+  readonly id: string | null;
+  /** The random id that the writer of the last committed entry drew. */
+  readonly timeline: string | null;
+  readonly conflicts: readonly HistoryConflict[];
+  /** The protections that take effect with `nornicctl upgrade finish`. */
+  readonly inactive: readonly string[];
+}
+
 /** The node status shared by the HTTP API, the command line and metrics. */
 export interface Health {
   readonly mode: Mode;
@@ -139,7 +162,8 @@ export interface Health {
   readonly leaderAddr: string | null;
   /**
    * The node's lifecycle state. `read_only`: writes are refused. `unavailable`: the state machine
-   * is stalled, has diverged or waits for a snapshot. In both cases `reason` gives the cause.
+   * is stalled, has diverged or waits for a snapshot, or the history conflicts with a peer's.
+   * In both cases `reason` gives the cause.
    */
   readonly state: "starting" | "ready" | "read_only" | "unavailable" | "stopping" | "failed";
   readonly reason: string | null;
@@ -187,6 +211,7 @@ export interface Health {
   /** Absent unless continuous backup is configured. */
   readonly backup?: BackupHealth | undefined;
   readonly setAside?: SetAsideHealth | undefined;
+  readonly history?: HistoryHealth | undefined;
   readonly peers: readonly PeerHealth[];
 }
 

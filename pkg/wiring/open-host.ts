@@ -1,4 +1,5 @@
 import { type JsonValue, once } from "../base/index.js";
+import { HistoryGate, NodeHistory } from "../replication/history/index.js";
 import {
   ApplyWatchdog,
   type FromNode,
@@ -81,7 +82,8 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     const stateMachine = await withReplicas(deps, watched, log, setAside);
     const level = await FormatLevelCache.of(stateMachine);
     const links = new ClusterTransports();
-    const levelled = { ...deps, setup, setAside, stateMachine, level, links };
+    const histories = openHistory(deps, log, level);
+    const levelled = { ...deps, ...histories, setup, setAside, stateMachine, level, links };
     const common = {
       ...levelled,
       log,
@@ -142,6 +144,25 @@ function openSetAside(
     reserveBytes: limits.freeBytesMin,
     logger,
   });
+}
+
+function openHistory(
+  { setup, system, logger }: OpenHostDeps,
+  log: LogStore,
+  level: FormatLevelCache,
+) {
+  const { directory, identity } = setup;
+  const history = new NodeHistory({
+    ...system,
+    directory,
+    nodeId: identity.nodeId,
+    log,
+    level,
+    logger,
+  });
+  const salvages = setup.ha !== undefined;
+  const historyGate = new HistoryGate({ history, log, salvages, clock: system.clock, logger });
+  return { history, historyGate };
 }
 
 function openWatchdog({ stateMachine, limits, system, logger }: OpenHostDeps) {

@@ -24,6 +24,8 @@ export interface DriverListener {
   onNote(event: string, reason: string): void;
   /** Called after the core has handled input, so its status (`CoreView`) may have changed. */
   onStep(): void;
+  /** Called before the first entry of a term is appended, on the leader and on its followers. */
+  onNewTerm?(first: Entry): void;
   /** A log sync completed in `ms` milliseconds. */
   onSync(ms: number): void;
   /** The log or the state machine failed. Nothing more is acknowledged, and the node must exit. */
@@ -32,6 +34,8 @@ export interface DriverListener {
 
 export interface DriverDeps<E> extends WalApplierDeps {
   readonly listener: DriverListener;
+  /** Synced with the log, so that no entry counts as durable before its timeline is. */
+  readonly history?: { sync(): Promise<void> | undefined } | undefined;
   /**
    * Executes an effect specific to one replication mode. Any input that it passes to the driver is
    * queued until the current step ends.
@@ -198,8 +202,10 @@ export class Driver<
   #persist(effect: EffectOf<"persist">): void {
     const { log } = this.#deps;
     const { seq, hard, entries, truncateFrom } = effect;
-    const from = entries[0]?.index;
+    const first = entries[0];
+    const from = first?.index;
     if (truncateFrom !== undefined) log.truncateSuffix(truncateFrom);
+    if (first !== undefined && first.term !== log.last.term) this.#deps.listener.onNewTerm?.(first);
     try {
       save(log, hard, entries);
     } catch (error) {
@@ -214,13 +220,14 @@ export class Driver<
   async #sync(): Promise<void> {
     if (this.#syncing) return;
     this.#syncing = true;
-    const { log, clock, listener } = this.#deps;
+    const { log, history, clock, listener } = this.#deps;
     try {
       while (this.#syncWanted && this.#failure === undefined && !this.#ended) {
         this.#syncWanted = false;
         const seq = this.#persistSeq;
         const beganMs = clock.monotonicMs();
-        const upTo = await log.sync();
+        const saving = history?.sync();
+        const upTo = saving ? (await Promise.all([log.sync(), saving]))[0] : await log.sync();
         listener.onSync(clock.monotonicMs() - beganMs);
         this.input({ kind: "persisted", seq, upTo });
       }

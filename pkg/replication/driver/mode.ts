@@ -1,7 +1,8 @@
-import type { JsonValue, LogIndex, Position } from "../../base/index.js";
+import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { LogLevel } from "../../runtime/index.js";
 import type { PendingBatch } from "../core/state.js";
 import type { ReplicationError } from "../errors.js";
+import type { TimelineCause } from "../history/index.js";
 import type { ContentCheck, Entry } from "../ports/index.js";
 import type { Health, ReadLevel, ReplicatorEvent } from "../replicator.js";
 import type { Core, CoreView, Input } from "./effects.js";
@@ -42,6 +43,8 @@ export interface ModeHost<State, I> {
   exclusively(body: () => Promise<void>): Promise<void>;
   /** Passes another node's request to this node's write gate. */
   coordinate(request: JsonValue): Promise<JsonValue | ReplicationError>;
+  /** HI-9: returns a peer that is known to have committed entries which this node lacks. */
+  peerAhead(): NodeId | undefined;
   /** Emits an event to this node's listeners. */
   emit(event: ReplicatorEvent): void;
   /** Fails the node: nothing more is acknowledged, and the process must exit. */
@@ -106,6 +109,10 @@ export interface Mode<State, I, E> {
    * The node is not ready while one is reported.
    */
   defect?(): string | undefined;
+  /** Why this node became the leader that appends `first`. Defaults to `election`. */
+  timelineCause?(first: Entry): TimelineCause;
+  /** HI-10: gives up a side of a fork that holds no write. Only a pair can. */
+  yieldTo?(peer: NodeId): void;
   /** Requests a leadership transfer because this leader's state machine is stalled. */
   abdicate?(): void;
   order(command: AdminCommand, settle: SettleAdminCommand): void;

@@ -5,9 +5,21 @@ import {
   type JsonValue,
   type NodeId,
   type Position,
+  type Term,
 } from "../../base/index.js";
 import type { Cancel, Clock, FileSystem, Logger, Metrics, Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
+import {
+  conflictReason,
+  encodeHistory,
+  HISTORY_ACTION,
+  type HistoryGate,
+  historyHealth,
+  historyUpTo,
+  isWriter,
+  type NodeHistory,
+  withConflicts,
+} from "../history/index.js";
 import type { ReplicationLimits } from "../limits.js";
 import { type Entry, type LogStore, type StateMachine, StateMachineError } from "../ports/index.js";
 import type { Health, Mode as ModeName, ReplicatorEvent } from "../replicator.js";
@@ -47,6 +59,10 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> {
    * state machine has no format levels.
    */
   readonly level?: FormatLevelCache | undefined;
+  /** The identity of the log. Without it, entries are identified by their terms alone. */
+  readonly history?: NodeHistory | undefined;
+  /** Compares that identity with the peers'. */
+  readonly historyGate?: HistoryGate | undefined;
   /** Detects a stalled state machine. If undefined, applies have no timeout. */
   readonly watchdog?: Pick<ApplyWatchdog, "stall"> | undefined;
   readonly setAside?: Pick<SetAside, "health"> | undefined;
@@ -176,6 +192,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       onResults: (results: readonly TicketResult[]) => this.#onResults(results),
       onNote: (event: string, reason: string) => this.#onNote(event, reason),
       onStep: () => this.#onStep(),
+      onNewTerm: (first: Entry) => this.#onNewTerm(first),
       onSync: (ms: number) => this.#latency.sync(ms),
       onFailure: (error: Error) => this.#onFailure(error),
     };
@@ -220,6 +237,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       withImmediateApply: (work) => this.#withImmediateApply(work),
       exclusively: (body) => this.#driver.exclusively(body),
       coordinate: (request) => this.#handleAtGate(request, true),
+      peerAhead: () => this.#deps.historyGate?.peerAhead(),
       emit: (event) => this.#deps.listener.onEvent(event),
       fail: (error) => this.#driver.fail(error),
     };
@@ -259,7 +277,15 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         entries: behind,
       });
     }
+    if (deps.identity.mode === "standalone") {
+      deps.history?.begin(Math.max(1, log.hardState.term, log.last.term) as Term, "start");
+    }
     node.#driver.input(mode.recovered(applied));
+    deps.historyGate?.bind({
+      view: () => node.#driver.view(),
+      yieldTo: (peer) => mode.yieldTo?.(peer),
+      fail: (error) => node.#driver.fail(error),
+    });
     await node.#ready.promise;
     await mode.started();
     node.#scheduleHousekeeping();
@@ -303,7 +329,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    * Responds through the listener once this node has applied the position that the read must see.
    */
   read(call: number, request: ReadRequest): void {
-    const failure = this.#failureError() ?? this.#lostError();
+    const isLocal = request.level === "ONE" || request.level === "LOCAL_ONE";
+    const failure =
+      this.#failureError() ?? this.#lostError() ?? (isLocal ? undefined : this.#isolationError());
     if (failure !== undefined) this.#deps.listener.onRead(call, failure);
     else this.#reads.begin(call, request);
   }
@@ -313,9 +341,34 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const failure = this.#failureError();
     if (failure !== undefined) this.#deps.listener.onAdminResult(call, failure);
     else if (command.action === "compact") void this.#compact(call);
+    else if (command.action === HISTORY_ACTION) this.#reportHistory(call);
     else if (command.action === COORDINATE_ACTION) void this.#coordinate(call, command.args);
     else
       this.#deps.mode.order(command, (outcome) => this.#deps.listener.onAdminResult(call, outcome));
+  }
+
+  #reportHistory(call: number): void {
+    const { history, listener } = this.#deps;
+    const applied = history && historyUpTo(history.current(), this.#driver.applier.applied.index);
+    listener.onAdminResult(call, applied === undefined ? null : encodeHistory(applied));
+  }
+
+  #onNewTerm(first: Entry): void {
+    const { history, identity, mode } = this.#deps;
+    if (identity.mode === "standalone" || !isWriter(this.#driver.view())) return;
+    history?.begin(first.term, mode.timelineCause?.(first) ?? "election");
+  }
+
+  /** HI-8: why a conflict of histories keeps this node from serving; undefined if none does. */
+  #isolation(): string | undefined {
+    const { historyGate } = this.#deps;
+    return historyGate?.isIsolated ? conflictReason(historyGate.conflicts, true) : undefined;
+  }
+
+  #isolationError(): ReplicationError | undefined {
+    const reason = this.#isolation();
+    if (reason === undefined) return undefined;
+    return new ReplicationError("NO_LEADER", reason, { hint: "nornicctl rejoin" });
   }
 
   async #coordinate(
@@ -366,7 +419,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #admit(bytes: number): ReplicationError | undefined {
     const { pendingProposalsMax, pendingBytesMax, commandBytesMax, applyRetryMs } =
       this.#deps.limits;
-    const failure = this.#failureError();
+    const failure = this.#failureError() ?? this.#isolationError();
     if (failure !== undefined) return failure;
     if (bytes > commandBytesMax) {
       return new ReplicationError(
@@ -529,6 +582,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       this.#watchDisk();
       this.#reads.expire();
       this.#gate?.tick();
+      this.#deps.historyGate?.tick();
       this.#watchStateMachine();
       if (this.#driver.failure === undefined) void this.#reclaimSpace();
       if (this.#closing === undefined) this.#scheduleHousekeeping();
@@ -540,7 +594,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const { watchdog, stateMachine, mode } = this.#deps;
     const { state } = this.#driver.view();
     if (this.#driver.failure !== undefined || state === "stopping") return undefined;
-    return watchdog?.stall ?? stateMachine.lost ?? mode.defect?.();
+    return this.#isolation() ?? watchdog?.stall ?? stateMachine.lost ?? mode.defect?.();
   }
 
   /**
@@ -689,9 +743,25 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       region: null,
       ...ofMode,
       setAside: this.#deps.setAside?.health(),
+      ...this.#historyHealth(view, ofMode.peers),
       ...(this.#archive && { backup: this.#archive.health() }),
       ...(damage === undefined || failed !== undefined ? {} : { healthy: false, reason: damage }),
       ...(outage === undefined ? {} : { state: "unavailable", healthy: false, reason: outage }),
+    };
+  }
+
+  #historyHealth(view: CoreView, peers: Health["peers"]): Partial<Health> {
+    const { history, historyGate, identity, level } = this.#deps;
+    if (history === undefined || this.#driver.failure !== undefined) return {};
+    const { mode } = identity;
+    const committed = historyUpTo(history.current(), view.commitIndex);
+    const conflicts = historyGate?.conflicts ?? [];
+    return {
+      history: historyHealth({ mode, committed, conflicts, format: level?.current }),
+      ...(conflicts.length > 0 && {
+        reason: conflictReason(conflicts, false),
+        peers: withConflicts(peers, conflicts, mode),
+      }),
     };
   }
 
@@ -737,6 +807,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       () => this.#archive?.stop(Math.max(ARCHIVE_EXTRA_MS, archiveUntilMs - clock.monotonicMs())),
       async () => this.#driver.end(),
       () => this.#compactor.end(),
+      () => this.#deps.history?.sync(),
       async () => {
         if (this.#driver.failure === undefined) await this.#flushOnStop();
       },

@@ -142,6 +142,10 @@ export interface PositionAnswer {
    * heard from within one failover timeout.
    */
   readonly primary: NodeId | null;
+  /** The commit index. Earlier releases do not send it. */
+  readonly commit?: LogIndex;
+  /** HI-10: the responder has given up its log, which holds no write that the asking node lacks. */
+  readonly superseded?: true;
 }
 
 /**

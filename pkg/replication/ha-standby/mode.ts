@@ -17,7 +17,8 @@ import { FrontEnds } from "../driver/peers/front-ends.js";
 import { PeerMode } from "../driver/peers/peer-mode.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import { MessageType, type PeerConnection, type PeerMessage } from "../ports/index.js";
+import type { TimelineCause } from "../history/index.js";
+import { type Entry, MessageType, type PeerConnection, type PeerMessage } from "../ports/index.js";
 import type { ReadLevel } from "../replicator.js";
 import { Upgrade } from "../upgrade/index.js";
 import { VERIFY_LIMITS, type Verification } from "../verification/index.js";
@@ -340,6 +341,16 @@ export class HaMode
       return;
     }
     void this.#frontEnds.collect(command.args).then((result) => settle(this.#names.byName(result)));
+  }
+
+  /** A promotion that may lack committed entries opens its epoch with a marker (HA-40). */
+  timelineCause(first: Entry): TimelineCause {
+    if ((this.bound().state().lead?.ticket ?? null) !== null) return "forced";
+    return first.kind === "marker" ? "failover" : "election";
+  }
+
+  yieldTo(peer: NodeId): void {
+    this.input({ kind: "superseded", peer });
   }
 
   abdicate(): void {

@@ -33,7 +33,10 @@ export class NodeNames {
   }
 
   view(view: CoreView): CoreView {
-    if (this.#deps.named || !view.leaderId) return view;
+    if (this.#deps.named) return view;
+    if (!view.leaderId) {
+      return view.reason === null ? view : { ...view, reason: this.#replaceIds(view.reason) };
+    }
     const leader = this.#deps.of().nameOf(view.leaderId);
     if (this.#seen?.view !== view || this.#seen.leader !== leader) {
       this.#seen = { view, leader, named: { ...view, leaderId: leader } };

@@ -62,6 +62,7 @@ export type {
   CallOptions,
   PeerAddress,
   PeerConnection,
+  PeerGate,
   PeerMessage,
   PeerPayload,
   RequestHandler,

@@ -58,4 +58,6 @@ export const MessageType = {
   regionChangesResponse: 52,
   /** A request to the leader's transaction coordinator. It has the fields and the response of `order`. */
   coordinate: 53,
+  /** A node's report of its history. The transport sends it in both directions, without an id. */
+  history: 54,
 } as const;

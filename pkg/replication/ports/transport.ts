@@ -41,6 +41,22 @@ export type RequestHandler = (
   cluster: string,
 ) => Promise<PeerMessage>;
 
+/**
+ * Admits peers by their history. On every connection the transport sends the current report before
+ * any request, and the peer responds with its own.
+ */
+export interface PeerGate {
+  /** Changes whenever the report must be sent again. */
+  readonly revision: number;
+  report(): PeerPayload;
+  /**
+   * Takes a peer's report.
+   * @returns a function that gives the reason to refuse the peer's next request, if there is one
+   * @throws if the report is malformed
+   */
+  examine(peer: NodeId, report: PeerPayload): () => string | undefined;
+}
+
 /** The peer-to-peer RPC layer. Each node has one instance. */
 export interface Transport {
   listen(handler: RequestHandler): Promise<{ readonly host: string; readonly port: number }>;

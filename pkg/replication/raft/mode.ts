@@ -37,7 +37,7 @@ import { isChanging } from "./core/view.js";
 import { MembershipCheckpoint } from "./membership/checkpoint.js";
 import { LearnerSetting } from "./membership/learner-setting.js";
 import { MemberDirectory } from "./membership/member-directory.js";
-import { toAppend } from "./messages.js";
+import { type RaftMessage, toAppend } from "./messages.js";
 import type { RaftModeDeps } from "./mode-deps.js";
 import { membersEvent, modeHealth, replicaPosition, silentMs } from "./mode-health.js";
 import { HISTORY_EVENTS, NOTES } from "./notes.js";
@@ -194,10 +194,20 @@ export class RaftMode
       configured,
       clock,
       callTimeoutMs: timing.callTimeoutMs,
-      onMessage: (from, body) => this.input({ kind: "message", from, body }),
+      onMessage: (from, body) => this.#onMessage(from, body),
       onUnreachable: (peer) => this.input({ kind: "unreachable", peer }),
       onRequest: (from, message) => this.#onRequest(from, message),
     });
+  }
+
+  /**
+   * HI-9: a node that lacks committed entries can only be elected by a majority on old disk images.
+   * It ignores their votes, so that the intact member is elected.
+   */
+  #onMessage(from: NodeId, body: RaftMessage): void {
+    const isVote = body.kind === "vote_response" && body.granted;
+    if (isVote && this.bound().peerAhead() !== undefined) return;
+    this.input({ kind: "message", from, body });
   }
 
   recovered(applied: Position): RaftInput {

@@ -14,7 +14,7 @@ export function messageName(type: number): string {
   return NAMES.get(type) ?? `type ${type}`;
 }
 
-/** Handshake and ping messages, which never reach a handler. */
+/** Handshake, ping and history messages, which never reach a handler. */
 export function isTransportType(type: number): boolean {
-  return type >= MessageType.hello && type <= MessageType.pong;
+  return (type >= MessageType.hello && type <= MessageType.pong) || type === MessageType.history;
 }

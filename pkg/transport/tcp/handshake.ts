@@ -1,5 +1,5 @@
 import { type NodeId, parseNodeId } from "../../base/index.js";
-import { TransportError } from "../../replication/ports/index.js";
+import { type PeerGate, TransportError } from "../../replication/ports/index.js";
 import { MessageType, NORNICDB_TYPE_MAX } from "../codec/codes.js";
 import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import { type RejectReason, type TransportContext, toRejectReason } from "./context.js";
@@ -33,6 +33,8 @@ export interface Session {
    */
   readonly instance: string;
   readonly macs: RecordMacs | undefined;
+  /** Set if both sides report their histories. */
+  readonly gate?: PeerGate | undefined;
 }
 
 class Refusal extends Error {
@@ -194,6 +196,10 @@ function checkLevel({ options }: TransportContext, fields: Fields, peer: NodeId)
   }
 }
 
+function gateWith({ options }: TransportContext, fields: Fields): PeerGate | undefined {
+  return fields.history === true ? options.gate : undefined;
+}
+
 function nonce(context: TransportContext): string {
   return Buffer.from(context.options.random.bytes(NONCE_BYTES)).toString("hex");
 }
@@ -281,6 +287,7 @@ export function dialHandshake(
       secret: context.secrets.length > 0,
       instance: wanted.instance,
       ...options.format?.current,
+      ...(options.gate && { history: true }),
     });
     const reply = await expectFrame(link, MessageType.helloReply, context.tls && CERTIFICATE_HINT);
     const { peer, cluster } = checkIdentity(context, link, reply.fields);
@@ -302,7 +309,8 @@ export function dialHandshake(
       outbound: new RecordMac(keys.dialKey),
       inbound: new RecordMac(keys.acceptKey),
     };
-    return { peer, cluster, lane: wanted.lane, instance: wanted.instance, macs };
+    const gate = gateWith(context, reply.fields);
+    return { peer, cluster, lane: wanted.lane, instance: wanted.instance, macs, gate };
   });
 }
 
@@ -347,6 +355,7 @@ export function acceptHandshake(
       nonce: nonce(context),
       secret: context.secrets.length > 0,
       ...options.format?.current,
+      ...(options.gate && { history: true }),
     });
     const ours = keysOf(context, transcriptOf(body, Uint8Array.from(reply)));
     const auth = await expectFrame(link, MessageType.auth);
@@ -361,6 +370,6 @@ export function acceptHandshake(
       outbound: new RecordMac(keys.acceptKey),
       inbound: new RecordMac(keys.dialKey),
     };
-    return { peer, cluster, lane, instance, macs };
+    return { peer, cluster, lane, instance, macs, gate: gateWith(context, fields) };
   });
 }

@@ -3,6 +3,8 @@ import type { PeerMessage, RequestHandler } from "../../replication/ports/index.
 import { isTransportType, MessageType, messageName } from "../codec/codes.js";
 import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import type { TransportContext } from "./context.js";
+import type { Session } from "./handshake.js";
+import { HISTORY_REFUSED, HistoryExchange } from "./history-exchange.js";
 import { encodeForLink, isSmallEnough, type Link, type RecordMacs } from "./link.js";
 
 const LEGACY_PEER = parseNodeId("legacy-peer") as NodeId;
@@ -20,6 +22,7 @@ export class Inbound {
   readonly #handler: RequestHandler;
   readonly #peer: NodeId | undefined;
   readonly #cluster: string;
+  readonly #histories: HistoryExchange | undefined;
   #running = 0;
   #runningBytes = 0;
   /**
@@ -36,13 +39,14 @@ export class Inbound {
     context: TransportContext,
     link: Link,
     handler: RequestHandler,
-    session?: { readonly peer: NodeId; readonly cluster: string },
+    session?: Pick<Session, "peer" | "cluster" | "gate">,
   ) {
     this.#context = context;
     this.#link = link;
     this.#handler = handler;
     this.#peer = session?.peer;
     this.#cluster = session?.cluster ?? context.options.clusterId;
+    this.#histories = session?.gate && new HistoryExchange(session.gate, link, session.peer);
   }
 
   serve(macs: RecordMacs | undefined, first?: Uint8Array): void {
@@ -63,6 +67,9 @@ export class Inbound {
       if (request.type !== 0) this.#serveInOrder(call);
     } else if (request.type === MessageType.ping) {
       this.#link.send(encodeForLink({ type: MessageType.pong, payload: null }));
+    } else if (request.type === MessageType.history && this.#histories !== undefined) {
+      this.#histories.receive(request.payload);
+      this.#histories.send();
     } else if (request.id === undefined || isTransportType(request.type)) {
       this.#link.reject("protocol", `not a request: ${messageName(request.type)}`);
     } else void this.#serveConcurrently(call);
@@ -85,6 +92,8 @@ export class Inbound {
   async #handle(call: Call, before?: Promise<void>): Promise<PeerMessage> {
     const { inboundCallsMax, inboundBytesMax } = this.#context.limits;
     const { request, bytes, from } = call;
+    const refusal = this.#histories?.refusal();
+    if (refusal !== undefined) return failure(HISTORY_REFUSED, refusal);
     const fits = this.#running === 0 || this.#runningBytes + bytes <= inboundBytesMax;
     if (this.#running >= inboundCallsMax || !fits) {
       return failure("BACKPRESSURE", "too many requests in the handler");

@@ -11,6 +11,7 @@ import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import { parseAddress } from "./address.js";
 import type { TransportContext } from "./context.js";
 import { dialHandshake, type LaneName, type Session } from "./handshake.js";
+import { HISTORY_REFUSED, HistoryExchange } from "./history-exchange.js";
 import { encodeForLink, isSmallEnough, Link } from "./link.js";
 import { isTlsFailure } from "./tls-failure.js";
 
@@ -48,6 +49,7 @@ export class Lane {
   readonly #target: LaneTarget;
   #state: State = "idle";
   #link: Link | undefined;
+  #histories: HistoryExchange | undefined;
   #legacy = false;
   /**
    * Whether the peer has ever completed a handshake. If so, a later failure to respond means that
@@ -168,8 +170,10 @@ export class Lane {
       return;
     }
     this.#state = "ready";
+    this.#histories = session?.gate && new HistoryExchange(session.gate, link, session.peer);
     const onInterval = (quiet: boolean) => {
       this.#failures = 0;
+      if (this.#target.lane === "urgent") this.#histories?.sendIfChanged();
       if (quiet && !this.#legacy)
         link.send(encodeForLink({ type: MessageType.ping, payload: null }));
     };
@@ -253,6 +257,7 @@ export class Lane {
     const link = this.#link;
     if (this.#state !== "ready" || link === undefined) return;
     if (this.#legacy) this.#dropUnknown();
+    this.#histories?.sendIfChanged();
     let sent = 0;
     for (const call of this.#unsent) {
       if (this.#legacy && this.#inFlight > 0) break;
@@ -287,6 +292,10 @@ export class Lane {
       return;
     }
     if (response.type === MessageType.pong) return;
+    if (response.type === MessageType.history) {
+      this.#histories?.receive(response.payload);
+      return;
+    }
     const id = response.id ?? (this.#legacy ? this.#oldestInFlight() : undefined);
     const call = id === undefined ? undefined : this.#calls.get(id);
     if (call === undefined) return;
@@ -377,5 +386,8 @@ function remoteError(call: PendingCall, response: Envelope): TransportError {
     return new TransportError("BACKPRESSURE", "the peer is busy", { remoteCode });
   }
   const text = `${messageName(call.type)}: ${String(fields.message ?? "failed")}`;
+  if (remoteCode === HISTORY_REFUSED) {
+    return new TransportError("REFUSED", text, { reason: "wrong_history" });
+  }
   return new TransportError("REMOTE", text, { remoteCode });
 }

@@ -1,5 +1,5 @@
 import type { NodeId } from "../../base/index.js";
-import type { FormatInfo } from "../../replication/ports/index.js";
+import type { FormatInfo, PeerGate } from "../../replication/ports/index.js";
 import type {
   Address,
   Clock,
@@ -96,6 +96,8 @@ export interface TransportOptions {
    * incompatible peers are rejected. Omitted if the node applies no log entries.
    */
   readonly format?: { readonly current: FormatInfo | undefined } | undefined;
+  /** Used with every peer that has a gate too. */
+  readonly gate?: PeerGate | undefined;
   readonly limits?: Partial<TransportLimits> | undefined;
   readonly network: Network;
   readonly clock: Clock;

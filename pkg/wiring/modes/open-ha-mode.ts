@@ -1,6 +1,6 @@
 import { openArbiter } from "../../replication/arbiter/index.js";
 import { openHaStandby } from "../../replication/ha-standby/index.js";
-import type { LogStore, StateMachine } from "../../replication/ports/index.js";
+import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
 import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { HttpClient, HttpRequest, Logger, Metrics } from "../../runtime/index.js";
@@ -22,6 +22,7 @@ export function openHaMode(
     readonly stateMachine: StateMachine;
     readonly setAside: SetAside;
     readonly level: FormatLevelCache;
+    readonly historyGate: PeerGate;
     readonly links: ClusterTransports;
     readonly logger: Logger;
     readonly metrics: Metrics;
@@ -38,6 +39,7 @@ export function openHaMode(
     clusterId,
     ...port,
     format: level,
+    gate: deps.historyGate,
     legacyPeers: settings.open === true,
     limits: {
       backoffMinMs: Math.min(dial.minMs, dial.maxMs),

@@ -1,5 +1,5 @@
 import { type MultiRegionSettings, openMultiRegion } from "../../replication/multi-region/index.js";
-import type { LogStore, StateMachine } from "../../replication/ports/index.js";
+import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
 import { openRaft } from "../../replication/raft/index.js";
 import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
@@ -14,6 +14,7 @@ export interface OpenRaftModeDeps {
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
   readonly level: FormatLevelCache;
+  readonly historyGate: PeerGate;
   readonly links: ClusterTransports;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -70,6 +71,7 @@ function memberDeps(
     clusterId,
     ...port,
     format: deps.level,
+    gate: deps.historyGate,
     limits: { ...dialLimits(settings.electionTimeoutMs), ...accept },
   });
   return {

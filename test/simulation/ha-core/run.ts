@@ -51,6 +51,8 @@ type OwnFault = Exclude<Fault, SharedFault>;
 
 class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "order"> {
   #write = 0;
+  /** The newest epoch at each node's last wipe. */
+  readonly #wipedIn = new Map<string, number>();
 
   constructor(swarm: Swarm, rules: Rules) {
     super(new World(swarm, rules), expandByWeight(swarm.faults), FAILOVER);
@@ -216,7 +218,10 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     const whole = [...world.nodes.values()].every(
       (other) => other === node || (other.up && other.state.log.last > 0),
     );
-    if (whole) world.wipe(node);
+    if (!whole) return;
+    // A lease request of the old disk may still be in flight.
+    this.#wipedIn.set(node.id, Math.max(world.arbiter.record().epoch, node.state.hard.term));
+    world.wipe(node);
   }
 
   #stop(node: SimNode): void {
@@ -263,6 +268,7 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
     world.noBootUntil = 0;
     this.endFaults();
     this.#operate();
+    this.#acceptLossOfInSyncSet();
     this.until("a primary that serves", 60 * FAILOVER, () => world.serving() !== undefined);
     const time = () => 20 * FAILOVER + this.#entries() * UNITS_PER_ENTRY;
     this.untilAcknowledged(time);
@@ -285,6 +291,18 @@ class Run extends CoreRun<HaKind, SimNode, World, OwnFault, "write" | "read" | "
       world.after(4 * FAILOVER, look);
     };
     world.after(8 * FAILOVER, look);
+  }
+
+  /** HA-42: forces a promotion if, and only if, every node of the in-sync set has lost its disk. */
+  #acceptLossOfInSyncSet(): void {
+    const { world } = this;
+    world.after(10 * FAILOVER, () => {
+      const { epoch, inSync } = world.arbiter.record();
+      const isLost = epoch > 0 && inSync.every((id) => (this.#wipedIn.get(id) ?? 0) >= epoch);
+      const best = [...world.nodes.values()].sort((a, b) => compare(b, a))[0] as SimNode;
+      if (isLost && world.leader() === undefined) this.#promote(best, true, false);
+      this.#acceptLossOfInSyncSet();
+    });
   }
 
   #entries(): number {

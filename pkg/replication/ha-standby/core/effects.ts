@@ -66,6 +66,8 @@ export type HaInput =
   | { readonly kind: "unreachable"; readonly peer: NodeId }
   /** The peer's host refused the connection, so the peer's process is down. */
   | { readonly kind: "gone"; readonly peer: NodeId }
+  /** This log has forked from the peer's, and holds no write that the peer lacks. */
+  | { readonly kind: "superseded"; readonly peer: NodeId }
   | ArbiterOutcome
   /** A lease record from watching or polling the arbiter. It may be stale, so it is only a hint. */
   | { readonly kind: "lease_seen"; readonly record: LeaseRecord }

@@ -141,6 +141,18 @@ export interface Rules {
    * standby whose directory was wiped or replaced counts as a new standby.
    */
   isSameDisk(known: string | null, disk: string): boolean;
+  /**
+   * HA-41: whether the last primary compares logs before it resumes its role. After a restart it
+   * may be running on an older disk image.
+   */
+  mustCompareLogs(hasRestarted: boolean): boolean;
+  /** HA-42: whether a node still has the epoch and the entries that it is known to have stored. */
+  isIntact(stored: StoredExtent, required: StoredExtent): boolean;
+}
+
+interface StoredExtent {
+  readonly epoch: Term;
+  readonly index: number;
 }
 
 const least = (numbers: readonly number[]) => Math.min(...numbers);
@@ -179,4 +191,6 @@ export const RULES: Rules = {
   mustStepDown: (granted) => !granted,
   commitBound: (reported, verified, durable) => least([reported, verified, durable]),
   isSameDisk: (known, disk) => known === disk,
+  mustCompareLogs: (hasRestarted) => hasRestarted,
+  isIntact: (stored, required) => stored.epoch >= required.epoch && stored.index >= required.index,
 };

@@ -180,6 +180,10 @@ export interface HaState extends LogState<HaMessage> {
   readonly follow: FollowedPrimary | null;
   readonly aligned: boolean;
   readonly rejoin: Rejoin | null;
+  /** HI-10: this log forked from a peer's without a write of its own. Implies `lost`. */
+  readonly superseded: boolean;
+  /** Why this node cannot become primary without an operator; null if there is no such reason. */
+  readonly blocked: string | null;
   readonly early: readonly WalBatch[];
   /**
    * Tick of the last evidence of a primary or a candidate. The failover timeout counts from here.
@@ -229,6 +233,8 @@ export const INITIAL_HA_STATE: HaState = {
   follow: null,
   aligned: false,
   rejoin: null,
+  superseded: false,
+  blocked: null,
   early: [],
   quietSince: 0,
   promiseUntil: 0,
@@ -272,6 +278,8 @@ export function copyState(s: HaState): HaState {
     follow: s.follow,
     aligned: s.aligned,
     rejoin: s.rejoin,
+    superseded: s.superseded,
+    blocked: s.blocked,
     early: s.early,
     quietSince: s.quietSince,
     promiseUntil: s.promiseUntil,

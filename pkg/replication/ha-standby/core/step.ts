@@ -22,7 +22,7 @@ import {
   onPositionResponse,
   onPromotionArbiterResponse,
 } from "./failover/promotion.js";
-import { stepDown, stepDownToReclaim } from "./failover/roles.js";
+import { onSuperseded, stepDown, stepDownToReclaim } from "./failover/roles.js";
 import { onHeartbeatResponse, onWalAck } from "./heartbeats.js";
 import { assertHaInvariants } from "./invariants.js";
 import { checkHaOptions, type HaOptions } from "./options.js";
@@ -122,6 +122,7 @@ const HANDLERS: {
   echoed: (turn, { seq }) => onEchoed(turn, seq),
   unreachable: (turn, { peer }) => onUnreachable(turn, peer),
   gone: (turn, { peer }) => onGone(turn, peer),
+  superseded: (turn, { peer }) => onSuperseded(turn, peer),
   arbiter: onArbiter,
   lease_seen: onLeaseSeen,
   salvaged: onSalvaged,

@@ -4,7 +4,13 @@ import { advanceSwitchover, switchOverIfDiskFull } from "./failover/admin-comman
 import { noteAuthority } from "./failover/authority.js";
 import { updateInSyncSet } from "./failover/in-sync.js";
 import { maintainLease, renewLease } from "./failover/lease.js";
-import { AUTOMATIC, advancePromotion, sendFences, startPromotion } from "./failover/promotion.js";
+import {
+  AUTOMATIC,
+  advancePromotion,
+  sendFences,
+  sendPositionQueries,
+  startPromotion,
+} from "./failover/promotion.js";
 import { describeSilence } from "./failover/roles.js";
 import { broadcastHeartbeat } from "./heartbeats.js";
 import type { Turn } from "./turn.js";
@@ -53,7 +59,10 @@ function failPendingReads(turn: Turn): void {
 function standbyTick(turn: Turn): void {
   const { s, options } = turn;
   if (s.claim !== null) {
-    if (s.now % options.ticks.heartbeatTicks === 0) sendFences(turn);
+    if (s.now % options.ticks.heartbeatTicks === 0) {
+      sendPositionQueries(turn);
+      sendFences(turn);
+    }
     advancePromotion(turn);
     return;
   }

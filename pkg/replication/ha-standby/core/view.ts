@@ -72,7 +72,7 @@ export function viewOf(deps: CoreDeps, s: HaState): HaView {
     state: stateOf(s, obstacle, failed),
     reason: failed
       ? "committed entries are missing: a snapshot from a primary is needed"
-      : obstacle,
+      : (obstacle ?? s.blocked),
     isLeader: serves && authority,
     term: s.hard.term,
     epoch: s.hard.term,

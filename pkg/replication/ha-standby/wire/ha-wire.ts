@@ -50,8 +50,16 @@ export function toPeerMessage(body: HaMessage, sender: HaSender): PeerMessage {
     case "position_query":
       return { type: MessageType.positionQuery, payload: { epoch, id: body.id } };
     case "position_answer": {
-      const { id, disk, last, primary } = body;
-      const payload = { epoch, id, disk, last: pair(last), primary };
+      const { id, disk, last, primary, commit, superseded } = body;
+      const payload = {
+        epoch,
+        id,
+        disk,
+        last: pair(last),
+        primary,
+        ...(commit !== undefined && { commit }),
+        ...(superseded && { superseded }),
+      };
       return { type: MessageType.positionAnswer, payload };
     }
     case "fence": {
@@ -294,6 +302,8 @@ function toPositionAnswer(payload: PeerPayload): HaMessage {
     disk: disk(fields),
     last: pairAt(fields, "last"),
     primary: fields.value("primary") === null ? null : fields.nodeId("primary"),
+    ...(fields.value("commit") !== undefined && { commit: fields.index("commit") }),
+    ...(fields.value("superseded") === true && { superseded: true }),
   };
 }
 

@@ -1,4 +1,4 @@
-import { formatList, type NodeId } from "../../../../base/index.js";
+import { formatList, NO_POSITION, type NodeId } from "../../../../base/index.js";
 import { note, send } from "../../../core/turn.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { Fence, PositionQuery } from "../../messages.js";
@@ -52,7 +52,7 @@ export function onFence(turn: Turn, from: NodeId, message: Fence): void {
     forEpoch: message.epoch,
     fenced,
     disk: options.disk,
-    last: lastPosition(s.log),
+    last: s.superseded ? NO_POSITION : lastPosition(s.log),
   });
 }
 
@@ -83,7 +83,8 @@ export function onPositionQuery(turn: Turn, from: NodeId, query: PositionQuery):
     epoch: s.hard.term,
     id: query.id,
     disk: options.disk,
-    last: durablePosition(turn),
+    last: s.superseded ? NO_POSITION : durablePosition(turn),
+    ...(s.superseded ? { superseded: true } : { commit: s.hard.commit }),
     primary: s.lead !== null ? options.id : follows ? (s.follow?.primary ?? null) : null,
   });
 }

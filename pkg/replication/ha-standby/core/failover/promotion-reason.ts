@@ -3,6 +3,7 @@ import type { LeaseRecord } from "../../../ports/index.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { PromotionAttempt, PromotionReason } from "../state.js";
 import type { Turn } from "../turn.js";
+import { hasIntactMember } from "./rolled-back.js";
 
 /** The next action of a promotion attempt. */
 export type Decision =
@@ -18,14 +19,18 @@ export type Decision =
       /** The operator's next step. */
       readonly hint?: string | undefined;
       readonly yields: boolean;
+      /** The failure lasts until an operator acts, so the node's status shows it. */
+      readonly needsOperator?: boolean;
     };
+
+type Failure = Extract<Decision, { kind: "fail" }>;
 
 const WAIT: Decision = { kind: "wait" };
 const proceed = (promotionReason: PromotionReason): Decision => ({
   kind: "go",
   promotionReason,
 });
-const fail = (reason: string, hint?: string, yields = false): Decision => ({
+const fail = (reason: string, hint?: string, yields = false): Failure => ({
   kind: "fail",
   reason,
   hint,
@@ -108,7 +113,11 @@ function decideWithArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
     lastTerm: lastPosition(s.log).term,
     unbroken: s.basis !== null && basis.holder === options.id,
   });
-  if (isLastPrimary) return proceed("own");
+  const isForced = attempt.ticket !== null && attempt.force;
+  if (isLastPrimary) {
+    const decision = decideResumption(turn, attempt);
+    return decision.kind === "fail" && isForced ? proceed("order") : decision;
+  }
   const { follow } = s;
   const follows = follow?.primary === basis.holder && follow?.epoch === basis.epoch;
   if (
@@ -119,8 +128,29 @@ function decideWithArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
   ) {
     return proceed("follow");
   }
-  if (attempt.ticket !== null && attempt.force) return proceed("order");
-  return decideByNewestLog(turn, attempt);
+  if (isForced) return proceed("order");
+  const decision = decideByNewestLog(turn, attempt);
+  if (decision.kind !== "go" || hasIntactMember(turn, attempt, basis)) return decision;
+  const reason = `acknowledged writes may be missing: only ${formatList(basis.inSync)} had all of them, and returned with an empty or older disk`;
+  const hint = "bring the original disk back, or accept the loss: nornicctl promote --force";
+  return { kind: "fail", reason, hint, yields: false, needsOperator: true };
+}
+
+/** HA-41: the last primary resumes its role unless a standby has entries that it lacks. */
+function decideResumption(turn: Turn, attempt: PromotionAttempt): Decision {
+  const { s, options, rules } = turn;
+  if (!rules.mustCompareLogs(s.basis === null)) return proceed("own");
+  const isComplete = haveAllResponded(turn, attempt);
+  if (!isComplete && !hasTimedOut(turn, attempt, options.ticks.fenceTicks)) return WAIT;
+  // A power failure also leaves a standby with the longer log. If that standby cannot take over by
+  // itself, only entries that are known to be committed hold this node back.
+  const canTakeOver = isComplete && isAutomatic(turn);
+  const rivals = [...attempt.answers].filter(
+    ([, { commit = 0 }]) => canTakeOver || commit > s.log.last,
+  );
+  const newer = findNewerLog(turn, rivals);
+  if (newer === undefined) return proceed("own");
+  return { ...failBehind(turn, newer), needsOperator: !canTakeOver };
 }
 
 function decideWithoutArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
@@ -261,7 +291,7 @@ export function findNewerLog(
   return others.find(([, { last }]) => !turn.rules.hasNewestLog(isLastPrimary, [last]))?.[0];
 }
 
-export function failBehind(turn: Turn, newer: NodeId, yields = false): Decision {
+export function failBehind(turn: Turn, newer: NodeId, yields = false): Failure {
   const flags = turn.options.arbiter === "peer" ? "--force --others-stopped" : "--force";
   return fail(
     `${newer} has newer writes than this node`,

@@ -309,9 +309,9 @@ describe("eligibility", () => {
 
   it("HA-22 the newest log takes over when all nodes respond and none has a primary", () => {
     const cluster = new TestCluster(["a", "b", "c"]);
-    Object.assign(cluster.arbiter, { epoch: 2, holder: name("c"), inSync: [name("c")] });
+    Object.assign(cluster.arbiter, { epoch: 2, holder: name("c"), inSync: [name("b"), name("c")] });
     cluster.boot("a", { terms: [1, 1], epoch: 1, votedFor: "c" });
-    cluster.boot("b", { terms: [1, 1, 1], epoch: 1, votedFor: "c" });
+    cluster.boot("b", { terms: [1, 1, 2], epoch: 2, votedFor: "c" });
     cluster.tick(LONG);
     expect([cluster.view("a").role, cluster.view("b").role]).not.toContain("primary");
     cluster.boot("c");

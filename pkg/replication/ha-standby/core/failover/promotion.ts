@@ -45,9 +45,17 @@ export function startPromotion(turn: Turn, request: PromotionOptions, round = 0)
   };
   const reason = ticket === null ? "no contact with a primary" : "requested by an operator";
   note(turn, "claim_started", round === 0 ? reason : "the in-sync set has changed");
-  for (const to of options.peers)
-    send(turn, to, { kind: "position_query", epoch: s.hard.term, id });
+  sendPositionQueries(turn);
   advancePromotion(turn);
+}
+
+export function sendPositionQueries(turn: Turn): void {
+  const { s, options } = turn;
+  if (s.claim?.stage !== "asking") return;
+  const { id, answers } = s.claim;
+  for (const to of options.peers) {
+    if (!answers.has(to)) send(turn, to, { kind: "position_query", epoch: s.hard.term, id });
+  }
 }
 
 function updateAttempt(turn: Turn, change: Partial<PromotionAttempt>): void {
@@ -141,7 +149,11 @@ export function advancePromotion(turn: Turn): void {
   if (attempt === null) return;
   if (attempt.stage === "asking") {
     const decision = decidePromotion(turn, attempt);
-    if (decision.kind === "fail") abortPromotion(turn, decision.reason, decision.hint);
+    if (decision.kind === "fail") {
+      const { reason, hint, needsOperator } = decision;
+      s.blocked = needsOperator === true ? `${reason}; ${hint}` : null;
+      abortPromotion(turn, reason, hint);
+    }
     if (decision.kind === "go") fence(turn, attempt, decision.promotionReason);
   } else if (attempt.stage === "fencing" && attempt.promotionReason !== null) {
     const decision = decideAfterFencing(turn, attempt, attempt.promotionReason);

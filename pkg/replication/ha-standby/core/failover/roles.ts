@@ -8,6 +8,7 @@ import { newStandbyProgress } from "../standby-progress.js";
 import type { FollowedPrimary, PrimaryState, PromotionAttempt } from "../state.js";
 import { requestArbiter, setEpoch, type Turn } from "../turn.js";
 import { openingEntries } from "./fork.js";
+import { rolledBackPrimary } from "./rolled-back.js";
 
 const DAMPING_STEPS_MAX = 4;
 
@@ -28,6 +29,7 @@ export function becomePrimary(
   setEpoch(turn, grant.epoch, options.id);
   s.claim = null;
   s.failedClaims = 0;
+  s.blocked = null;
   s.follow = null;
   s.fenced = false;
   s.aligned = false;
@@ -92,7 +94,8 @@ function causeOf(
 }
 
 /** HA-34: a message suffix that says whether the new primary may lack acknowledged writes. */
-function describeDataLoss(turn: Turn, { promotionReason, fenced }: PromotionAttempt): string {
+function describeDataLoss(turn: Turn, attempt: PromotionAttempt): string {
+  const { promotionReason, fenced } = attempt;
   const { follow } = turn.s;
   const { syncMode, arbiter, policy } = turn.options;
   if (promotionReason === "own" || promotionReason === "founding" || follow?.yielded === true)
@@ -104,6 +107,8 @@ function describeDataLoss(turn: Turn, { promotionReason, fenced }: PromotionAtte
       return `; writes that only ${follow.primary} had may be missing`;
     }
   }
+  const rolledBack = promotionReason === "all" ? rolledBackPrimary(turn, attempt) : undefined;
+  if (rolledBack !== undefined) return `; writes that only ${rolledBack} had may be missing`;
   return "; no acknowledged write is missing";
 }
 
@@ -189,6 +194,7 @@ export function followPrimary(turn: Turn, primary: NodeId, epoch: Term): void {
   s.basis = null;
   s.fenced = false;
   s.failedClaims = 0;
+  s.blocked = null;
   s.claimAfter = s.now;
   s.aligned = false;
   s.early = [];
@@ -207,6 +213,18 @@ export function followPrimary(turn: Turn, primary: NodeId, epoch: Term): void {
     yielded: false,
   };
   applyCommitted(turn);
+}
+
+/** HI-10: leaves the primary role to `peer`, and waits for a snapshot from the next primary. */
+export function onSuperseded(turn: Turn, peer: NodeId): void {
+  const { s } = turn;
+  const reason = `${peer} has committed entries that this node lacks`;
+  if (s.lead !== null) releaseLease(turn, s.hard.term);
+  stepDown(turn, reason);
+  abortPromotion(turn, reason);
+  s.aligned = false;
+  s.lost = true;
+  s.superseded = true;
 }
 
 /** Releases the lease, so that the next primary need not wait for it to expire. */

@@ -28,7 +28,8 @@ function race(
   cluster.until(() => cluster.state("b").claim?.stage === "fencing", "b seeks an epoch");
   cluster.arbiter.outcome = (_, { op }) => (op === "acquire" ? grant : "answered");
   cluster.restart(dead);
-  cluster.input("a", { kind: "tick" });
+  // The standby's disk also delays its response to the position query.
+  for (let tick = 0; tick <= TICKS.fenceTicks; tick += 1) cluster.input("a", { kind: "tick" });
   cluster.arbiter.outcome = () => "answered";
   expect(cluster.arbiter.record()).toMatchObject({ holder: "a", held: true });
   expect(cluster.state("b").hard).toMatchObject({

@@ -33,6 +33,10 @@ export function onEpochTable(turn: Turn, table: EpochTable): void {
 function alignWith(turn: Turn, table: EpochTable): void {
   const { s, rules } = turn;
   if (s.rejoin !== null || s.follow === null) return;
+  if (s.superseded) {
+    fetchSnapshot(turn);
+    return;
+  }
   const primaryLog: LogTerms = { base: table.base, runs: table.runs, last: table.last };
   const shared = s.lost ? null : commonIndex(s.log, primaryLog);
   // The epoch table may predate entries that the primary has since sent. Local entries past the
@@ -144,6 +148,7 @@ export function onInstalled(turn: Turn, input: Of<"installed">): void {
   const { index } = input.position;
   s.rejoin = null;
   s.lost = false;
+  s.superseded = false;
   s.log = { base: input.position, runs: [], last: index };
   s.persists = s.persists.map((one) => ({ ...one, last: index }));
   s.durable = index;

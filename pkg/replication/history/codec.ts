@@ -1,0 +1,73 @@
+import type { JsonValue } from "../../base/index.js";
+import type { PeerPayload } from "../ports/index.js";
+import { PayloadFields } from "../wire/index.js";
+import type { HistoryReport } from "./conflict.js";
+import { CAUSES, type History, type Origin, TIMELINES_MAX, type Timeline } from "./history.js";
+
+const ID_LENGTH_MAX = 64;
+
+export function encodeHistory({ origin, timelines, last }: History): JsonValue {
+  return {
+    origin: origin && { id: origin.id, first: origin.first, final: origin.isFinal },
+    timelines: timelines.map(({ first, term, id, writer, cause }) => ({
+      first,
+      term,
+      id,
+      writer,
+      cause,
+    })),
+    last,
+  };
+}
+
+/** @throws ReplicationError `INVALID` naming the field */
+export function decodeHistory(value: PeerPayload | undefined): History {
+  const fields = new PayloadFields(value, "history");
+  const timelines = fields.list("timelines", TIMELINES_MAX).map(decodeTimeline);
+  if (timelines.some(({ first }, at) => first <= (timelines[at - 1]?.first ?? 0))) {
+    throw fields.bad("timelines", "in ascending order");
+  }
+  const origin = fields.value("origin") === null ? null : decodeOrigin(fields.fields("origin"));
+  return { origin, timelines, last: fields.count("last") };
+}
+
+function decodeOrigin(fields: PayloadFields): Origin {
+  return {
+    id: fields.text("id", ID_LENGTH_MAX),
+    first: fields.count("first"),
+    isFinal: fields.flag("final"),
+  };
+}
+
+function decodeTimeline(value: PeerPayload): Timeline {
+  const fields = new PayloadFields(value, "history.timelines");
+  return {
+    first: fields.count("first"),
+    term: fields.count("term"),
+    id: fields.value("id") === null ? null : fields.text("id", ID_LENGTH_MAX),
+    writer: fields.value("writer") === null ? null : fields.nodeId("writer"),
+    cause: fields.oneOf("cause", CAUSES),
+  };
+}
+
+export function encodeReport({
+  history,
+  commit,
+  term,
+  leads,
+  lastWrite,
+}: HistoryReport): JsonValue {
+  return { history: encodeHistory(history), commit, term, leads, last_write: lastWrite };
+}
+
+/** @throws ReplicationError `INVALID` naming the field */
+export function decodeReport(value: PeerPayload): HistoryReport {
+  const fields = new PayloadFields(value, "history_report");
+  return {
+    history: decodeHistory(fields.value("history")),
+    commit: fields.count("commit"),
+    term: fields.count("term"),
+    leads: fields.flag("leads"),
+    lastWrite: fields.value("last_write") === null ? null : fields.count("last_write"),
+  };
+}

@@ -1,0 +1,117 @@
+import { crc32 } from "node:zlib";
+import type { FileSystem } from "../../runtime/index.js";
+import type { PeerPayload } from "../ports/index.js";
+import type { HistoryConflict } from "../replicator.js";
+import { PayloadFields } from "../wire/index.js";
+import { decodeHistory, encodeHistory } from "./codec.js";
+import { EMPTY_HISTORY, type History } from "./history.js";
+import { historyOfLog, type KnownHistories, type LogShape } from "./log-history.js";
+
+export const HISTORY_FILE = "history.json";
+const FORMAT = 1;
+const BYTES_MAX = 4 * 1024 * 1024;
+const CONFLICTS_MAX = 1_024;
+
+export interface HistoryLocation {
+  readonly fileSystem: FileSystem;
+  /** The replication directory. */
+  readonly directory: string;
+}
+
+export interface HistoryFile extends KnownHistories {
+  /** The conflicts that the node last knew of, for commands that run while it is stopped. */
+  readonly conflicts: readonly HistoryConflict[];
+}
+
+export const NO_HISTORY_FILE: HistoryFile = { own: EMPTY_HISTORY, followed: null, conflicts: [] };
+
+/** @returns undefined if the file is corrupt */
+export function readHistoryFile({
+  fileSystem,
+  directory,
+}: HistoryLocation): HistoryFile | undefined {
+  const path = `${directory}/${HISTORY_FILE}`;
+  if (!fileSystem.exists(path)) return NO_HISTORY_FILE;
+  const file = fileSystem.open(path, "read");
+  try {
+    const bytes = Buffer.alloc(Math.min(file.sizeBytes(), BYTES_MAX));
+    file.read(bytes, 0);
+    return decodeFile(bytes.toString("utf8"));
+  } finally {
+    file.close();
+  }
+}
+
+function decodeFile(text: string): HistoryFile | undefined {
+  try {
+    const { crc, ...content } = JSON.parse(text);
+    if (content.format !== FORMAT || crc !== crc32(JSON.stringify(content))) return undefined;
+    const fields = new PayloadFields(content, HISTORY_FILE);
+    return {
+      own: decodeHistory(content.own),
+      followed: content.followed === null ? null : decodeHistory(content.followed),
+      conflicts: fields.list("conflicts", CONFLICTS_MAX).map(decodeConflict),
+    };
+  } catch {
+    return undefined;
+  }
+}
+
+function decodeConflict(value: PeerPayload): HistoryConflict {
+  const fields = new PayloadFields(value, "conflict");
+  return {
+    peer: fields.nodeId("peer"),
+    relation: fields.oneOf("relation", ["forked", "foreign"] as const),
+    commonIndex: fields.count("common_index"),
+    ownIndex: fields.count("own_index"),
+    peerIndex: fields.count("peer_index"),
+    peerLeads: fields.flag("peer_leads"),
+  };
+}
+
+/** Replaces the file atomically. Durable on return. */
+export async function writeHistoryFile(
+  { fileSystem, directory }: HistoryLocation,
+  { own, followed, conflicts }: HistoryFile,
+): Promise<void> {
+  const content = {
+    format: FORMAT,
+    own: encodeHistory(own),
+    followed: followed && encodeHistory(followed),
+    conflicts: conflicts.slice(0, CONFLICTS_MAX).map((conflict) => ({
+      peer: conflict.peer,
+      relation: conflict.relation,
+      common_index: conflict.commonIndex,
+      own_index: conflict.ownIndex,
+      peer_index: conflict.peerIndex,
+      peer_leads: conflict.peerLeads,
+    })),
+  };
+  const text = JSON.stringify({ ...content, crc: crc32(JSON.stringify(content)) });
+  const path = `${directory}/${HISTORY_FILE}`;
+  const temporary = `${path}.tmp`;
+  if (fileSystem.exists(temporary)) fileSystem.remove(temporary);
+  const file = fileSystem.open(temporary, "create");
+  try {
+    file.write(Buffer.from(`${text}\n`), 0);
+    await file.sync();
+  } finally {
+    file.close();
+  }
+  fileSystem.rename(temporary, path);
+  await fileSystem.syncDirectory(directory);
+}
+
+/** Reads the history of a stopped node. */
+export function readStoredHistory(location: HistoryLocation & { readonly log: LogShape }): {
+  readonly history: History;
+  readonly conflicts: readonly HistoryConflict[];
+} {
+  const stored = readHistoryFile(location) ?? NO_HISTORY_FILE;
+  return { history: historyOfLog(location.log, stored), conflicts: stored.conflicts };
+}
+
+/** Records the history of the data that was restored into a directory. */
+export function writeStoredHistory(location: HistoryLocation, history: History): Promise<void> {
+  return writeHistoryFile(location, { ...NO_HISTORY_FILE, own: history });
+}

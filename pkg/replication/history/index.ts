@@ -1,0 +1,27 @@
+/**
+ * The identity of a log's history: which database it belongs to, and which process wrote each
+ * entry. Indexes and terms cannot tell that, because a node on an empty, old or copied disk reuses
+ * them. See `docs/architecture/history.md`.
+ */
+
+export { decodeHistory, encodeHistory } from "./codec.js";
+export { HistoryGate, isWriter } from "./gate.js";
+export { conflictReason, describeConflict, historyHealth, withConflicts } from "./health.js";
+export {
+  compareHistories,
+  EMPTY_HISTORY,
+  type History,
+  historyUpTo,
+  isDivergent,
+  type Origin,
+  type Relation,
+  TIMELINES_MAX,
+  type Timeline,
+  type TimelineCause,
+  timelineAt,
+} from "./history.js";
+export { HISTORY_FILE, readStoredHistory, writeStoredHistory } from "./history-file.js";
+export { HISTORY_LEVEL, NodeHistory } from "./node-history.js";
+
+/** The admin action that returns the encoded history of a node's applied entries. */
+export const HISTORY_ACTION = "history identity";
