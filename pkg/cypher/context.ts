@@ -20,6 +20,11 @@ export interface QueryContext {
   readonly mergedId?:
     | ((kind: "node" | "edge", description: string, salt: number) => string | undefined)
     | undefined;
+  /**
+   * What the description for `mergedId` covers: the new `entity` alone, or the whole `pattern`. The
+   * default, `canonical`, also ignores the order of labels and the spelling of numbers.
+   */
+  readonly mergeIdentity?: "entity" | "pattern" | "canonical" | undefined;
   /** Called with each entity that MERGE creates, so that its pattern can be locked. */
   readonly onMerge?: (entity: NodeValue | EdgeValue) => void;
   /** Requests a lock that keeps other transactions from writing the entity. */

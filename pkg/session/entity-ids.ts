@@ -30,7 +30,7 @@ export function freshIds(
 
 /**
  * Ids derived from a MERGE's pattern, for writers that share no lock manager.
- * @param skipped - receives the keys of the ids that were passed over
+ * @param skipped - receives the keys of the ids that were tried
  * @returns undefined if locks exclude all other writers
  */
 export function derivedIds(
@@ -40,11 +40,16 @@ export function derivedIds(
 ): QueryContext["mergedId"] {
   if (hasClusterLocks && !isMultiRegion) return undefined;
   return (kind, description, salt) => {
-    if (salt > 0) skipped.add((kind === "node" ? nodeKey : edgeKey)(derive(description, salt - 1)));
     const id = derive(description, salt);
+    skipped.add((kind === "node" ? nodeKey : edgeKey)(id));
     // Below level 4, members of earlier versions must arrive at the same id.
     return hasClusterLocks && source().hasRegionHistory?.(kind, id) ? undefined : id;
   };
+}
+
+/** A cluster without locks relies on equal ids, so it derives them as its oldest members do. */
+export function mergeIdentityOf({ isMultiRegion }: WriteMode): QueryContext["mergeIdentity"] {
+  return isMultiRegion ? "pattern" : "entity";
 }
 
 function derive(description: string, salt: number): string {

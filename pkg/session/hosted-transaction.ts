@@ -25,7 +25,7 @@ import { fromStoredMap } from "../values/index.js";
 import { catalogOf } from "./catalog.js";
 import { statementConstraints } from "./constrained-entities.js";
 import { type DatabaseName, serverCatalog } from "./databases.js";
-import { derivedIds, freshIds } from "./entity-ids.js";
+import { derivedIds, freshIds, mergeIdentityOf } from "./entity-ids.js";
 import { QUERY_LIMITS } from "./limits.js";
 import { csvReader } from "./load-csv.js";
 import { findWrongType } from "./property-type-check.js";
@@ -64,7 +64,7 @@ class Attempt {
   readonly statements: StatementRun[] = [];
   readonly locks = new WriteLocks();
   readonly uniqueCheck = new UniqueCheck();
-  /** The keys of the derived ids that a MERGE passed over. */
+  /** The keys of the derived ids that a MERGE tried. */
   readonly skipped = new Set<string>();
   writeSet: WriteSet | undefined;
   /** The `statementConstraints` at the latest statement that wrote. */
@@ -312,6 +312,7 @@ export class HostedTransaction {
       changesMax: QUERY_LIMITS.operationsMax,
       newId: freshIds(writeSet, random, statement.firstId),
       mergedId: writeMode && derivedIds(writeMode, () => this.#latestSnapshot().source, skipped),
+      mergeIdentity: writeMode && mergeIdentityOf(writeMode),
       onMerge: (entity) => locks.onMerge(entity),
       lockShared: (entity) => locks.lockShared(entity),
       isFilling: (index, secondsMax) => wait.isFilling(index, secondsMax),

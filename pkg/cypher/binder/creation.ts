@@ -90,7 +90,8 @@ export class CreationBinder implements Creations {
     const properties = pattern.properties && this.#b.expression(pattern.properties, this.#scope);
     const variable = matched ?? this.#declare(name, EDGE, "edge");
     const [from, to] = direction === "in" ? [ends[1], ends[0]] : ends;
-    this.entities.push({ kind: "edge", variable, type, from, to, properties, at });
+    const isUndirected = direction === "both";
+    this.entities.push({ kind: "edge", variable, type, from, to, isUndirected, properties, at });
     return variable;
   }
 

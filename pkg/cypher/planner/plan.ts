@@ -249,7 +249,11 @@ export type Creation = {
   readonly at: number;
 } & (
   | { readonly kind: "node"; readonly labels: LabelList }
-  | ({ readonly kind: "edge"; readonly type: string | DynamicLabels } & Ends)
+  | ({
+      readonly kind: "edge";
+      readonly type: string | DynamicLabels;
+      readonly isUndirected: boolean;
+    } & Ends)
 );
 
 export interface Creations {
