@@ -59,3 +59,25 @@ it.each([
   const notices = new CypherEngine().prepare(query).notices(new WriteSet(graph.source));
   expect(notices.map(({ kind }) => kind)).toEqual(kinds);
 });
+
+it.each([
+  ["SET n.x = n.y, n.y = n.x", "2 | 1"],
+  ["SET n['x'] = n.y, n.y = n['x']", "2 | 1"],
+  ["SET n.x = null, n.y = n.x", "null | 1"],
+  ["SET n.x = n.x + 1, n.x = n.x + 2", "3 | 2"],
+  ["SET (head([n])).x = n.y, (head([n])).y = n.x", "2 | 1"],
+  ["FOREACH (i IN [1, 2, 3] | SET n.x = n.y, n.y = n.x + n.y)", "5 | 8"],
+  ["MERGE (m:N) ON MATCH SET m.x = 50, m.y = m.x", "50 | 1"],
+  ["WITH 1 AS i MERGE (n:New {x: 1}) ON CREATE SET n.x = 50, n.y = n.x", "50 | 1"],
+  ["WITH r AS n SET n.x = n.y, n.y = n.x", "4 | 3"],
+  ["SET n.x = n.y SET n.y = n.x", "2 | 2"],
+  ["MERGE (m:N) ON MATCH SET m.x = 50 ON MATCH SET m.y = m.x", "50 | 50"],
+  ["SET n.x = n.x + 1, r.x = r.x, n.x = n.x + 2", "4 | 2"],
+  ["SET n.x = n.y, n:L, n.y = n.x", "2 | 2"],
+  ["SET n.x = n.y, n += {y: n.x}", "2 | 2"],
+  ["WITH n, n AS m SET n.x = n.y, m.y = m.x", "2 | 2"],
+  ["WITH n, 'x' AS key SET n[key] = n.y, n.y = n.x", "2 | 2"],
+])("only consecutive assignments to one target read the old values: %s", (update, expected) => {
+  const session = having("CREATE (:N {x: 1, y: 2})-[:R {x: 3, y: 4}]->()");
+  expect(rows(session, `MATCH (n:N)-[r]->() ${update} RETURN n.x, n.y`)).toEqual([expected]);
+});

@@ -15,7 +15,7 @@ import { CreationBinder } from "./creation.js";
 import { literal } from "./expressions.js";
 import { isIncrement } from "./increments.js";
 import { bindLabelList } from "./labels.js";
-import { namesIn, patternVariables } from "./names.js";
+import { fingerprint, namesIn, patternVariables } from "./names.js";
 import { alreadyBound, bindPatterns } from "./patterns.js";
 import type { Scope } from "./scope.js";
 import { callsVolatile } from "./volatility.js";
@@ -43,7 +43,7 @@ export function bindWrite(b: Binder, clause: WriteClause, scope: Scope): Step {
     case "merge":
       return bindMerge(b, clause, scope);
     case "set":
-      return { op: "update", updates: clause.items.map((item) => bindUpdate(b, item, scope)) };
+      return { op: "update", updates: bindSet(b, clause.items, scope) };
     case "remove":
       return {
         op: "update",
@@ -54,6 +54,32 @@ export function bindWrite(b: Binder, clause: WriteClause, scope: Scope): Step {
     case "foreach":
       return bindForeach(b, clause, scope);
   }
+}
+
+/**
+ * As in Neo4j 5, consecutive assignments to constant keys of one target expression form one update,
+ * so that each reads the old values. Any other item ends the group.
+ */
+function bindSet(b: Binder, items: readonly SetItem[], scope: Scope): Update[] {
+  const updates: Update[] = [];
+  let previousGroup: string | undefined;
+  for (const item of items) {
+    const update = bindUpdate(b, item, scope);
+    const last = updates.at(-1);
+    const group = groupOf(item);
+    const isGrouped = group !== undefined && group === previousGroup;
+    if (isGrouped && last?.kind === "property" && update.kind === "property")
+      updates[updates.length - 1] = { ...last, items: [...last.items, ...update.items] };
+    else updates.push(update);
+    previousGroup = group;
+  }
+  return updates;
+}
+
+function groupOf(item: SetItem): string | undefined {
+  const hasConstantKey =
+    item.kind === "property" || (item.kind === "dynamic-property" && item.key.kind === "literal");
+  return hasConstantKey ? fingerprint(item.target) : undefined;
 }
 
 function bindUpdate(b: Binder, item: SetItem | RemoveItem, scope: Scope, isRemove = false): Update {
@@ -75,7 +101,7 @@ function bindUpdate(b: Binder, item: SetItem | RemoveItem, scope: Scope, isRemov
   }
   const key = typeof item.key === "string" ? item.key : b.expression(item.key, scope);
   const isSum = item.kind === "property" && "value" in item && isIncrement(item);
-  return { kind: "property", target, key, value, isIncrement: isSum, at };
+  return { kind: "property", target, items: [{ key, value, isIncrement: isSum, at }], at };
 }
 
 function bindDelete(b: Binder, clause: ClauseOf<"delete">, scope: Scope): Step {
@@ -126,8 +152,8 @@ function bindMerge(b: Binder, clause: ClauseOf<"merge">, scope: Scope): Step {
     entities: creations.entities,
     paths: creations.paths,
     nullChecks: bindNullChecks(b, pattern, unbound, scope),
-    onCreate: clause.onCreate.map((item) => bindUpdate(b, item, scope)),
-    onMatch: clause.onMatch.map((item) => bindUpdate(b, item, scope)),
+    onCreate: clause.onCreate.flatMap((items) => bindSet(b, items, scope)),
+    onMatch: clause.onMatch.flatMap((items) => bindSet(b, items, scope)),
   };
 }
 

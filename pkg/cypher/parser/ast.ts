@@ -313,8 +313,9 @@ export type Clause = Located &
     | {
         readonly kind: "merge";
         readonly pattern: PathPattern;
-        readonly onCreate: readonly SetItem[];
-        readonly onMatch: readonly SetItem[];
+        /** One list of items for each SET clause. */
+        readonly onCreate: readonly (readonly SetItem[])[];
+        readonly onMatch: readonly (readonly SetItem[])[];
       }
     | { readonly kind: "set"; readonly items: readonly SetItem[] }
     | { readonly kind: "remove"; readonly items: readonly RemoveItem[] }

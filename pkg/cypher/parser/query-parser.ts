@@ -307,15 +307,15 @@ export class QueryParser extends ExpressionParser {
   private merge(at: number): Clause {
     this.next();
     const pattern: PathPattern = this.pathPattern();
-    const onCreate: SetItem[] = [];
-    const onMatch: SetItem[] = [];
+    const onCreate: SetItem[][] = [];
+    const onMatch: SetItem[][] = [];
     while (this.acceptWords("ON")) {
-      const items = this.isWord("CREATE") ? onCreate : onMatch;
+      const clauses = this.isWord("CREATE") ? onCreate : onMatch;
       if (!this.acceptWords("CREATE") && !this.acceptWords("MATCH")) {
         throw this.unexpected("CREATE or MATCH");
       }
       this.expectWord("SET");
-      items.push(...this.setItems());
+      clauses.push(this.setItems());
     }
     return { kind: "merge", pattern, onCreate, onMatch, at };
   }

@@ -174,15 +174,7 @@ function describeWriteStep(step: Step): readonly [operator: string, details: str
         list(step.entities, ({ variable }) => nameOf(variable)),
       ];
     case "update":
-      return [
-        updateName(step.updates),
-        list(
-          step.updates,
-          (one) =>
-            describe(one.target) +
-            (one.kind === "property" && typeof one.key === "string" ? `.${one.key}` : ""),
-        ),
-      ];
+      return [updateName(step.updates), list(step.updates, describeUpdate)];
     case "delete":
       return [
         step.isDetach ? "DetachDelete" : "Delete",
@@ -195,10 +187,16 @@ function describeWriteStep(step: Step): readonly [operator: string, details: str
   }
 }
 
+function describeUpdate(update: Update): string {
+  const target = describe(update.target);
+  if (update.kind !== "property") return target;
+  return list(update.items, ({ key }) => (typeof key === "string" ? `${target}.${key}` : target));
+}
+
 function updateName([first, ...others]: readonly Update[]): string {
   if (first?.kind === "labels") return first.isAdded ? "SetLabels" : "RemoveLabels";
   if (first?.kind === "properties") return "SetPropertiesFromMap";
-  return others.length > 0 ? "SetProperties" : "SetProperty";
+  return others.length > 0 || first?.items.length !== 1 ? "SetProperties" : "SetProperty";
 }
 
 function describePatternStep(step: Step): readonly [operator: string, details: string] {

@@ -264,13 +264,16 @@ export interface Creations {
 export type Update = { readonly target: Expr; readonly at: number } & (
   | { readonly kind: "labels"; readonly labels: LabelList; readonly isAdded: boolean }
   | { readonly kind: "properties"; readonly value: Expr; readonly isMerge: boolean }
-  | {
-      readonly kind: "property";
-      readonly key: string | Expr;
-      readonly value: Expr;
-      readonly isIncrement: boolean;
-    }
+  /** Every value is evaluated before the first is written. */
+  | { readonly kind: "property"; readonly items: readonly PropertyAssignment[] }
 );
+
+export interface PropertyAssignment {
+  readonly key: string | Expr;
+  readonly value: Expr;
+  readonly isIncrement: boolean;
+  readonly at: number;
+}
 
 /** A property of a MERGE pattern, which must not be null. */
 export interface NullCheck extends MapEntry {

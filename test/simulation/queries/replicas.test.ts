@@ -53,6 +53,29 @@ it("a write on a standby sees the primary's state, and a read there needs no pri
     expect(await rows(standby, "MATCH (i:Item) RETURN count(i)")).toEqual([[20]]);
   }));
 
+describe.each(["raft", "ha_standby", "multi_region"] as const)("%s: on a follower", (mode) => {
+  const onFollower = (story: (follower: Machine) => Promise<void>) =>
+    simulate(mode, ({ clusters }) => {
+      const machines = clusters[0]?.machines ?? [];
+      return story(machines.find(({ process }) => !process?.replicator?.isLeader()) as Machine);
+    });
+
+  it("each batch of IN TRANSACTIONS commits, and sees the earlier ones", () =>
+    onFollower(async (follower) => {
+      const batches = `UNWIND range(1, 100) AS i
+        CALL () { MATCH (t:T) WITH count(t) AS seen CREATE (:T {seen: seen}) } IN TRANSACTIONS OF 10 ROWS
+        WITH count(*) AS written MATCH (t:T) RETURN written, count(DISTINCT t.seen)`;
+      expect(await rows(follower, batches)).toEqual([[100, 100]]);
+    }));
+
+  it("a constraint that first needs an index is created", () =>
+    onFollower(async (follower) => {
+      await rows(follower, "UNWIND range(1, 2100) AS i CREATE (:T {i: i})");
+      await rows(follower, "CREATE CONSTRAINT FOR (t:T) REQUIRE t.i IS UNIQUE");
+      await expect(rows(follower, "CREATE (:T {i: 1})")).rejects.toThrow("already exists");
+    }));
+});
+
 describe("concurrent statements in two regions", () => {
   /** Runs one statement in each region during a partition, and then `inspect` in both. */
   const diverge = (
@@ -96,7 +119,7 @@ describe("concurrent statements in two regions", () => {
 
   it("other read-modify-writes conflict even with equal results, and equal MERGEs do not", () => {
     const update = `MATCH (n:Item) SET n.doubled = n.doubled * 2, n.float = n.float + 0.5,
-      n.reset = 5, n.reset = n.reset + 1 MERGE (:Tag {name: 'a'})`;
+      n.reset = 5 SET n.reset = n.reset + 1 MERGE (:Tag {name: 'a'})`;
     const setup = "CREATE (:Item {doubled: 1, float: 1, reset: 0})";
     return diverge(setup, [update, update], async (machine, conflicts) => {
       const values = await rows(machine, "MATCH (n:Item) RETURN n.doubled, n.float, n.reset");

@@ -173,7 +173,9 @@ function clause(tree: Clause): string {
     case "create":
       return `CREATE ${tree.chains.map(chain).join(", ")}`;
     case "setProperty":
-      return `SET ${tree.variable}.${tree.key} = ${operand(tree.value)}`;
+      return `SET ${Object.entries(tree.values)
+        .map(([key, value]) => `${tree.variable}.${key} = ${operand(value)}`)
+        .join(", ")}`;
     case "removeProperty":
       return `REMOVE ${tree.variable}.${tree.key}`;
     case "setLabel":

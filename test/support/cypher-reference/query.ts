@@ -130,7 +130,7 @@ export interface Projection extends Paging {
 
 export type Write =
   | { kind: "create"; chains: Chain[] }
-  | { kind: "setProperty"; variable: string; key: string; value: Expression }
+  | { kind: "setProperty"; variable: string; values: Record<string, Expression> }
   | { kind: "removeProperty"; variable: string; key: string }
   | { kind: "setLabel" | "removeLabel"; variable: string; label: string }
   | { kind: "delete"; variable: string; detach: boolean };

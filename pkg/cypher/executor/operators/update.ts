@@ -2,7 +2,7 @@ import type { Key } from "../../../storage/keyed-graph.js";
 import { EdgeValue, NodeValue, type Value, type ValueMap } from "../../../values/index.js";
 import { wrongType } from "../../failures.js";
 import type { EdgeEntry, NodeEntry } from "../../graph/entries.js";
-import type { StepOf, Update } from "../../planner/plan.js";
+import type { PropertyAssignment, StepOf, Update } from "../../planner/plan.js";
 import { isEntity } from "../../planner/seeks.js";
 import type { Compiler, Live } from "../compiler.js";
 import { type Operator, ROW } from "../cursor.js";
@@ -48,39 +48,42 @@ function compileOne(update: Update, c: Compiler): Write {
       if (entry !== undefined) changeLabels(entry as NodeEntry, labels, update.isAdded, run);
     };
   }
-  const patchOf = compilePatch(update, c);
+  if (update.kind === "property") {
+    const { items } = update;
+    const evaluators = items.map((item) => compileAssignment(item, c));
+    return (run) => {
+      const held = stored(run.row, run);
+      if (held === null) return;
+      const patches = evaluators.map((evaluate) => evaluate(run));
+      for (let index = 0; index < patches.length; index += 1) {
+        // Each write replaces the entry.
+        const entry = entryFor(held, run);
+        if (entry === undefined) return;
+        patchProperties(entry, patches[index] as ValueMap, run, items[index]?.isIncrement);
+      }
+    };
+  }
+  const evaluate = c.expression(update.value);
   return (run) => {
     const held = stored(run.row, run);
-    const patch = held === null ? undefined : patchOf(run);
-    const entry = patch && entryFor(held, run);
-    if (patch === undefined || entry === undefined) return;
-    if (update.kind === "property" || update.isMerge)
-      patchProperties(entry, patch, run, update.kind === "property" && update.isIncrement);
-    else
-      patchProperties(
-        entry,
-        new Map([
-          ...[...entry.value.properties.keys()].map((key) => [key, null] as const),
-          ...patch,
-        ]),
-        run,
-      );
+    const map = held === null ? null : evaluate(run.row, run);
+    if (map === null) return;
+    const patch = checkedProperties(map, at, run);
+    const entry = entryFor(held, run);
+    if (entry === undefined) return;
+    if (update.isMerge) patchProperties(entry, patch, run);
+    else {
+      const removals = [...entry.value.properties.keys()].map((key) => [key, null] as const);
+      patchProperties(entry, new Map([...removals, ...patch]), run);
+    }
   };
 }
 
-function compilePatch(
-  update: Exclude<Update, { kind: "labels" }>,
+function compileAssignment(
+  { key, value, at }: PropertyAssignment,
   c: Compiler,
-): (run: ExecutionState) => ValueMap | undefined {
-  const { at } = update;
-  const evaluate = c.expression(update.value);
-  if (update.kind === "properties") {
-    return (run) => {
-      const map = evaluate(run.row, run);
-      return map === null ? undefined : checkedProperties(map, at, run);
-    };
-  }
-  const { key } = update;
+): (run: ExecutionState) => ValueMap {
+  const evaluate = c.expression(value);
   const keyOf = typeof key === "string" ? () => key : c.expression(key);
   return (run) => {
     const name = keyOf(run.row, run);

@@ -74,7 +74,7 @@ function idempotentUpdate(source: Source, scope: Scope): Write[] {
   const label = source.pick(LABELS);
   return source.choose<Write[]>(
     using(source, scope, ENTITIES, 12, (variable) => [
-      { kind: "setProperty", variable, key, value },
+      { kind: "setProperty", variable, values: { [key]: value } },
     ]),
     using(source, scope, ENTITIES, 3, (variable) => [{ kind: "removeProperty", variable, key }]),
     using(source, scope, ["node"], 6, (variable) => [{ kind: "setLabel", variable, label }]),
@@ -85,10 +85,11 @@ function idempotentUpdate(source: Source, scope: Scope): Write[] {
 
 function changeOfOne(source: Source, entity: Entity): Clause[] {
   const [clauses, scope] = oneEntity(source, entity);
-  const incremented = binary(property("a", "num"), "+", literal(1n));
+  const old = property("a", "num");
+  const values = { num: binary(old, "+", literal(1n)), mix: old };
   const writes = source.choose<Write[]>(
     [5, () => idempotentUpdate(source, scope)],
-    [1, () => [{ kind: "setProperty", variable: "a", key: "num", value: incremented }]],
+    [1, () => [{ kind: "setProperty", variable: "a", values }]],
     [3, () => [{ kind: "delete", variable: "a", detach: entity.kind === "node" }]],
   );
   return [...clauses, ...writes];

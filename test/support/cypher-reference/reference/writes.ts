@@ -55,9 +55,13 @@ export function write(clause: Write, row: Row, context: Context): Row {
   const entity = lookUp(row, clause.variable) as Node | Relationship | null;
   if (entity === null) return row;
   switch (clause.kind) {
-    case "setProperty":
-      setProperty(entity.properties, clause.key, evaluate(clause.value, row, context) as Literal);
+    case "setProperty": {
+      const values = Object.entries(clause.values).map(
+        ([key, value]) => [key, evaluate(value, row, context) as Literal] as const,
+      );
+      for (const [key, value] of values) setProperty(entity.properties, key, value);
       break;
+    }
     case "removeProperty":
       setProperty(entity.properties, clause.key, null);
       break;
