@@ -24,7 +24,7 @@ const indexNameOf = ({ name }: Pick<SchemaDefinition, "name">) => `${name} (in p
 interface BuildParts {
   readonly host: Pick<QueryHost, "survey">;
   readonly write: (operations: readonly Operation[]) => Promise<Position>;
-  readonly committed: (at: Position) => Promise<Position>;
+  readonly committed: (at: Position) => Promise<unknown>;
   readonly timers: Timers;
 }
 

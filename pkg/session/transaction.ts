@@ -69,7 +69,7 @@ export interface QueriesParts extends LifetimeDeps {
   readonly isLeader: () => boolean;
   /** The read barrier at BEGIN, which also checks the bookmark. */
   readonly read: (level: ReadLevel, options: Omit<PlaceOptions, "level">) => Promise<Position>;
-  /** Makes everything up to the position readable for the host. */
+  /** Makes everything up to the position readable for the host. This node must have applied it. */
   readonly committed: (at: Position) => Promise<Position>;
   /** Replicates the operations as one atomic command. */
   readonly write: (operations: readonly Operation[], options: CommitOptions) => Promise<Receipt>;
@@ -478,7 +478,8 @@ export class OpenTransaction implements QueryTransaction {
 
   /** Each batch of `IN TRANSACTIONS` is a transaction, and stays whatever happens to later ones. */
   async #commitBatches(first: Changes): Promise<void> {
-    const [{ host, committed }, { id }] = [this.#deps, this.#own];
+    const { host } = this.#deps;
+    const { id } = this.#own;
     if (this.#request !== undefined) throw batchesWithRequestId();
     let batch: Changes | undefined = first;
     const run = async ({ isRetry }: { readonly isRetry: boolean }): Promise<Execution> => {
@@ -498,7 +499,7 @@ export class OpenTransaction implements QueryTransaction {
       await this.#transaction.rollback();
       this.#checkOpen();
       this.#transaction = this.#lifetime.session.begin();
-      await committed(this.#position);
+      await this.#lifetime.session.catchUp(this.#position);
       if (batch !== undefined) batch = settled(await host.proceed(id, failure));
     }
   }
@@ -577,7 +578,7 @@ export class OpenTransaction implements QueryTransaction {
   }
 
   #constraintBuilds(): ConstraintBuilds {
-    const { host, write, committed, timers } = this.#deps;
+    const { host, write, timers } = this.#deps;
     const { options } = this.#own;
     return new ConstraintBuilds({
       host: {
@@ -590,7 +591,7 @@ export class OpenTransaction implements QueryTransaction {
         write(operations, { timeoutMs: options.timeoutMs }).catch((error: unknown) => {
           throw explainRefusal(error, operations);
         }),
-      committed,
+      committed: (at) => this.#lifetime.session.catchUp(at),
       timers,
     });
   }

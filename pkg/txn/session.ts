@@ -118,6 +118,11 @@ export class Session {
     return at;
   }
 
+  /** Makes a write readable here. A follower may learn its result before it has applied it. */
+  catchUp({ index }: Position): Promise<unknown> {
+    return this.#deps.catchUp(index, this.#readOptions());
+  }
+
   #readOptions(): ReadOptions {
     const { timeoutMs, signal } = this.#options;
     return { timeoutMs, signal };

@@ -72,7 +72,7 @@ describe.each(["raft", "ha_standby", "multi_region"] as const)("%s: on a followe
     onFollower(async (follower) => {
       await rows(follower, "UNWIND range(1, 2100) AS i CREATE (:T {i: i})");
       await rows(follower, "CREATE CONSTRAINT FOR (t:T) REQUIRE t.i IS UNIQUE");
-      await expect(rows(follower, "CREATE (:T {i: 1})")).rejects.toThrow("already exists");
+      await expect(rows(follower, "CREATE (:T {i: 1})")).rejects.toThrow("have the same i");
     }));
 });
 
