@@ -92,7 +92,7 @@ function diskFullRefusal(turn: Turn): Refusal | undefined {
  * HA-8: returns the error for new writes if there are too few standbys to meet the sync mode's
  * durability guarantee; otherwise undefined.
  */
-function noStandbyRefusal(turn: Turn): Refusal | undefined {
+export function noStandbyRefusal(turn: Turn): Refusal | undefined {
   const { s, options } = turn;
   const { syncMode, ticks } = options;
   if (s.lead === null || syncMode === "async") return undefined;

@@ -127,7 +127,7 @@ describe("admin commands never reduce availability", () => {
     cluster.tick(2 * TICKS.lostTicks);
     promote(cluster, "a");
     expect(refusal(cluster, "a")).toMatchObject({
-      reason: "this node is primary already, but writes wait: b does not answer",
+      reason: "this node is primary already, but refuses writes: b does not answer",
       hint: "if b is stopped: nornicctl promote --others-stopped",
     });
     expect(cluster.view("a").role).toBe("primary");
@@ -136,6 +136,20 @@ describe("admin commands never reduce availability", () => {
     cluster.propose("a", 8);
     expect(cluster.responses("a")).toEqual(["refuse 7 NO_STANDBY", "done 7", "answer 8"]);
   });
+
+  it.each([null, 10 * LONG])(
+    "HA-33 promoting a sync primary without a standby fails and names the fallback (%s ticks)",
+    (fallbackTicks) => {
+      const ticks = { ...TICKS, fallbackTicks };
+      const cluster = new TestCluster(["a", "b"], { syncMode: "sync", ticks }).bootstrap();
+      cluster.crash("a");
+      cluster.until(() => cluster.view("b").isLeader, "b takes over");
+      for (const [force, othersStopped] of FLAGS) promote(cluster, "b", force, othersStopped);
+      expect(refusal(cluster, "b").hint).toContain("sync_fallback");
+      expect(cluster.responses("b")).toEqual(FLAGS.map(() => "refuse 7 NO_STANDBY"));
+      expect(cluster.view("b").isLeader).toBe(true);
+    },
+  );
 
   it("HA-33 a primary whose arbiter is unreachable stays primary, whatever the flags", () => {
     const cluster = new TestCluster(["a", "b"]).bootstrap();

@@ -5,6 +5,7 @@ import { lastPosition } from "../../../progress/index.js";
 import type { Promote } from "../../messages.js";
 import type { HaInput } from "../effects.js";
 import type { Turn } from "../turn.js";
+import { noStandbyRefusal } from "../writes.js";
 import {
   definitelyInSync,
   hasArbiter,
@@ -51,9 +52,13 @@ const RETRY_HINT = "run the command again in a moment";
 function promoteWhilePrimary(turn: Turn, ticket: number, othersStopped: boolean): void {
   const { s, options } = turn;
   const { switchover, peers } = leadershipOf(turn);
+  const noStandby = noStandbyRefusal(turn);
   if (switchover !== null) {
     const reason = `this node is handing over to ${switchover.target}`;
     refuse(turn, [ticket], "CONFLICT", reason, RETRY_HINT);
+  } else if (hasAuthority(turn) && noStandby !== undefined) {
+    const reason = `this node is primary already, but refuses writes: ${noStandby.reason}`;
+    refuse(turn, [ticket], noStandby.code, reason, noStandbyHint(turn));
   } else if (hasAuthority(turn)) {
     const { last, hard } = { last: s.log.last, hard: s.hard };
     turn.effects.push({ kind: "done", ticket, index: last, term: hard.term, already: true });
@@ -61,7 +66,7 @@ function promoteWhilePrimary(turn: Turn, ticket: number, othersStopped: boolean)
     const { reason, hint } = isArbiterUnreachable(turn)
       ? ARBITER_UNREACHABLE
       : { reason: "its lease is being renewed", hint: RETRY_HINT };
-    const all = `this node is primary already, but writes wait: ${reason}`;
+    const all = `this node is primary already, but refuses writes: ${reason}`;
     refuse(turn, [ticket], "NO_LEADER", all, hint);
   } else if (othersStopped) {
     // The blocked primary steps down and is promoted again at once. That cannot fail, because it
@@ -74,10 +79,18 @@ function promoteWhilePrimary(turn: Turn, ticket: number, othersStopped: boolean)
     });
     const names = formatList(silent.length > 0 ? silent : possiblyInSync(turn));
     const [does, is] = silent.length > 1 ? ["do", "are"] : ["does", "is"];
-    const reason = `this node is primary already, but writes wait: ${names} ${does} not answer`;
+    const reason = `this node is primary already, but refuses writes: ${names} ${does} not answer`;
     const hint = `if ${names} ${is} stopped: nornicctl promote --others-stopped`;
     refuse(turn, [ticket], "NO_STANDBY", reason, hint);
   }
+}
+
+/** No command lowers the durability of `sync`; only its fallback setting does. */
+function noStandbyHint({ options }: Turn): string {
+  if (options.syncMode !== "sync") return RETRY_HINT;
+  return options.ticks.fallbackTicks === null
+    ? "start a standby, or restart this node with cluster.ha.sync_fallback set to async:DURATION"
+    : "start a standby, or wait for the delay of cluster.ha.sync_fallback";
 }
 
 const NO_SUCCESSOR = `${ARBITER_UNREACHABLE.reason}, so no other node could take over; this node stays primary`;
