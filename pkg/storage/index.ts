@@ -22,6 +22,7 @@ export {
   type LevelFeature,
 } from "./apply/format-level.js";
 export { KEY_REUSED } from "./apply/idempotency-cache.js";
+export { onlyDeletes } from "./apply/only-deletes.js";
 export type { CachedRequest } from "./apply/state-engine.js";
 export { VERSION_GUARDS } from "./apply/version-guards.js";
 export { LOW_LATENCY_TUNING } from "./cache/read-cache.js";

@@ -15,7 +15,7 @@ import { SetAside } from "../replication/set-aside/index.js";
 import { FormatLevelCache } from "../replication/upgrade/index.js";
 import { ReplaceableState } from "../replication/verification/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
-import { decodeCommand } from "../storage/index.js";
+import { onlyDeletes } from "../storage/index.js";
 import { LeaderGate, STORAGE_COMMAND_RULES } from "../txn/index.js";
 import { openSegmentedLog } from "../wal/index.js";
 import { databaseFile } from "./data-layout.js";
@@ -47,15 +47,6 @@ export interface Host {
 export const loadHaMode = once(() => import("./modes/open-ha-mode.js"));
 export const loadBackup = once(() => import("./backup/prepare-archive.js"));
 export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));
-
-/**
- * Whether a command consists only of deletes. Such a command is accepted while the disk is nearly
- * full, because it frees space.
- */
-export function onlyDeletes(payload: Uint8Array): boolean {
-  const { operations } = decodeCommand(payload);
-  return operations.length > 0 && operations.every(({ op }) => op.startsWith("delete_"));
-}
 
 /**
  * Opens the log and the configured mode, importing only that mode's code. Rejects if either fails

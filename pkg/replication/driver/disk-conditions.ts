@@ -14,8 +14,9 @@ export interface DiskConditions {
 export const DISK_OK: DiskConditions = { diskLow: false, logFull: false, storageFull: false };
 
 export const NEARLY_FULL =
-  "the disk is nearly full: writes wait for space, reads and deletes go on";
-export const FULL = "the disk is full: writes wait for space, reads go on";
+  "the disk is nearly full: writes are refused until space is freed; reads and deletes work";
+export const FULL =
+  "the disk is full: writes and deletes are refused until space is freed; reads work";
 
 /**
  * Returns the error message if the disk is so full that even deletes are refused; otherwise null.

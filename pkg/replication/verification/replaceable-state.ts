@@ -1,4 +1,4 @@
-import type { Position } from "../../base/index.js";
+import type { Awaitable, Position } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
 import {
   type ApplyResult,
@@ -29,7 +29,7 @@ interface Lost {
  * After an apply fails on corrupt data, the node keeps replicating its log, skips all applies and
  * refuses reads, until replica verification installs a snapshot.
  */
-export class ReplaceableState implements StateMachine {
+export class ReplaceableState implements Required<StateMachine> {
   readonly applyAheadMax: number;
   readonly content: ComparableContent | undefined;
   readonly regions: RegionLog | undefined;
@@ -125,6 +125,10 @@ export class ReplaceableState implements StateMachine {
 
   flush() {
     return this.#lost?.durable ?? this.#inner.flush();
+  }
+
+  reusableBytes(): Awaitable<number> {
+    return this.#lost === undefined ? (this.#inner.reusableBytes?.() ?? 0) : 0;
   }
 
   digest(): Digest | PromiseLike<Digest> {

@@ -217,6 +217,10 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return this.live().flush();
   }
 
+  async reusableBytes(): Promise<number> {
+    return this.live().reusableBytes?.() ?? 0;
+  }
+
   digest() {
     return this.live().digest();
   }

@@ -11,10 +11,10 @@ import {
   createMemoryStorage,
   encodeOperations,
   type Operation,
+  onlyDeletes,
 } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { openDirectChannel } from "../../../pkg/wiring/direct-channel.js";
-import { onlyDeletes } from "../../../pkg/wiring/open-host.js";
 import type { NodeTime, SimDisk, VirtualTime } from "../../support/index.js";
 
 export interface SimNodeOptions {

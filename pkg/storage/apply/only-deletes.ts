@@ -1,0 +1,70 @@
+import { CommandType } from "../../replication/command.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { readCommand } from "../graph/commands.js";
+import type { Operation } from "../graph/graph.js";
+import { decodeRows, type RowCommand } from "../tables/row-command.js";
+import { INDEX_KEYSPACE, NOTIFICATION_KEYSPACE } from "../tables/row-store.js";
+import { decodeUserCommand } from "../users/user-command.js";
+import { decodeEnvelope } from "./envelope.js";
+import { LEVEL_NEWEST } from "./format-level.js";
+
+const DELETES: ReadonlySet<Operation["op"]> = new Set([
+  "delete_node",
+  "delete_edge",
+  "drop_index",
+  "drop_schema",
+]);
+
+/** A query adds these to its deletes, to validate its reads and to cache its result. */
+const BOOKKEEPING: ReadonlySet<Operation["op"]> = new Set([
+  "touch_node",
+  "touch_edge",
+  "check",
+  "note",
+]);
+
+/** Keyspaces without table data. `TRUNCATE` and `DROP` rewrite definitions in them. */
+const SYSTEM_KEYSPACES: ReadonlySet<string> = new Set([
+  "tables",
+  "sequences",
+  INDEX_KEYSPACE,
+  NOTIFICATION_KEYSPACE,
+]);
+
+/**
+ * DR-12: whether a command deletes data and adds none. Such a command is accepted while the disk is
+ * nearly full, because it frees space.
+ */
+export function onlyDeletes(payload: Uint8Array): boolean {
+  const envelope = decodeEnvelope(payload);
+  try {
+    if (envelope.type === CommandType.rows) return onlyDeletesRows(decodeRows(envelope.data));
+    if (envelope.type === CommandType.users) {
+      const operations = decodeUserCommand(envelope.data);
+      return operations.length > 0 && operations.every(({ op }) => op === "drop");
+    }
+  } catch (error) {
+    if (error instanceof ReplicationError) return false;
+    throw error;
+  }
+  const { operations } = readCommand(envelope, LEVEL_NEWEST);
+  const writes = operations.filter(({ op }) => !BOOKKEEPING.has(op));
+  return writes.length > 0 && writes.every(({ op }) => DELETES.has(op));
+}
+
+function onlyDeletesRows({ rows, drop = [] }: RowCommand): boolean {
+  let hasDelete = drop.length > 0;
+  let indexesCreated = 0;
+  let indexesDropped = 0;
+  for (const step of rows) {
+    if (!("key" in step) || step.data === undefined) continue;
+    const isIndex = step.space === INDEX_KEYSPACE;
+    if (step.data === null) {
+      hasDelete = true;
+      if (isIndex) indexesDropped += 1;
+    } else if (!SYSTEM_KEYSPACES.has(step.space)) return false;
+    else if (isIndex) indexesCreated += 1;
+  }
+  // A new index can be large, but `TRUNCATE` replaces each one with an empty one.
+  return hasDelete && indexesCreated <= (drop.length > 0 ? indexesDropped : 0);
+}
