@@ -24,6 +24,12 @@ export interface VersionGuards {
    */
   rewrite(payload: Uint8Array, versionOf: (guard: VersionGuard) => number): Uint8Array;
   /**
+   * Adds preconditions to a command that has none but must not overwrite later writes.
+   * @param versionMaxOf - called for each record that the command writes; returns the highest version
+   * that the record may have
+   */
+  guard?(payload: Uint8Array, versionMaxOf: (key: string) => number): Uint8Array;
+  /**
    * @param result - the result of a replayed command
    * @returns the versions, by key, of the records that the command targeted but did not modify
    */

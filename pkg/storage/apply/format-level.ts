@@ -69,6 +69,8 @@ export const FEATURE_LEVELS = {
   users: 7,
   /** Logs, snapshots, peer messages and backups identify the history that they belong to. */
   historyIdentity: 8,
+  /** A user command may have version preconditions, which a salvage replay adds. */
+  userGuards: 8,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

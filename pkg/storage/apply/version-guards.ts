@@ -1,6 +1,7 @@
 import { CommandType } from "../../replication/command.js";
 import type { VersionGuard, VersionGuards } from "../../replication/ports/index.js";
 import type { OperationResult } from "../graph/graph.js";
+import { withUserGuards } from "../users/user-guards.js";
 import { decodeEnvelope } from "./envelope.js";
 import { joinPacked, splitPacked } from "./packed-command.js";
 
@@ -30,13 +31,14 @@ export const VERSION_GUARDS: VersionGuards = {
     if (!Array.isArray(steps)) return payload;
     const changed = steps.filter((step) => rewriteStep(step ?? {}, versionOf));
     if (changed.length === 0) return payload;
-    const envelope = JSON.parse(Buffer.from(payload).toString("utf8"));
     const json = Buffer.from(JSON.stringify(command));
-    const rewritten = (packed ? joinPacked({ ...packed, json }) : json).toString("base64");
-    // Replace only the payload's `Data` field, as text, so that the other fields keep their exact
-    // wire encoding.
-    const text = Buffer.from(payload).toString("utf8");
-    return Buffer.from(text.replace(`"${envelope.Data}"`, () => `"${rewritten}"`));
+    return withData(payload, packed ? joinPacked({ ...packed, json }) : json);
+  },
+
+  guard(payload, versionMaxOf) {
+    const { type, data } = decodeEnvelope(payload);
+    const guarded = type === CommandType.users ? withUserGuards(data, versionMaxOf) : undefined;
+    return guarded === undefined ? payload : withData(payload, guarded);
   },
 
   unchanged(result) {
@@ -47,6 +49,14 @@ export const VERSION_GUARDS: VersionGuards = {
     return Object.fromEntries(kept.map(([key, { version }]) => [key, version as number]));
   },
 };
+
+/** Replaces the `Data` field as text, so that the other fields keep their exact wire encoding. */
+function withData(payload: Uint8Array, data: Buffer): Uint8Array {
+  const text = Buffer.from(payload).toString("utf8");
+  return Buffer.from(
+    text.replace(`"${JSON.parse(text).Data}"`, () => `"${data.toString("base64")}"`),
+  );
+}
 
 /**
  * Parses a command's data. Returns undefined for invalid JSON, which needs no rewriting because the

@@ -88,7 +88,7 @@ export class GraphRules implements StateRules {
     if (isRowCommand && this.#rows !== undefined && envelope.refusal === undefined)
       return readRows(this.#rows, envelope.data, this.level);
     if (this.#rows !== undefined && isUserCommand(envelope, this.level))
-      return readUserCommand(this.#rows, envelope.data);
+      return readUserCommand(this.#rows, envelope.data, this.level);
     const command = readCommand(envelope, this.level);
     const { operations } = command;
     return {

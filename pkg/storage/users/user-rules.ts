@@ -9,6 +9,7 @@ import { writeRows } from "../tables/row-rules.js";
 import type { RowStore } from "../tables/row-store.js";
 import { decodeUser, encodeUser, USER_KEYSPACE, type User } from "./user.js";
 import { decodeUserCommand } from "./user-command.js";
+import { checkUserGuards } from "./user-guards.js";
 import { UserWriteSet } from "./user-write-set.js";
 
 /** The shortest operation takes about this many bytes. */
@@ -18,15 +19,16 @@ export function isUserCommand({ type, refusal }: Envelope, level: number): boole
   return type === CommandType.users && refusal === undefined && isFeatureEnabled("users", level);
 }
 
-export function readUserCommand(rows: RowStore, data: Buffer): ParsedCommand {
+export function readUserCommand(rows: RowStore, data: Buffer, level: number): ParsedCommand {
   return {
     cost: () => Math.ceil(data.length / OPERATION_BYTES),
-    prepare: (version) => prepare(rows, data, version),
+    prepare: (version) => prepare(rows, data, version, level),
   };
 }
 
-function prepare(rows: RowStore, data: Buffer, version: number): Prepared {
+function prepare(rows: RowStore, data: Buffer, version: number, level: number): Prepared {
   try {
+    if (isFeatureEnabled("userGuards", level)) checkUserGuards(rows, data);
     const writeSet = evaluateUserCommand(rows, data);
     const users = [...writeSet.writes].map(([name, { user }]) => [name, user] as const);
     return {

@@ -9,6 +9,7 @@ import {
 import type { RegionId } from "../../../pkg/base/index.js";
 import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
 import { encodeUserCommand, type UserOperation } from "../../../pkg/storage/index.js";
+import { withUserGuards } from "../../../pkg/storage/users/user-guards.js";
 import { createUser } from "../../support/user-operations.js";
 import { type Cases, expectFixture } from "./fixture.js";
 import { openStateLog, readStored } from "./state-log.js";
@@ -91,4 +92,19 @@ it("users keep their bytes in the changes and the state of a region", async () =
   await region.machine.close();
   const stored = readStored(region.path, { ...STORED, entity: "SELECT * FROM region_things" });
   expectFixture("region-users", { ...cases, ...stored });
+});
+
+it("the guards of a user command keep their bytes, and take effect from format level 8", async () => {
+  const store = await openStateLog((path) => openSqliteStorage({ path, threads: "single" }));
+  const { type, data } = encodeUserCommand([{ ...createUser("ann"), onConflict: "replace" }]);
+  const guarded = (version: number) => withUserGuards(Buffer.from(data), () => version) as Buffer;
+  const commands = { current: guarded(100), stale: guarded(1), malformed: guarded(0.5) };
+  const cases: Cases = {};
+  for (const level of [7, 8]) {
+    await store.raiseLevel(level);
+    for (const [name, bytes] of Object.entries(commands))
+      cases[`level ${level} ${name}`] =
+        `${bytes} ${outcomeOf(await store.apply({ type, data: bytes }))}`;
+  }
+  expectFixture("user-guards", cases);
 });

@@ -1,8 +1,15 @@
 import { describe, expect, it } from "vitest";
 import { Entries } from "../../../../test/contract/entries.js";
 import { SimDisk, seededRandom, VirtualTime } from "../../../../test/support/index.js";
+import { createUser } from "../../../../test/support/user-operations.js";
 import { toLogIndex, toTerm } from "../../../base/index.js";
-import { createMemoryStorage, type Operation, VERSION_GUARDS } from "../../../storage/index.js";
+import {
+  createMemoryStorage,
+  encodeUserCommand,
+  type Operation,
+  type UserOperation,
+  VERSION_GUARDS,
+} from "../../../storage/index.js";
 import type { WriteResult } from "../../driver/tickets.js";
 import type { Entry } from "../../ports/index.js";
 import { Replay } from "./replay.js";
@@ -69,5 +76,59 @@ describe("salvage replay", () => {
     await apply("command", log.command([rerun], { RequestID: "r1" }).payload);
     expect(await replay(lost)).toMatchObject({ applied: 0, known: 1, refused_count: 3 });
     expect(await propertiesOf("x")).toEqual({ n: 50 });
+  });
+});
+
+describe("salvage replay of user commands", () => {
+  const setPassword = (name: string, verifier: string): UserOperation => ({
+    op: "alter",
+    name,
+    verifier,
+  });
+
+  /** Both histories have the users `app` and `other`. */
+  async function fork(...operations: readonly UserOperation[]) {
+    const log = new Entries();
+    const users = encodeUserCommand([createUser("app"), createUser("other")]);
+    const { replay, apply } = await survivor([log.level(8), log.plain(users)]);
+    const lost = operations.map((one, at) =>
+      log.plain(encodeUserCommand([one]), { RequestID: `lost${at}` }),
+    );
+    const write = (one: UserOperation) =>
+      apply("command", log.plain(encodeUserCommand([one])).payload);
+    const hasPassword = async (name: string, ifVerifier: string) =>
+      (await write({ op: "alter", name, ifVerifier }))?.ok;
+    return { replay, lost, write, hasPassword };
+  }
+
+  it.each<UserOperation>([
+    setPassword("app", "lost"),
+    { op: "grant", name: "app", roles: ["admin"] },
+    { op: "rename", name: "app", to: "renamed", generation: "g" },
+    { op: "drop", name: "app" },
+    { ...createUser("app"), onConflict: "replace" },
+  ])("HB-32 refuses $op of a user that has changed since the failover", async (operation) => {
+    const { replay, lost, write, hasPassword } = await fork(
+      setPassword("other", "lost"),
+      operation,
+    );
+    await write(setPassword("app", "new"));
+    expect(await replay(lost)).toMatchObject({
+      applied: 1,
+      refused: [{ index: 4, code: "VERSION_MISMATCH" }],
+    });
+    expect(await hasPassword("app", "new")).toBe(true);
+    expect(await hasPassword("other", "lost")).toBe(true);
+  });
+
+  it("HB-32 applies a chain of changes of one user, also after an interruption", async () => {
+    const { replay, lost, hasPassword } = await fork(
+      setPassword("app", "first"),
+      { op: "rename", name: "app", to: "renamed", generation: "g" },
+      setPassword("renamed", "second"),
+    );
+    await expect(replay(lost, 2)).rejects.toThrow("gone");
+    expect(await replay(lost)).toMatchObject({ applied: 1, known: 2, refused: [] });
+    expect(await hasPassword("renamed", "second")).toBe(true);
   });
 });

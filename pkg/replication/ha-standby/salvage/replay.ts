@@ -33,6 +33,10 @@ export class Replay {
   readonly #refusedIndexes = new Set<number>();
   /** The old and new log indexes of the entries replayed so far, in ascending order. */
   readonly #relocations: Relocation[] = [];
+  /** The last index that both histories share. */
+  #forkIndex: number | undefined;
+  /** For the records of `VersionGuards.guard`: the new index of their last replayed write. */
+  readonly #replayedVersions = new Map<string, number>();
   readonly #report = {
     applied: 0,
     known: 0,
@@ -46,6 +50,7 @@ export class Replay {
 
   async run(entries: Iterable<SalvagedEntry>) {
     for (const entry of entries) {
+      this.#forkIndex ??= entry.index - 1;
       if (entry.kind === "command") await this.#add(entry);
     }
     await this.#flush();
@@ -71,7 +76,21 @@ export class Replay {
       return;
     }
     const rewritten = guards?.rewrite(payload, (guard) => this.#versionOf(guard));
-    this.#batch.push({ index, payload: rewritten ?? payload });
+    await this.#enqueue(index, rewritten ?? payload);
+  }
+
+  async #enqueue(index: number, payload: Uint8Array): Promise<void> {
+    const { guards, journal } = this.#deps;
+    const keys: string[] = [];
+    const guarded = guards?.guard?.(payload, (key) => {
+      keys.push(key);
+      return this.#replayedVersions.get(key) ?? (this.#forkIndex as number);
+    });
+    this.#batch.push({ index, payload: guarded ?? payload });
+    if (keys.length === 0) return;
+    await this.#flush();
+    const version = journal.get(index)?.to;
+    if (version !== undefined) for (const key of keys) this.#replayedVersions.set(key, version);
   }
 
   #versionOf({ version, key }: VersionGuard): number {
