@@ -1,7 +1,8 @@
 // `npm run cluster`: runs a cluster on loopback until Ctrl-C, with one data directory per node.
-// usage: cluster [--mode raft|ha_standby|multi_region] [--nodes N] [--http-port P[,P…]] [--bolt-port P[,P…]] [--cluster-port P[,P…]] [--data-dir FOLDER]
+// usage: cluster [--mode raft|ha_standby|multi_region] [--nodes N] [--join N] [--http-port P[,P…]] [--bolt-port P[,P…]] [--cluster-port P[,P…]] [--data-dir FOLDER]
 // A single port starts a consecutive range; a list gives one port per node. `ha_standby` is a pair
 // and a witness. `multi_region` is two regions of `--nodes` nodes each, one by default.
+// `--join N` runs only node N, which joins the running Raft cluster of the nodes before it.
 import { mkdirSync, openSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -45,7 +46,7 @@ const MODES = {
 export async function runCluster(nornicd, args) {
   const options = readOptions(args);
   if (options === undefined) return 64;
-  const { ids, topology, dataDir, clusterPorts, httpPorts } = options;
+  const { ids, started, joins, topology, dataDir, clusterPorts, httpPorts } = options;
   const boltPorts = options.boltPorts ?? (await defaultBoltPorts(ids));
   const cluster = new LocalCluster({
     topology,
@@ -55,16 +56,24 @@ export async function runCluster(nornicd, args) {
       NORNICDB_HTTP_ADDR: loopback(httpPorts[ids.indexOf(id)]),
       NORNICDB_BOLT_ENABLED: process.env.NORNICDB_BOLT_ENABLED ?? "true",
       NORNICDB_BOLT_ADDR: loopback(boltPorts[ids.indexOf(id)]),
+      ...(joins && {
+        NORNICDB_CLUSTER_RAFT_JOIN: clusterPorts
+          .slice(0, -1)
+          .map((port) => loopback(port))
+          .join(),
+      }),
     }),
     process: { program: nornicd },
   });
   const stopRequested = onceSignalled(cluster);
   let failed = false;
   try {
-    const starting = Promise.all(ids.map((id) => startNode(cluster, id)));
+    const starting = Promise.all(started.map((id) => startNode(cluster, id)));
     const nodes = await Promise.race([starting, stopRequested]);
     if (nodes !== undefined) {
-      print(`${nodes.length} nodes; logs and data in ${dataDir}; Ctrl-C stops all`);
+      print(
+        `${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}; logs and data in ${dataDir}; Ctrl-C stops all`,
+      );
       for (const { id, http, bolt, pid } of nodes) {
         print(`${id} ${http}\n${id} process ${pid}`);
         if (bolt) print(`${id} ${bolt}`);
@@ -99,6 +108,7 @@ function readOptions(args) {
       options: {
         mode: { type: "string", default: "raft" },
         nodes: { type: "string" },
+        join: { type: "string" },
         "http-port": { type: "string", default: "7474" },
         "bolt-port": { type: "string" },
         "cluster-port": { type: "string", default: "7688" },
@@ -110,10 +120,15 @@ function readOptions(args) {
       throw new Error(`--mode: expected one of ${Object.keys(MODES).join(", ")}; got ${mode}`);
     }
     const { nodes, dataDir, plan } = MODES[mode];
-    const { ids, ...topology } = plan(integer(values.nodes ?? nodes, "--nodes", 1, NODES_MAX));
+    const joins = values.join !== undefined;
+    const { ids, ...topology } = joins
+      ? joinPlan(values)
+      : plan(integer(values.nodes ?? nodes, "--nodes", 1, NODES_MAX));
     return {
       ids,
-      topology: { mode, ...topology },
+      joins,
+      started: joins ? ids.slice(-1) : ids,
+      topology: { mode, bootstrap: "once", ...topology },
       httpPorts: ports(values["http-port"], "--http-port", ids.length, 0),
       boltPorts: boltPort && ports(boltPort, "--bolt-port", ids.length, 0),
       clusterPorts: ports(values["cluster-port"], "--cluster-port", ids.length, 1),
@@ -123,6 +138,12 @@ function readOptions(args) {
     process.stderr.write(`${error.message}\n`);
     return undefined;
   }
+}
+
+function joinPlan({ mode, nodes, join }) {
+  if (mode !== "raft") throw new Error(`--join: requires mode raft; got ${mode}`);
+  if (nodes !== undefined) throw new Error("--join: runs one node; remove --nodes");
+  return { ids: numberedIds(integer(join, "--join", 2, NODES_MAX)), voters: [] };
 }
 
 function ports(text, name, count, min) {

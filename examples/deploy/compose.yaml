@@ -16,7 +16,7 @@ x-settings: &settings
   NORNICDB_TOKEN: ${NORNICDB_AUTH} # for nornicctl in the container
   NORNICDB_CLUSTER_SECRET: ${NORNICDB_CLUSTER_SECRET:?set it in .env; see docs/operations/deploy.md}
   NORNICDB_CLUSTER_MODE: raft
-  NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true"
+  NORNICDB_CLUSTER_RAFT_BOOTSTRAP: once
   NORNICDB_CLUSTER_RAFT_PEERS: n1:n1:7688,n2:n2:7688,n3:n3:7688
 
 # Each node advertises its published host ports, so that clients on this machine can follow routing tables and redirects.

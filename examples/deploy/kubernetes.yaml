@@ -40,7 +40,7 @@ metadata:
 spec:
   replicas: 3
   serviceName: nornicdb-nodes
-  # Readiness requires a leader, and an election needs two running pods.
+  # Readiness requires a leader, and the bootstrap needs all three pods.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: nornicdb}
@@ -91,8 +91,8 @@ spec:
               value: $(POD_NAME).nornicdb-nodes.$(POD_NAMESPACE).svc:7687
             - name: NORNICDB_HTTP_ADVERTISE_ADDR
               value: $(POD_NAME).nornicdb-nodes.$(POD_NAMESPACE).svc:7474
-            - {name: NORNICDB_CLUSTER_RAFT_BOOTSTRAP, value: "true"}
-            # The initial members, used for bootstrap. Need not change when the cluster grows.
+            - {name: NORNICDB_CLUSTER_RAFT_BOOTSTRAP, value: once}
+            # A cluster is bootstrapped only if all of these are empty. Further pods join through them.
             - name: NORNICDB_CLUSTER_RAFT_PEERS
               value: nornicdb-0:nornicdb-0.nornicdb-nodes:7688,nornicdb-1:nornicdb-1.nornicdb-nodes:7688,nornicdb-2:nornicdb-2.nornicdb-nodes:7688
           startupProbe:

@@ -10,7 +10,7 @@ cluster:
   bind_addr: n1.db.example:7688
   secret_file: /etc/nornic/secret
   raft:
-    bootstrap: true
+    bootstrap: once
     peers:
       - n1:n1.db.example:7688
       - n2:n2.db.example:7688

@@ -78,7 +78,10 @@ export interface ClusterConfig {
 }
 
 export interface RaftConfig {
+  /** True for the values `true` and `once`. */
   readonly bootstrap: boolean;
+  readonly bootstrapOnce?: boolean;
+  readonly join?: readonly HostPort[];
   readonly learner: boolean;
   readonly peers: readonly PeerAddress[];
   readonly electionTimeoutMs: number;
@@ -342,7 +345,9 @@ export function buildConfig(v: Values, derived: Derived): Config {
 
 function buildRaft(v: Values): RaftConfig {
   return {
-    bootstrap: v["cluster.raft.bootstrap"],
+    bootstrap: v["cluster.raft.bootstrap"] !== false,
+    bootstrapOnce: v["cluster.raft.bootstrap"] === "once",
+    join: v["cluster.raft.join"],
     learner: v["cluster.raft.learner"],
     peers: v["cluster.raft.peers"],
     electionTimeoutMs: v["cluster.raft.election_timeout"],

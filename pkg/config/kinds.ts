@@ -98,6 +98,14 @@ export const bool: Kind<boolean> = {
   format: String,
 };
 
+export const boolOrOnce: Kind<boolean | "once"> = {
+  name: "choice",
+  allowed: `once, ${bool.allowed}`,
+  schema: { anyOf: [{ type: "boolean" }, { enum: ["once", ...TRUE, ...FALSE, 0, 1] }] },
+  parse: (text) => (text.toLowerCase() === "once" ? "once" : bool.parse(text)),
+  format: String,
+};
+
 /** An enum: matched case-insensitively and returned in its canonical spelling. */
 export function choice<const T extends string>(...values: readonly T[]): Kind<T> {
   return {

@@ -224,6 +224,23 @@ function ownAddressOf(v: Values): string {
   return addressKey(v["cluster.advertise_addr"] ?? v["cluster.bind_addr"]);
 }
 
+function checkJoin(v: Values, report: Report, name: (s: SettingName) => string): void {
+  const setting = "cluster.raft.join";
+  if (v[setting].length === 0) return;
+  if (v["cluster.raft.bootstrap"]) {
+    report(
+      setting,
+      `cannot be combined with ${name("cluster.raft.bootstrap")}: a joining node is not an initial member; remove one of them`,
+    );
+  }
+  for (const address of v[setting].filter(({ host }) => isWildcard(host))) {
+    report(setting, `has the wildcard address ${addressKey(address)}; give a member's address`);
+  }
+  if (v[setting].every((address) => addressKey(address) === ownAddressOf(v))) {
+    report(setting, "names only this node's own address; give the address of another member");
+  }
+}
+
 function checkRaft(v: Values, report: Report, name: (s: SettingName) => string): void {
   const election = v["cluster.raft.election_timeout"];
   if (election <= v["cluster.raft.heartbeat_timeout"]) {
@@ -239,6 +256,7 @@ function checkRaft(v: Values, report: Report, name: (s: SettingName) => string):
     );
   }
   checkPeerList(v, "cluster.raft.peers", report);
+  checkJoin(v, report, name);
   const peers = v["cluster.raft.peers"];
   if (v["cluster.raft.bootstrap"] && peers.length > 0 && v["cluster.node_id"] === null) {
     report(

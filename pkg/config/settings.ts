@@ -3,6 +3,7 @@ import {
   auth,
   backupUrl,
   bool,
+  boolOrOnce,
   choice,
   count,
   credential,
@@ -459,9 +460,15 @@ export const SETTINGS = {
     "Cluster name. It is recorded with the data at first startup and must match on all nodes.",
   ),
   "cluster.raft.bootstrap": setting(
-    bool,
+    boolOrOnce,
     "false",
-    "Allow this node to bootstrap a new cluster of itself and its peers.",
+    "Allow this node to bootstrap a new cluster of itself and its peers. With once, all of them must be empty, and an empty node joins their cluster if it exists. With true, an empty majority suffices.",
+    RAFT,
+  ),
+  "cluster.raft.join": setting(
+    list(remoteAddress),
+    "",
+    "Cluster addresses of members. An empty node asks them to add it; a member ignores the setting.",
     RAFT,
   ),
   "cluster.raft.learner": setting(

@@ -53,8 +53,22 @@ export function resolveIdentity(
       },
     );
   }
-  const diskId = Buffer.from(random.bytes(8)).toString("hex");
-  return { nodeId, clusterId: wanted.clusterId, diskId };
+  return { nodeId, clusterId: wanted.clusterId, diskId: newDiskId(random) };
+}
+
+/** Durably replaces the disk id of a data directory, and returns the new one. */
+export async function renewDiskId(
+  identity: StoredIdentity,
+  directory: string,
+  { fileSystem, random }: { readonly fileSystem: FileSystem; readonly random: Random },
+): Promise<string> {
+  const diskId = newDiskId(random);
+  await writeIdentity(fileSystem, directory, { ...identity, diskId });
+  return diskId;
+}
+
+function newDiskId(random: Random): string {
+  return Buffer.from(random.bytes(8)).toString("hex");
 }
 
 function confirm(
@@ -124,9 +138,12 @@ export async function writeIdentity(
     cluster_id: identity.clusterId,
     disk_id: identity.diskId,
   };
-  file.write(Buffer.from(`${JSON.stringify(text)}\n`), 0);
-  await file.sync();
-  file.close();
+  try {
+    file.write(Buffer.from(`${JSON.stringify(text)}\n`), 0);
+    await file.sync();
+  } finally {
+    file.close();
+  }
   fileSystem.rename(temporary, `${directory}/${IDENTITY_FILE}`);
   await fileSystem.syncDirectory(directory);
 }

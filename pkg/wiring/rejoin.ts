@@ -208,7 +208,10 @@ export async function toRejoiningSetup(
   if (!fileSystem.exists(join(directory, REJOINING))) return setup;
   logger.log("info", "rejoining", "Rejoining: waiting for the data of the other nodes");
   if (raft !== undefined)
-    return { ...setup, raft: { ...raft, settings: { ...raft.settings, bootstrap: false } } };
+    return {
+      ...setup,
+      raft: { ...raft, settings: { ...raft.settings, bootstrap: false, bootstrapOnce: true } },
+    };
   if (ha !== undefined)
     return { ...setup, ha: { ...ha, settings: { ...ha.settings, startsAsPrimary: false } } };
   throw new ReplicationError("INVALID", `${directory} waits to rejoin a cluster or a pair`, {

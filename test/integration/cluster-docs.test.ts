@@ -34,7 +34,6 @@ const [settings] = page.of("yaml") as [CodeBlock];
 beforeAll(async () => {
   machines = await Machines.open(folder, IDS);
   for (const id of IDS) configure(id, settings.text);
-  configure("n4", settings.text.replace("bootstrap: true", "bootstrap: false"));
   configure("n5", settings.text.replace("cluster_id: nornicdb", "cluster_id: copy"));
   await Promise.all(FOUNDERS.map((id) => machines.start(id)));
   await until("n1 leads", async () => (await leader()) === machines.node("n1") || handOver());
@@ -135,7 +134,7 @@ const BEFORE: Readonly<Record<string, () => Promise<void>>> = {
       201,
     );
     await machines.stop("n1");
-    configure("n1", settings.text.replace(/^ *(node_id|peers): .*$/gm, ""));
+    configure("n1", settings.text.replace(/^ *node_id: .*$/m, ""));
     for (const id of ["n2", "n3"]) configure(id, settings.text);
   },
 };

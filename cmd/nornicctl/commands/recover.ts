@@ -29,7 +29,7 @@ import { requireLog } from "./wal.js";
  */
 export async function recover(loaded: LoadedConfig, yes: boolean): Promise<CommandResult> {
   const { config } = loaded;
-  if (config.mode !== "raft") throw notRaft(config.mode);
+  if (config.mode !== "raft" && config.mode !== "multi_region") throw notRaft(config.mode);
   const directories = directoriesOf(loaded);
   requireLog(walDirectory(directories));
   if (!existsSync(join(directories.replicationDir, "node.json"))) throw noIdentity(directories);
@@ -100,8 +100,8 @@ function dryRunText(nodeId: string): string {
 
 function done(nodeId: string, { index, term }: NonNullable<Written>, lost: readonly string[]) {
   const others = lost.map(
-    (id) => `  ${id}: empty its data directory, set \
-NORNICDB_CLUSTER_RAFT_BOOTSTRAP=false, start it, nornicctl member add ${id} HOST:PORT\n`,
+    (id) =>
+      `  ${id}: start it on an empty data directory with NORNICDB_CLUSTER_RAFT_BOOTSTRAP=once or NORNICDB_CLUSTER_RAFT_JOIN; it joins by itself\n`,
   );
   return `${nodeId} is the only voter as of index ${index}, term ${term}\nnext: start ${nodeId}; never start another member on its old data\n${others.join("")}`;
 }
@@ -110,7 +110,7 @@ function notRaft(mode: string): Failure {
   return new Failure(
     EXIT.usage,
     "USAGE",
-    `recover requires mode raft; the configured mode is ${mode}`,
+    `recover requires mode raft or multi_region; the configured mode is ${mode}`,
     "pass the node's own settings: --config FILE, or its environment with NORNICDB_CLUSTER_MODE=raft",
   );
 }

@@ -7,6 +7,7 @@ import type { FormatLevelCache, LinkedClusters } from "../upgrade/index.js";
 import type { Verification, VerificationHost } from "../verification/index.js";
 import type { ConfigEntry } from "./core/membership.js";
 import type { RaftCore } from "./core/step.js";
+import type { DiscoverySettings } from "./membership/discovery.js";
 import type { MembersFile } from "./membership/members-file.js";
 import type { KeysOf } from "./requests/blocked-keys.js";
 import type { RaftSnapshots, SnapshotsHost } from "./snapshots.js";
@@ -17,6 +18,12 @@ export interface RaftModeDeps {
   readonly own: WireSender;
   /** The members listed in the settings. */
   readonly configured: readonly { readonly id: NodeId; readonly address: string }[];
+  readonly discovery: DiscoverySettings;
+  /**
+   * Durably replaces the disk id and returns the new one. Without it, a node that lost acknowledged
+   * entries stays excluded.
+   */
+  readonly renewDiskId?: (() => Promise<string>) | undefined;
   readonly log: LogStore;
   readonly transport: Transport;
   readonly members: MembersFile;
@@ -56,6 +63,7 @@ export interface RaftModeDeps {
 export interface RaftTiming {
   /** Interval of the timer that drives the Raft core. */
   readonly tickMs: number;
+  readonly electionMs: number;
   /** If the event loop is blocked for longer than this, the leader gives up its read lease. */
   readonly stallMs: number;
   /** Timeout of a call to a peer. */

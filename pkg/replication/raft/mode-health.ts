@@ -1,4 +1,4 @@
-import type { LogIndex, NodeId, Term } from "../../base/index.js";
+import { formatList, type LogIndex, type NodeId, type Term } from "../../base/index.js";
 import type { ModeHealth } from "../driver/mode.js";
 import type { ReplicaPosition } from "../progress/index.js";
 import type { PeerHealth, ReplicatorEvent } from "../replicator.js";
@@ -13,6 +13,8 @@ export interface ModeHealthDeps {
   readonly tickMs: number;
   /** Time without leader contact; 0 on the leader and while contact is recent. */
   readonly leaderSilentMs: number;
+  /** What a node without a membership waits for. */
+  readonly waitingFor: string | undefined;
   isConnected(id: NodeId): boolean;
   addressOf(id: NodeId): string | undefined;
   /** Milliseconds since this node first learned that an entry after `index` was committed. */
@@ -24,17 +26,35 @@ export interface ModeHealthDeps {
 /** A peer that is silent for this many ticks is reported as unhealthy. */
 const HEALTHY_SILENT_TICKS = 100;
 
+const LOST = "this disk lacks entries that it had acknowledged, so this node does not vote";
+
 /** Builds the Raft part of the health report. */
 export function modeHealth(deps: ModeHealthDeps): ModeHealth {
   const { view, own } = deps;
   const leader = view.leaderId;
   const leaderAddr = leader === own.id ? own.address : leader && deps.addressOf(leader);
+  const reason = view.reason === null ? (deps.waitingFor ?? quorumReason(view)) : undefined;
   return {
+    ...(reason !== undefined && { reason }),
     address: own.address,
     leaderAddr: leaderAddr ?? null,
     peers: peerHealth(deps),
     lagMs: Math.max(deps.behindMs(view.appliedIndex), deps.leaderSilentMs),
   };
+}
+
+/** Explains a missing leader if a running node's vote does not count. */
+function quorumReason(view: RaftView): string | undefined {
+  const { leaderId, lost, unrecordedVoters, wipedVoters, membership } = view;
+  if (leaderId !== null) return undefined;
+  if (lost) {
+    return `${LOST}; start the other voters, or if they are no majority, run nornicctl recover on the one with the newest log`;
+  }
+  if (wipedVoters.length > 0 && 2 * wipedVoters.length >= membership.voters.length) {
+    return `no majority is left: ${formatList(wipedVoters)} returned with another disk; stop the member with the newest log, run nornicctl recover --yes there, and start it`;
+  }
+  if (unrecordedVoters.length === 0) return undefined;
+  return `no leader is known; the vote of ${formatList(unrecordedVoters)} does not count before its first contact with a leader; start the other voters`;
 }
 
 /** Reports the other members. Only the leader knows their replication progress. */
@@ -57,13 +77,15 @@ function peerHealth(deps: ModeHealthDeps): readonly PeerHealth[] {
           lastContactMs: null,
         };
       }
+      const isKnown = seen.hasResponded && !seen.lost;
+      const phase = seen.lost ? "log_lost" : seen.phase;
       return {
         ...common,
-        healthy: !seen.isDisconnected && seen.silentTicks < HEALTHY_SILENT_TICKS,
-        lag: seen.hasResponded ? view.lastIndex - seen.match : null,
-        lagMs: seen.hasResponded ? deps.behindMs(seen.match) : null,
-        lagBytes: seen.hasResponded ? deps.behindBytes(seen.match) : null,
-        state: seen.hasResponded || connected ? seen.phase : "unreachable",
+        healthy: !seen.lost && !seen.isDisconnected && seen.silentTicks < HEALTHY_SILENT_TICKS,
+        lag: isKnown ? view.lastIndex - seen.match : null,
+        lagMs: isKnown ? deps.behindMs(seen.match) : null,
+        lagBytes: isKnown ? deps.behindBytes(seen.match) : null,
+        state: seen.hasResponded || connected ? phase : "unreachable",
         lastContactMs: seen.silentTicks * tickMs,
       };
     });
@@ -80,8 +102,13 @@ export function replicaPosition(state: RaftState, view: RaftView): ReplicaPositi
     leads: state.lead !== null,
     applied: view.appliedIndex,
     leaderCommit: view.leaderCommit,
-    obstacle: state.installing === null ? null : "installing a snapshot from the leader",
+    obstacle: notReadyReason(state),
   };
+}
+
+function notReadyReason({ lost, installing }: RaftState): string | null {
+  if (lost) return `${LOST}; it rejoins as a learner if the leader keeps its quorum`;
+  return installing === null ? null : "installing a snapshot from the leader";
 }
 
 /**

@@ -34,7 +34,10 @@ import { type ConfigEntry, isJoint, type Membership, memberIds } from "./core/me
 import type { RaftState } from "./core/state.js";
 import type { RaftCore } from "./core/step.js";
 import { isChanging } from "./core/view.js";
+import { BOOTSTRAP_REPORT_ACTION, encodeBootstrapReport } from "./membership/bootstrap-report.js";
 import { MembershipCheckpoint } from "./membership/checkpoint.js";
+import { Discovery } from "./membership/discovery.js";
+import { DiskRenewal } from "./membership/disk-renewal.js";
 import { LearnerSetting } from "./membership/learner-setting.js";
 import { MemberDirectory } from "./membership/member-directory.js";
 import { type RaftMessage, toAppend } from "./messages.js";
@@ -85,6 +88,8 @@ export class RaftMode
   protected readonly adminCommands: RaftAdminCommands;
   readonly #directory: MemberDirectory;
   readonly #learner: LearnerSetting;
+  readonly #discovery: Discovery;
+  readonly #diskRenewal: DiskRenewal;
   protected readonly verification: Verification;
   protected readonly upgrade: Upgrade;
   #snapshots: RaftSnapshots | undefined;
@@ -155,6 +160,8 @@ export class RaftMode
       sendCommand: command,
     });
     this.#learner = this.#openLearnerSetting();
+    this.#discovery = this.#openDiscovery();
+    this.#diskRenewal = new DiskRenewal(deps, (disk) => this.input({ kind: "disk_renewed", disk }));
     this.verification = deps.openVerification(this.verificationHost("transfer leadership"));
     this.upgrade = new Upgrade({
       self: own.id,
@@ -186,6 +193,14 @@ export class RaftMode
     });
   }
 
+  #openDiscovery(): Discovery {
+    return new Discovery(this.#deps, {
+      state: () => this.bound().state(),
+      health: () => this.bound().health(),
+      bootstrap: (membership) => this.input({ kind: "bootstrap", membership }),
+    });
+  }
+
   #openPeers(): RaftPeers {
     const { transport, own, configured, clock, timing } = this.#deps;
     return new RaftPeers({
@@ -205,6 +220,7 @@ export class RaftMode
    * It ignores their votes, so that the intact member is elected.
    */
   #onMessage(from: NodeId, body: RaftMessage): void {
+    this.#discovery.onMessage(from, body);
     const isVote = body.kind === "vote_response" && body.granted;
     if (isVote && this.bound().peerAhead() !== undefined) return;
     this.input({ kind: "message", from, body });
@@ -296,6 +312,7 @@ export class RaftMode
 
   #queryLocal(action: string): JsonValue | undefined {
     if (action === DIAGNOSTICS_ACTION) return { ...this.diagnostics() } as never;
+    if (action === BOOTSTRAP_REPORT_ACTION) return encodeBootstrapReport(this.#discovery.report());
     return this.#directory.queryLocal(action) ?? this.upgrade.queryLocal(action);
   }
 
@@ -343,6 +360,7 @@ export class RaftMode
     return noLeader({
       membership: this.#membership(),
       self: this.#deps.own.id,
+      waitingFor: this.#discovery.reason,
       retryAfterMs: this.#deps.timing.leaderWaitMs,
       isConnected: (id) => this.#peers.isConnected(id),
     });
@@ -373,6 +391,7 @@ export class RaftMode
       addressOf: (id) => this.#peers.addressOf(id),
       behindMs: (index) => this.#commitTimes.behindMs(index, nowMs),
       behindBytes: (index) => lagBytes(log, index),
+      waitingFor: this.#discovery.reason,
       leaderSilentMs: silentMs(state, timing),
     });
     return { ...health, catchingUp: this.catchingUp() };
@@ -401,6 +420,8 @@ export class RaftMode
   }
 
   protected override async closeComponents(): Promise<void> {
+    this.#discovery.close();
+    await this.#diskRenewal.close();
     await this.verification.close();
     this.#peers.close();
     await this.#deps.transport.close();
@@ -429,6 +450,7 @@ export class RaftMode
       if (this.#configs === undefined) this.#announced = state.configs.at(-1)?.index;
       this.#configs = state.configs;
       const members = this.#membership();
+      this.#discovery.disconnect();
       this.#peers.setMembers([...members.voters, ...members.outgoing, ...members.learners]);
     }
     this.#announceMembers(state);
@@ -461,6 +483,8 @@ export class RaftMode
     this.#peers.sweep();
     if (this.#leader === null) this.#peers.tryAlternateAddresses();
     this.#directory.tick(nowMs);
+    this.#discovery.tick(nowMs);
+    this.#diskRenewal.tick(this.bound().state());
     if (this.#deps.isLearner && this.#leader !== null) this.#learner.tick(nowMs);
   }
 

@@ -17,7 +17,7 @@ const TEXTS: Readonly<Record<RaftNote, NoteText>> = {
   members_changed: { level: "info", text: "[raft] Membership change" },
   member_wiped: {
     level: "error",
-    text: "[raft] A member returned with an empty disk; it votes again after catching up",
+    text: "[raft] A member returned with an empty or outdated disk; it votes again after catching up",
   },
   transfer_started: { level: "info", text: "[raft] Leadership transfer started" },
   transfer_failed: { level: "warn", text: "[raft] Leadership transfer failed" },
@@ -26,8 +26,9 @@ const TEXTS: Readonly<Record<RaftNote, NoteText>> = {
   removed: { level: "warn", text: "[raft] Removed from the cluster; this process may be stopped" },
   log_lost: {
     level: "error",
-    text: "[raft] This node lost entries it had acknowledged and no longer votes; empty its data directory",
+    text: "[raft] This node lost entries it had acknowledged and does not vote until it has caught up",
   },
+  disk_renewed: { level: "warn", text: "[raft] Rejoining as a learner under a new disk id" },
   tail_replaced: {
     level: "info",
     text: "[raft] Uncommitted entries were replaced by the leader's",

@@ -15,7 +15,8 @@ import type { SetAside } from "../set-aside/index.js";
 import type { FormatLevelCache } from "../upgrade/index.js";
 import { Verification } from "../verification/index.js";
 import { DEFAULT_RAFT_LIMITS, type RaftLimits, type RaftTicks } from "./core/options.js";
-import { createRaftCore } from "./core/step.js";
+import { createRaftCore, type RaftCore } from "./core/step.js";
+import type { DiscoverySettings } from "./membership/discovery.js";
 import { MembersFile } from "./membership/members-file.js";
 import { RaftMode } from "./mode.js";
 import type { RaftModeDeps, RaftTiming } from "./mode-deps.js";
@@ -25,6 +26,13 @@ import { RaftSnapshots } from "./snapshots.js";
 /** Operator settings. Times are in milliseconds. */
 export interface RaftSettings {
   readonly bootstrap: boolean;
+  /**
+   * If true, a node without a membership asks the other initial voters and joins their cluster. With
+   * `bootstrap`, it founds one if all of them are empty; without, it keeps them from doing so.
+   */
+  readonly bootstrapOnce?: boolean | undefined;
+  /** Addresses of members, which a node without a membership asks to add it. */
+  readonly join?: readonly string[] | undefined;
   /**
    * The voters at bootstrap, including this node. After bootstrap, these addresses are tried when a
    * member is unreachable at the address in the log.
@@ -51,6 +59,7 @@ export interface OpenRaftDeps {
   readonly nodeId: NodeId;
   /** Identifies the data directory. Wiping the directory changes it. */
   readonly diskId: string;
+  readonly renewDiskId?: RaftModeDeps["renewDiskId"];
   readonly settings: RaftSettings;
   /**
    * The directory for the stored cluster configurations (the members file) and incoming snapshots.
@@ -90,18 +99,11 @@ export async function openRaft(deps: OpenRaftDeps): Promise<RaftMode> {
   const stored = members.read();
   await recoverInterruptedInstall(deps, members, stored);
   const timing = toTiming(settings);
-  const core = createRaftCore({
-    id: nodeId,
-    disk: deps.diskId,
-    seed: Buffer.from(random.bytes(4)).readUInt32LE(0),
-    bootstrap: settings.bootstrap,
-    initialVoters: settings.initialVoters,
-    ticks: toTicks(settings, timing.tickMs),
-    tickMs: timing.tickMs,
-    limits: toLimits(settings),
-  });
+  const discovery = toDiscovery(deps);
   return new RaftMode({
-    core,
+    core: newCore(deps, discovery, timing.tickMs),
+    discovery,
+    renewDiskId: deps.renewDiskId,
     own: { id: nodeId, address: settings.address },
     configured: settings.initialVoters,
     isLearner: settings.learner,
@@ -152,6 +154,35 @@ export async function openRaft(deps: OpenRaftDeps): Promise<RaftMode> {
   });
 }
 
+function toDiscovery({ nodeId, settings }: OpenRaftDeps): DiscoverySettings {
+  const { bootstrap, bootstrapOnce = false, initialVoters } = settings;
+  const addresses = [...new Set(settings.join)].filter((address) => address !== settings.address);
+  const seeds = addresses.map((address) => ({ address }));
+  if (!bootstrapOnce) return { seeds, intent: "join" };
+  const peers = initialVoters.filter(({ id }) => id !== nodeId);
+  if (bootstrap) return { seeds: peers, intent: "bootstrap" };
+  return { seeds: seeds.length > 0 ? seeds : peers, intent: "rejoin" };
+}
+
+function newCore(
+  deps: OpenRaftDeps,
+  { seeds, intent }: DiscoverySettings,
+  tickMs: number,
+): RaftCore {
+  const { settings } = deps;
+  return createRaftCore({
+    id: deps.nodeId,
+    disk: deps.diskId,
+    seed: Buffer.from(deps.random.bytes(4)).readUInt32LE(0),
+    bootstrap: settings.bootstrap && seeds.length === 0,
+    ...(seeds.length > 0 && { discovery: intent === "join" ? "join" : "unanimous" }),
+    initialVoters: settings.initialVoters,
+    ticks: toTicks(settings, tickMs),
+    tickMs,
+    limits: toLimits(settings),
+  });
+}
+
 /**
  * Finishes a snapshot install that a crash interrupted. The state machine restores atomically, so
  * it has either its old state or the snapshot. In the latter case the log is reset to the
@@ -197,6 +228,7 @@ function toTiming(settings: RaftSettings): RaftTiming {
   const tickMs = raftTickMs(settings);
   return {
     tickMs,
+    electionMs: electionTimeoutMs,
     stallMs: Math.max(5 * tickMs, Math.floor(leaderLeaseMs / 2)),
     callTimeoutMs: Math.max(1_000, 2 * electionTimeoutMs),
     leaderWaitMs: 4 * electionTimeoutMs,

@@ -117,6 +117,27 @@ describe("mode changes", () => {
     expect(check(raft(false))).toThrow(/joining a cluster would delete it/);
   });
 
+  it("WI-5 with bootstrap: once and peers, a node with data can only join", async () => {
+    const { log, check, raft } = await open();
+    const once = (...others: readonly string[]): NodeSetup => {
+      const setup = raft(true, ...others);
+      const { port, settings } = setup.raft as NonNullable<NodeSetup["raft"]>;
+      return { ...setup, raft: { port, settings: { ...settings, bootstrapOnce: true } } };
+    };
+    await log.reset({ index: 5 as LogIndex, term: 1 as Term });
+    expect(check(once("n2", "n3"))).not.toThrow();
+    log.append([entry(6, "command")]);
+    expect(check(once("n2", "n3"))).toThrow(/joining a cluster would delete it/);
+    expect(check(once())).not.toThrow();
+  });
+
+  it("WI-5 a node restarts while it receives the standalone entries of a converted cluster", async () => {
+    const { log, check, raft } = await open();
+    log.saveHardState({ term: 3 as Term, epoch: 0, votedFor: null, commit: 0 as LogIndex });
+    log.append([entry(1, "command"), entry(2, "command")]);
+    expect(check(raft(false))).not.toThrow();
+  });
+
   it("WI-5 a member does not start as standalone, whether the log or the members file records it (FC-161)", async () => {
     const byLog = await open();
     byLog.log.append([entry(1, "config"), entry(2, "command")]);

@@ -4,7 +4,7 @@ import type { FileSystem } from "../../runtime/index.js";
 import type { LogView } from "../../wal/index.js";
 import type { StoredIdentity } from "../node-identity.js";
 import { addressAsName } from "./ha-setup.js";
-import type { NodeSetup } from "./node-setup.js";
+import type { NodeSetup, RaftSetup } from "./node-setup.js";
 
 type LogSummary = Pick<LogView, "base" | "last" | "hardState" | "outline">;
 
@@ -36,9 +36,24 @@ export function checkModeChange(
     }
     return;
   }
-  const { bootstrap, initialVoters } = raft.settings;
-  const { last, base } = log;
-  if (isMember || last.index === 0) return;
+  if (!isMember && log.last.index > 0) checkNonMember(raft, { directory, identity }, log);
+}
+
+/** Checks that a Raft node may bootstrap or join with entries that contain no membership. */
+function checkNonMember(
+  raft: RaftSetup,
+  { directory, identity }: Pick<NodeSetup, "directory" | "identity">,
+  log: LogSummary,
+): void {
+  const { bootstrapOnce, initialVoters } = raft.settings;
+  const { last, base, hardState } = log;
+  // A unanimous bootstrap needs empty disks, so with peers this node can only join.
+  const bootstrap = raft.settings.bootstrap && !(bootstrapOnce && initialVoters.length > 1);
+  // A node that has adopted a leader's term was interrupted while it received the entries that
+  // precede a converted cluster's first membership.
+  const isCatchingUp =
+    hardState.epoch === 0 && hardState.term > last.term && last.index > base.index;
+  if (isCatchingUp && !(bootstrap && initialVoters.length === 1)) return;
   const what = `${directory} has data up to entry ${last.index} that belongs to no cluster`;
   if (bootstrap && initialVoters.length > 1) {
     throw new ReplicationError(
@@ -46,7 +61,7 @@ export function checkModeChange(
       `${what}; the other listed members start without it, so it would be lost`,
       {
         field: "NORNICDB_CLUSTER_RAFT_PEERS",
-        hint: "leave it empty and start this node to bootstrap the cluster with its data; start the others with NORNICDB_CLUSTER_RAFT_BOOTSTRAP=false and add them with nornicctl member add",
+        hint: "to form a cluster from this data, run nornicctl recover --yes and start the node; start the others on empty directories with NORNICDB_CLUSTER_RAFT_JOIN",
       },
     );
   }
@@ -67,7 +82,7 @@ export function checkModeChange(
   if (bootstrap || last.index === base.index || role === "standby") return;
   throw new ReplicationError("INVALID", `${what}; joining a cluster would delete it`, {
     field: "NORNICDB_CLUSTER_RAFT_BOOTSTRAP",
-    hint: "set it to true to bootstrap a cluster with this data, or use an empty data directory",
+    hint: "to form a cluster from this data, run nornicctl recover --yes and start the node; otherwise use an empty data directory",
   });
 }
 

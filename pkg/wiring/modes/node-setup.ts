@@ -134,6 +134,8 @@ function raftSettings({ raft, cluster, logKeeping }: Config, identity: StoredIde
   ];
   return {
     bootstrap: raft.bootstrap,
+    bootstrapOnce: raft.bootstrapOnce,
+    join: raft.join?.map(formatHostPort),
     initialVoters,
     address,
     electionTimeoutMs: raft.electionTimeoutMs,

@@ -5,6 +5,7 @@ import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { Logger, Metrics } from "../../runtime/index.js";
 import { encodeRegionOperation, keysOfCommand } from "../../storage/index.js";
+import { renewDiskId } from "../node-identity.js";
 import type { NodeSystem } from "../node-system.js";
 import type { ClusterTransports } from "./cluster-transports.js";
 import { crossRegionNodeId, type NodeSetup, type RaftSetup } from "./node-setup.js";
@@ -78,6 +79,7 @@ function memberDeps(
     ...ports,
     nodeId,
     diskId,
+    renewDiskId: () => renewDiskId(deps.setup.identity, deps.setup.directory, deps.system),
     settings,
     directory: deps.setup.directory,
     setAside: deps.setAside,

@@ -112,6 +112,7 @@ export class Machine {
     const { electionMs, heartbeatMs, leaseMs } = swarm.timing;
     this.#settings = {
       bootstrap,
+      bootstrapOnce: bootstrap && swarm.bootstrapOnce,
       initialVoters: initialVoters.map((voter) => ({ id: voter, address: addressOf(voter) })),
       address: this.address,
       electionTimeoutMs: electionMs,

@@ -187,7 +187,9 @@ interface StageOptions {
 
 function joinsOthers({ config }: LoadedConfig): boolean {
   const isRaft = config.mode === "raft" || config.mode === "multi_region";
-  return isRaft && !config.raft.bootstrap;
+  const { bootstrap, bootstrapOnce = false, peers } = config.raft;
+  // A unanimous bootstrap needs empty disks, so a restored node with peers can only join.
+  return isRaft && (!bootstrap || (bootstrapOnce && peers.some(({ id }) => id !== config.nodeId)));
 }
 
 /**
@@ -296,7 +298,9 @@ function restored(
       : []),
     "start the node",
     ...(loaded.config.mode === "raft" && newCluster !== undefined
-      ? ["start each other node on an empty directory and run nornicctl member add ID HOST:PORT"]
+      ? [
+          "start each other node on an empty directory; unless it joins by itself, run nornicctl member add ID HOST:PORT",
+        ]
       : []),
   ].join("; ");
   return {

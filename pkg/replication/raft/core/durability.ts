@@ -1,23 +1,23 @@
-import type { LogIndex, Term } from "../../../base/index.js";
+import type { LogIndex } from "../../../base/index.js";
 import { markPersisted, recoverLog, refuseTail } from "../../core/log.js";
 import { leadershipOf, note, refuse, releaseHeld, setPeer } from "../../core/turn.js";
 import { FULL } from "../../driver/disk-conditions.js";
 import { onTruncated } from "../../progress/index.js";
+import { bootstrapAtStart } from "./bootstrap.js";
 import { advanceCommit, applyCommitted } from "./commit.js";
 import type { RaftInput } from "./effects.js";
 import { countOwnVote } from "./election.js";
 import { followCommit, sendPendingAck } from "./follower.js";
-import { bootstrapMembership } from "./membership.js";
 import { syncPeers } from "./peers.js";
 import { becomeFollower, restartElectionTimer } from "./roles.js";
-import { appendMembership, isBootstrapLog, type Turn } from "./turn.js";
+import { isBootstrapLog, type Turn } from "./turn.js";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 
 /** RA-2, RA-18: syncs the recovered state before the node sends any message. */
 export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   const { s, options, rules } = turn;
-  const { hard, last } = input;
+  const { hard } = input;
   s.configs = input.configs;
   if (!recoverLog(turn, input)) {
     const reason = `entries up to ${hard.commit} were committed, but the log ends before them`;
@@ -25,42 +25,7 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   }
   const { electionTicks } = options.ticks;
   s.sinceLeader = isBootstrapLog(s) ? electionTicks : rules.leaderSilenceAtRestart(electionTicks);
-  // In a data directory converted from HA standby mode, `votedFor` names the last primary. That is
-  // not a Raft vote, so it must not prevent bootstrap.
-  const hasVoted = s.hard.votedFor !== null && s.hard.epoch < s.hard.term;
-  if (!options.bootstrap || s.configs.length > 0 || hasVoted || s.lost) return;
-  if (last.index === 0 && s.hard.term <= 1) bootstrapCluster(turn);
-  else if (options.initialVoters.length === 1) bootstrapOverLog(turn);
-}
-
-/**
- * RA-18: writes the initial configuration as log entry 1. Every initial voter writes an identical
- * entry, so they form one cluster whatever order they start in.
- */
-function bootstrapCluster(turn: Turn): void {
-  const { s, options } = turn;
-  const membership = bootstrapMembership(options.initialVoters);
-  s.hard = { ...s.hard, term: 1 as Term };
-  appendMembership(turn, membership);
-  const members = membership.voters.map((member) => member.id).join(", ");
-  note(turn, "founded", `empty disk: looking for members ${members}`);
-}
-
-/**
- * RA-32: bootstraps a single-node cluster from a standalone node's log, by appending the first
- * configuration in a new term.
- */
-function bootstrapOverLog(turn: Turn): void {
-  const { s, options } = turn;
-  const voters = options.initialVoters.map((member) => ({ ...member, disk: options.disk }));
-  s.hard = { ...s.hard, term: (s.hard.term + 1) as Term, votedFor: null };
-  const existingEntries = s.log.last;
-  appendMembership(turn, { voters, outgoing: [], learners: [] });
-  note(
-    turn,
-    "founded",
-    `${options.id} bootstraps the cluster from its ${existingEntries} existing entries`,
-  );
+  bootstrapAtStart(turn);
 }
 
 /**

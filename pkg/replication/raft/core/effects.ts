@@ -4,7 +4,7 @@ import type { Effect, Input, Step } from "../../driver/effects.js";
 import type { HardState } from "../../ports/index.js";
 import type { TermRun } from "../../progress/index.js";
 import type { RaftMessage } from "../messages.js";
-import type { ConfigEntry } from "./membership.js";
+import type { ConfigEntry, Membership } from "./membership.js";
 
 /** A membership change requested by an operator. Changes go through the log one at a time. */
 export type MemberChange =
@@ -51,6 +51,10 @@ export type RaftInput =
       readonly terms: readonly TermRun[];
       readonly configs: readonly ConfigEntry[];
     }
+  /** Every voter of `membership` has reported that the disk named there is empty. */
+  | { readonly kind: "bootstrap"; readonly membership: Membership }
+  /** This node, which lost acknowledged entries, has durably replaced its disk id. */
+  | { readonly kind: "disk_renewed"; readonly disk: string }
   /** One tick of the driver's timer. Late ticks are dropped, so ticks never arrive in bursts. */
   | { readonly kind: "tick" }
   /**
@@ -107,6 +111,7 @@ export type RaftNote =
   | "snapshot_ignored"
   | "removed"
   | "log_lost"
+  | "disk_renewed"
   | "tail_replaced"
   | "message_refused"
   | "writes_refused"

@@ -3,6 +3,7 @@ import { note, send } from "../../core/turn.js";
 import { lastPosition } from "../../progress/index.js";
 import { countVotes } from "../../quorum/index.js";
 import type { TimeoutNow, VoteRefusal, VoteRequest, VoteResponse } from "../messages.js";
+import { holdsNoData } from "./bootstrap.js";
 import { becomeLeader } from "./leadership.js";
 import { findVoter, includes, isVoter, type Member, memberIds } from "./membership.js";
 import {
@@ -36,7 +37,7 @@ export function mayCampaign(turn: Turn): boolean {
   // so it may campaign until the removal is committed.
   const since = committedConfig(s)?.index ?? 0;
   const activeConfigs = s.configs.filter((config) => config.index >= since);
-  if (activeConfigs.some((item) => isVoter(item.membership, options.id, options.disk))) return true;
+  if (activeConfigs.some((item) => isVoter(item.membership, options.id, s.disk))) return true;
   const self = findVoter(membershipOf(s), options.id);
   return options.bootstrap && isBootstrapLog(s) && self !== undefined && self.disk === null;
 }
@@ -106,12 +107,14 @@ export function countOwnVote(turn: Turn): void {
   if (s.role === "candidate" && s.persists.some((item) => item.promise)) return;
   if (s.role !== "candidate" && s.role !== "precandidate") return;
   if (s.votes.has(options.id)) return;
-  s.votes = new Map(s.votes).set(options.id, { granted: true, refusal: null, disk: options.disk });
+  s.votes = new Map(s.votes).set(options.id, { granted: true, refusal: null, disk: s.disk });
   tally(turn);
 }
 
 export function onVoteRequest(turn: Turn, from: NodeId, request: VoteRequest): void {
-  const { s } = turn;
+  const { s, options } = turn;
+  // RA-44: a bootstrap election needs voters that hold the first entry.
+  if (options.discovery === "unanimous" && s.log.last === 0 && request.lastIndex <= 1) return;
   const blocked = rejectionBeforeTerm(turn, from, request);
   if (blocked !== null) {
     // Leader stickiness: a node that has recently heard from a leader rejects vote requests. Such a
@@ -202,7 +205,7 @@ function sendVoteResponse(
     preVote: request.preVote,
     granted: refusal === null,
     refusal,
-    disk: turn.options.disk,
+    disk: turn.s.disk,
   });
 }
 
@@ -212,12 +215,13 @@ export function onVoteResponse(turn: Turn, from: NodeId, response: VoteResponse)
     becomeFollower(turn, response.term, null, `${from} has a newer term`);
     return;
   }
+  if (response.disk !== "") s.voterDisks = new Map(s.voterDisks).set(from, response.disk);
   const campaignTerm = s.role === "precandidate" ? s.hard.term + 1 : s.hard.term;
   if (!rules.isCurrentTermResponse(response.forTerm, campaignTerm as Term)) return;
   if (s.role !== (response.preVote ? "precandidate" : "candidate")) return;
   if (
     response.refusal === "removed" ||
-    (response.refusal === "already_bootstrapped" && isBootstrapLog(s))
+    (response.refusal === "already_bootstrapped" && holdsNoData(s))
   ) {
     const reason =
       response.refusal === "removed" ? "no longer a member" : "the cluster already exists";

@@ -5,6 +5,7 @@ import { diskPressureReason } from "../../driver/disk-conditions.js";
 import type { Entry } from "../../ports/index.js";
 import { firstOfTerm, termAt } from "../../progress/index.js";
 import type { Append, Heartbeat } from "../messages.js";
+import { replacesBootstrap, unverifiedBootstrap } from "./bootstrap.js";
 import { setCommit } from "./commit.js";
 import { decodeMembership } from "./membership.js";
 import { areValidEntries } from "./replication.js";
@@ -46,6 +47,11 @@ export function onAppend(turn: Turn, from: NodeId, message: Append): void {
     reject(turn, from, prevIndex);
     return;
   }
+  if (prevIndex === 1 && unverifiedBootstrap(s) !== undefined) {
+    // RA-46: request entry 1, to compare its content.
+    reject(turn, from, prevIndex);
+    return;
+  }
   if (!mergeEntries(turn, message.entries.slice(skipped), prevIndex)) return;
   acknowledge(turn, end, message.commit);
 }
@@ -57,7 +63,9 @@ function isMalformedConfig(entry: Entry): boolean {
 function mergeEntries(turn: Turn, entries: readonly Entry[], prevIndex: LogIndex): boolean {
   const { s, rules } = turn;
   const conflict = entries.find(
-    (entry) => entry.index <= s.log.last && termAt(s.log, entry.index) !== entry.term,
+    (entry) =>
+      entry.index <= s.log.last &&
+      (termAt(s.log, entry.index) !== entry.term || replacesBootstrap(s, entry)),
   );
   const from = rules.cutFrom(conflict?.index ?? null, (prevIndex + 1) as LogIndex);
   if (from !== null && from <= s.log.last) {
@@ -107,7 +115,7 @@ export function followCommit(turn: Turn, leaderCommit: LogIndex): void {
  * unless that index was already acknowledged.
  */
 export function sendPendingAck(turn: Turn): void {
-  const { s, rules, options } = turn;
+  const { s, rules } = turn;
   if (!s.ackOwed || s.leader === null || s.role !== "follower") return;
   const matchIndex = rules.acknowledged(s.verified, s.durable) as LogIndex;
   s.ackOwed = matchIndex < s.verified;
@@ -118,12 +126,12 @@ export function sendPendingAck(turn: Turn): void {
     term: s.hard.term,
     success: true,
     matchIndex,
-    disk: options.disk,
+    disk: s.disk,
   });
 }
 
 function reject(turn: Turn, to: NodeId, prevIndex: LogIndex): void {
-  const { s, options } = turn;
+  const { s } = turn;
   const conflictTerm = termAt(s.log, prevIndex) ?? null;
   const end = (s.log.last + 1) as LogIndex;
   send(turn, to, {
@@ -133,7 +141,7 @@ function reject(turn: Turn, to: NodeId, prevIndex: LogIndex): void {
     prevIndex,
     conflictIndex: conflictTerm === null ? end : firstOfTerm(s.log, prevIndex),
     conflictTerm,
-    disk: options.disk,
+    disk: s.disk,
   });
 }
 
@@ -142,7 +150,7 @@ function reject(turn: Turn, to: NodeId, prevIndex: LogIndex): void {
  * log still has the entries that this node previously acknowledged.
  */
 export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void {
-  const { s, rules, options } = turn;
+  const { s, rules } = turn;
   if (rules.acceptsLeaderTerm(message.term, s.hard.term)) {
     if (s.role === "leader" && message.term === s.hard.term) {
       note(turn, "message_refused", `${from} claims to be leader of the term that this node leads`);
@@ -160,14 +168,14 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: Heartbeat): void 
     matchIndex: rules.acknowledged(s.verified, s.durable) as LogIndex,
     verified: s.verified,
     intact: !s.lost,
-    disk: options.disk,
+    disk: s.disk,
     ...(diskPressureReason(s.obstacles) === null ? {} : { diskFull: true as const }),
   });
 }
 
 function detectLostEntries(turn: Turn, message: Heartbeat): void {
-  const { s, options } = turn;
-  if (message.disk !== options.disk || s.installing !== null || s.lost) return;
+  const { s } = turn;
+  if (message.disk !== s.disk || s.installing !== null || s.lost) return;
   if (message.prevIndex <= s.log.base.index) return;
   const ownTerm = termAt(s.log, message.prevIndex);
   if (ownTerm === message.prevTerm) {
@@ -178,6 +186,18 @@ function detectLostEntries(turn: Turn, message: Heartbeat): void {
   note(
     turn,
     "log_lost",
-    `entry ${message.prevIndex} was acknowledged from this disk but is missing; empty the data directory so that the node rejoins`,
+    `entry ${message.prevIndex} was acknowledged from this disk but is missing`,
   );
+}
+
+/**
+ * RA-47: continues under a new disk id. No membership counts that id yet, so the votes and
+ * acknowledgements that the old disk has forgotten cannot be contradicted.
+ */
+export function onDiskRenewed(turn: Turn, disk: string): void {
+  const { s } = turn;
+  s.disk = disk;
+  s.lost = false;
+  s.acked = -1;
+  note(turn, "disk_renewed", `catching up from entry ${s.log.last}`);
 }

@@ -13,8 +13,7 @@ export function reachedByQuorum(turn: Turn, own: number, of: (peer: Peer) => num
   const { s, options, rules } = turn;
   const { peers } = leadershipOf(turn);
   return quorumReached(rules.electorate(membershipOf(s)), (member) => {
-    if (member.id === options.id)
-      return member.disk === options.disk ? own : Number.NEGATIVE_INFINITY;
+    if (member.id === options.id) return member.disk === s.disk ? own : Number.NEGATIVE_INFINITY;
     const peer = peers.get(member.id);
     if (peer === undefined || peer.lost) return Number.NEGATIVE_INFINITY;
     return rules.matchesDisk(member, peer.disk, false) ? of(peer) : Number.NEGATIVE_INFINITY;
@@ -61,5 +60,5 @@ export function isLeaderGone(turn: Turn): boolean {
   const { s, options } = turn;
   const membership = membershipOf(s);
   const settled = configIndexOf(s) <= s.hard.commit && membership.outgoing.length === 0;
-  return settled && !isVoter(membership, options.id, options.disk);
+  return settled && !isVoter(membership, options.id, s.disk);
 }

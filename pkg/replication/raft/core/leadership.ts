@@ -42,8 +42,9 @@ export function becomeLeader(turn: Turn): void {
   };
   note(turn, "became_leader", reason);
   if (bootstrapping) {
-    const membership = withDisks(membershipOf(s), (id) =>
-      votes.get(id)?.granted === true ? (votes.get(id)?.disk ?? null) : null,
+    const membership = withDisks(
+      membershipOf(s),
+      (id) => votes.get(id)?.disk ?? s.voterDisks.get(id) ?? null,
     );
     appendMembership(turn, membership);
   } else appendOwn(turn, [{ kind: "noop", payload: new Uint8Array() }]);
@@ -127,7 +128,8 @@ export function onHeartbeatResponse(turn: Turn, from: NodeId, response: Heartbea
   const known = onAcknowledged(peer.progress, reportedMatch);
   const progress = onHeartbeatAcknowledged(known, { at, verified }, lossTicks);
   setPeer(turn, from, {
-    lost: peer.lost || !response.intact,
+    // A restarted peer can detect its loss again only while the heartbeat names the lost entry.
+    lost: !response.intact || (peer.lost && progress.match > s.log.base.index),
     full: response.diskFull === true,
     round: Math.max(peer.round, response.round),
     requestedAt: Math.max(peer.requestedAt, response.at),

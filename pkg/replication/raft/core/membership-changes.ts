@@ -195,6 +195,8 @@ export function onMembershipCommitted(turn: Turn): void {
   const { changeTicket: ticket } = lead;
   turn.effects.push({ kind: "done", ticket, index: configIndexOf(s), term: s.hard.term });
   setLead(turn, { changeTicket: null });
+  // RA-45: a new learner receives entries from now on.
+  replicateAll(turn);
 }
 
 /** RA-18, RA-26: proposes the leader's automatic membership changes, one at a time. */

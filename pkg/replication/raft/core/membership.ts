@@ -74,14 +74,11 @@ export function isVoter(membership: Membership, id: NodeId, disk: string | null)
   return membership.voters.some(has) || membership.outgoing.some(has);
 }
 
-/**
- * Builds the initial configuration. The voters are sorted and have no disk ids (data directory
- * identities), so that all nodes encode the same bytes.
- */
+/** Builds the initial configuration. The voters are sorted, so that all nodes encode the same bytes. */
 export function bootstrapMembership(
-  initialVoters: readonly { readonly id: NodeId; readonly address: string }[],
+  initialVoters: readonly (Omit<Member, "disk"> & Partial<Member>)[],
 ): Membership {
-  const voters = initialVoters.map(({ id, address }) => ({ id, address, disk: null }));
+  const voters = initialVoters.map(({ id, address, disk = null }) => ({ id, address, disk }));
   voters.sort((a, b) => (a.id < b.id ? -1 : 1));
   return { voters, outgoing: [], learners: [] };
 }

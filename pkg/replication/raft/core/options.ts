@@ -39,6 +39,11 @@ export interface RaftOptions {
   readonly seed: number;
   /** Allows this node to bootstrap the cluster from `initialVoters` when its log is empty. */
   readonly bootstrap: boolean;
+  /**
+   * Set if the driver asks other nodes for the first membership. With `unanimous`, an empty node
+   * does not vote in a bootstrap election.
+   */
+  readonly discovery?: "unanimous" | "join" | undefined;
   readonly initialVoters: readonly { readonly id: NodeId; readonly address: string }[];
   readonly ticks: RaftTicks;
   /**

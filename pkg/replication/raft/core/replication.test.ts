@@ -98,6 +98,7 @@ describe("raft core: replication", () => {
 
   it("RA-8 a follower acknowledges only the entries it has synced (FC-007, FC-009)", () => {
     const cluster = threeNodes();
+    cluster.confirmFirstEntry("n1", "n2", 3);
     const follower = cluster.node("n2");
     cluster.message("n1", "n2", append({ entries: [entry(2, 3)] }));
     cluster.messages = [];
@@ -140,7 +141,8 @@ describe("raft core: replication", () => {
     const old = Array.from({ length: 200 }, () => 2);
     cluster.boot("n1", [...Array.from({ length: 200 }, () => 3)], { term: 4 });
     cluster.boot("n2", [1]);
-    cluster.boot("n3", old);
+    const { state } = cluster.boot("n3", old);
+    cluster.node("n3").state = { ...state, hard: { ...state.hard, commit: at(1) } };
     cluster.elect("n1");
     const refusals = cluster
       .node("n3")
@@ -177,6 +179,7 @@ describe("raft core: replication", () => {
 
   it("RA-6 a stale or duplicate append does not truncate the log (FC-006)", () => {
     const cluster = threeNodes();
+    cluster.confirmFirstEntry("n1", "n2", 3);
     cluster.message("n1", "n2", append({ entries: [entry(2, 3), entry(3, 3), entry(4, 3)] }));
     cluster.message("n1", "n2", append({ entries: [entry(2, 3)] }));
     expect(cluster.terms("n2")).toEqual([1, 3, 3, 3]);
@@ -184,12 +187,14 @@ describe("raft core: replication", () => {
 
   it("RA-7 caps the commit index at the entries matched with this leader (FC-011)", () => {
     const cluster = threeNodes({ n2: [2, 2, 2] });
+    cluster.confirmFirstEntry("n1", "n2", 3);
     cluster.message("n1", "n2", append({ commit: at(4) }));
     expect(cluster.node("n2").state.hard.commit).toBe(1);
   });
 
   it("RA-11 applies only committed, locally durable entries, one batch at a time (FC-014)", () => {
     const cluster = threeNodes();
+    cluster.confirmFirstEntry("n1", "n2", 3);
     const follower = cluster.node("n2");
     follower.syncs = false;
     follower.effects = [];
@@ -205,6 +210,7 @@ describe("raft core: replication", () => {
 
   it("RA-6 never truncates committed entries", () => {
     const cluster = threeNodes();
+    cluster.confirmFirstEntry("n1", "n2", 3);
     cluster.message("n1", "n2", append({ entries: [entry(2, 3)], commit: at(2) }));
     cluster.message("n3", "n2", append({ term: inTerm(9), entries: [entry(2, 9)] }));
     expect(cluster.terms("n2")).toEqual([1, 3]);

@@ -15,9 +15,10 @@ import {
 import type { AppendResponse } from "../messages.js";
 import { advanceCommit } from "./commit.js";
 import type { RaftInput } from "./effects.js";
+import { findVoter, includes } from "./membership.js";
 import { recordPeerContact } from "./peers.js";
 import { becomeFollower } from "./roles.js";
-import type { Peer } from "./state.js";
+import type { Peer, RaftState } from "./state.js";
 import type { Turn } from "./turn.js";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
@@ -28,10 +29,23 @@ export function replicateTo(turn: Turn, to: NodeId): void {
   const { s, options } = turn;
   const peer = leadershipOf(turn).peers.get(to);
   if (peer === undefined || peer.lost || !maySend(peer.progress, options.limits)) return;
+  if (isUncommittedLearner(s, to)) return;
   const { next, match, phase } = peer.progress;
   const isProbing = phase === "probe" && next - 1 > match;
   if (next > s.log.last && !isProbing) return;
   if (!requestEntries(turn, to, peer.progress)) startSnapshot(turn, to, peer);
+}
+
+/**
+ * RA-45: a node that holds a membership no longer asks to join, so it must receive none while the
+ * entry that adds it can still be lost.
+ */
+function isUncommittedLearner({ configs, hard }: RaftState, id: NodeId): boolean {
+  const newest = configs.at(-1);
+  if (newest === undefined || newest.index <= hard.commit) return false;
+  const previous = configs.at(-2);
+  if (previous === undefined || includes(previous.membership, id)) return false;
+  return findVoter(newest.membership, id) === undefined;
 }
 
 /** RA-21: sends a snapshot to a follower whose next entry was compacted. */

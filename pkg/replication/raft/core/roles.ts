@@ -64,6 +64,7 @@ function endLeadership(turn: Turn, reason: string): void {
   const { s, rules } = turn;
   const { lead } = s;
   s.lead = null;
+  s.voterDisks = new Map();
   s.sinceLeader = turn.options.ticks.electionTicks;
   if (lead === null) return;
   const kept: PendingBatch[] = [];
@@ -128,5 +129,6 @@ export function recordLeaderContact(turn: Turn, from: NodeId, term: Term, commit
   s.lastLeader = from;
   s.lastLeaderAt = s.now;
   s.quiet = false;
+  if (s.voterDisks.size > 0) s.voterDisks = new Map();
   if (!isBootstrapLog(s)) s.bootstrapAttempts = 0;
 }

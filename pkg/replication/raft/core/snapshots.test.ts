@@ -10,6 +10,7 @@ function follower(): { readonly cluster: TestCluster; readonly node: TestNode } 
   const node = cluster.boot("n3", []);
   const voters = (node.state.configs[0]?.membership.voters ?? []).filter(({ id }) => id !== "n2");
   const payload = encodeMembership({ voters, outgoing: [], learners: [] });
+  cluster.confirmFirstEntry("n2", "n3", 3);
   cluster.message("n2", "n3", {
     kind: "append",
     term: inTerm(3),

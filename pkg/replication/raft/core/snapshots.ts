@@ -72,7 +72,7 @@ export function onInstalled(turn: Turn, input: Of<"installed">): void {
     term: s.hard.term,
     success: true,
     matchIndex: index,
-    disk: turn.options.disk,
+    disk: turn.s.disk,
   });
 }
 

@@ -110,6 +110,8 @@ export interface Installing {
  */
 export interface RaftState extends LogState<RaftMessage> {
   readonly role: Role;
+  /** This node's disk id. It changes only after a loss of acknowledged entries (RA-47). */
+  readonly disk: string;
   readonly random: number;
   readonly leader: NodeId | null;
   readonly configs: readonly ConfigEntry[];
@@ -138,6 +140,8 @@ export interface RaftState extends LogState<RaftMessage> {
    * first campaign waits for a response from every initial voter; later ones need only a quorum.
    */
   readonly bootstrapAttempts: number;
+  /** The disk id in each node's last vote response since the last contact with a leader. */
+  readonly voterDisks: ReadonlyMap<NodeId, string>;
   /**
    * True if this node was told that it is no longer a member. It then does not campaign until a
    * leader makes contact.
@@ -164,6 +168,7 @@ const ZERO = 0 as LogIndex;
 export const INITIAL_RAFT_STATE: RaftState = {
   ...EMPTY_LOG_STATE,
   role: "follower",
+  disk: "",
   random: 1,
   leader: null,
   configs: [],
@@ -180,6 +185,7 @@ export const INITIAL_RAFT_STATE: RaftState = {
   votes: new Map(),
   handedOver: false,
   bootstrapAttempts: 0,
+  voterDisks: new Map(),
   quiet: false,
   backoffCount: 0,
   round: 0,
@@ -214,6 +220,7 @@ export function copyState(s: RaftState): RaftState {
     obstacles: s.obstacles,
     lost: s.lost,
     role: s.role,
+    disk: s.disk,
     random: s.random,
     leader: s.leader,
     configs: s.configs,
@@ -230,6 +237,7 @@ export function copyState(s: RaftState): RaftState {
     votes: s.votes,
     handedOver: s.handedOver,
     bootstrapAttempts: s.bootstrapAttempts,
+    voterDisks: s.voterDisks,
     quiet: s.quiet,
     backoffCount: s.backoffCount,
     round: s.round,

@@ -2,11 +2,12 @@ import { type NodeId, unreachable } from "../../../base/index.js";
 import { onApplyRefused } from "../../core/applying.js";
 import { beginTurn, finishTurn, inSeconds, note } from "../../core/turn.js";
 import type { RaftMessage } from "../messages.js";
+import { onBootstrap } from "./bootstrap.js";
 import { onApplied, onApplyRetry } from "./commit.js";
 import { onPersisted, onPersistRefused, onRecovered } from "./durability.js";
 import type { RaftInput, RaftStep } from "./effects.js";
 import { onTimeoutNow, onVoteRequest, onVoteResponse } from "./election.js";
-import { onAppend, onHeartbeat } from "./follower.js";
+import { onAppend, onDiskRenewed, onHeartbeat } from "./follower.js";
 import { assertRaftInvariants } from "./invariants.js";
 import { isLeaderGone } from "./leader-quorum.js";
 import { onHeartbeatResponse } from "./leadership.js";
@@ -42,7 +43,12 @@ export function createRaftCore(options: RaftOptions, rules: Rules = RULES): Raft
   const deps = { options, rules };
   const random = (options.seed >>> 0) ^ 0x9e3779b9 || 1;
   // Derive ReadIndex ids from the seed, so that responses from before a restart cannot match.
-  const initial = { ...INITIAL_RAFT_STATE, random, forwardId: (options.seed >>> 0) * 2 ** 20 };
+  const initial = {
+    ...INITIAL_RAFT_STATE,
+    disk: options.disk,
+    random,
+    forwardId: (options.seed >>> 0) * 2 ** 20,
+  };
   return {
     initial,
     step: (state, input) => {
@@ -89,6 +95,12 @@ function handle(turn: Turn, input: RaftInput): void {
   switch (input.kind) {
     case "recovered":
       onRecovered(turn, input);
+      break;
+    case "bootstrap":
+      onBootstrap(turn, input.membership);
+      break;
+    case "disk_renewed":
+      onDiskRenewed(turn, input.disk);
       break;
     case "propose":
       onPropose(turn, input);

@@ -184,6 +184,14 @@ export class TestCluster {
     return this.input(to, { kind: "message", from: name(from), body });
   }
 
+  /** Sends `to` its own entry 1 as leader of `term`, so that it accepts later entries (RA-46). */
+  confirmFirstEntry(from: string, to: string, term: number): void {
+    const entries = this.node(to).entries.slice(0, 1);
+    const start = { prevIndex: at(0), prevTerm: inTerm(0), commit: at(0) };
+    this.message(from, to, { kind: "append", term: inTerm(term), entries, ...start });
+    this.messages = [];
+  }
+
   /** Delivers messages until none is left. Messages between partitioned nodes are dropped. */
   deliver(): void {
     for (let count = 0; this.messages.length > 0; count += 1) {

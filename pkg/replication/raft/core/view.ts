@@ -39,9 +39,13 @@ export interface RaftView extends CoreView {
   readonly membershipCommitted: boolean;
   /**
    * The voters of the newest committed configuration (its outgoing voters during joint consensus),
-   * except those known to have a wiped data directory.
+   * except those whose vote does not count: their disk was wiped, or is not recorded yet.
    */
   readonly committedVoters: readonly NodeId[];
+  /** The initial voters that no leader has reached since the bootstrap (RA-18). */
+  readonly unrecordedVoters: readonly NodeId[];
+  /** The voters that have responded to this node's campaigns from another disk. */
+  readonly wipedVoters: readonly NodeId[];
   /**
    * True while the leader lease is valid. The leader can then serve reads at consistency level
    * `LEADER` without a heartbeat round to confirm its leadership.
@@ -55,7 +59,8 @@ export interface RaftView extends CoreView {
   readonly peers: readonly PeerView[];
 }
 
-const NOT_ADDED = "not a member yet; add it: nornicctl member add";
+const NOT_ADDED =
+  "not a member yet; its vote does not count until a leader contacts it; if the cluster does not list it: nornicctl member add";
 const REMOVED = "removed from the cluster; this process may be stopped";
 
 export function viewOf(deps: CoreDeps, s: RaftState): RaftView {
@@ -122,8 +127,19 @@ class StateView implements RaftView {
       const reportedDisk = s.lead?.peers.get(id)?.disk ?? disk;
       return disk !== null && reportedDisk !== disk;
     };
+    const unrecorded = this.unrecordedVoters;
     return (outgoing.length > 0 ? outgoing : voters)
-      .filter((member) => !hasNewDisk(member))
+      .filter((member) => !hasNewDisk(member) && !unrecorded.includes(member.id))
+      .map(({ id }) => id);
+  }
+  get unrecordedVoters() {
+    if (isBootstrapLog(this.#s)) return [];
+    return this.membership.voters.filter(({ disk }) => disk === null).map(({ id }) => id);
+  }
+  get wipedVoters() {
+    const { voterDisks } = this.#s;
+    return this.membership.voters
+      .filter(({ id, disk }) => disk !== null && (voterDisks.get(id) ?? disk) !== disk)
       .map(({ id }) => id);
   }
   get hasLease() {

@@ -6,6 +6,8 @@ export interface NoLeaderDeps {
   readonly membership: Membership;
   readonly self: NodeId;
   readonly retryAfterMs: number;
+  /** What a node without a membership waits for. */
+  readonly waitingFor?: string | undefined;
   isConnected(id: NodeId): boolean;
 }
 
@@ -15,6 +17,10 @@ export interface NoLeaderDeps {
  */
 export function noLeader(deps: NoLeaderDeps): ReplicationError {
   const { membership, self, retryAfterMs, isConnected } = deps;
+  if (deps.waitingFor !== undefined) {
+    const details = { retryAfterMs, hint: deps.waitingFor };
+    return new ReplicationError("NO_LEADER", "this node is not in a cluster yet", details);
+  }
   const { voters, outgoing } = membership;
   const reached = (list: readonly Member[]) =>
     list.filter(({ id }) => id === self || isConnected(id)).length;

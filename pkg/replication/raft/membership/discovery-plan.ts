@@ -1,0 +1,174 @@
+import { formatList, type NodeId } from "../../../base/index.js";
+import type { Health } from "../../replicator.js";
+import { bootstrapMembership, isVoter, type Membership } from "../core/membership.js";
+import type { BootstrapReport } from "./bootstrap-report.js";
+
+/** A node to ask. Its id is known if it is an initial member. */
+export interface Seed {
+  readonly id?: NodeId;
+  readonly address: string;
+}
+
+export interface SeedResponse {
+  readonly seed: Seed;
+  readonly health: Health;
+  /** Absent if the seed has a leader, or runs a release without the report. */
+  readonly report?: BootstrapReport | undefined;
+}
+
+export interface SeedFailure {
+  readonly seed: Seed;
+  readonly error: string;
+}
+
+/** What one round of requests to the seeds has found. */
+export interface Survey {
+  readonly self: { readonly id: NodeId; readonly address: string };
+  readonly health: Health;
+  readonly report: BootstrapReport;
+  readonly responses: readonly SeedResponse[];
+  readonly failures: readonly SeedFailure[];
+}
+
+export type DiscoveryPlan =
+  | { readonly kind: "wait" | "duplicate"; readonly reason: string }
+  | { readonly kind: "join"; readonly leader: string; readonly address: string }
+  /** `found` draws up the first membership, and `adopt` copies it from another initial member. */
+  | { readonly kind: "found" | "adopt"; readonly membership: Membership };
+
+/** RA-44, RA-45: decides the next step of a node that has no membership. */
+export function planDiscovery(survey: Survey): DiscoveryPlan {
+  const { health, report, responses, failures } = survey;
+  const alien = responses.find((response) => groupOf(response.health) !== groupOf(health));
+  if (alien !== undefined) {
+    return wait(
+      `${alien.seed.address} runs in ${groupOf(alien.health)}, this node in ${groupOf(health)}; correct the address or the mode`,
+    );
+  }
+  const existing = planJoin(survey) ?? planAdoption(survey) ?? waitForData(survey);
+  if (existing !== undefined) return existing;
+  const errors = failures.map(({ error }) => error).join("; ");
+  if (report.initialVoters === null) {
+    return responses.length === 0
+      ? wait(`cannot join: no member responds (${errors})`)
+      : wait(`waiting to join: no cluster exists yet on ${namesOf(responses)}`);
+  }
+  if (failures.length === 0) return planBootstrap(survey);
+  const silent = formatList(failures.map(({ seed }) => seed.id ?? seed.address));
+  return wait(
+    `waiting for ${silent}: the cluster is bootstrapped when every initial member reports that it is empty (${errors})`,
+  );
+}
+
+function planJoin({ self, responses }: Survey): DiscoveryPlan | undefined {
+  const informed = responses
+    .map(({ health }) => health)
+    .filter(({ leaderId }) => leaderId !== null)
+    .sort((a, b) => b.term - a.term || Number(b.isLeader) - Number(a.isLeader));
+  const [best] = informed;
+  if (best?.leaderId == null || best.leaderAddr === null) return undefined;
+  const listed = best.peers.find(({ id }) => id === self.id);
+  if (listed === undefined) {
+    const known = responses.find(({ health }) => health.nodeId === best.leaderId);
+    return { kind: "join", leader: best.leaderId, address: known?.seed.address ?? best.leaderAddr };
+  }
+  if (listed.address === self.address) return wait(awaitsLeader(self.address));
+  return {
+    kind: "duplicate",
+    reason: `cannot join: ${self.id} is already a member at ${listed.address}; give this node another id, or if it replaces that member: nornicctl member remove ${self.id}`,
+  };
+}
+
+export function awaitsLeader(address: string): string {
+  return `listed as a member; waiting for the leader to connect to ${address}`;
+}
+
+function planAdoption({ self, report, responses }: Survey): DiscoveryPlan | undefined {
+  if (report.state !== "empty") return undefined;
+  for (const response of responses) {
+    const membership = response.report?.firstMembership;
+    if (membership && isVoter(membership, self.id, report.disk))
+      return { kind: "adopt", membership };
+  }
+  return undefined;
+}
+
+function waitForData({ report, responses, failures }: Survey): DiscoveryPlan | undefined {
+  const [newest] = responses
+    .filter((one) => (one.report ? one.report.state === "data" : one.health.lastIndex > 1))
+    .sort((a, b) => b.health.commitIndex - a.health.commitIndex);
+  if (newest !== undefined) {
+    const { nodeId, lastIndex } = newest.health;
+    return wait(
+      `${nodeId} has data up to entry ${lastIndex} but no leader; start the other members, or if a majority has lost its data, ${recoverOn(nodeId)}`,
+    );
+  }
+  if (report.state === "data" && responses.length > 0) {
+    return wait(`this node has data but is in no cluster; to form one from it, ${recoverOn("it")}`);
+  }
+  const asked = new Set<string | undefined>([
+    ...responses.map(({ health }) => health.nodeId),
+    ...failures.map(({ seed }) => seed.id),
+  ]);
+  const survivor = [report, ...responses.map((one) => one.report)]
+    .flatMap((one) => one?.survivors ?? [])
+    .find((id) => !asked.has(id) && !report.initialVoters?.includes(id));
+  if (survivor === undefined) return undefined;
+  return wait(
+    `${survivor} has data of this cluster; if a majority has lost its data, ${recoverOn(survivor)}; then add this node: nornicctl member add`,
+  );
+}
+
+/** Only one node draws up the membership, so that all initial members write the same entry. */
+function planBootstrap({ self, report, responses }: Survey): DiscoveryPlan {
+  for (const response of responses) {
+    const objection = objectionOf(response, report);
+    if (objection !== undefined) return wait(`cannot bootstrap: ${objection}`);
+  }
+  const [founder] = responses
+    .filter((one) => one.report?.initialVoters != null && one.health.nodeId < self.id)
+    .map(({ health }) => health.nodeId)
+    .sort();
+  if (founder !== undefined) {
+    return wait(`all initial members are empty; waiting for ${founder} to bootstrap the cluster`);
+  }
+  const others = responses.map(({ seed, health, report: other }) => ({
+    id: health.nodeId as NodeId,
+    address: seed.address,
+    disk: other?.disk ?? null,
+  }));
+  const membership = bootstrapMembership([{ ...self, disk: report.disk }, ...others]);
+  return { kind: "found", membership };
+}
+
+function objectionOf(
+  { seed, health: { nodeId }, report }: SeedResponse,
+  own: BootstrapReport,
+): string | undefined {
+  if (nodeId !== seed.id) {
+    return `${seed.address} is ${nodeId}, not ${seed.id}; correct cluster.raft.peers`;
+  }
+  if (report === undefined) return `${nodeId} does not report whether it is empty; upgrade it`;
+  if (report.state !== "empty") return `${nodeId} waits to rejoin an existing cluster`;
+  const listed = report.initialVoters?.join(", ");
+  const expected = own.initialVoters?.join(", ");
+  if (listed === undefined || listed === expected) return undefined;
+  return `${nodeId} lists the initial members ${listed}, this node ${expected}; give all the same cluster.raft.peers`;
+}
+
+/** Regions share the cluster id and the credentials, so the handshake does not tell them apart. */
+function groupOf({ mode, region }: Health): string {
+  return region === null ? `mode ${mode}` : `region ${region}`;
+}
+
+function namesOf(responses: readonly SeedResponse[]): string {
+  return formatList(responses.map(({ health }) => health.nodeId));
+}
+
+function recoverOn(node: string): string {
+  return `stop ${node}, run nornicctl recover --yes there, and start it`;
+}
+
+function wait(reason: string): DiscoveryPlan {
+  return { kind: "wait", reason };
+}

@@ -1,0 +1,188 @@
+import { posix } from "node:path";
+import { NO_POSITION } from "../../../pkg/base/index.js";
+import { loadConfig } from "../../../pkg/config/index.js";
+import type { Health, ReplicatorClient } from "../../../pkg/replication/index.js";
+import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
+import { type Logger, noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
+import {
+  createMemoryStorage,
+  encodeOperations,
+  type MemoryStorage,
+} from "../../../pkg/storage/index.js";
+import { openSegmentedLog } from "../../../pkg/wal/index.js";
+import { createReplicatorOn } from "../../../pkg/wiring/create-replicator.js";
+import { resolveIdentity } from "../../../pkg/wiring/node-identity.js";
+import { loadRaftMode } from "../../../pkg/wiring/open-host.js";
+import {
+  ProcessNetwork,
+  type SeededRandom,
+  SimDisk,
+  SimNetwork,
+  seededRandom,
+  VirtualTime,
+} from "../../support/index.js";
+
+/** Settings, without the prefix `NORNICDB_CLUSTER_`. */
+export type Settings = Readonly<Record<string, string>>;
+
+const DIRECTORY = "/replication";
+const LIMIT = { ticksMax: 500_000 };
+
+interface Process {
+  readonly replicator: ReplicatorClient;
+  readonly storage: MemoryStorage;
+  halt(): void;
+}
+
+/** Nodes that the production wiring builds from their settings. Each start replays the whole log. */
+export class ConfiguredNodes {
+  readonly time = new VirtualTime();
+  readonly random: SeededRandom;
+  readonly network: SimNetwork;
+  /** Log lines, as `host event`. */
+  readonly events: string[] = [];
+  readonly #disks = new Map<string, SimDisk>();
+  readonly #processes = new Map<string, Process>();
+  #starts = 0;
+
+  constructor(seed = 1) {
+    this.random = seededRandom(`configured-${seed}`);
+    const defaults = { delayMsMin: 1, delayMsMax: 10 };
+    this.network = new SimNetwork({
+      time: this.time,
+      random: this.random.fork("network"),
+      defaults,
+    });
+  }
+
+  async start(hosts: readonly string[], settings: Settings): Promise<void> {
+    // Virtual time does not wait for an import.
+    await loadRaftMode();
+    for (const host of hosts) await this.run(this.#open(host, settings).start());
+  }
+
+  #open(host: string, settings: Settings): ReplicatorClient {
+    const all = {
+      MODE: "raft",
+      NODE_ID: host,
+      BIND_ADDR: `${host}:7688`,
+      SECRET: "a secret of the whole simulated cluster",
+      DATA_DIR: DIRECTORY,
+      THREADS: "single",
+      ...settings,
+    };
+    const env = Object.fromEntries(
+      Object.entries(all).map(([name, value]) => [`NORNICDB_CLUSTER_${name}`, value]),
+    );
+    const clock = this.time.clock({});
+    const network = new ProcessNetwork(this.network.host(host), clock);
+    const random = this.random.fork(`start-${++this.#starts}`);
+    const system = { clock, timers: clock, random, network, fileSystem: this.disk(host) };
+    const logger: Logger = {
+      log: (_level, event) => void this.events.push(`${host} ${event}`),
+      child: () => logger,
+    };
+    const storage = createMemoryStorage();
+    const replicator = createReplicatorOn(system, loadConfig({ env }).config, storage, { logger });
+    const halt = (): void => {
+      clock.halt();
+      network.end();
+    };
+    this.#processes.set(host, { replicator, storage, halt });
+    return replicator;
+  }
+
+  disk(host: string): SimDisk {
+    const disk = this.#disks.get(host) ?? new SimDisk(this);
+    this.#disks.set(host, disk);
+    return disk;
+  }
+
+  kill(...hosts: readonly string[]): void {
+    for (const host of hosts) {
+      this.#processes.get(host)?.halt();
+      this.#processes.delete(host);
+      this.disk(host).kill();
+      this.network.killHost(host);
+    }
+  }
+
+  wipe(...hosts: readonly string[]): void {
+    this.kill(...hosts);
+    for (const host of hosts) this.#disks.delete(host);
+  }
+
+  /** Kills the node and replaces its disk with an image. */
+  async mount(host: string, image: ReadonlyMap<string, Uint8Array>): Promise<void> {
+    this.wipe(host);
+    for (const [path, bytes] of image) {
+      await this.run(this.disk(host).makeDirectory(posix.dirname(path)));
+      const file = this.disk(host).open(path, "create");
+      file.write(bytes, 0);
+      file.close();
+    }
+  }
+
+  identity(host: string): ReturnType<typeof resolveIdentity> {
+    const ports = { fileSystem: this.disk(host), random: this.random };
+    return resolveIdentity({ nodeId: null, clusterId: "nornicdb" }, DIRECTORY, ports);
+  }
+
+  /** Kills the node and makes it the only voter, as `nornicctl recover --yes` does. */
+  async recover(host: string): Promise<void> {
+    this.kill(host);
+    const { nodeId, clusterId, diskId } = this.identity(host);
+    const ports = {
+      fileSystem: this.disk(host),
+      clock: this.time,
+      logger: silentLogger,
+      metrics: noMetrics,
+    };
+    const log = await this.run(
+      openSegmentedLog({ ...ports, directory: `${DIRECTORY}/wal`, clusterId }),
+    );
+    const self = { id: nodeId, address: `${host}:7688`, disk: diskId };
+    await this.run(forceSingleVoter(log, self, this.time.wallMs()));
+    await this.run(log.close());
+  }
+
+  node(host: string): Process {
+    return this.#processes.get(host) as Process;
+  }
+
+  health(host: string): Promise<Health> {
+    return this.run(this.node(host).replicator.health());
+  }
+
+  async leader(): Promise<string> {
+    const find = () => [...this.#processes].find(([, one]) => one.replicator.isLeader())?.[0];
+    await this.until("a leader", () => find() !== undefined);
+    return find() as string;
+  }
+
+  /** The followers that the leader reports as healthy voters, and the leader itself. */
+  async voters(): Promise<string[]> {
+    const { nodeId, peers } = await this.health(await this.leader());
+    const others = peers.filter(({ role, healthy }) => role === "follower" && healthy);
+    return [nodeId, ...others.map(({ id }) => id)].sort();
+  }
+
+  async write(id: string): Promise<void> {
+    const { replicator } = this.node(await this.leader());
+    await this.run(replicator.apply(encodeOperations([{ op: "put_node", id, properties: {} }])));
+  }
+
+  async has(host: string, id: string): Promise<boolean> {
+    return (await this.node(host).storage.getNode(id, NO_POSITION)) !== undefined;
+  }
+
+  async until(what: string, holds: () => boolean): Promise<void> {
+    const deadlineMs = this.time.monotonicMs() + 20_000;
+    await this.time.runUntil(() => holds() || this.time.monotonicMs() > deadlineMs, LIMIT);
+    if (!holds()) throw new Error(`not within 20 s: ${what}`);
+  }
+
+  run<T>(promise: Promise<T>): Promise<T> {
+    return this.time.run(promise, LIMIT);
+  }
+}
