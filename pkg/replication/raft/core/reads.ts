@@ -107,6 +107,16 @@ export function forwardReads(turn: Turn): void {
   send(turn, s.leader, { kind: "read_index", term: s.hard.term, id: s.forwardId });
 }
 
+/** Repeats an overdue ReadIndex request, which may have been lost while a connection was down. */
+export function repeatForwarded(turn: Turn): void {
+  const { s, options } = turn;
+  if (s.forwarded === null || s.leader === null) return;
+  const { electionTicks, heartbeatTicks } = options.ticks;
+  const age = s.now - (s.forwarded.deadline - electionTicks);
+  if (age % (2 * heartbeatTicks) !== 0) return;
+  send(turn, s.leader, { kind: "read_index", term: s.hard.term, id: s.forwarded.id });
+}
+
 export function onReadIndex(turn: Turn, from: NodeId, message: ReadIndex): void {
   const { s, options } = turn;
   if (s.lead === null || message.term !== s.hard.term) {

@@ -4,7 +4,7 @@ import { onElectionTimeout } from "./election.js";
 import { hearsQuorum } from "./leader-quorum.js";
 import { broadcastHeartbeat } from "./leadership.js";
 import { reconcileMembership } from "./membership-changes.js";
-import { expireForwarded } from "./reads.js";
+import { expireForwarded, repeatForwarded } from "./reads.js";
 import { becomeFollower, ELECTION_BACKOFF_MAX, restartElectionTimer } from "./roles.js";
 import { expireTransfer, transferIfDiskFull } from "./transfer.js";
 import type { Turn } from "./turn.js";
@@ -65,6 +65,7 @@ function followerTick(turn: Turn): void {
   s.sinceLeader += 1;
   s.electionElapsed += 1;
   expireForwarded(turn);
+  repeatForwarded(turn);
   if (s.backoffCount > 0 && s.leader !== null && s.now % (4 * electionTicks) === 0)
     s.backoffCount -= 1;
   if (s.electionElapsed >= s.electionTimeout) onElectionTimeout(turn);
