@@ -225,6 +225,19 @@ describe("loadConfig", () => {
     expect(loadConfig({ env: even }).warnings[0]?.sentence).toContain("2 voters");
   });
 
+  it("reads bootstrap: once, and rejects a join setting that cannot take effect", () => {
+    const once = { ...CLUSTER, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "once" };
+    expect(loadConfig({ env: once }).config.raft).toMatchObject({
+      bootstrap: true,
+      bootstrapOnce: true,
+    });
+    const join = (list: string) => ({ ...CLUSTER, NORNICDB_CLUSTER_RAFT_JOIN: list });
+    expect(loadConfig({ env: join("a:1") }).config.raft.join).toEqual([{ host: "a", port: 1 }]);
+    expect(sentences({ ...join("a:1"), ...once })).toContain("cannot be combined");
+    expect(sentences(join("0.0.0.0:1"))).toContain("wildcard");
+    expect(sentences(join("127.0.0.1:7688"))).toContain("only this node's own address");
+  });
+
   it("replaces an advertised wildcard only if the machine has exactly one address", () => {
     const env = {
       ...CLUSTER,

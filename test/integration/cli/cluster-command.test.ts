@@ -88,6 +88,21 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
   expect(await again.exited).toBe(0);
 });
 
+it("a fourth node joins the local cluster", async () => {
+  const ports = await freePorts(4);
+  const args = ["--data-dir", path.join(folder, "join"), ...FREE, "--cluster-port"];
+  const three = launch([...args, ports.slice(0, 3).join()]);
+  const fourth = launch([...args, ports.join(), "--join", "4"]);
+  await until("n4 votes", async () => /^n4 follower term \d+ ready$/m.test(fourth.out()));
+  const nodes = urls(fourth.out());
+  expect(nodes.map(({ id }) => id)).toEqual(["n4"]);
+  expect((await httpRequest(`${nodes[0]?.url}/nodes/joined`, "PUT", {})).status).toBe(201);
+  for (const { child, exited } of [fourth, three]) {
+    child.kill("SIGTERM");
+    expect(await exited).toBe(0);
+  }
+});
+
 it("the local pair fails over through its witness when the primary is killed", async () => {
   const ports = (await freePorts(3)).join(",");
   const pair = launch([

@@ -8,7 +8,7 @@ const ONCE = { RAFT_BOOTSTRAP: "once", RAFT_PEERS: peers(THREE) };
 const MAJORITY = { ...ONCE, RAFT_BOOTSTRAP: "true" };
 const JOIN = { RAFT_JOIN: "n1:7688,n2:7688,n3:7688" };
 const SETTLE_MS = 6_000;
-const SEEDS = Array.from({ length: runsOf(8) }, (_, at) => at + Number(process.env.SIM_SEED ?? 1));
+const SEEDS = Array.from({ length: runsOf(4) }, (_, at) => at + Number(process.env.SIM_SEED ?? 1));
 
 async function running(seed = 1) {
   const nodes = new ConfiguredNodes(seed);

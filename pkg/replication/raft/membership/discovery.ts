@@ -3,7 +3,7 @@ import type { Clock, Logger } from "../../../runtime/index.js";
 import type { AdminCommand } from "../../driver/mode.js";
 import { type AdminResult, callAdminCommand } from "../../driver/peers/admin-rpc.js";
 import { ReplicationError } from "../../errors.js";
-import type { PeerConnection, Transport } from "../../ports/index.js";
+import { type PeerConnection, type Transport, TransportError } from "../../ports/index.js";
 import type { Health } from "../../replicator.js";
 import { holdsNoData } from "../core/bootstrap.js";
 import { MEMBERS_MAX, type Membership } from "../core/membership.js";
@@ -60,6 +60,12 @@ const DUPLICATE_INTERVAL = 10;
 const LOG_INTERVAL = 3;
 
 /**
+ * A member blocks a host after repeated wrong secrets, and then no longer tells it the cause. This
+ * interval stays below that rate.
+ */
+const WRONG_SECRET_RETRY_MS = 5_000;
+
+/**
  * RA-44, RA-45: finds the cluster of a node that has no membership. It asks the seeds until it can
  * join their cluster or bootstrap one with them.
  */
@@ -67,6 +73,7 @@ export class Discovery {
   readonly #deps: DiscoveryDeps;
   readonly #node: DiscoveryCallbacks;
   readonly #connections = new Map<string, PeerConnection>();
+  readonly #wrongSecrets = new Map<string, { readonly error: Error; readonly untilMs: number }>();
   readonly #survivors = new Set<NodeId>();
   #reason = "looking for the cluster";
   #logged = "";
@@ -171,10 +178,7 @@ export class Discovery {
     const { own, isLearner = false, logger, discovery } = this.#deps;
     const args = { node_id: own.id, address: own.address, learner: isLearner };
     const result = await this.#call(address, { action: "add member", args });
-    if (!discovery.seeds.some((seed) => seed.address === address)) {
-      void this.#connections.get(address)?.close();
-      this.#connections.delete(address);
-    }
+    if (!discovery.seeds.some((seed) => seed.address === address)) this.#disconnectFrom(address);
     if (result instanceof ReplicationError) {
       const { hint } = result.details;
       const next = result.code === "CONFLICT" && hint !== undefined ? hint : "retrying";
@@ -186,13 +190,29 @@ export class Discovery {
   }
 
   #call(address: string, command: AdminCommand): Promise<AdminResult> {
-    const { transport, timing } = this.#deps;
+    const { transport, timing, clock } = this.#deps;
     return callAdminCommand(address, command, async (message) => {
       if (!this.#isActive()) throw new ReplicationError("CONFLICT", "discovery has ended");
+      const refusal = this.#wrongSecrets.get(address);
+      if (refusal !== undefined && clock.monotonicMs() < refusal.untilMs) throw refusal.error;
       const connection = this.#connections.get(address) ?? transport.connect({ address });
       this.#connections.set(address, connection);
-      return connection.call(message, { timeoutMs: timing.callTimeoutMs });
+      return connection
+        .call(message, { timeoutMs: timing.callTimeoutMs })
+        .catch((error: unknown) => {
+          if (error instanceof TransportError && error.details.reason === "wrong_secret") {
+            const untilMs = clock.monotonicMs() + WRONG_SECRET_RETRY_MS;
+            this.#wrongSecrets.set(address, { error, untilMs });
+            this.#disconnectFrom(address);
+          }
+          throw error;
+        });
     });
+  }
+
+  #disconnectFrom(address: string): void {
+    void this.#connections.get(address)?.close();
+    this.#connections.delete(address);
   }
 
   #wait(reason: string): void {
