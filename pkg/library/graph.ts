@@ -5,7 +5,6 @@ import {
   parseBookmark,
   type ReadOptions,
   type Service,
-  toBookmark,
   type WriteOptions,
   type WriteResult,
 } from "../service/index.js";
@@ -294,7 +293,12 @@ export class Graph implements AsyncDisposable {
       throw result.withOutcome(error);
     });
     const { columns, bookmark } = result;
-    return { columns, records: records as R[], summary, bookmark: toBookmark(bookmark) };
+    return {
+      columns,
+      records: records as R[],
+      summary,
+      bookmark: this.#deps.service.bookmark(bookmark),
+    };
   }
 
   /** Streams the records of a statement without buffering the whole result. */

@@ -42,6 +42,7 @@ export type { PeerCredentials } from "./peer-credentials.js";
 export {
   type ApplyOptions,
   type BackupHealth,
+  type Bookmark,
   DURABILITIES,
   type Durability,
   type Health,

@@ -40,9 +40,17 @@ export interface WriteOptions extends ApplyOptions {
 export const READ_LEVELS = ["ONE", "LEADER", "QUORUM", "LOCAL_ONE", "LOCAL_QUORUM", "ALL"] as const;
 export type ReadLevel = (typeof READ_LEVELS)[number];
 
+/** A log position, with the id of the timeline that wrote it if that is known. */
+export interface Bookmark extends Position {
+  /** A read is rejected if this node has another entry at that position. */
+  readonly timeline?: string | undefined;
+  /** Internal: the client's earlier bookmarks, which are checked but not waited for. */
+  readonly others?: readonly Bookmark[] | undefined;
+}
+
 export interface ReadOptions extends ApplyOptions {
   /** The read waits until this log position is applied, for example to see an earlier write. */
-  readonly after?: Position | undefined;
+  readonly after?: Bookmark | undefined;
   /**
    * Only for read level `ONE`, a local read that may be stale: the read fails with `LAGGING` if
    * this node lags by more than this many entries.
@@ -279,6 +287,11 @@ export interface Replicator extends AsyncDisposable {
    * @returns the minimum position that the read must see
    */
   read(level: ReadLevel, options?: ReadOptions): Promise<Position>;
+  /**
+   * Returns the `timeline` for a bookmark of a receipt or read of this node; undefined if it is not
+   * known, or before an upgrade is finished.
+   */
+  timelineOf?(position: Position): string | undefined;
   isLeader(): boolean;
   leaderAddr(): string | null;
   leaderId(): NodeId | null;

@@ -1,18 +1,19 @@
-import { isSafeCount, type Position, toLogIndex, toTerm } from "../base/index.js";
-import { ReplicationError } from "../replication/index.js";
+import { beginsHistory, isSafeCount, type Position, toLogIndex, toTerm } from "../base/index.js";
+import { type Bookmark, ReplicationError } from "../replication/index.js";
 
-const FORM = /^nb1:(0|[1-9a-z][0-9a-z]{0,10}):(0|[1-9a-z][0-9a-z]{0,10})$/;
+const FORM = /^nb1:(0|[1-9a-z][0-9a-z]{0,10}):(0|[1-9a-z][0-9a-z]{0,10})(?::([0-9a-f]{16}))?$/;
 
 /** Encodes a log position as a bookmark: an opaque token that every front end accepts. */
-export function toBookmark(position: Position): string {
-  return `nb1:${position.index.toString(36)}:${position.term.toString(36)}`;
+export function toBookmark(position: Position, timeline?: string): string {
+  const text = `nb1:${position.index.toString(36)}:${position.term.toString(36)}`;
+  return timeline === undefined ? text : `${text}:${timeline}`;
 }
 
 /**
  * @param field - the request field, for the error message
  * @throws ReplicationError `INVALID` if the string is not a valid bookmark
  */
-export function parseBookmark(text: string, field = "after"): Position {
+export function parseBookmark(text: string, field = "after"): Bookmark {
   const match = FORM.exec(text);
   const index = match ? Number.parseInt(match[1]!, 36) : Number.NaN;
   const term = match ? Number.parseInt(match[2]!, 36) : Number.NaN;
@@ -22,5 +23,23 @@ export function parseBookmark(text: string, field = "after"): Position {
       hint: "pass the bookmark of an earlier response unchanged",
     });
   }
-  return { index: toLogIndex(index), term: toTerm(term) };
+  return {
+    index: toLogIndex(index),
+    term: toTerm(term),
+    ...(match?.[3] && { timeline: match[3] }),
+  };
+}
+
+/**
+ * Returns the latest bookmark, with the others attached. Terms are compared first, because
+ * restoring a snapshot can lower the index.
+ */
+export function latestBookmark(texts: readonly string[], field = "after"): Bookmark | undefined {
+  const others = texts
+    .map((text) => parseBookmark(text, field))
+    .sort((a, b) => a.term - b.term || a.index - b.index);
+  const latest = others.pop();
+  if (latest === undefined || others.length === 0) return latest;
+  // A restore supersedes the bookmarks from before it, which a driver may still hold.
+  return { ...latest, others: others.filter((other) => !beginsHistory(latest, other)) };
 }

@@ -194,12 +194,16 @@ class NodeService implements Service {
     this.#levels = new FormatLevels({ storage, timers: deps.timers, actions: this.#adminActions });
   }
 
+  bookmark(position: Position): string {
+    return toBookmark(position, this.#deps.replicator.timelineOf?.(position));
+  }
+
   async write(operations: unknown, options: WriteOptions = {}): Promise<WriteResult> {
     const receipt = await this.#measureWrite(() => this.#apply(operations, options));
     return {
       results: receipt.result as unknown as readonly OperationResult[],
       receipt,
-      bookmark: toBookmark(receipt),
+      bookmark: this.bookmark(receipt),
     };
   }
 
@@ -480,14 +484,14 @@ class NodeService implements Service {
       const wanted = { key, after, maxLagEntries, timeoutMs, signal };
       const at = await readAtBookmark(this.#deps.replicator, this.#deps.storage, level, wanted);
       try {
-        return { value: await run(at), bookmark: toBookmark(at) };
+        return { value: await run(at), bookmark: this.bookmark(at) };
       } catch (error) {
         const isLagging = error instanceof ReplicationError && error.code === "LAGGING";
         if (!isLagging || level !== "ONE" || after !== undefined) throw error;
         // On a full disk, the applied index lags behind the commit index. Read level `ONE` allows
         // stale reads, so serve the read from the applied state.
         const applied = await this.#deps.storage.getWALPosition();
-        return { value: await run(NO_POSITION), bookmark: toBookmark(applied) };
+        return { value: await run(NO_POSITION), bookmark: this.bookmark(applied) };
       }
     } finally {
       this.admission.leave(0);
@@ -503,12 +507,13 @@ class NodeService implements Service {
   async #awaitPosition(given: ChangesRequest["after"]): Promise<void> {
     const { storage, replicator } = this.#deps;
     const after = typeof given === "number" ? { ...NO_POSITION, index: given } : given;
-    if (after.index <= (await storage.getWALPosition()).index) return;
+    const hasTimeline = "timeline" in after;
+    if (!hasTimeline && after.index <= (await storage.getWALPosition()).index) return;
     // Fail fast: this read throws if storage knows that the position predates a restore from
     // backup.
     await storage.changes(given, 1);
     const maxLagEntries = Number.MAX_SAFE_INTEGER;
-    const at = await replicator.read("ONE", { after, maxLagEntries });
+    const at = await replicator.read("ONE", { after, maxLagEntries }).catch(rethrowAsCompacted);
     if (after.index > at.index) throw beyondTheLog(after.index, at.index);
   }
 
@@ -538,6 +543,13 @@ function checkSameRequest(operations: readonly Operation[], result: JsonValue): 
       (one, at) => one.op === done[at]?.op && (!("id" in one) || one.id === done[at]?.id),
     );
   if (!isSame) throw new ReplicationError(KEY_REUSED.code, KEY_REUSED.message);
+}
+
+/** A change stream reports a bookmark of another history like one that is no longer retained. */
+function rethrowAsCompacted(error: unknown): never {
+  if (!(error instanceof ReplicationError) || error.code !== "INVALID") throw error;
+  const hint = "read the whole graph again and resume from that read's bookmark";
+  throw new ReplicationError("COMPACTED", error.message, { field: "after", hint });
 }
 
 function beyondTheLog(after: number, last: number): ReplicationError {

@@ -66,7 +66,7 @@ export {
   rolesOf,
 } from "./auth/principal.js";
 export { type ScramChallenge, ScramSalts } from "./auth/scram.js";
-export { parseBookmark, toBookmark } from "./bookmark.js";
+export { latestBookmark, parseBookmark, toBookmark } from "./bookmark.js";
 export { createService, type ServiceDeps } from "./create-service.js";
 export { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
 export {

@@ -1,5 +1,6 @@
 import type { Awaitable, JsonValue, LogIndex, Position } from "../base/index.js";
 import type {
+  Bookmark,
   Durability,
   Health,
   ReadLevel,
@@ -81,7 +82,7 @@ export interface ChangesRequest {
    * The log position after which the change stream resumes. A log index without a term is accepted
    * only if the store was never restored from a backup, because indexes can repeat after a restore.
    */
-  readonly after: LogIndex | Position;
+  readonly after: LogIndex | Bookmark;
   readonly follow: boolean;
   readonly signal: AbortSignal;
 }
@@ -201,6 +202,9 @@ export interface Service {
   readonly authenticator: Authenticator;
   readonly limits: ServiceLimits;
   readonly nodeId: string;
+
+  /** Returns the bookmark of a write, a read or a change of this node. */
+  bookmark(position: Position): string;
 
   /**
    * Validates the operations and replicates them as one atomic command.

@@ -5,6 +5,7 @@ import type { Procedure } from "../../pkg/cypher/index.js";
 import { BoltServer, QuerySessions } from "../../pkg/frontend/bolt/index.js";
 import { silentLogger } from "../../pkg/runtime/index.js";
 import { systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
+import { toBookmark } from "../../pkg/service/bookmark.js";
 import { Authenticator } from "../../pkg/service/index.js";
 import { ROOT } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
@@ -54,7 +55,7 @@ async function serveWith(procedures: readonly Procedure[]) {
   const fixture = await openQueryFixture({ procedures });
   const routes = () => ({ writer: null, readers: [], ttlSeconds: 10 });
   const server = new BoltServer({
-    runner: new QuerySessions({ queries: fixture.queries, routes }),
+    runner: new QuerySessions({ bookmark: toBookmark, queries: fixture.queries, routes }),
     authenticator: new Authenticator({ kind: "none" }, systemClock),
     address: { host: "127.0.0.1", port: 0 },
     clock: systemClock,

@@ -4,6 +4,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { openQueryFixture } from "../../../test/support/query-fixture.js";
 import { silentLogger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/index.js";
+import { toBookmark } from "../../service/bookmark.js";
 import { Authenticator, parseTokens } from "../../service/index.js";
 import { BoltServer, type QueryRunner, QuerySessions } from "./index.js";
 
@@ -19,7 +20,7 @@ async function serve() {
   opened.push(() => fixture.close());
   const { queries } = fixture;
   const routes = () => ({ writer: null, readers: [], ttlSeconds: 10 });
-  const port = await listen(new QuerySessions({ queries, routes }));
+  const port = await listen(new QuerySessions({ bookmark: toBookmark, queries, routes }));
   return { fixture, port, connect: (token?: string) => connectTo(port, token) };
 }
 
@@ -164,6 +165,7 @@ describe("Bolt over real transactions", () => {
     const reached = new Set<string>();
     for (const id of ["a", "b"]) {
       const sessions = new QuerySessions({
+        bookmark: toBookmark,
         queries: fixture.queries,
         routes: () => ({
           writer: addresses.get(leader) ?? null,

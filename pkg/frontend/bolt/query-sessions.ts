@@ -1,10 +1,10 @@
 import type { Awaitable } from "../../base/index.js";
 import {
+  latestBookmark,
   mayWrite,
-  parseBookmark,
   ReplicationError,
   SERVICE_LIMITS,
-  toBookmark,
+  type Service,
 } from "../../service/index.js";
 import {
   type Queries,
@@ -29,6 +29,7 @@ import type {
 
 export interface QuerySessionsDeps {
   readonly queries: Queries;
+  readonly bookmark: Service["bookmark"];
   readonly routes: () => Awaitable<RoutingTable>;
 }
 
@@ -94,11 +95,11 @@ class Session implements QuerySession {
       this.#onBegin,
     );
     const result = await this.#awaitCommit(run);
-    return toResult(result, toBookmark(result.bookmark));
+    return toResult(result, this.#deps.bookmark(result.bookmark));
   }
 
   async commit(): Promise<string> {
-    return toBookmark(await this.#awaitCommit(this.#current().commit()));
+    return this.#deps.bookmark(await this.#awaitCommit(this.#current().commit()));
   }
 
   /**
@@ -194,7 +195,7 @@ class Session implements QuerySession {
       metadata: metadata.size === 0 ? undefined : toStoredMap(metadata),
       database: options.database,
       serializable,
-      after: latestBookmark(options.bookmarks),
+      after: latestBookmark(options.bookmarks, "bookmarks"),
       timeoutMs: timeoutMs && Math.min(timeoutMs, SERVICE_LIMITS.timeoutMsMax),
       openMsMax: timeoutMs,
       requestId,
@@ -224,17 +225,6 @@ async function toResult(result: RunningResult, bookmark?: string): Promise<Query
     },
     discard: async () => summary(await result.discard()),
   };
-}
-
-/**
- * Returns the latest bookmark. A bookmark encodes a log position (term and index). Terms are
- * compared first, because restoring a snapshot can lower the index.
- */
-function latestBookmark(bookmarks: readonly string[]) {
-  return bookmarks
-    .map((text) => parseBookmark(text, "bookmarks"))
-    .sort((a, b) => a.term - b.term || a.index - b.index)
-    .at(-1);
 }
 
 function summaryOf({ counters, plan, mode, notices }: Summary): Omit<QuerySummary, "type"> {

@@ -2,8 +2,8 @@ import type { FastifyRequest } from "fastify";
 import type { JsonObject, JsonValue } from "../../base/index.js";
 import {
   isReadOnlyRequest,
+  latestBookmark,
   mayWrite,
-  parseBookmark,
   ReplicationError,
 } from "../../service/index.js";
 import {
@@ -80,12 +80,7 @@ export function transactionOptions(
   const { level, timeoutMs, signal, after } = readOptions(context, request, query);
   const { requestId } = writeOptions(context, request, query);
   const allBookmarks = [...(after === undefined ? [] : [after]), ...parsed.bookmarks];
-  // Pick the latest bookmark (a log position) by term, then by index, because restoring a snapshot
-  // can lower the index.
-  const latest = allBookmarks
-    .map((text) => parseBookmark(text))
-    .sort((a, b) => a.term - b.term || a.index - b.index)
-    .at(-1);
+  const latest = latestBookmark(allBookmarks);
   const principal = principalOf(request);
   const readOnly = principal === undefined || mayWrite(principal) ? parsed.readOnly : "role";
   const client = {

@@ -2,6 +2,7 @@ import type { JsonValue, Position } from "../../base/index.js";
 import type { AdminCommand } from "../driver/mode.js";
 import type { ReadRequest } from "../driver/waiting-reads.js";
 import type { ErrorData } from "../errors.js";
+import type { BookmarkTimelines } from "../history/index.js";
 import type { PackedPayloads } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
 import type { Durability, Health, ReplicatorEvent } from "../replicator.js";
@@ -48,6 +49,7 @@ export type FromNode =
   | { readonly kind: "health"; readonly call: number; readonly health: Health }
   | { readonly kind: "metrics"; readonly call: number; readonly metrics: JsonValue }
   | { readonly kind: "event"; readonly event: ReplicatorEvent }
+  | { readonly kind: "timelines"; readonly timelines: BookmarkTimelines }
   | { readonly kind: "failed"; readonly error: ErrorData }
   | { readonly kind: "stopped"; readonly error?: ErrorData };
 

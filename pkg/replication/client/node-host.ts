@@ -47,6 +47,7 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
           onRead: (call, outcome) => deliver(toReadReply(call, outcome)),
           onAdminResult: (call, outcome) => deliver(toAdminReply(call, outcome)),
           onEvent: (event) => deliver({ kind: "event", event }),
+          onTimelines: (timelines) => deliver({ kind: "timelines", timelines }),
           onFailure: (error) => deliver({ kind: "failed", error: describeFailure(error) }),
         },
       });

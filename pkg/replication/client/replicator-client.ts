@@ -14,6 +14,7 @@ import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
 import type { AdminCommand } from "../driver/mode.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
+import { checkTimeline, NO_TIMELINES, timelineOf } from "../history/index.js";
 import type { ReplicationLimits } from "../limits.js";
 import { toTimestamp } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
@@ -97,6 +98,7 @@ export class ReplicatorClient implements Replicator {
   #phase: "new" | "starting" | "open" | "closing" | "closed" = "new";
   #failure: ReplicationError | undefined;
   #health: Health | undefined;
+  #timelines = NO_TIMELINES;
   #cachedTimestamp = { atMs: -1, text: "" };
   #closing: Promise<void> | undefined;
   /** Number of calls waiting for startup. */
@@ -293,6 +295,8 @@ export class ReplicatorClient implements Replicator {
     // A standalone node acknowledges every write itself, so the position of its last acknowledged
     // write satisfies every read consistency level.
     const seen = this.#pending.lastAcknowledged;
+    const applied = this.#deps.mode === "standalone" ? seen.index : 0;
+    if (options.after !== undefined) checkTimeline(this.#timelines, options.after, applied);
     if (this.#deps.mode === "standalone" && after <= seen.index) return seen;
     const timeoutMs = options.timeoutMs || this.#deps.limits.commitTimeoutMs;
     const maxLagEntries = options.maxLagEntries ?? this.#deps.maxLagEntries ?? null;
@@ -301,6 +305,7 @@ export class ReplicatorClient implements Replicator {
     const request = { level, after: waitsFor, maxLagEntries, timeoutMs, key };
     const read = (call: number): ToNode => ({ kind: "read", call, request });
     const reached = (await this.#request(read, options)) as Position;
+    if (options.after !== undefined) checkTimeline(this.#timelines, options.after, reached.index);
     if (after <= reached.index) return reached;
     throw new ReplicationError(
       "LAGGING",
@@ -310,6 +315,10 @@ export class ReplicatorClient implements Replicator {
         hint: "the bookmark may be from another cluster or from before a restore",
       },
     );
+  }
+
+  timelineOf(position: Position): string | undefined {
+    return timelineOf(this.#timelines, position);
   }
 
   /** Sends an admin command to the node. */
@@ -450,6 +459,9 @@ export class ReplicatorClient implements Replicator {
         return;
       case "event":
         this.#onEvent(message.event);
+        return;
+      case "timelines":
+        this.#timelines = message.timelines;
         return;
       case "failed":
         this.#fail(message.error);

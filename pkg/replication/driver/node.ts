@@ -5,20 +5,14 @@ import {
   type JsonValue,
   type NodeId,
   type Position,
-  type Term,
 } from "../../base/index.js";
 import type { Cancel, Clock, FileSystem, Logger, Metrics, Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import {
-  conflictReason,
-  encodeHistory,
+  type BookmarkTimelines,
   HISTORY_ACTION,
   type HistoryGate,
-  historyHealth,
-  historyUpTo,
-  isWriter,
   type NodeHistory,
-  withConflicts,
 } from "../history/index.js";
 import type { ReplicationLimits } from "../limits.js";
 import { type Entry, type LogStore, type StateMachine, StateMachineError } from "../ports/index.js";
@@ -30,6 +24,7 @@ import { Compactor } from "./compactor.js";
 import { FULL, NEARLY_FULL } from "./disk-conditions.js";
 import { Driver, type TicketResult } from "./driver.js";
 import { type CoreView, lagOf } from "./effects.js";
+import { HistoryKeeper } from "./history-keeper.js";
 import { LatencyHistory } from "./latency-history.js";
 import type { ArchiveHost, LogArchive } from "./log-archive.js";
 import type { AdminCommand, Mode, ModeHost } from "./mode.js";
@@ -102,6 +97,7 @@ export interface NodeListener {
   onRead(call: number, outcome: Position | ReplicationError): void;
   onAdminResult(call: number, outcome: JsonValue | ReplicationError): void;
   onEvent(event: ReplicatorEvent): void;
+  onTimelines?(timelines: BookmarkTimelines): void;
   onFailure(error: Error): void;
 }
 
@@ -141,6 +137,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #scrubber: Scrubber;
   readonly #gate: WriteGate | undefined;
   readonly #archive: LogArchive | undefined;
+  readonly #history: HistoryKeeper | undefined;
   #pendingCount = 0;
   #pendingBytes = 0;
   /**
@@ -192,7 +189,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       onResults: (results: readonly TicketResult[]) => this.#onResults(results),
       onNote: (event: string, reason: string) => this.#onNote(event, reason),
       onStep: () => this.#onStep(),
-      onNewTerm: (first: Entry) => this.#onNewTerm(first),
+      onNewTerm: (first: Entry) => this.#history?.onNewTerm(first),
       onSync: (ms: number) => this.#latency.sync(ms),
       onFailure: (error: Error) => this.#onFailure(error),
     };
@@ -220,7 +217,20 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       applied: () => this.#driver.applier.applied,
       spareBytes: () => this.#spareBytes(),
     });
+    this.#history = deps.history && this.#openHistory(deps.history);
     mode.bind(this.#modeHost());
+  }
+
+  #openHistory(history: NodeHistory): HistoryKeeper {
+    const { identity, mode, listener } = this.#deps;
+    return new HistoryKeeper({
+      ...this.#deps,
+      mode: identity.mode,
+      history,
+      view: () => this.#driver.view(),
+      causeOf: (first) => mode.timelineCause?.(first) ?? "election",
+      publish: (timelines) => listener.onTimelines?.(timelines),
+    });
   }
 
   #modeHost(): ModeHost<State, I> {
@@ -277,9 +287,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         entries: behind,
       });
     }
-    if (deps.identity.mode === "standalone") {
-      deps.history?.begin(Math.max(1, log.hardState.term, log.last.term) as Term, "start");
-    }
+    node.#history?.starting();
     node.#driver.input(mode.recovered(applied));
     deps.historyGate?.bind({
       view: () => node.#driver.view(),
@@ -331,7 +339,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   read(call: number, request: ReadRequest): void {
     const isLocal = request.level === "ONE" || request.level === "LOCAL_ONE";
     const failure =
-      this.#failureError() ?? this.#lostError() ?? (isLocal ? undefined : this.#isolationError());
+      this.#failureError() ??
+      this.#lostError() ??
+      (isLocal ? undefined : this.#history?.isolationError());
     if (failure !== undefined) this.#deps.listener.onRead(call, failure);
     else this.#reads.begin(call, request);
   }
@@ -348,27 +358,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   #reportHistory(call: number): void {
-    const { history, listener } = this.#deps;
-    const applied = history && historyUpTo(history.current(), this.#driver.applier.applied.index);
-    listener.onAdminResult(call, applied === undefined ? null : encodeHistory(applied));
-  }
-
-  #onNewTerm(first: Entry): void {
-    const { history, identity, mode } = this.#deps;
-    if (identity.mode === "standalone" || !isWriter(this.#driver.view())) return;
-    history?.begin(first.term, mode.timelineCause?.(first) ?? "election");
-  }
-
-  /** HI-8: why a conflict of histories keeps this node from serving; undefined if none does. */
-  #isolation(): string | undefined {
-    const { historyGate } = this.#deps;
-    return historyGate?.isIsolated ? conflictReason(historyGate.conflicts, true) : undefined;
-  }
-
-  #isolationError(): ReplicationError | undefined {
-    const reason = this.#isolation();
-    if (reason === undefined) return undefined;
-    return new ReplicationError("NO_LEADER", reason, { hint: "nornicctl rejoin" });
+    const history = this.#history?.encodedUpTo(this.#driver.applier.applied.index);
+    this.#deps.listener.onAdminResult(call, history ?? null);
   }
 
   async #coordinate(
@@ -419,7 +410,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #admit(bytes: number): ReplicationError | undefined {
     const { pendingProposalsMax, pendingBytesMax, commandBytesMax, applyRetryMs } =
       this.#deps.limits;
-    const failure = this.#failureError() ?? this.#isolationError();
+    const failure = this.#failureError() ?? this.#history?.isolationError();
     if (failure !== undefined) return failure;
     if (bytes > commandBytesMax) {
       return new ReplicationError(
@@ -490,6 +481,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const results = this.#results;
     if (results.length === 0) return;
     this.#results = [];
+    this.#history?.publishIfChanged();
     this.#deps.listener.onResults(results);
   }
 
@@ -524,6 +516,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const before = this.#lastView;
     const view = this.#driver.view();
     this.#lastView = view;
+    this.#history?.publishIfChanged();
     if (this.#isAwaited()) void this.#driver.applier.catchUp();
     if (before.state === "starting" && view.state !== "starting") this.#ready.resolve();
     this.#gate?.stepped();
@@ -594,7 +587,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const { watchdog, stateMachine, mode } = this.#deps;
     const { state } = this.#driver.view();
     if (this.#driver.failure !== undefined || state === "stopping") return undefined;
-    return this.#isolation() ?? watchdog?.stall ?? stateMachine.lost ?? mode.defect?.();
+    return this.#history?.isolation() ?? watchdog?.stall ?? stateMachine.lost ?? mode.defect?.();
   }
 
   /**
@@ -743,25 +736,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       region: null,
       ...ofMode,
       setAside: this.#deps.setAside?.health(),
-      ...this.#historyHealth(view, ofMode.peers),
+      ...(failed === undefined && this.#history?.health(ofMode.peers)),
       ...(this.#archive && { backup: this.#archive.health() }),
       ...(damage === undefined || failed !== undefined ? {} : { healthy: false, reason: damage }),
       ...(outage === undefined ? {} : { state: "unavailable", healthy: false, reason: outage }),
-    };
-  }
-
-  #historyHealth(view: CoreView, peers: Health["peers"]): Partial<Health> {
-    const { history, historyGate, identity, level } = this.#deps;
-    if (history === undefined || this.#driver.failure !== undefined) return {};
-    const { mode } = identity;
-    const committed = historyUpTo(history.current(), view.commitIndex);
-    const conflicts = historyGate?.conflicts ?? [];
-    return {
-      history: historyHealth({ mode, committed, conflicts, format: level?.current }),
-      ...(conflicts.length > 0 && {
-        reason: conflictReason(conflicts, false),
-        peers: withConflicts(peers, conflicts, mode),
-      }),
     };
   }
 

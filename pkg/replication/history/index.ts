@@ -4,6 +4,7 @@
  * them. See `docs/architecture/history.md`.
  */
 
+export { type BookmarkTimelines, checkTimeline, NO_TIMELINES, timelineOf } from "./bookmarks.js";
 export { decodeHistory, encodeHistory } from "./codec.js";
 export { HistoryGate, isWriter } from "./gate.js";
 export { conflictReason, describeConflict, historyHealth, withConflicts } from "./health.js";

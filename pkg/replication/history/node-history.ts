@@ -2,6 +2,7 @@ import { beginsHistory, isNoSpace, type NodeId, type Term } from "../../base/ind
 import type { Logger, Random } from "../../runtime/index.js";
 import type { FormatInfo } from "../ports/index.js";
 import type { HistoryConflict } from "../replicator.js";
+import type { BookmarkTimelines } from "./bookmarks.js";
 import { type History, historyUpTo, TIMELINES_MAX, type TimelineCause } from "./history.js";
 import {
   HISTORY_FILE,
@@ -63,6 +64,18 @@ export class NodeHistory {
     const history = historyOfLog(log, this.#stored);
     if (history.origin === null || (level?.current?.level ?? 0) < HISTORY_LEVEL) return history;
     return { ...history, origin: { ...history.origin, isFinal: true } };
+  }
+
+  bookmarkTimelines(): BookmarkTimelines {
+    const { own, followed } = this.#stored;
+    const { log, level } = this.#deps;
+    const format = level?.current;
+    return {
+      own:
+        own.last > log.last.index && followed === null ? own.timelines : this.current().timelines,
+      leader: (followed ?? own).timelines,
+      isActive: format === undefined || format.level >= HISTORY_LEVEL,
+    };
   }
 
   /** HI-2: starts a timeline at the end of the log, before this node appends to it. */

@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, it } from "vitest";
+import { latestBookmark, parseBookmark } from "../../../pkg/service/index.js";
 import type { Queries } from "../../../pkg/session/index.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
 import type { RegionStorage } from "../../../pkg/storage/index.js";
@@ -75,6 +76,35 @@ describe.each(["raft", "ha_standby", "multi_region"] as const)("%s: on a followe
       await expect(rows(follower, "CREATE (:T {i: 1})")).rejects.toThrow("have the same i");
     }));
 });
+
+it("HI-11 a bookmark is honoured on every node of its region, and rejected in another", () =>
+  simulate("multi_region", async (simulation) => {
+    const [eu, us] = simulation.clusters.map(({ machines }) => machines.map((one) => one.process));
+    const put = async ({ service }, id) => (await service.write([{ op: "put_node", id }])).bookmark;
+    const count = async ({ queries }, ...bookmarks) => {
+      const options = { after: latestBookmark(bookmarks), level: "ONE" };
+      const format = { kind: "json", jsonFormat: "readable" };
+      return allRows(await queries.run("MATCH (n) RETURN count(n)", {}, format, options));
+    };
+    simulation.setRegionsCut(true);
+    let local = "";
+    for (let n = 0; n < 20; n += 1) local = await put(us[0], `us${n}`);
+    for (const [at, writer] of eu.entries()) {
+      const bookmark = await put(writer, `eu${at}`);
+      const released = bookmark.slice(0, bookmark.lastIndexOf(":"));
+      for (const reader of eu) {
+        expect(await count(reader, bookmark)).toEqual([[at + 1]]);
+        expect(await count(reader, released)).toEqual([[at + 1]]);
+      }
+      for (const reader of us) {
+        const rejected = { code: "INVALID", details: { field: "after" } };
+        await expect(count(reader, bookmark)).rejects.toMatchObject(rejected);
+        await expect(count(reader, bookmark, local)).rejects.toMatchObject(rejected);
+        const request = { after: parseBookmark(bookmark), signal: new AbortController().signal };
+        await expect(reader.service.changes(request)).rejects.toMatchObject({ code: "COMPACTED" });
+      }
+    }
+  }));
 
 describe("concurrent statements in two regions", () => {
   /** Runs one statement in each region during a partition, and then `inspect` in both. */

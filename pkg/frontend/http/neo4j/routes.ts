@@ -1,6 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import type { JsonValue } from "../../../base/index.js";
-import { type ReplicationError, toBookmark } from "../../../service/index.js";
+import type { ReplicationError } from "../../../service/index.js";
 import {
   type DatabaseName,
   databaseNamed,
@@ -80,7 +80,7 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
     const data = await dataOf(context, call, handler).catch((error: unknown) => {
       throw handler.withOutcome(error);
     });
-    return { ...data, bookmarks: [toBookmark(handler.bookmark)] };
+    return { ...data, bookmarks: [context.service.bookmark(handler.bookmark)] };
   });
   add("POST", "/tx", "Begin an explicit transaction", (call, parsed) =>
     transactions.begin(call, parsed, (transaction) => run(transaction, call, parsed)),
@@ -98,7 +98,7 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
     (call, parsed) =>
       transactions.use(call, async (transaction) => {
         const data = await run(transaction, call, parsed);
-        return { ...data, bookmarks: [toBookmark(await transaction.commit())] };
+        return { ...data, bookmarks: [context.service.bookmark(await transaction.commit())] };
       }),
   );
   add("DELETE", "/tx/:id", "Roll back the transaction", (call) =>

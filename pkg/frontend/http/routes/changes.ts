@@ -7,7 +7,7 @@ import {
   toLogIndex,
   withCanonicalIntegers,
 } from "../../../base/index.js";
-import { type Change, parseBookmark, toBookmark } from "../../../service/index.js";
+import { type Change, parseBookmark } from "../../../service/index.js";
 import type { JsonFormat } from "../../../values/index.js";
 import type { HttpContext } from "../context.js";
 import { serializeResponse } from "../plain-data.js";
@@ -22,14 +22,14 @@ import { ANY, TYPES_QUERY } from "../schemas.js";
 /** How a stream format encodes a change, an error and a heartbeat. */
 interface Framing {
   readonly type: string;
-  readonly change: (change: Change, jsonFormat: JsonFormat) => string;
+  readonly change: (change: Change, bookmark: string, jsonFormat: JsonFormat) => string;
   readonly error: (problem: string) => string;
   readonly heartbeat: string;
 }
 
-function serializeChange(change: Change, jsonFormat: JsonFormat): string {
+function serializeChange(change: Change, bookmark: string, jsonFormat: JsonFormat): string {
   const { index, requestId, effects } = change;
-  const body = { index, bookmark: toBookmark(change), requestId, effects };
+  const body = { index, bookmark, requestId, effects };
   return withCanonicalIntegers(serializeResponse(body, jsonFormat));
 }
 
@@ -38,20 +38,20 @@ function serializeChange(change: Change, jsonFormat: JsonFormat): string {
  * parse the id as a number. After a restore from a snapshot, log indexes can repeat, so the id is
  * then a bookmark: a token that encodes both index and term.
  */
-function toEventId(change: Change): string {
-  return isTermOfNewHistory(change.term) ? toBookmark(change) : String(change.index);
+function toEventId(change: Change, bookmark: string): string {
+  return isTermOfNewHistory(change.term) ? bookmark : String(change.index);
 }
 
 const NDJSON: Framing = {
   type: "application/x-ndjson; charset=utf-8",
-  change: (change, jsonFormat) => `${serializeChange(change, jsonFormat)}\n`,
+  change: (change, bookmark, jsonFormat) => `${serializeChange(change, bookmark, jsonFormat)}\n`,
   error: (problem) => `{"error":${problem}}\n`,
   heartbeat: "",
 };
 const SERVER_SENT_EVENTS: Framing = {
   type: "text/event-stream; charset=utf-8",
-  change: (change, jsonFormat) =>
-    `id: ${toEventId(change)}\nevent: change\ndata: ${serializeChange(change, jsonFormat)}\n\n`,
+  change: (change, bookmark, jsonFormat) =>
+    `id: ${toEventId(change, bookmark)}\nevent: change\ndata: ${serializeChange(change, bookmark, jsonFormat)}\n\n`,
   // Send the error as a `problem` event before the `error` event. `EventSource` also fires `error`
   // for a lost connection, so a client could not tell the two apart by that event.
   error: (problem) => `event: problem\ndata: ${problem}\n\nevent: error\ndata: ${problem}\n\n`,
@@ -143,7 +143,8 @@ async function stream(
     for await (const batch of batches) {
       for (const change of batch) {
         checkAccess();
-        if (!(await out.write(framing.change(change, jsonFormat)))) return;
+        const bookmark = context.service.bookmark(change);
+        if (!(await out.write(framing.change(change, bookmark, jsonFormat)))) return;
       }
     }
     checkAccess();

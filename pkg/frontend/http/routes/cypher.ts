@@ -1,7 +1,6 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply } from "fastify";
 import { withCanonicalIntegers } from "../../../base/index.js";
-import { toBookmark } from "../../../service/index.js";
 import {
   type CommittedResult,
   type Queries,
@@ -75,7 +74,7 @@ async function handleQuery(context: HttpContext, queries: Queries, call: RouteCa
   const options = withTag(transactionOptions(context, call, parsed), stringParam(query, "tag"));
   const result = await queries.run(parsed.statement, parsed.parameters, format, options);
   reply
-    .header("nornic-bookmark", toBookmark(result.bookmark))
+    .header("nornic-bookmark", context.service.bookmark(result.bookmark))
     .header("nornic-served-by", context.service.nodeId);
   if (request.raw.headers.accept?.includes("application/x-ndjson")) {
     await stream(context, reply, result);

@@ -1,5 +1,5 @@
 import type { FastifyInstance } from "fastify";
-import { ROLES, toBookmark, type UserInfo, type UserRequest } from "../../../service/index.js";
+import { ROLES, type UserInfo, type UserRequest } from "../../../service/index.js";
 import type { HttpContext } from "../context.js";
 import { principalOf } from "../principal.js";
 import { invalid } from "../query-string.js";
@@ -143,7 +143,7 @@ async function change(context: HttpContext, route: UserRoute, call: RouteCall): 
   const receipt = await transaction.commit();
   sendJson(reply, route.status ?? 200, {
     user: user && toJson(user),
-    bookmark: receipt && toBookmark(receipt),
+    bookmark: receipt && context.service.bookmark(receipt),
     warning: transaction.warning,
   });
 }

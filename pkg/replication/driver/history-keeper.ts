@@ -1,0 +1,93 @@
+import type { JsonValue, LogIndex, Term } from "../../base/index.js";
+import { ReplicationError } from "../errors.js";
+import {
+  type BookmarkTimelines,
+  conflictReason,
+  encodeHistory,
+  type HistoryGate,
+  historyHealth,
+  historyUpTo,
+  isWriter,
+  type NodeHistory,
+  type TimelineCause,
+  withConflicts,
+} from "../history/index.js";
+import type { Entry, LogStore } from "../ports/index.js";
+import type { Health, Mode } from "../replicator.js";
+import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
+import type { CoreView } from "./effects.js";
+
+export interface HistoryKeeperDeps {
+  readonly mode: Mode;
+  readonly history: NodeHistory;
+  readonly historyGate?: HistoryGate | undefined;
+  readonly log: LogStore;
+  readonly level?: FormatLevelCache | undefined;
+  view(): CoreView;
+  causeOf(first: Entry): TimelineCause;
+  publish(timelines: BookmarkTimelines): void;
+}
+
+/** Begins a node's timelines, and reports its history to its client and in its status. */
+export class HistoryKeeper {
+  readonly #deps: HistoryKeeperDeps;
+  #published = { revision: -1, term: -1, level: -1 };
+
+  constructor(deps: HistoryKeeperDeps) {
+    this.#deps = deps;
+  }
+
+  /** HI-2: a standalone node keeps its term, so each start begins a timeline. */
+  starting(): void {
+    const { mode, history, log } = this.#deps;
+    if (mode !== "standalone") return;
+    history.begin(Math.max(1, log.hardState.term, log.last.term) as Term, "start");
+  }
+
+  /** HI-2: call before the first entry of a term is appended. */
+  onNewTerm(first: Entry): void {
+    const { mode, history, view, causeOf } = this.#deps;
+    if (mode !== "standalone" && isWriter(view())) history.begin(first.term, causeOf(first));
+  }
+
+  /** Call before the client gets a position, so that it knows that position's timeline. */
+  publishIfChanged(): void {
+    const { history, log, publish } = this.#deps;
+    const { revision } = history;
+    const { term } = log.last;
+    const level = this.#deps.level?.current?.level ?? 0;
+    const before = this.#published;
+    if (revision === before.revision && term === before.term && level === before.level) return;
+    this.#published = { revision, term, level };
+    publish(history.bookmarkTimelines());
+  }
+
+  encodedUpTo(index: LogIndex): JsonValue {
+    return encodeHistory(historyUpTo(this.#deps.history.current(), index));
+  }
+
+  /** HI-8: why a conflict of histories keeps this node from serving; undefined if none does. */
+  isolation(): string | undefined {
+    const { historyGate } = this.#deps;
+    return historyGate?.isIsolated ? conflictReason(historyGate.conflicts, true) : undefined;
+  }
+
+  isolationError(): ReplicationError | undefined {
+    const reason = this.isolation();
+    if (reason === undefined) return undefined;
+    return new ReplicationError("NO_LEADER", reason, { hint: "nornicctl rejoin" });
+  }
+
+  health(peers: Health["peers"]): Partial<Health> {
+    const { mode, history, historyGate, level, view } = this.#deps;
+    const committed = historyUpTo(history.current(), view().commitIndex);
+    const conflicts = historyGate?.conflicts ?? [];
+    return {
+      history: historyHealth({ mode, committed, conflicts, format: level?.current }),
+      ...(conflicts.length > 0 && {
+        reason: conflictReason(conflicts, false),
+        peers: withConflicts(peers, conflicts, mode),
+      }),
+    };
+  }
+}
