@@ -1,7 +1,7 @@
 import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
 import { type CommandResult, timeText } from "../output.js";
-import { list, show } from "../response-fields.js";
+import { list, object, show } from "../response-fields.js";
 import { leaderOf } from "./member.js";
 
 /**
@@ -25,7 +25,16 @@ export async function promote(client: Client, options: PromoteOptions): Promise<
   };
   const result = await post(client, "/admin/promote", body);
   const already = result.already === true ? "already " : "";
-  return done(client, result, `this node is ${already}primary, in epoch ${show(result.term)}`);
+  const text = `this node is ${already}primary, in epoch ${show(result.term)}`;
+  return done(client, result, `${text}${await syncModeNote(client)}`);
+}
+
+/** A promotion succeeds without a standby, but `sync` accepts no write then. */
+async function syncModeNote(client: Client): Promise<string> {
+  const health: Json = await client.json("/health", { alsoOk: [503] }).catch(() => ({}));
+  const { reason } = object(health.replication);
+  if (reason !== "no standby is in sync") return "";
+  return `\nwrites are refused while ${reason}\nnext: start a standby, or use cluster.ha.sync_fallback`;
 }
 
 /**

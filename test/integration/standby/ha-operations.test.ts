@@ -93,6 +93,47 @@ describe("operating a pair", () => {
     );
   });
 
+  it("HA-33 promote says that a sync primary refuses writes without its standby", async () => {
+    await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "sync" } });
+    await pair.kill("a");
+    const promote = () => nornicctl("b", "promote", "--force", "--others-stopped");
+    const out = await until("b is promoted", async () => {
+      const result = await promote();
+      return result.code === 0 && result.out;
+    });
+    expect(out).toContain("sync_fallback");
+    expect(await promote()).toMatchObject({ code: 1, err: expect.stringContaining("sync_fallback") });
+  });
+
+  it("HB-32 a salvage replay does not overwrite a user that has changed since", async () => {
+    await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
+    const cypher = (at: string, statement: string) =>
+      until(statement, async () => {
+        const { status } = await httpRequest(`${pair.node(at).url}/query`, "POST", { statement });
+        return status === 200;
+      });
+    const names = ["app", "other"];
+    for (const name of names) await cypher("a", `CREATE USER ${name} SET PASSWORD 'password0'`);
+    const { applied_index: shared } = await pair.health("a");
+    await until("b has the users", async () => (await pair.health("b")).applied_index >= shared);
+    await pair.kill("b");
+    for (const name of names) await cypher("a", `ALTER USER ${name} SET PASSWORD 'password1'`);
+    await pair.kill("a");
+    await pair.start("b", "standby");
+    await until("b is promoted", async () => {
+      return (await nornicctl("b", "promote", "--force", "--others-stopped")).code === 0;
+    });
+    await cypher("b", "ALTER USER app SET PASSWORD 'password2'");
+    await pair.start("a", "primary");
+    await pair.streams("a");
+    const [file] = JSON.parse((await nornicctl("a", "--json", "salvage", "list")).out).files;
+    const { out } = await nornicctl("a", "--json", "salvage", "replay", file.id);
+    expect(JSON.parse(out)).toMatchObject({
+      applied: 1,
+      refused: [{ code: "VERSION_MISMATCH", message: expect.stringContaining('"app"') }],
+    });
+  });
+
   it("HB-60 history reports a failover with epoch, time, cause and salvaged writes, also after a restart", async () => {
     const startMs = Date.now();
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
