@@ -47,7 +47,7 @@ function print(lines: readonly string[]): void {
   process.stdout.write(lines.map((line) => `${line}\n`).join(""));
 }
 
-async function selectEngines(directory: string): Promise<EngineSpec[]> {
+async function selectEngines(): Promise<EngineSpec[]> {
   const engines: EngineSpec[] = [];
   const current = {
     kind: "library",
@@ -60,7 +60,7 @@ async function selectEngines(directory: string): Promise<EngineSpec[]> {
     })),
   );
   if (ENGINES.test(BASELINE)) {
-    const program = await buildReleased(path.join(directory, BASELINE), BASELINE, ROOT);
+    const program = await buildReleased(BASELINE, ROOT);
     const module = new URL("../../pkg/index.js", pathToFileURL(program)).href;
     engines.push({ name: BASELINE, kind: "library", module });
   }
@@ -131,7 +131,7 @@ export async function run(): Promise<void> {
   const statements = STATEMENTS.filter(({ name, group }) => CASES.test(name) || CASES.test(group));
   const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
   try {
-    const results = (await selectEngines(directory)).map((engine) => {
+    const results = (await selectEngines()).map((engine) => {
       const isCurrent = VARIANTS.some(({ name }) => name === engine.name);
       const store = `${isCurrent ? "this-build" : engine.name}-${PEOPLE}`;
       const dataDir = path.resolve(process.env.BENCH_KEEP ?? directory, store);

@@ -21,7 +21,7 @@ let released: string;
 let running: { close(): Promise<void> } | undefined;
 
 beforeAll(async () => {
-  released = await buildReleased(path.join(folder, "released"));
+  released = await buildReleased("cd62eb7");
 });
 afterEach(() => running?.close());
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -142,7 +142,7 @@ it(
   "UP-4 MR-29 a region of the second release exchanges data at level 2; level 3 merges the schemas",
   HISTORY,
   async () => {
-    const program = await buildReleased(path.join(folder, "second"), "12f5ee3");
+    const program = await buildReleased("12f5ee3");
     const regions = await RegionsCluster.make(path.join(folder, "schemas"), {
       nodes: { eu: 1, us: 1 },
     });

@@ -7,20 +7,13 @@ import { NORNICCTL, type Nornicd, startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
 import { buildReleased } from "../harness/released.js";
-import { RELEASES, type Release, releasedFile, unpackReleased } from "../harness/released-files.js";
+import { LAYOUT_1_RELEASES, releasedFile, unpackReleased } from "../harness/released-files.js";
 import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 import { replicasConverge, writeEveryKind } from "../harness/workloads/upgrade-workload.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "downgrade-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
-
-const programs = new Map<Release, Promise<string>>();
-function programOf(release: Release): Promise<string> {
-  const program = programs.get(release) ?? buildReleased(path.join(folder, release), release);
-  programs.set(release, program);
-  return program;
-}
 
 async function start(dataDir: string, program?: string): Promise<Nornicd> {
   const node = await startNornicd({ dataDir, program });
@@ -51,11 +44,11 @@ async function contentOf({ url }: Nornicd): Promise<unknown> {
   return responses.map(({ body }) => body.items ?? body.properties);
 }
 
-it.for(RELEASES)(
+it.for(LAYOUT_1_RELEASES)(
   "ST-82 %s refuses a converted store, and opens it after upgrade revert",
   requires("history"),
   async (release) => {
-    const program = await programOf(release);
+    const program = await buildReleased(release);
     const dataDir = unpackReleased(release, "standalone", path.join(folder, `data-${release}`));
     const revert = () => runNode([NORNICCTL, "upgrade", "revert", "--data-dir", dataDir]);
     const current = await start(dataDir);
@@ -102,7 +95,7 @@ it(
     await writeEveryKind(leader.url, 1);
     await writeVector(leader.url);
 
-    cluster.programs.set("n2", await programOf("12f5ee3"));
+    cluster.programs.set("n2", await buildReleased("12f5ee3"));
     const member = await cluster.start("n2", []);
     const address = cluster.environment("n2", []).NORNICDB_CLUSTER_BIND_ADDR as string;
     const added = await nornicctl("--endpoint", leader.url, "member", "add", "n2", address);

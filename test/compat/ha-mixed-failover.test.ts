@@ -24,7 +24,7 @@ it.for(["cd62eb7", "12f5ee3"] as const)(
   "HA-40 release %s rejoins a primary that has skipped indexes, and takes its role back",
   { ...requires("history"), timeout: 180_000 },
   async (release, { expect }) => {
-    const program = await buildReleased(path.join(folder, "released"), release);
+    const program = await buildReleased(release);
     const environment = { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
     const mixed = await HaPair.make(folder, { witness: true, environment });
     pair = mixed;

@@ -14,7 +14,7 @@ import {
   type SqliteStorage,
 } from "../../pkg/storage/index.js";
 import { ROOT } from "../harness/nornicd.js";
-import { RELEASES, unpackReleased } from "../harness/released-files.js";
+import { LAYOUT_1_RELEASES, unpackReleased } from "../harness/released-files.js";
 import { seededRandom } from "../support/index.js";
 import { storeFormat, storeRows } from "../support/store-rows.js";
 
@@ -70,7 +70,7 @@ async function killConversion(file: string, opener: string, delayMs?: number): P
 const recordsOf = (file: string) =>
   Object.entries(storeRows(file)).filter(([table]) => !VOLATILE.includes(table));
 
-describe.each(RELEASES)("a store of %s", (release) => {
+describe.each(LAYOUT_1_RELEASES)("a store of %s", (release) => {
   it.each(STORES)(
     `ST-80 converts whole when killed at ${KILLS} random points: %s`,
     async (name) => {

@@ -89,7 +89,7 @@ describe("a cluster with a member on 12f5ee3", requires("history"), () => {
     // The long timeout keeps a loaded machine from changing the leader.
     const environment = { ...QUERY_LISTENERS, NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "3s" };
     cluster = await RaftCluster.make(folder, IDS, environment);
-    const released = await buildReleased(path.join(folder, "release"), "12f5ee3");
+    const released = await buildReleased("12f5ee3");
     for (const id of IDS) cluster.programs.set(id, released);
     await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
     // A new cluster of that version raises its level by itself only if nothing interrupts it.

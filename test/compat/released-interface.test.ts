@@ -22,6 +22,7 @@ const LINES = [
     [
       ...RELEASES.map((release) => releasedFile(release, "interface.txt")),
       releasedFile("12f5ee3", "interface-more.txt"),
+      releasedFile("20ce6cc", "interface-more.txt"),
     ].flatMap((file) => file.toString().trim().split("\n")),
   ),
 ];

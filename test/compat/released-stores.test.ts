@@ -107,8 +107,8 @@ async function holds(nodes: readonly Nornicd[], release: Release, name: string):
   if (release !== "cd62eb7") {
     const results = releasedJson<Record<string, unknown>>(release, `${name}-queries`);
     for (const node of nodes) {
-      // Indexes and constraints are local to the region that created them, the first one.
-      const hasSchema = name !== "regions" || node === nodes[0];
+      // In 12f5ee3, indexes and constraints are local to the region that created them, the first one.
+      const hasSchema = release !== "12f5ee3" || name !== "regions" || node === nodes[0];
       const statements = Object.keys(results).filter(
         (text) => hasSchema || !text.startsWith("SHOW"),
       );

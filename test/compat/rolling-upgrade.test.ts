@@ -24,7 +24,7 @@ it(
       await cluster.close();
       rmSync(folder, { recursive: true, force: true });
     });
-    const released = await buildReleased(path.join(folder, "released"), "12f5ee3");
+    const released = await buildReleased("12f5ee3");
     for (const id of IDS) cluster.programs.set(id, released);
     await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
     const url = (id: string) => cluster.node(id).url;

@@ -1,6 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { clusterEnvironments, type Environment } from "../harness/embedded-cluster.js";
 import { httpRequest } from "../harness/http-request.js";
@@ -20,9 +17,7 @@ it.for(["cd62eb7", "12f5ee3"] as const)(
   "write consistency ALL holds on a follower whose leader runs %s",
   requires("history"),
   async (release) => {
-    const folder = mkdtempSync(path.join(tmpdir(), "released-"));
-    onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-    const program = await buildReleased(folder, release);
+    const program = await buildReleased(release);
     const [a, b, c] = (await clusterEnvironments("raft")) as [
       Environment,
       Environment,

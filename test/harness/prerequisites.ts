@@ -90,8 +90,10 @@ const PREREQUISITES = {
       existsSync("/proc/mounts") && /^\S+ \S+ cgroup2 /m.test(readFileSync("/proc/mounts", "utf8")),
   },
   history: {
-    description: "the releases cd62eb7 and 12f5ee3 in the git history (git fetch --unshallow)",
-    isMet: () => ["cd62eb7", "12f5ee3"].every((id) => succeeds("git", "cat-file", "-e", id)),
+    description:
+      "the releases cd62eb7, 12f5ee3 and 20ce6cc in the git history (git fetch --unshallow)",
+    isMet: () =>
+      ["cd62eb7", "12f5ee3", "20ce6cc"].every((id) => succeeds("git", "cat-file", "-e", id)),
   },
   tck: {
     description: `the openCypher TCK in ${TCK_DIRECTORY} (or set TCK_DIR)`,

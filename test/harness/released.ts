@@ -1,35 +1,63 @@
-import { spawnSync } from "node:child_process";
-import { copyFileSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
+import { execFile, execFileSync } from "node:child_process";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from "node:fs";
 import path from "node:path";
+import { promisify } from "node:util";
 import { build } from "esbuild";
 import { ROOT } from "./nornicd.js";
-
-/** Releases whose stored and wire formats stay supported. They apply format levels 1 and 2. */
-type Release = "cd62eb7" | "12f5ee3";
+import { LAYOUT_1_RELEASES, type Release } from "./released-files.js";
 
 /**
- * Builds a release from the git history, against the packages installed in this checkout.
- * Callers declare `requires("history")`.
+ * Builds a release from the git history, against the packages installed in this checkout. The build
+ * is cached in `dist/released`. Callers declare `requires("history")`.
  * @param root - the checkout, for a caller that runs from `dist`
  * @returns the path of its `nornicd` entry point
  */
-export async function buildReleased(
-  folder: string,
-  release: Release = "cd62eb7",
-  root: string = ROOT,
-): Promise<string> {
-  const args = ["-C", root, "archive", release, "pkg", "cmd", "package.json"];
-  const archive = spawnSync("git", args, { maxBuffer: 256 * 1024 * 1024 });
-  if (archive.status !== 0) throw new Error(`git archive: ${archive.stderr}`);
-  mkdirSync(folder, { recursive: true });
-  const unpacked = spawnSync("tar", ["-x", "-C", folder], { input: archive.stdout });
-  if (unpacked.status !== 0) throw new Error(`tar: ${unpacked.stderr}`);
-  const sources = readdirSync(folder, { recursive: true, encoding: "utf8" })
-    .filter((file) => file.endsWith(".ts") && !file.endsWith(".test.ts"))
-    .map((file) => path.join(folder, file));
-  const [outdir, outbase] = [path.join(folder, "dist"), folder];
-  await build({ entryPoints: sources, outdir, outbase, format: "esm", target: "node20.19" });
+export async function buildReleased(release: Release, root: string = ROOT): Promise<string> {
+  const folder = path.join(root, "dist/released", release);
+  const program = path.join(folder, "dist/cmd/nornicd/main.js");
+  if (existsSync(program)) return program;
+  mkdirSync(path.dirname(folder), { recursive: true });
+  const staging = mkdtempSync(`${folder}-`);
+  try {
+    const input = execFileSync("git", ["-C", root, "archive", release], { maxBuffer: 2 ** 28 });
+    execFileSync("tar", ["-x", "-C", staging], { input });
+    symlinkSync(path.join(root, "node_modules"), path.join(staging, "node_modules"));
+    await (LAYOUT_1_RELEASES.includes(release) ? transpile(staging) : bundle(staging));
+    // Linters and test runners must not find a second set of sources and configuration files.
+    for (const name of readdirSync(staging))
+      if (name !== "dist" && name !== "package.json")
+        rmSync(path.join(staging, name), { recursive: true });
+    renameSync(staging, folder);
+  } catch (error) {
+    rmSync(staging, { recursive: true, force: true });
+    // A concurrent test file may have finished the same build first.
+    if (!existsSync(program)) throw error;
+  }
+  return program;
+}
+
+async function transpile(folder: string): Promise<void> {
+  const entryPoints = ["pkg", "cmd"].flatMap((top) =>
+    readdirSync(path.join(folder, top), { recursive: true, encoding: "utf8" })
+      .filter((file) => file.endsWith(".ts") && !file.endsWith(".test.ts"))
+      .map((file) => path.join(folder, top, file)),
+  );
+  const outdir = path.join(folder, "dist");
+  await build({ entryPoints, outdir, outbase: folder, format: "esm", target: "node20.19" });
   copyFileSync(path.join(folder, "package.json"), path.join(outdir, "package.json"));
-  symlinkSync(path.join(root, "node_modules"), path.join(folder, "node_modules"));
-  return path.join(outdir, "cmd/nornicd/main.js");
+}
+
+/** Runs the release's own bundler. */
+async function bundle(cwd: string): Promise<void> {
+  const script = 'import("./tools/bundle.mjs").then(({ bundle }) => bundle(process.cwd()))';
+  await promisify(execFile)(process.execPath, ["--eval", script], { cwd });
 }

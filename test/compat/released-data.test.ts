@@ -1,0 +1,84 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { afterAll, describe, expect, it, onTestFinished } from "vitest";
+import { httpRequest } from "../harness/http-request.js";
+import { openStateMachine } from "../harness/library.js";
+import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
+import { releasedFile, unpackReleased } from "../harness/released-files.js";
+import { runNode } from "../harness/run-program.js";
+import { until } from "../harness/until.js";
+
+const RELEASE = "20ce6cc";
+const SUMMARY = "MATCH (a:Item)-[r:NEXT]->() RETURN count(*), sum(a.n), toString(max(r.on))";
+const SUMMARY_ROWS = [[10, 55, "2024-02-20"]];
+
+const folder = mkdtempSync(path.join(tmpdir(), "released-data-"));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const unpack = (name: string) => unpackReleased(RELEASE, name, path.join(folder, name));
+
+async function start(dataDir: string, environment: Record<string, string> = {}): Promise<string> {
+  const node = await startNornicd({ dataDir, environment });
+  onTestFinished(async () => void (await node.kill("SIGKILL")));
+  await until(
+    "the node is ready",
+    async () => (await httpRequest(`${node.url}/readyz`)).status === 200,
+  );
+  return node.url;
+}
+
+async function expectGraphAndViewer(dataDir: string): Promise<void> {
+  const url = await start(dataDir, { NORNICDB_AUTH: "admin:fixture-admin" });
+  const run = (statement: string, password = "fixture-viewer") =>
+    httpRequest(
+      `${url}/query`,
+      "POST",
+      { statement },
+      { authorization: `Basic ${btoa(`viewer:${password}`)}` },
+    );
+  expect((await run(SUMMARY)).body.rows).toEqual(SUMMARY_ROWS);
+  expect((await run("CREATE ()")).status).toBe(403);
+  expect((await run(SUMMARY, "another-password")).status).toBe(401);
+}
+
+describe(`data written by ${RELEASE} opens intact`, () => {
+  it("an export", async () => {
+    const file = path.join(folder, "export.jsonl");
+    writeFileSync(file, releasedFile(RELEASE, "export.jsonl"));
+    const url = await start(path.join(folder, "imported"));
+    const { code, err } = await runNode([NORNICCTL, "--endpoint", url, "import", file]);
+    expect(code, err).toBe(0);
+    const { body } = await httpRequest(`${url}/query`, "POST", { statement: SUMMARY });
+    expect(body.rows).toEqual(SUMMARY_ROWS);
+  });
+
+  it("a store with a user", () => expectGraphAndViewer(unpack("users")));
+
+  it("an encrypted continuous backup", async () => {
+    const dataDir = path.join(folder, "restored");
+    const { code, err } = await runNode(
+      [NORNICCTL, "restore", "--from", `file://${unpack("backup")}`, "--data-dir", dataDir],
+      { NORNICDB_BACKUP_ENCRYPTION_KEY: Buffer.alloc(32, 7).toString("base64") },
+    );
+    expect(code, err).toBe(0);
+    await expectGraphAndViewer(dataDir);
+  });
+
+  it("a defined state machine, with the request ids of its snapshot and of its log", async () => {
+    const definition = {
+      initial: () => ({ counts: new Map<string, number>() }),
+      apply({ counts }: { counts: Map<string, number> }, { key }: { key: string }): number {
+        const count = (counts.get(key) ?? 0) + 1;
+        counts.set(key, count);
+        return count;
+      },
+    };
+    const node = await openStateMachine(definition, { dataDir: unpack("state-machine") });
+    onTestFinished(() => node.close());
+    const retry = (requestId: string) => node.apply({ key: "k0" }, { requestId });
+    expect(await retry("r4")).toMatchObject({ result: 2, replayed: true });
+    expect(await retry("r36")).toMatchObject({ result: 10, replayed: true });
+    const counts = await node.read((state) => Object.fromEntries(state.counts));
+    expect(counts).toEqual({ k0: 10, k1: 10, k2: 10, k3: 10 });
+  });
+});

@@ -1,0 +1,220 @@
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import {
+  LocalCluster,
+  loopbackAddresses,
+  type Topology,
+} from "../../cmd/testing/launcher/index.js";
+import {
+  LEVEL_NEWEST,
+  openRegionStorage,
+  openSqliteStorage,
+  type SqliteStorage,
+} from "../../pkg/storage/index.js";
+import { httpRequest } from "../harness/http-request.js";
+import { NORNICCTL, NORNICD } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
+import { buildReleased } from "../harness/released.js";
+import { runNode } from "../harness/run-program.js";
+import { until } from "../harness/until.js";
+
+const RELEASED_LEVEL = 7;
+const PATIENT = { timeout: 120_000, interval: 100 };
+
+interface Shape {
+  readonly topology: Topology;
+  /** The nodes that share a log. The backup of the first group is restored. */
+  readonly groups: readonly (readonly string[])[];
+}
+
+const SHAPES: readonly Shape[] = [
+  { topology: { mode: "standalone" }, groups: [["a"]] },
+  { topology: { mode: "raft", voters: ["a", "b", "c"] }, groups: [["a", "b", "c"]] },
+  { topology: { mode: "ha_standby", members: ["a", "b"], witness: "w" }, groups: [["a", "b"]] },
+  {
+    topology: { mode: "multi_region", regions: { eu: ["a", "b"], us: ["c"] } },
+    groups: [["a", "b"], ["c"]],
+  },
+];
+
+/** Creates nodes through each server. A write is retried until it is acknowledged. */
+function startWriters(cluster: LocalCluster, ids: readonly string[]) {
+  const acknowledged: string[] = [];
+  let isRunning = true;
+  const loops = ids.map(async (id) => {
+    for (let n = 0; isRunning; n += 1) {
+      const key = `${id}-${n}`;
+      const body = { statement: "CREATE (:Written {key: $key})", parameters: { key } };
+      const write = () =>
+        httpRequest(`${cluster.node(id).url}/query`, "POST", body, { "idempotency-key": key });
+      await until(`${key} is acknowledged`, async () => (await write()).status === 200, 2_400);
+      acknowledged.push(key);
+      await new Promise((resolve) => setTimeout(resolve, 50));
+    }
+  });
+  const finished = Promise.all(loops);
+  finished.catch(() => {});
+  onTestFinished(() => {
+    isRunning = false;
+  });
+  return {
+    acknowledged,
+    async waitForEach(): Promise<void> {
+      const from = acknowledged.length;
+      const isWaiting = (id: string) =>
+        acknowledged.slice(from).filter((key) => key.startsWith(id)).length < 2;
+      await expect.poll(() => ids.filter(isWaiting), PATIENT).toEqual([]);
+    },
+    async stop(): Promise<string[]> {
+      isRunning = false;
+      await finished;
+      return acknowledged.toSorted();
+    },
+  };
+}
+
+async function keysAt(url: string): Promise<string[]> {
+  const statement = "MATCH (n:Written) RETURN n.key";
+  const { body } = await httpRequest(`${url}/query`, "POST", { statement, consistency: "ONE" });
+  return body.rows.flat().sort();
+}
+
+async function keysIn(store: SqliteStorage): Promise<string[]> {
+  const at = await store.getWALPosition();
+  const keys: string[] = [];
+  let cursor: string | undefined;
+  do {
+    const page = await store.findNodes({ label: "Written", limit: 1_000, cursor }, at);
+    keys.push(...page.items.map(({ properties }) => String(properties.key)));
+    cursor = page.cursor;
+  } while (cursor !== undefined);
+  return keys.sort();
+}
+
+it.for(SHAPES)(
+  "UP-1 $topology.mode: an upgrade from 20ce6cc, a downgrade and a finished upgrade keep every write and the backup",
+  { ...requires("history"), timeout: 900_000 },
+  async ({ topology, groups }) => {
+    const released = await buildReleased("20ce6cc");
+    const directory = mkdtempSync(path.join(tmpdir(), "upgrade-"));
+    const ids = groups.flat();
+    const processes = topology.mode === "ha_standby" ? ["w", ...ids] : ids;
+    const backup = `file://${directory}/backup`;
+    const cluster = new LocalCluster({
+      topology,
+      addresses: await loopbackAddresses(processes),
+      directory,
+      environment: (id) => (id === "w" ? {} : { NORNICDB_BACKUP_URL: backup }),
+      process: { program: NORNICD },
+    });
+    onTestFinished(async ({ task }) => {
+      if (task.result?.state === "fail")
+        for (const id of processes)
+          process.stderr.write(`${id}:\n${cluster.log(id).slice(-4_000)}`);
+      await cluster.destroy();
+    });
+    const get = async (id: string, route: string) =>
+      (await httpRequest(`${cluster.node(id).url}${route}`)).body;
+    const reachLevel = async (level: number) => {
+      for (const id of ids)
+        await expect.poll(() => get(id, "/admin/upgrade"), PATIENT).toMatchObject({ level });
+    };
+    const becomeHealthy = async () => {
+      for (const id of ids)
+        await expect
+          .poll(async () => {
+            const { status, replication } = await get(id, "/health");
+            return (
+              (status === "ok" && (replication.role !== "standby" || replication.in_sync)) ||
+              replication
+            );
+          }, PATIENT)
+          .toBe(true);
+    };
+    /** @returns the index that the backup of the group has reached */
+    const archive = async (group: readonly string[] = groups[0] ?? []): Promise<number> => {
+      const health = async () => {
+        const leader = await until("a node leads", () => cluster.findLeader(group));
+        return (await get(leader, "/health")).replication;
+      };
+      const index: number = (await health()).applied_index;
+      await expect
+        .poll(async () => (await health()).backup.archived_index, PATIENT)
+        .toBeGreaterThanOrEqual(index);
+      return index;
+    };
+    const isRegion = topology.mode === "multi_region";
+    const from = ["--from", isRegion ? `${backup}/eu` : backup];
+    const succeed = async (...args: string[]): Promise<string> => {
+      const { code, out, err } = await runNode(args);
+      expect(code, out + err).toBe(0);
+      return out;
+    };
+
+    await Promise.all(processes.map((id) => cluster.launch(id, { program: released })));
+    await reachLevel(RELEASED_LEVEL);
+    await becomeHealthy();
+    const writers = startWriters(cluster, ids);
+    await writers.waitForEach();
+    const earlyKeys = writers.acknowledged.filter((key) => key.startsWith("a"));
+    const earlyIndex = await archive();
+
+    const rollTo = async (program: string) => {
+      for (const id of processes) {
+        expect(await cluster.kill(id, "SIGTERM")).toBe(0);
+        await cluster.launch(id, { program });
+        await writers.waitForEach();
+        await becomeHealthy();
+      }
+      for (const group of groups) await archive(group);
+      await reachLevel(RELEASED_LEVEL);
+    };
+    await rollTo(NORNICD);
+    await rollTo(released);
+    await succeed(released.replace(/nornicd(?=.main)/, "nornicctl"), "backup", "verify", ...from);
+    await rollTo(NORNICD);
+    const finish = () =>
+      runNode([NORNICCTL, "--endpoint", cluster.node("a").url, "upgrade", "finish"]);
+    await expect.poll(finish, PATIENT).toMatchObject({ code: 0 });
+    await reachLevel(LEVEL_NEWEST);
+    await writers.waitForEach();
+
+    await cluster.kill("a", "SIGTERM");
+    await expect(cluster.launch("a", { program: released })).rejects.toThrow(
+      /format \d|newer version/,
+    );
+    await cluster.launch("a");
+    await writers.waitForEach();
+    const keys = await writers.stop();
+    for (const id of ids)
+      await expect.poll(() => keysAt(cluster.node(id).url), PATIENT).toEqual(keys);
+    await becomeHealthy();
+    if (ids.length > 1) {
+      const verify = async () =>
+        (await httpRequest(`${cluster.node("a").url}/admin/verify`, "POST")).body;
+      await expect.poll(verify, PATIENT).toMatchObject({ equal: true });
+    }
+    for (const group of groups) await archive(group);
+    await cluster.stopAll("SIGTERM");
+
+    // One history reaches from the entries of 20ce6cc to the last write.
+    await succeed(NORNICCTL, "backup", "verify", ...from);
+    const restore = async (name: string, ...target: string[]): Promise<string[]> => {
+      const dataDir = path.join(directory, name);
+      await succeed(NORNICCTL, "restore", ...from, "--data-dir", dataDir, ...target);
+      const options = { path: path.join(dataDir, "graph.db"), threads: "single" } as const;
+      const store = await (isRegion ? openRegionStorage(options) : openSqliteStorage(options));
+      try {
+        return await keysIn(store);
+      } finally {
+        await store.close();
+      }
+    };
+    expect(await restore("latest")).toEqual(keys);
+    const early = await restore("early", "--position", String(earlyIndex));
+    expect(early).toEqual(expect.arrayContaining(earlyKeys));
+    expect(early.length).toBeLessThan(keys.length);
+  },
+);
