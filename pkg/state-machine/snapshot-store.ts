@@ -8,7 +8,7 @@ import { decodeImage, totalBytes } from "./snapshot-codec.js";
  * A snapshot's file name: a sequence number, then the log index. The index alone does not order the
  * files, because it decreases when a standby discards diverged entries after a failover.
  */
-const SNAPSHOT_NAME = /^(\d{12})-\d+\.snapshot$/;
+export const SNAPSHOT_NAME = /^(\d{12})-\d+\.snapshot$/;
 const TEMPORARY_NAME = "snapshot.tmp";
 const READ_BYTES = 1024 * 1024;
 

@@ -39,8 +39,9 @@ import {
 import { toHaSetup } from "./modes/ha-setup.js";
 import { toNodeSetup } from "./modes/node-setup.js";
 import { toWritePolicy } from "./modes/write-policy.js";
-import { loadOrCreateIdentity, type StoredIdentity } from "./node-identity.js";
+import { loadOrCreateIdentity, type StateKind, type StoredIdentity } from "./node-identity.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
+import { checkStateKind } from "./state-kind.js";
 import { openWorkerChannel } from "./worker-channel.js";
 
 export interface CreateReplicatorOptions {
@@ -137,7 +138,7 @@ export function createReplicatorOn(
     maxLagEntries: config.cluster.maxLagEntries,
     writePolicy: toWritePolicy(config),
     abandonStateMachine: checked && ((idleMs) => checked.abandon(idleMs)),
-    open: openAfterIdentity(system, config, stateMachine, (identity) =>
+    open: openAfterIdentity(system, config, stateMachine, kindOf(storage), (identity) =>
       openOn(system, config, stateMachine, options, limits, identity),
     ),
   };
@@ -183,6 +184,11 @@ function warnOfSnapshotSettings({ logKeeping }: Config, logger: Logger | undefin
   }
 }
 
+function kindOf(storage: StateMachine): StateKind {
+  if (storage instanceof DefinedStateMachine) return "defined";
+  return "getNode" in storage ? "graph" : "custom";
+}
+
 function isBuiltIn(storage: StateMachine & Partial<WriterPortSource>): boolean {
   return storage instanceof OfflineWrites || storage.writerPort !== undefined;
 }
@@ -195,12 +201,18 @@ function openAfterIdentity(
   system: NodeSystem,
   config: Config,
   storage: StateMachine,
+  state: StateKind,
   open: (identity: StoredIdentity) => Promise<OpenChannel>,
 ): OpenChannel {
   return (deliver) => {
     let channel: NodeChannel | undefined;
-    const wanted = { nodeId: config.nodeId, clusterId: config.cluster.clusterId };
-    void loadOrCreateIdentity(wanted, config.cluster.dataDir, system)
+    const wanted = { nodeId: config.nodeId, clusterId: config.cluster.clusterId, state };
+    const load = async (): Promise<StoredIdentity> => {
+      // `openStateMachine` has checked before it created the snapshot directory.
+      if (state !== "defined") checkStateKind(config, state, system.fileSystem);
+      return loadOrCreateIdentity(wanted, config.cluster.dataDir, system);
+    };
+    void load()
       .then(open)
       .then((openChannel) => {
         channel = openChannel(deliver);

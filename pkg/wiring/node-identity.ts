@@ -5,6 +5,10 @@ import type { FileSystem, Random } from "../runtime/index.js";
 export const IDENTITY_FILE = "node.json";
 const FORMAT = 1;
 
+/** The built-in graph, a `defineStateMachine`, or any other `StateMachine`. The names are stored. */
+const STATE_KINDS = ["graph", "defined", "custom"] as const;
+export type StateKind = (typeof STATE_KINDS)[number];
+
 export interface StoredIdentity {
   readonly nodeId: NodeId;
   readonly clusterId: string;
@@ -13,6 +17,8 @@ export interface StoredIdentity {
    * has lost its disk.
    */
   readonly diskId: string;
+  /** Absent if a restore or a release before 0.4.0 created the directory. */
+  readonly state?: StateKind | undefined;
 }
 
 /**
@@ -21,15 +27,20 @@ export interface StoredIdentity {
  * @throws ReplicationError `INVALID` if the directory belongs to another node or cluster (FC-050)
  */
 export async function loadOrCreateIdentity(
-  wanted: { readonly nodeId: string | null; readonly clusterId: string },
+  wanted: {
+    readonly nodeId: string | null;
+    readonly clusterId: string;
+    readonly state?: StateKind;
+  },
   directory: string,
   { fileSystem, random }: { readonly fileSystem: FileSystem; readonly random: Random },
 ): Promise<StoredIdentity> {
   await fileSystem.makeDirectory(directory);
   const identity = resolveIdentity(wanted, directory, { fileSystem, random });
-  if (!fileSystem.exists(`${directory}/${IDENTITY_FILE}`))
-    await writeIdentity(fileSystem, directory, identity);
-  return identity;
+  if (fileSystem.exists(`${directory}/${IDENTITY_FILE}`)) return identity;
+  const created = { ...identity, state: wanted.state };
+  await writeIdentity(fileSystem, directory, created);
+  return created;
 }
 
 /** The stored identity, or a new one that is not stored yet. Throws as `loadOrCreateIdentity` does. */
@@ -108,7 +119,9 @@ export function readIdentity(fileSystem: FileSystem, path: string): StoredIdenti
     const nodeId = typeof stored.node_id === "string" ? parseNodeId(stored.node_id) : undefined;
     const { format, cluster_id: clusterId, disk_id: diskId } = stored;
     const known = typeof clusterId === "string" && typeof diskId === "string" && diskId !== "";
-    if (format === FORMAT && nodeId !== undefined && known) return { nodeId, clusterId, diskId };
+    const state = STATE_KINDS.find((kind) => kind === stored.state);
+    if (format === FORMAT && nodeId !== undefined && known)
+      return { nodeId, clusterId, diskId, state };
     throw new Error(`format ${String(stored.format)}`);
   } catch (cause) {
     throw new ReplicationError(
@@ -137,6 +150,7 @@ export async function writeIdentity(
     node_id: identity.nodeId,
     cluster_id: identity.clusterId,
     disk_id: identity.diskId,
+    state: identity.state,
   };
   try {
     file.write(Buffer.from(`${JSON.stringify(text)}\n`), 0);

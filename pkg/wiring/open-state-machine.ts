@@ -15,6 +15,7 @@ import { databaseFile, openDirectories } from "./data-layout.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
 import { rejoinIfPending } from "./rejoin.js";
 import { type ConfigSources, toConfig } from "./settings/config-sources.js";
+import { checkStateKind } from "./state-kind.js";
 
 /**
  * The default logger: emits errors as process warnings, so that an application without a logger
@@ -72,6 +73,7 @@ export async function openStateMachineOn<State extends object, Command, Result, 
   options: CreateReplicatorOptions & { readonly logger: Logger; readonly onClosed?: () => void },
 ): Promise<ReplicatedStateMachine<State, Command, Result>> {
   const { logger, onClosed } = options;
+  checkStateKind(config, "defined", system.fileSystem);
   const store = await SnapshotStore.open({
     fileSystem: system.fileSystem,
     logger,

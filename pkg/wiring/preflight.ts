@@ -14,6 +14,7 @@ import { checkModeChange } from "./modes/mode-change.js";
 import { crossRegionNodeId, type NodeSetup, toNodeSetup } from "./modes/node-setup.js";
 import { resolveIdentity } from "./node-identity.js";
 import { nodeSystem } from "./node-system.js";
+import { checkStateKind } from "./state-kind.js";
 
 const PROTOCOLS = { bolt: "Bolt", sql: "SQL", http: "HTTP" } as const;
 const ADDRESS_ERRORS: readonly unknown[] = ["EADDRINUSE", "EACCES", "EADDRNOTAVAIL"];
@@ -59,6 +60,7 @@ export async function preflight(config: Config, options: PreflightOptions): Prom
   try {
     const { fileSystem } = system;
     const log = readLog({ directory: setup.logDirectory, fileSystem }, identity.clusterId);
+    checkStateKind(config, "graph", fileSystem);
     checkStoreMode(config, log);
     checkModeChange(setup, log, fileSystem);
   } catch (error) {

@@ -184,7 +184,9 @@ class Comparison {
     const checker = this.#checker;
     const node = now.valueDeclaration;
     // In the source, the type of a parameter with a default does not include `undefined`.
-    const hasDefault = node !== undefined && ts.isParameter(node) && node.initializer !== undefined;
+    const isVariable = (now.flags & ts.SymbolFlags.Property) === 0;
+    const hasDefault =
+      isVariable && node !== undefined && ts.isParameter(node) && node.initializer !== undefined;
     const type = checker.getTypeOfSymbol(now);
     const current = hasDefault ? checker.getNullableType(type, ts.TypeFlags.Undefined) : type;
     return this.#compare(path, checker.getTypeOfSymbol(old), current, direction);
