@@ -86,7 +86,7 @@ it(
   requires("history"),
   async () => {
     await open();
-    const released = await buildReleased(path.join(cluster.directory, "released"), "20ce6cc");
+    const released = await buildReleased("20ce6cc");
     for (const id of INITIAL) cluster.programs.set(id, released);
     await Promise.all(INITIAL.map((id) => cluster.start(id, INITIAL)));
     await cluster.start("n3", [], await write());
