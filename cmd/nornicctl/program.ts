@@ -36,6 +36,7 @@ import {
   regionReadmit,
   regionStatus,
 } from "./commands/region.js";
+import type { RejoinOptions } from "./commands/rejoin/rejoin.js";
 import {
   type PageOptions,
   salvageDiscard,
@@ -149,6 +150,7 @@ function buildProgram(io: Io, print: Print): Command {
   addConflictCommands(program, io, print);
   addWalCommands(program, io, print);
   addDamageCommands(program, io, print);
+  addSetAsideCommands(program, io, print);
   addSnapshotCommands(program, io, print);
   addBackupCommands(program, { io, print, withSettings, count });
   addConfigCommands(program, io, print);
@@ -550,6 +552,49 @@ function addDamageCommands(program: Command, io: Io, print: Print): void {
     .action(async (options: SettingsOptions & { acceptLoss?: boolean }) => {
       const { damageRepair, settingsFrom } = await offlineCommands();
       print(await damageRepair(settingsFrom(options, io), options.acceptLoss === true));
+    });
+}
+
+function addSetAsideCommands(program: Command, io: Io, print: Print): void {
+  const local = async (command: Command) => {
+    const options = command.optsWithGlobals<SettingsOptions & Globals>();
+    // Ignoring the flag would act on another node than the operator named.
+    if (options.endpoint !== undefined) {
+      const cause = "nothing was changed: this command uses the node's files, not --endpoint";
+      const next = "run it on the node, with its --config FILE or --data-dir FOLDER";
+      throw new Failure(EXIT.usage, "USAGE", cause, next);
+    }
+    const commands = await offlineCommands();
+    return { ...commands, loaded: commands.settingsFrom(options, io) };
+  };
+  withSettings(program.command("rejoin"))
+    .description("resolves a forked or foreign history: shows what each side would lose")
+    .option("--yes", "set this node's data aside; a running node does so at its next start")
+    .addOption(new Option("--cancel", "withdraw a pending rejoin").conflicts("yes"))
+    .action(async (options: RejoinOptions, command: Command) => {
+      const { rejoinNode, loaded } = await local(command);
+      print(await rejoinNode(loaded, options));
+    });
+  const setAside = program
+    .command("set-aside")
+    .description("lists and discards the data that repairs, rejoins and restores replaced");
+  withSettings(setAside.command("list"))
+    .description("lists the set-aside data of this node; exit 2 if no further repair can start")
+    .action(async (_options, command: Command) => {
+      const { setAsideList, loaded } = await local(command);
+      print(setAsideList(loaded));
+    });
+  withSettings(setAside.command("extract <name> <file>"))
+    .description("writes a set-aside snapshot to a new file, in its state machine's own format")
+    .action(async (name: string, file: string, _options, command: Command) => {
+      const { setAsideExtract, loaded } = await local(command);
+      print(await setAsideExtract(loaded, name, file));
+    });
+  withSettings(setAside.command("discard <name...>"))
+    .description("deletes set-aside data permanently")
+    .action(async (names: string[], _options, command: Command) => {
+      const { setAsideDiscard, loaded } = await local(command);
+      print(setAsideDiscard(loaded, names));
     });
 }
 

@@ -21,12 +21,25 @@ export interface Identity {
   readonly authenticated: boolean;
 }
 
+export interface HistoryConflict {
+  readonly peer: string;
+  readonly relation: "forked" | "foreign";
+  readonly common_index: number;
+}
+
+interface HistoryHealth {
+  readonly conflicts: readonly HistoryConflict[];
+  readonly inactive: readonly string[];
+}
+
 export interface OwnHealth {
   readonly mode: "standalone" | "ha_standby" | "raft" | "multi_region";
   readonly node_id: string;
   readonly role: string;
   readonly healthy: boolean;
   readonly region: string | null;
+  readonly history?: HistoryHealth;
+  readonly set_aside?: { readonly items: number; readonly blocked: string | null };
 }
 
 export interface Member {
@@ -56,6 +69,7 @@ export interface ClusterStatus {
   readonly commit_index: number;
   readonly term: number;
   readonly regions?: readonly RemoteRegion[];
+  readonly history?: HistoryHealth;
 }
 
 export interface HistoryEvent {

@@ -68,7 +68,7 @@ export function Notice({
   tone,
   children,
 }: {
-  readonly tone: "good" | "warn" | "info";
+  readonly tone: "good" | "warn" | "bad" | "info";
   readonly children: ComponentChildren;
 }) {
   return (

@@ -109,6 +109,10 @@ tests:
         values: "60x20"
       - series: 'nornicdb_conflicts_total{job="nornicdb",instance="n2",strategy="manual"}'
         values: "0x15 1x5"
+      - series: 'nornicdb_history_conflicts{job="nornicdb",instance="n2"}'
+        values: "1x20"
+      - series: 'nornicdb_repair_blocked{job="nornicdb",instance="n2"}'
+        values: "1x20"
       - series: 'nornicdb_backup_age_seconds{job="nornicdb",instance="n2",url="s3://b"}'
         values: "0+30x20"
       - series: 'nornicdb_backup_failing{job="nornicdb",instance="n2",url="s3://b"}'
@@ -129,6 +133,8 @@ tests:
           - {labels: '{alertname="NornicCertificateExpires"}', value: 1}
           - {labels: '{alertname="NornicDataDamaged"}', value: 1}
           - {labels: '{alertname="NornicDataMended"}', value: 1}
+          - {labels: '{alertname="NornicHistoryConflict"}', value: 1}
+          - {labels: '{alertname="NornicRepairBlocked"}', value: 1}
           - {labels: '{alertname="NornicReplicasDiffer"}', value: 1}
           - {labels: '{alertname="NornicMemberAway"}', value: 1}
           - {labels: '{alertname="NornicNodeBehind"}', value: 1}

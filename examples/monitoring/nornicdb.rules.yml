@@ -98,6 +98,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} found and repaired corrupt data"
           action: "Check the machine for disk and memory errors."
+      - alert: NornicHistoryConflict
+        expr: nornicdb_history_conflicts > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} and a peer have forked or foreign histories"
+          action: "Run nornicctl rejoin on that node. It shows what each side would lose. Empty no disk."
+      - alert: NornicRepairBlocked
+        expr: nornicdb_repair_blocked == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is not repaired, because it cannot keep its old data"
+          action: "Run nornicctl set-aside list on that node, and discard what you do not need."
       - alert: NornicReplicasDiffer
         expr: increase(nornicdb_verification_mismatches_total[10m]) > 0
         labels: {severity: critical}

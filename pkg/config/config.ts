@@ -181,7 +181,7 @@ export interface Config {
   readonly nodeId: string | null;
   readonly dataDir: string;
   readonly diskReserveBytes: number;
-  readonly setAsideMaxBytes: number;
+  readonly setAsideMaxBytes?: number | undefined;
   readonly http: HttpConfig;
   readonly scrubIntervalMs: number;
   readonly bolt: BoltConfig;

@@ -24,6 +24,7 @@ export { type ListeningSql, listenSql, type SqlListenerDeps } from "./listeners/
 export { originPolicyOf } from "./listeners/origin-policy.js";
 export { arbiterSettings } from "./modes/arbiter-settings.js";
 export { hasRegionHistory } from "./modes/check-store-mode.js";
+export { hasRunInPair } from "./modes/mode-change.js";
 export { toPeerCredentials } from "./modes/node-setup.js";
 export {
   IDENTITY_FILE,

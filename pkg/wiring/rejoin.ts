@@ -34,6 +34,7 @@ const REPLICATION_FILES = [
   "history.json",
   "members.json",
   "modified-at",
+  "restored-from.json",
   "incoming",
   "installing.json",
   "salvage",

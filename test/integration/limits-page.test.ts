@@ -7,6 +7,7 @@ import { POSTGRES_LIMITS as postgres } from "../../pkg/frontend/postgres/limits.
 import { FULLTEXT_LIMITS as fulltext } from "../../pkg/fulltext/limits.js";
 import { DEFAULT_LIMITS as replication } from "../../pkg/replication/limits.js";
 import { MEMBERS_MAX } from "../../pkg/replication/raft/core/membership.js";
+import { SET_ASIDE_ITEMS_MAX } from "../../pkg/replication/set-aside/index.js";
 import { SERVICE_LIMITS as service } from "../../pkg/service/limits.js";
 import { USER_LIMITS as users } from "../../pkg/service/users/user-request.js";
 import { QUERY_LIMITS as query } from "../../pkg/session/limits.js";
@@ -53,6 +54,11 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
       "default timeout (`NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT`), longer for large writes",
       seconds(replication.commitTimeoutMs),
       "`COMMIT_UNKNOWN`",
+    ],
+    [
+      "items that repairs set aside; `NORNICDB_SET_ASIDE_MAX_BYTES` limits their size",
+      count(SET_ASIDE_ITEMS_MAX),
+      "repair stops",
     ],
     [
       "minimum free disk space (`NORNICDB_DISK_RESERVE_BYTES`)",

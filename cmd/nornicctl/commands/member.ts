@@ -4,6 +4,7 @@ import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
 import { Failure } from "../failure.js";
 import { type CommandResult, table } from "../output.js";
 import { list, object, show, unexpected } from "../response-fields.js";
+import { conflictsText } from "./history-status.js";
 
 const MEMBERS_HEAD = ["member", "address", "role", "healthy", "match", "lag"];
 
@@ -25,7 +26,7 @@ export async function memberList(client: Client): Promise<CommandResult> {
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, ...cluster },
-    text: `${membersText(members)}${outage}`,
+    text: `${membersText(members)}${outage}${conflictsText(cluster)}`,
   };
 }
 

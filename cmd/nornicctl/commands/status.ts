@@ -4,6 +4,7 @@ import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
 import type { Io } from "../io.js";
 import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.js";
 import { list, object, show, unexpected } from "../response-fields.js";
+import { conflictsText, historyRows, inactiveRows, setAsideRows } from "./history-status.js";
 import { membersText } from "./member.js";
 
 /** Shows the role, log and known members of the contacted node; exit 2 if it is unhealthy. */
@@ -33,11 +34,15 @@ export async function status(client: Client): Promise<CommandResult> {
     ["pending", show(log.pending_proposals)],
     ["lag", `${show(own.lag_entries)} entries, ${show(own.lag_ms)} ms`],
     ...(own.backup === undefined ? [] : [["backup", backupText(object(own.backup))]]),
+    ...historyRows(own),
+    ...inactiveRows(own),
+    ...setAsideRows(own),
   ];
   const members = membersText(list(cluster.members), 2);
-  const next = isHealthy ? "" : "next: nornicctl explain\n";
+  const conflicts = conflictsText(own, cluster);
+  const next = conflicts || (isHealthy ? "" : "next: nornicctl explain\n");
   return {
-    exit: isHealthy ? EXIT.ok : EXIT.problemFound,
+    exit: isHealthy && !conflicts ? EXIT.ok : EXIT.problemFound,
     json: { endpoint: client.endpoint, healthy: isHealthy, health: own, cluster, log, storage },
     text: `${table(rows)}${members && `\n${members}`}${next}`,
   };

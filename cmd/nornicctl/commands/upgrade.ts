@@ -1,7 +1,8 @@
 import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
 import { type CommandResult, table } from "../output.js";
-import { list, show, unexpected } from "../response-fields.js";
+import { list, object, show, unexpected } from "../response-fields.js";
+import { inactiveRows } from "./history-status.js";
 
 /**
  * Request timeout for upgrade commands. It exceeds the node's own timeout for polling every member.
@@ -14,7 +15,10 @@ const UPGRADE_TIMEOUT_MS = 15_000;
  */
 export async function upgradeStatus(client: Client): Promise<CommandResult> {
   const timeoutMs = UPGRADE_TIMEOUT_MS;
-  return toResult(client, await client.json("/admin/upgrade", { timeoutMs }));
+  const result = await client.json("/admin/upgrade", { timeoutMs });
+  if (result.level === result.newest) return toResult(client, result);
+  const { replication } = await client.json("/health", { alsoOk: [503] });
+  return toResult(client, { ...result, history: object(replication).history });
 }
 
 /** Raises the cluster's data format version to the newest that all members support. */
@@ -46,6 +50,6 @@ function toResult(client: Client, result: Json): CommandResult {
   return {
     exit: isReady ? EXIT.ok : EXIT.problemFound,
     json: { endpoint: client.endpoint, ...result },
-    text: `${table([["format level", show(level)]])}\n${table([["member", "applies up to", "state"], ...rows])}${reasons.join("")}${next}`,
+    text: `${table([["format level", show(level)], ...inactiveRows(result)])}\n${table([["member", "applies up to", "state"], ...rows])}${reasons.join("")}${next}`,
   };
 }

@@ -10,6 +10,7 @@ import { checkClocks, ownEndpoint } from "./clocks.js";
 import { checkCredentials } from "./credentials.js";
 import { checkConfiguration, checkDirectories, checkLog, checkSync } from "./data.js";
 import type { Finding } from "./finding.js";
+import { checkHistory, checkSetAside } from "./history.js";
 import {
   checkClock,
   checkMemory,
@@ -55,6 +56,8 @@ function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>>
     folders: () => checkDirectories(directories, loaded.config.diskReserveBytes),
     sync: () => checkSync(directories),
     log: () => checkLog(directories),
+    history: () => checkHistory(directories),
+    "set-aside": () => checkSetAside(directories, loaded.config.setAsideMaxBytes),
     ports: () => checkPorts(loaded.config),
     clocks: () => viaOwnNode(loaded, io, checkClocks),
     credentials: () => viaOwnNode(loaded, io, (own) => checkCredentials(own, io.env)),

@@ -7,13 +7,9 @@ export {
   boundProblem,
   filesUnder,
   listSetAside,
-  type NodeDirectories,
-  REJOIN_REQUEST,
-  SET_ASIDE_DIRECTORY,
   SET_ASIDE_HINT,
   SET_ASIDE_ITEMS_MAX,
   type SetAsideItem,
   totalBytes,
-  unusedName,
 } from "./inventory.js";
 export { type KeptCopy, SetAside, type SetAsideDeps } from "./set-aside.js";

@@ -6,6 +6,8 @@ export const SET_ASIDE_DIRECTORY = "set-aside";
 export const REJOIN_REQUEST = "rejoin-requested";
 /** Bounds the number of small repairs, which would never reach the limit in bytes. */
 export const SET_ASIDE_ITEMS_MAX = 1_000;
+/** For a `Config` that a program built without the setting. */
+const DEFAULT_BYTES_MAX = 4 * 1024 ** 3;
 export const SET_ASIDE_HINT = "nornicctl set-aside list, then nornicctl set-aside discard NAME";
 
 export interface NodeDirectories {
@@ -61,7 +63,10 @@ export function totalBytes(items: readonly SetAsideItem[]): number {
  * Why no further repair may start; undefined below the bound. The next copy does not count, so a
  * store of any size can be repaired once. Neither does what an operator's command has set aside.
  */
-export function boundProblem(items: readonly SetAsideItem[], bytesMax: number): string | undefined {
+export function boundProblem(
+  items: readonly SetAsideItem[],
+  bytesMax: number = DEFAULT_BYTES_MAX,
+): string | undefined {
   const automatic = items.filter(({ kind }) => kind === "repair" || kind === "corrupt");
   const bytes = totalBytes(automatic);
   if (bytes >= bytesMax)

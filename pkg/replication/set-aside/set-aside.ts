@@ -32,7 +32,7 @@ export interface SetAsideDeps {
   readonly stateMachine: StateMachine;
   /** The SQLite file of the built-in store, which is copied if it is too corrupt for a snapshot. */
   readonly storeFile?: string | undefined;
-  readonly bytesMax: number;
+  readonly bytesMax: number | undefined;
   /** Free disk space that a copy must leave. */
   readonly reserveBytes: number;
   readonly fileSystem: FileSystem;

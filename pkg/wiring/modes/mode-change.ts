@@ -120,11 +120,17 @@ function wrongMode(message: string, right: string): ReplicationError {
 function pairRole(
   address: string,
   { nodeId }: StoredIdentity,
-  { hardState: { votedFor, term, epoch }, last }: LogSummary,
+  log: LogSummary,
 ): "none" | "primary" | "standby" | "unclear" {
-  if (epoch === 0 || (votedFor === null && last.term === term)) return "none";
+  if (!hasRunInPair(log)) return "none";
+  const { last } = log;
+  const { votedFor, term } = log.hardState;
   if (votedFor === null || last.term !== term) return "unclear";
   // A primary that was configured by address (`peer_addr`) is recorded under an id derived from
   // that address, so compare with both ids.
   return votedFor === nodeId || votedFor === addressAsName(address) ? "primary" : "standby";
+}
+
+export function hasRunInPair({ hardState: { votedFor, term, epoch }, last }: LogSummary): boolean {
+  return epoch !== 0 && (votedFor !== null || last.term !== term);
 }

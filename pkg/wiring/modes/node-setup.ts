@@ -45,7 +45,7 @@ export interface NodeSetup {
   readonly logDirectory: string;
   /** Directory of the state machine's files. */
   readonly dataDirectory: string;
-  readonly setAsideBytesMax: number;
+  readonly setAsideBytesMax: number | undefined;
   /** The Raft setup. Set only for a Raft member; a standalone node has neither `raft` nor `ha`. */
   readonly raft?: RaftSetup | undefined;
   /** The primary/standby setup. Set only in mode `ha_standby`. */

@@ -81,7 +81,7 @@ describe("after rows are changed in a stopped node's SQLite file", () => {
     [1, "repair"],
     [10, "repair"],
     [11, "sync"],
-  ] as const)("VF-6 VF-7 VF-10 %i rows: %s, under load", async (count, how) => {
+  ] as const)("VF-6 VF-7 VF-10 VF-19 %i rows: %s, under load", async (count, how) => {
     const victim = await cluster.follower();
     await cluster.kill(victim, "SIGTERM");
     const file = new Database(path.join(cluster.folder(victim), "graph.db"));
@@ -100,6 +100,11 @@ describe("after rows are changed in a stopped node's SQLite file", () => {
     expect(await writing).toBeGreaterThan(0);
     const rows = await httpRequest(`${cluster.node(victim).url}/nodes/row0?consistency=QUORUM`);
     expect(rows.body.properties ?? rows.body.node?.properties).toEqual({ i: 0 });
+    const aside = path.join(cluster.folder(victim), "set-aside");
+    const kept = readdirSync(aside).filter((name) =>
+      name.endsWith(how === "sync" ? ".db" : ".json"),
+    );
+    expect(tamperedRows(path.join(aside, kept.sort().at(-1) ?? ""))).toBe(count);
     const dumps = IDS.flatMap((id) => {
       const found = path.join(cluster.folder(id), "replication", "verification");
       return readFound(found).map((name) => readFileSync(path.join(found, name), "utf8"));
@@ -146,6 +151,17 @@ describe("after rows are changed in a stopped node's SQLite file", () => {
     expect(await total(alarms)).toBe(alarmsBefore);
   });
 });
+
+function tamperedRows(file: string): unknown {
+  if (file.endsWith(".json")) return readFileSync(file, "utf8").split('{\\"i\\":-1}').length - 1;
+  const store = new Database(file);
+  const count = store
+    .prepare(`SELECT count(*) FROM nodes WHERE properties = '{"i":-1}'`)
+    .pluck()
+    .get();
+  store.close();
+  return count;
+}
 
 function readFound(directory: string): readonly string[] {
   try {

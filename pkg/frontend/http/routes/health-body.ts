@@ -25,6 +25,8 @@ export function replicationHealth(health: Health) {
     ...regionHealth(health),
     ...(health.stage === undefined ? {} : pairHealth(health)),
     ...(health.backup && { backup: backupHealth(health.backup) }),
+    ...(health.history && { history: historyHealth(health.history) }),
+    ...(health.setAside && { set_aside: setAsideHealth(health.setAside) }),
     peers: health.peers.map(({ lastContactMs, lagMs, lagBytes, ...peer }) => ({
       ...peer,
       lag_ms: lagMs ?? null,
@@ -56,6 +58,23 @@ function backupHealth({
   ...rest
 }: NonNullable<Health["backup"]>) {
   return { ...rest, archived_index: archivedIndex, age_ms: ageMs, snapshot_at: snapshotAtMs };
+}
+
+function historyHealth({ conflicts, ...rest }: NonNullable<Health["history"]>) {
+  return {
+    ...rest,
+    conflicts: conflicts.map(({ commonIndex, ownIndex, peerIndex, peerLeads, ...conflict }) => ({
+      ...conflict,
+      common_index: commonIndex,
+      own_index: ownIndex,
+      peer_index: peerIndex,
+      peer_leads: peerLeads,
+    })),
+  };
+}
+
+function setAsideHealth({ rejoinRequested, ...rest }: NonNullable<Health["setAside"]>) {
+  return { ...rest, rejoin_requested: rejoinRequested };
 }
 
 function pairHealth({ stage, inSync, splitBrainPossible, failoverPausedUntilMs }: Health) {
@@ -108,6 +127,7 @@ export function clusterStatus(health: Health) {
     commit_index: health.commitIndex,
     term: health.term,
     ...(health.regions === undefined ? {} : regionHealth(health)),
+    ...(health.history && { history: historyHealth(health.history) }),
     as_seen_by: health.nodeId,
     write_outage: health.leaderId === null,
   };

@@ -1,0 +1,91 @@
+import type { LoadedConfig } from "../../../../pkg/config/index.js";
+import { nodeFileSystem, systemClock, systemRandom } from "../../../../pkg/runtime/node/index.js";
+import {
+  cancelRejoin,
+  type DataDirectories,
+  holdsState,
+  pendingRejoin,
+  rejoin,
+  requestRejoin,
+} from "../../../../pkg/wiring/index.js";
+import { EXIT } from "../../../exit-codes.js";
+import { Failure } from "../../failure.js";
+import type { CommandResult } from "../../output.js";
+import { nodeDirectories } from "../set-aside.js";
+import { RestoreTarget } from "../snapshot/restore-target.js";
+import { choicesText, readSides, sidesText } from "./sides.js";
+
+export interface RejoinOptions {
+  readonly yes?: boolean;
+  readonly cancel?: boolean;
+}
+
+/** Shows both sides of a history conflict, and with `yes` gives up this node's side. */
+export async function rejoinNode(
+  loaded: LoadedConfig,
+  { yes, cancel }: RejoinOptions,
+): Promise<CommandResult> {
+  const directories = nodeDirectories(loaded);
+  const fileSystem = nodeFileSystem();
+  const pending = pendingRejoin(directories, fileSystem);
+  if (pending === "interrupted") {
+    if (yes) return execute(directories);
+    const cause = "an interrupted rejoin has moved part of this node's data";
+    throw new Failure(EXIT.failed, "CONFLICT", cause, "complete it: nornicctl rejoin --yes");
+  }
+  if (cancel) {
+    const cancelled = await cancelRejoin(directories, fileSystem);
+    const effect = pending ? "the node keeps its data" : "an empty node may bootstrap again";
+    const text = cancelled ? `cancelled: ${effect}\n` : "no rejoin is pending\n";
+    return { exit: EXIT.ok, json: { cancelled }, text };
+  }
+  const sides = readSides(directories);
+  const { node, conflicts, own } = sides;
+  if (own?.last === 0 && pending === undefined) {
+    const text = `nothing was changed: the log of ${node} is empty\n`;
+    return { exit: EXIT.ok, json: { node, conflicts, own, state: "unchanged" }, text };
+  }
+  if (sides.isStandalone && loaded.config.mode === "standalone") {
+    const cause = `nothing was changed: ${node} is standalone, so no other node has its data`;
+    const next = "to replace its data: nornicctl snapshot restore --force FILE";
+    throw new Failure(EXIT.usage, "USAGE", cause, next);
+  }
+  const { json, text } = yes
+    ? await execute(directories)
+    : {
+        json: { state: pending ?? "unchanged" },
+        text: pending ? REQUESTED : `nothing was changed\n${choicesText(sides)}`,
+      };
+  return { exit: EXIT.ok, json: { node, conflicts, own, ...json }, text: sidesText(sides) + text };
+}
+
+const REQUESTED =
+  "the next start sets this node's data aside, including the writes until then\nnext: restart the node; to keep its data: nornicctl rejoin --cancel\n";
+
+async function execute(directories: DataDirectories): Promise<CommandResult> {
+  const fileSystem = nodeFileSystem();
+  const lock = await new RestoreTarget(directories, fileSystem).lock().catch((error: unknown) => {
+    // A state machine that the application opens is already open when the replicator starts.
+    const canDefer = holdsState(directories.dataDir, fileSystem);
+    if ((error as NodeJS.ErrnoException).code === "ELOCKED" && canDefer) return undefined;
+    throw error;
+  });
+  if (lock === undefined) {
+    await requestRejoin(directories, fileSystem);
+    return { exit: EXIT.ok, json: { state: "requested" }, text: REQUESTED };
+  }
+  try {
+    const kept = await rejoin(directories, {
+      fileSystem,
+      clock: systemClock,
+      random: systemRandom,
+    });
+    const ownFiles = [kept, directories.dataDir].some((one) => holdsState(one, fileSystem))
+      ? ""
+      : "if the application's state machine has its own files, move them there too; then ";
+    const text = `the old data is in ${kept}\nnext: ${ownFiles}start the node; it copies the data of the others\n`;
+    return { exit: EXIT.ok, json: { state: "set_aside", kept }, text };
+  } finally {
+    lock.release();
+  }
+}
