@@ -36,6 +36,7 @@ import {
   regionReadmit,
   regionStatus,
 } from "./commands/region.js";
+import { regionRejoin, regionRepair, type SourceOptions } from "./commands/region-recovery.js";
 import type { RejoinOptions } from "./commands/rejoin/rejoin.js";
 import {
   type PageOptions,
@@ -461,6 +462,22 @@ function addRegionCommands(program: Command, io: Io, print: Print): void {
   );
   other("give-up", "stops retaining changes for a lost region", regionGiveUp);
   other("readmit", "resumes replication to a region that was given up", regionReadmit);
+  region
+    .command("rejoin")
+    .description("shows what each side of a fork between regions would lose, and resolves it")
+    .option("--from <region>", "the region whose data replaces this region's")
+    .option("--yes", "replace the data; without it nothing is changed")
+    .action(async (options: SourceOptions, command: Command) =>
+      print(await regionRejoin(clientOf(command, io), options)),
+    );
+  region
+    .command("repair")
+    .description("lists the entities that differ from another region's, and takes its copies")
+    .requiredOption("--from <region>", "the region whose copies are right")
+    .option("--yes", "replace the entities; without it nothing is changed")
+    .action(async (options: SourceOptions, command: Command) =>
+      print(await regionRepair(clientOf(command, io), options)),
+    );
   withSettings(region.command("revert"))
     .description("converts a stopped node's data from the region format back to a plain graph")
     .option("--force", "convert even if the node has run in mode multi_region, as the only region")

@@ -103,6 +103,8 @@ tests:
         values: "0+30x20"
       - series: 'nornicdb_region_lag_seconds{job="nornicdb",instance="n2",region="us"}'
         values: "0+30x20"
+      - series: 'nornicdb_region_differences{job="nornicdb",instance="n2",region="us"}'
+        values: "1x20"
       - series: 'nornicdb_region_streaming{job="nornicdb",instance="n2",region="us"}'
         values: "0x20"
       - series: 'nornicdb_region_clock_ahead_seconds{job="nornicdb",instance="n2",region="us"}'
@@ -145,6 +147,7 @@ tests:
           - {labels: '{alertname="NornicStandbyBehind"}', value: 1}
           - {labels: '{alertname="NornicRegionBehind"}', value: 1}
           - {labels: '{alertname="NornicRegionTakesNothing"}', value: 1}
+          - {labels: '{alertname="NornicRegionsDiffer"}', value: 1}
           - {labels: '{alertname="NornicRegionClockAhead"}', value: 1}
           - {labels: '{alertname="NornicConflicts"}', value: 1}
           - {labels: '{alertname="NornicBackupStale"}', value: 1}

@@ -197,6 +197,12 @@ groups:
         annotations:
           summary: "Region {{ $labels.region }} accepts no changes from {{ $labels.instance }}"
           action: "Run nornicctl region status. The states refused and needs_copy need an operator."
+      - alert: NornicRegionsDiffer
+        expr: nornicdb_region_differences > 0 or increase(nornicdb_region_repairs_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Data on {{ $labels.instance }} differed from that of region {{ $labels.region }}"
+          action: "Run nornicctl verify. If differences remain, choose a side with nornicctl region repair."
       - alert: NornicRegionClockAhead
         expr: nornicdb_region_clock_ahead_seconds > 0
         for: 1m

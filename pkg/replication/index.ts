@@ -39,6 +39,14 @@ export {
 export { checkLimits, DEFAULT_LIMITS, type ReplicationLimits } from "./limits.js";
 export { type PackedPayloads, PayloadPacker, unpackPayloads } from "./payload.js";
 export type { PeerCredentials } from "./peer-credentials.js";
+export type {
+  RegionChangeRange,
+  RegionComparison,
+  RegionDifference,
+  RegionRejoinResult,
+  RegionRepairResult,
+  RegionsVerification,
+} from "./region-results.js";
 export {
   type ApplyOptions,
   type BackupHealth,

@@ -117,6 +117,13 @@ export interface RegionHealth {
    * milliseconds; 0 if it was within the allowed skew.
    */
   readonly clockAheadMs: number;
+  /**
+   * Set while the two regions exchange no changes because one of them runs on old, empty or foreign
+   * data. `behind` ends by itself; `forked` and `foreign` need `rejoinRegion`.
+   */
+  readonly history?: "behind" | "forked" | "foreign";
+  /** The number of entities that differ between the two regions; absent if none is known to. */
+  readonly differences?: number;
 }
 
 /** The state of continuous backup on one node. */

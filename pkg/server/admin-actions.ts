@@ -121,6 +121,10 @@ const REGION_TIMEOUT_MS = 12_000;
 export function regionActions(replicator: ReplicatorClient): AdminActions {
   return {
     ...clusterActions(replicator),
+    "rejoin region": (args) =>
+      replicator.order("rejoin region", args, { timeoutMs: RESEED_TIMEOUT_MS }),
+    "repair region": (args) =>
+      replicator.order("repair region", args, { timeoutMs: RESEED_TIMEOUT_MS }),
     ...Object.fromEntries(
       REGION_COMMANDS.map((action) => [
         action,

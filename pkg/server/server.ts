@@ -259,6 +259,12 @@ const ACTIONS = {
   multi_region: regionActions,
 } as const;
 
+async function verifyRegions(replicator: ReplicatorClient): Promise<ReplicasReport> {
+  const options = { timeoutMs: VERIFY_MS_MAX };
+  const report = (await replicator.order("verify regions", {}, options)) as ReplicasReport;
+  return { ...report, equal: report.result === "equal" };
+}
+
 function clusterDeps(config: Config, replicator: ReplicatorClient) {
   const actions = ACTIONS[config.mode];
   const options = { timeoutMs: LEADER_TIMEOUT_MS };
@@ -266,6 +272,7 @@ function clusterDeps(config: Config, replicator: ReplicatorClient) {
     adminActions: { ...nodeActions(replicator), ...actions(replicator) },
     verifyReplicas: async () =>
       (await replicator.order("verify", {}, { timeoutMs: VERIFY_MS_MAX })) as ReplicasReport,
+    verifyRegions: config.mode === "multi_region" ? () => verifyRegions(replicator) : undefined,
     failovers: () => replicator.order("failovers", {}, options),
     leaderHealth: async () =>
       (await replicator.order("describe", {}, options)) as unknown as Health,

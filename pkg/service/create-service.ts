@@ -32,6 +32,7 @@ import {
   mayHaveFloats,
   nodeKey,
   readAtBookmark,
+  shardOf,
 } from "../storage/index.js";
 import type { TransactionManager } from "../txn/index.js";
 import { Admission } from "./admission.js";
@@ -110,6 +111,8 @@ export interface ServiceDeps {
   readonly snapshot?: (() => Promise<SnapshotReader>) | undefined;
   /** The admin commands of this replication mode. Others fail with `CONFLICT`. */
   readonly adminActions?: AdminActions | undefined;
+  /** Compares this region with the others. Present only in mode `multi_region`. */
+  readonly verifyRegions?: (() => Promise<ReplicasReport>) | undefined;
   /** Compares the replicas of all members. Absent on a standalone node. */
   readonly verifyReplicas?: (() => Promise<ReplicasReport>) | undefined;
   /**
@@ -347,18 +350,20 @@ class NodeService implements Service {
   }
 
   async #verifyAll(read: Int32Array): Promise<VerifyReport> {
-    // Compare the replicas first: that repairs diverged ones, possibly including this node's rows.
-    const replicas = await this.#verifyReplicas();
+    // Compare from the outside in: each comparison may repair what the next one reads.
+    const regions = await this.#compare(this.#deps.verifyRegions);
+    const replicas = await this.#compare(this.#deps.verifyReplicas);
     const own = await this.#verifyRows(read);
-    const compared = replicas?.result === "unknown" ? "unknown" : "different";
-    const result = !own.equal ? "different" : replicas?.equal === false ? compared : "equal";
+    const unequal = [regions, replicas].filter((one) => one?.equal === false);
+    const compared = unequal.every((one) => one?.result === "unknown") ? "unknown" : "different";
+    const result = !own.equal ? "different" : unequal.length > 0 ? compared : "equal";
     const report = { ...own, equal: result === "equal", result } as const;
-    return replicas ? { ...report, replicas } : report;
+    return { ...report, ...(replicas && { replicas }), ...(regions && { regions }) };
   }
 
-  async #verifyReplicas(): Promise<ReplicasReport | undefined> {
+  async #compare(verify: ServiceDeps["verifyReplicas"]): Promise<ReplicasReport | undefined> {
     try {
-      return await this.#deps.verifyReplicas?.();
+      return await verify?.();
     } catch (error) {
       if (!(error instanceof ReplicationError)) throw error;
       return { equal: false, result: "unknown", reason: error.message };
@@ -391,6 +396,13 @@ class NodeService implements Service {
         shards: incremental.shards.length,
         differing,
       };
+    }
+    // A scrub is slower, but reads the rows and the digest from one snapshot.
+    const found = await storage.content?.check?.();
+    if (found !== undefined) {
+      const differing = [...new Set([...found.shards, ...found.damaged.map(shardOf)])];
+      const shards = (await storage.digest()).shards.length;
+      return { equal: differing.length === 0, position: found.position, shards, differing };
     }
     throw new ReplicationError(
       "CONFLICT",

@@ -7,7 +7,10 @@ import type { ConflictReads, GraphReader, User } from "../storage/index.js";
  * and snapshots.
  */
 export type ServiceStorage = GraphReader &
-  Pick<StateMachine, "getWALPosition" | "durablePosition" | "digest" | "snapshot" | "format"> & {
+  Pick<
+    StateMachine,
+    "getWALPosition" | "durablePosition" | "digest" | "snapshot" | "format" | "content"
+  > & {
     /**
      * Recomputes the digest from every row, independently of the digest that is updated with each
      * write.

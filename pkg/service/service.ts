@@ -135,6 +135,8 @@ export interface VerifyReport {
   readonly differing: readonly number[];
   /** Absent on a standalone node. */
   readonly replicas?: ReplicasReport;
+  /** The comparison with the other regions. Present only in mode `multi_region`. */
+  readonly regions?: ReplicasReport;
 }
 
 /** The progress of the running verification, or the result of the last one. */
@@ -173,6 +175,8 @@ const ADMIN_ACTIONS = [
   "give up region",
   "readmit region",
   "adopt region",
+  "rejoin region",
+  "repair region",
   "list conflicts",
   "show conflict",
   "resolve conflict",

@@ -29,6 +29,8 @@ const MODES: Readonly<Partial<Record<AdminAction, string>>> = {
   "give up region": REGIONS,
   "readmit region": REGIONS,
   "adopt region": REGIONS,
+  "rejoin region": REGIONS,
+  "repair region": REGIONS,
   "list conflicts": REGIONS,
   "show conflict": REGIONS,
   "resolve conflict": REGIONS,

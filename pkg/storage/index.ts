@@ -26,7 +26,7 @@ export { onlyDeletes } from "./apply/only-deletes.js";
 export type { CachedRequest } from "./apply/state-engine.js";
 export { VERSION_GUARDS } from "./apply/version-guards.js";
 export { LOW_LATENCY_TUNING } from "./cache/read-cache.js";
-export { valueKey } from "./canonical.js";
+export { shardOf, valueKey } from "./canonical.js";
 export {
   encodeRegionOperation,
   REGION_COMMAND,

@@ -41,7 +41,8 @@ export async function regionStatus(client: Client): Promise<CommandResult> {
     .filter(({ reason }) => typeof reason === "string")
     .map(({ region, reason }) => `${show(region)}: ${show(reason)}\n`);
   const isHealthy =
-    body.obstacle === null && regions.every(({ state }) => HEALTHY_STATES.has(state));
+    body.obstacle === null &&
+    regions.every(({ state, differences }) => HEALTHY_STATES.has(state) && !differences);
   return {
     exit: isHealthy ? EXIT.ok : EXIT.problemFound,
     json: { endpoint: client.endpoint, ...body },

@@ -6,6 +6,7 @@ import { bytesText, type CommandResult, rangeText, table, timeText } from "../ou
 import { list, object, show, unexpected } from "../response-fields.js";
 import { conflictsText, historyRows, inactiveRows, setAsideRows } from "./history-status.js";
 import { membersText } from "./member.js";
+import { regionProblemsText, regionsText } from "./region-recovery.js";
 
 /** Shows the role, log and known members of the contacted node; exit 2 if it is unhealthy. */
 export async function status(client: Client): Promise<CommandResult> {
@@ -39,7 +40,7 @@ export async function status(client: Client): Promise<CommandResult> {
     ...setAsideRows(own),
   ];
   const members = membersText(list(cluster.members), 2);
-  const conflicts = conflictsText(own, cluster);
+  const conflicts = conflictsText(own, cluster) + regionProblemsText(cluster.regions);
   const next = conflicts || (isHealthy ? "" : "next: nornicctl explain\n");
   return {
     exit: isHealthy && !conflicts ? EXIT.ok : EXIT.problemFound,
@@ -183,7 +184,7 @@ export async function verify(client: Client, io: Io): Promise<CommandResult> {
   return {
     exit: body.equal ? EXIT.ok : EXIT.problemFound,
     json: { endpoint: client.endpoint, ...body },
-    text: text + replicas,
+    text: text + replicas + regionsText(body.regions),
   };
 }
 

@@ -1,8 +1,13 @@
 import { type Awaitable, type JsonValue, parseRequestId } from "../../base/index.js";
 import type { Command } from "../command.js";
 import { ReplicationError } from "../errors.js";
+import type {
+  RegionRejoinResult,
+  RegionRepairResult,
+  RegionsVerification,
+} from "../region-results.js";
 import type { Health, Receipt, RegionHealth, WriteOptions } from "../replicator.js";
-import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
+import { BULK_TIMEOUT_MS, type OperationOptions, type ReplicatorDeps } from "./base-replicator.js";
 import { RaftGroupReplicator } from "./raft-replicator.js";
 
 /** One of the concurrent writes of a conflict. */
@@ -131,6 +136,38 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     options?: OperationOptions,
   ): Promise<{ readonly region: string; readonly was: string }> {
     return this.admin("adopt region", {}, options);
+  }
+
+  /**
+   * Reports what each side of a fork would lose. With `confirm`, begins to replace this region's data
+   * with that of the region `from`.
+   */
+  rejoinRegion(
+    from: string,
+    {
+      confirm = false,
+      timeoutMs = BULK_TIMEOUT_MS,
+    }: OperationOptions & { readonly confirm?: boolean } = {},
+  ): Promise<RegionRejoinResult> {
+    return this.admin("rejoin region", { from, confirm }, { timeoutMs });
+  }
+
+  /** Compares the content with that of every other region, and repairs missing and corrupt copies. */
+  verifyRegions({
+    timeoutMs = BULK_TIMEOUT_MS,
+  }: OperationOptions = {}): Promise<RegionsVerification> {
+    return this.admin("verify regions", {}, { timeoutMs });
+  }
+
+  /** Lists the entities that differ from those of `from`. With `confirm`, takes that region's copies. */
+  repairRegion(
+    from: string,
+    {
+      confirm = false,
+      timeoutMs = BULK_TIMEOUT_MS,
+    }: OperationOptions & { readonly confirm?: boolean } = {},
+  ): Promise<RegionRepairResult> {
+    return this.admin("repair region", { from, confirm }, { timeoutMs });
   }
 
   /**

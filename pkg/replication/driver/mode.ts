@@ -53,7 +53,7 @@ export interface ModeHost<State, I> {
 
 /** The mode-specific part of the health report. */
 export type ModeHealth = Pick<Health, "address" | "leaderAddr" | "peers" | "lagMs"> &
-  Partial<Pick<Health, "region" | "regions" | "reason" | "healthy" | "catchingUp">>;
+  Partial<Pick<Health, "region" | "regions" | "state" | "reason" | "healthy" | "catchingUp">>;
 
 /** An action of the admin API with its arguments. */
 export interface AdminCommand {

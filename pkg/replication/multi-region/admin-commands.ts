@@ -3,12 +3,14 @@ import type { AdminCommand } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
 import type { RegionInfo, Vector } from "../ports/index.js";
 import type { RegionHealth } from "../replicator.js";
+import type { Leadership } from "./leadership.js";
 import type { RegionOperation, RegionSettings } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
 
 export interface RegionAdminDeps {
   readonly settings: RegionSettings;
   leads(): boolean;
+  leadership(): Leadership | undefined;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
   facts(): RegionInfo | undefined;
   regions(): readonly RegionHealth[];
@@ -39,6 +41,11 @@ export class RegionAdminCommands {
       "give up region": (args) => this.#giveUp(args),
       "readmit region": (args) => this.#readmit(args),
       "adopt region": () => this.#adopt(),
+      "rejoin region": ({ from, confirm }) =>
+        this.#leadership().rejoin(from === undefined ? from : this.#other(from), confirm === true),
+      "verify regions": () => this.#leadership().verifier.verify(),
+      "repair region": ({ from, confirm }) =>
+        this.#leadership().verifier.repairFrom(this.#other(from), confirm === true),
     };
   }
 
@@ -55,6 +62,28 @@ export class RegionAdminCommands {
         retryAfterMs: 1_000,
       });
     };
+  }
+
+  #leadership(): Leadership {
+    const leadership = this.#deps.leadership();
+    if (leadership !== undefined) return leadership;
+    throw (
+      this.#deps.obstacle() ??
+      new ReplicationError("NO_LEADER", "the region's leader is not ready yet", {
+        retryAfterMs: 1_000,
+      })
+    );
+  }
+
+  #other(from: JsonValue | undefined): RegionId {
+    const { others } = this.#deps.settings;
+    const region = others.find((other) => other === from);
+    if (region !== undefined) return region;
+    throw new ReplicationError(
+      "INVALID",
+      `from must be one of the other regions: ${others.join(", ")}`,
+      { field: "from" },
+    );
   }
 
   #status(): JsonValue {
@@ -82,6 +111,8 @@ export class RegionAdminCommands {
           lag_bytes: region.lagBytes,
           lag_ms: region.lagMs,
           clock_ahead_ms: region.clockAheadMs,
+          history: region.history ?? null,
+          differences: region.differences ?? 0,
           contains: known === undefined ? null : Object.fromEntries(known),
           ...(info === undefined ? {} : progressOf(id, info, heard(id))),
         };

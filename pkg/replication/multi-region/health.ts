@@ -1,6 +1,7 @@
 import type { RegionId } from "../../base/index.js";
 import type { RegionHealth } from "../replicator.js";
 import type { RegionLag } from "./core/index.js";
+import type { HistoryProblem } from "./history/describe.js";
 import type { RegionLinks } from "./links.js";
 
 export interface RegionHealthInput {
@@ -21,6 +22,9 @@ export interface RegionHealthInput {
    */
   readonly links: Pick<RegionLinks, "isConnected" | "addressOf">;
   clockAheadMs(region: RegionId): number;
+  problemWith(region: RegionId): HistoryProblem | undefined;
+  /** The number of entities that are known to differ from the region's. */
+  differences(region: RegionId): number;
   /**
    * Why this node withholds changes from the region or refuses its changes, such as a settings
    * mismatch; undefined if it does neither.
@@ -33,19 +37,33 @@ export function regionsHealth(deps: RegionHealthInput): readonly RegionHealth[] 
   const { lag, isLeading, tickMs, changeBytes, links, clockAheadMs, objection } = deps;
   return [...lag].map(([region, { entries, ticks, state: doing, reason }]) => {
     const isGone = doing === "streaming" && !links.isConnected(region);
-    const known = isGone ? "asking" : doing;
+    const problem = doing === "given_up" ? undefined : deps.problemWith(region);
+    const differences = deps.differences(region);
+    const streamState = isGone ? "asking" : doing;
+    const known = problem === undefined ? streamState : "refused";
     const state = isLeading || known === "given_up" ? known : "unknown";
     return {
       region,
       state,
-      reason: objection(region) ?? REASONS[reason ?? state] ?? null,
+      reason:
+        problem?.reason ??
+        objection(region) ??
+        REASONS[reason ?? state] ??
+        differenceText(differences),
       address: isLeading ? links.addressOf(region) : null,
       lagEntries: entries,
       lagBytes: bytesOf(entries, changeBytes),
       lagMs: ticks * tickMs,
       clockAheadMs: clockAheadMs(region),
+      ...(problem && { history: problem.history }),
+      ...(differences > 0 && { differences }),
     };
   });
+}
+
+function differenceText(count: number): string | null {
+  if (count === 0) return null;
+  return `${count} of its entities ${count === 1 ? "differs" : "differ"} from this region's; nornicctl verify lists them, and nornicctl region repair chooses a side`;
 }
 
 function bytesOf(entries: number, changeBytes: number | undefined): number | null {
@@ -61,5 +79,6 @@ const REASONS: Readonly<Record<string, string>> = {
   stranger: "it does not have this region in its list",
   lost: "it has given this region up; readmit it there",
   settings: "it has another strategy or another list of regions",
+  history: "the histories of the two regions are being compared",
   ahead: "it has changes of this region that this region does not know: this is an old copy",
 };

@@ -24,4 +24,17 @@ export const REGION_STREAM_LIMITS = {
   reportMs: 1_000,
   /** Maximum number of write batches that may wait for another region's acknowledgement. */
   waitsMax: 4_096,
+  /** How long the first writes after a start wait for the reports of the other regions. */
+  firstContactMs: 1_000,
+  recoveryRetryMs: 200,
+  /** The time in which followers learn of a copy, and stop serving reads, before it begins. */
+  copyNoticeMs: 1_200,
+  /** The pages of entities that one periodic round compares with each region. */
+  verifyPages: 20,
+  /** A comparison stops after this many differences. */
+  differencesMax: 1_000,
+  /** How long the examination of a difference waits for the other region to catch up. */
+  catchUpMs: 2_000,
+  /** The size at which a repair takes no more entities. */
+  repairBytesMax: 4 * 1_048_576,
 } as const;

@@ -38,13 +38,13 @@ function open(answers: (address: string) => Promise<PeerMessage>, level = 1) {
 test("MR-44 a connection is dialled on the first send, and again after a disconnect", async () => {
   const { links, events } = open(async () => TAKEN);
   expect([links.addressOf(US), links.isConnected(US), events]).toEqual(["a:1", false, []]);
-  await links.send(US, MESSAGE);
-  await links.send(US, MESSAGE);
+  await links.call(US, MESSAGE);
+  await links.call(US, MESSAGE);
   links.disconnect();
   expect(events).toEqual(["dial a:1", "close a:1"]);
-  await links.send(US, MESSAGE);
+  await links.call(US, MESSAGE);
   expect(events.at(-1)).toBe("dial a:1");
-  await expect(links.send(AP, MESSAGE)).rejects.toThrow(/no address of region ap/);
+  await expect(links.call(AP, MESSAGE)).rejects.toThrow(/no address of region ap/);
 });
 
 test("MR-44 an unresponsive address is skipped once, however many sends failed", async () => {
@@ -52,20 +52,20 @@ test("MR-44 an unresponsive address is skipped once, however many sends failed",
     if (address === "a:1") throw new Error("gone");
     return TAKEN;
   });
-  const both = [links.send(US, MESSAGE), links.send(US, MESSAGE)];
+  const both = [links.call(US, MESSAGE), links.call(US, MESSAGE)];
   for (const sent of both) {
     await expect(sent).rejects.toThrow("gone");
     links.retarget(US, null);
   }
   expect(links.addressOf(US)).toBe("b:1");
-  expect(await links.send(US, MESSAGE)).toMatchObject({ kind: "accepted" });
+  expect(await links.call(US, MESSAGE)).toMatchObject({ kind: "accepted" });
 });
 
 test("MR-44 a redirect is followed even to an unconfigured address", async () => {
   const { links, events } = open(async () => TAKEN);
-  await links.send(US, MESSAGE);
+  await links.call(US, MESSAGE);
   links.retarget(US, "leader:1");
-  await links.send(US, MESSAGE);
+  await links.call(US, MESSAGE);
   expect(events).toEqual(["dial a:1", "close a:1", "dial leader:1"]);
   links.retarget(US, null);
   expect(links.addressOf(US)).toBe("b:1");
@@ -91,8 +91,8 @@ test("MR-54 a region at a lower format level gets probes but no changes until it
   const answer = async () => toResponseFrame({ kind: "accepted", have, learned: true }, said);
   const { links, formats, events } = open(answer, 2);
   const changes = { ...MESSAGE, runs: [{ origin: EU, firstSeq: 1, texts: ["{}"] }] };
-  await links.send(US, MESSAGE);
-  expect(await links.send(US, changes)).toEqual({ kind: "failed" });
+  await links.call(US, MESSAGE);
+  expect((await links.call(US, changes)).answer).toEqual({ kind: "failed" });
   expect(formats.held(US)).toMatch(/^its format level is 1, here it is 2/);
   expect(events).toEqual(["dial a:1"]);
   expect(await links.survey(US, MESSAGE, { timeoutMs: 1, isStreaming: () => false })).toEqual({
@@ -100,8 +100,8 @@ test("MR-54 a region at a lower format level gets probes but no changes until it
     newest: 1,
   });
   said = { level: 2, newest: 2 };
-  await links.send(US, MESSAGE);
-  expect(await links.send(US, changes)).toMatchObject({ kind: "accepted" });
+  await links.call(US, MESSAGE);
+  expect((await links.call(US, changes)).answer).toMatchObject({ kind: "accepted" });
 });
 
 test("MR-54 a format survey that times out does not close a streaming link", async () => {

@@ -5,6 +5,9 @@ import type { ChangesMessage, ChangesResponse, Vector } from "./core/index.js";
 import type { RegionFormats } from "./region-formats.js";
 import {
   type MessageMetadata,
+  type PeerQuery,
+  type ResponseExtras,
+  readResponseExtras,
   readResponseFormat,
   readResponseFrame,
   toChangesFrame,
@@ -19,8 +22,12 @@ export interface RegionLinksDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   /** Returns the metadata sent with every message, such as the settings that must match. */
-  metadata(): MessageMetadata;
+  metadata(region: RegionId): MessageMetadata;
   readonly formats: Pick<RegionFormats, "heard" | "objection">;
+}
+
+export interface RegionReply extends ResponseExtras {
+  readonly answer: ChangesResponse;
 }
 
 /** Total timeout for fetching another region's version vector, including retries. */
@@ -62,21 +69,21 @@ export class RegionLinks {
    * Sends changes to the region and returns its response. Rejects if no response arrives; the
    * message may still have been applied.
    */
-  async send(region: RegionId, message: ChangesMessage): Promise<ChangesResponse> {
+  async call(region: RegionId, message: ChangesMessage, query?: PeerQuery): Promise<RegionReply> {
     const link = this.#links.get(region);
     if (link === undefined) throw new Error(`no address of region ${region} is known`);
     const { transport, callTimeoutMs, metadata, formats } = this.#deps;
     const objection = message.runs.length === 0 ? undefined : formats.objection(region);
     // The remote region uses an older format level (version of the rules for applying changes) than
     // this one. Withhold the changes and report a failure, so that the sender retries later.
-    if (objection !== undefined) return { kind: "failed" };
+    if (objection !== undefined) return { answer: { kind: "failed" } };
     link.isTried = true;
     link.connection ??= transport.connect({ address: link.address });
-    const frame = toChangesFrame(message, metadata());
+    const frame = toChangesFrame(message, { ...metadata(region), query });
     const options = { timeoutMs: callTimeoutMs, priority: "normal" } as const;
     const { payload } = await link.connection.call(frame, options);
     formats.heard(region, readResponseFormat(payload));
-    return readResponseFrame(payload);
+    return { answer: readResponseFrame(payload), ...readResponseExtras(payload) };
   }
 
   /**
@@ -95,7 +102,7 @@ export class RegionLinks {
     const addresses = this.#deps.remotes.get(region) ?? [];
     if (link === undefined) throw new Error(`no address of region ${region} is known`);
     const { transport, metadata } = this.#deps;
-    const frame = toChangesFrame(message, { ...metadata(), survey: true });
+    const frame = toChangesFrame(message, { ...metadata(region), survey: true });
     const tries = isStreaming() ? 1 : addresses.length;
     const options = { timeoutMs: timeoutMs / tries, priority: "normal" } as const;
     let reason: unknown;
@@ -137,14 +144,31 @@ export class RegionLinks {
    * @throws Error if no leader responded
    */
   async probe(region: RegionId, message: ChangesMessage): Promise<Vector> {
+    return (await this.query(region, message)).have;
+  }
+
+  /**
+   * Sends a message without changes to the region's leader, and retries for a while.
+   * @param beforeAttempt - throws to cancel
+   * @throws Error if no leader responded
+   */
+  async query(
+    region: RegionId,
+    message: ChangesMessage,
+    query?: PeerQuery,
+    beforeAttempt?: () => void,
+  ): Promise<ResponseExtras & { readonly have: Vector }> {
     const { clock, timers } = this.#deps;
     const untilMs = clock.monotonicMs() + PROBE_MS_MAX;
     let reason = "nobody answered";
     while (clock.monotonicMs() < untilMs) {
-      const answer = await this.send(region, message).catch((error: unknown) => {
+      beforeAttempt?.();
+      const reply = await this.call(region, message, query).catch((error: unknown) => {
         reason = error instanceof Error ? error.message : String(error);
       });
-      if (answer !== undefined && "have" in answer) return answer.have;
+      const answer = reply?.answer;
+      if (answer !== undefined && "have" in answer) return { ...reply, have: answer.have };
+      if (typeof reply?.result === "string") throw new Error(reply.result);
       if (answer?.kind === "refused") throw new Error(`it refuses this region: ${answer.reason}`);
       if (answer !== undefined) reason = `it answered ${answer.kind}`;
       this.retarget(region, answer?.kind === "not_leader" ? answer.leader : null);

@@ -1,4 +1,4 @@
-import type { Gauge, Metrics } from "../../runtime/index.js";
+import type { Counter, Gauge, Metrics } from "../../runtime/index.js";
 import type { RegionHealth } from "../replicator.js";
 
 /** Per-region gauges. Only the leader exports them. */
@@ -9,7 +9,10 @@ export class RegionMetrics {
     readonly seconds: Gauge;
     readonly clock: Gauge;
     readonly streaming: Gauge;
+    readonly differences: Gauge;
   };
+  readonly #rounds: Counter;
+  readonly #repairs: Counter;
   readonly #exported = new Set<string>();
 
   constructor(metrics: Metrics) {
@@ -27,12 +30,44 @@ export class RegionMetrics {
         "Lead of a region's clock while it exceeds the drift bound",
       ),
       streaming: gauge("streaming", "1 while another region responds and accepts changes"),
+      differences: gauge(
+        "differences",
+        "Entities that differ from another region's and are not repaired",
+      ),
     };
+    this.#rounds = metrics.counter(
+      "nornicdb_region_verifications_total",
+      "Comparisons with another region",
+      ["region", "result"],
+    );
+    this.#repairs = metrics.counter(
+      "nornicdb_region_repairs_total",
+      "Entities replaced with another region's copy",
+      ["region"],
+    );
+  }
+
+  verified(region: string, result: string): void {
+    this.#rounds.add(1, { region, result });
+  }
+
+  repaired(region: string, count: number): void {
+    this.#repairs.add(count, { region });
   }
 
   measure(regions: readonly RegionHealth[]): void {
-    for (const { region, state, lagEntries, lagBytes, lagMs, clockAheadMs } of regions) {
+    for (const {
+      region,
+      state,
+      lagEntries,
+      lagBytes,
+      lagMs,
+      clockAheadMs,
+      differences,
+    } of regions) {
       this.#exported.add(region);
+      this.repaired(region, 0);
+      this.#gauges.differences.set(differences ?? 0, { region });
       this.#gauges.entries.set(lagEntries, { region });
       if (lagBytes !== null) this.#gauges.bytes.set(lagBytes, { region });
       this.#gauges.seconds.set(lagMs / 1000, { region });

@@ -1,8 +1,9 @@
 import type { JsonValue, RegionId } from "../../base/index.js";
-import type { Logger, Metrics } from "../../runtime/index.js";
+import type { Logger, Metrics, Random } from "../../runtime/index.js";
 import type { AdminCommand } from "../driver/mode.js";
 import type { PeerMessage, PeerPayload, RegionLog } from "../ports/index.js";
 import type { RaftMode } from "../raft/index.js";
+import type { SetAside } from "../set-aside/index.js";
 import type { FormatLevelCache, LinkedClusters } from "../upgrade/index.js";
 import type { RegionCore } from "./core/index.js";
 import type { RegionLinksDeps } from "./links.js";
@@ -40,6 +41,10 @@ export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "for
   readonly onChanges: (handler: RegionMessageHandler) => void;
   /** Closes the cross-region transport. */
   readonly closeLinks: () => Promise<void>;
+  /** Interval between periodic comparisons with the other regions, in milliseconds. */
+  readonly verifyIntervalMs: number;
+  readonly random: Random;
+  readonly setAside: SetAside;
   readonly logger: Logger;
   readonly metrics: Metrics;
 }

@@ -20,7 +20,10 @@ import { RegionBootstrap } from "./bootstrap.js";
 import { ClockAlarms } from "./clock-alarms.js";
 import type { Proposed, RegionProposal, Vector } from "./core/index.js";
 import { regionsHealth } from "./health.js";
+import { historyObstacle, problemWith } from "./history/describe.js";
+import { conditionOf } from "./history/report.js";
 import { RegionInfoPoller } from "./info-poller.js";
+import { Leadership } from "./leadership.js";
 import { RegionLinks } from "./links.js";
 import { checkMemberModes } from "./members-mode.js";
 import { RegionMetrics } from "./metrics.js";
@@ -60,6 +63,9 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   readonly #ticks: TickClock;
   #host: ModeHost<RaftState, RaftInput> | undefined;
   #info: RegionInfo | undefined;
+  #leadership: Leadership | undefined;
+  #isFirstLeader = true;
+  #isDamaged = false;
   #read = { chars: 0, changes: 0 };
   #leader: string | null = null;
   #lastMaintenanceMs: number;
@@ -80,7 +86,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     this.#formats = new RegionFormats(() => deps.level?.current);
     this.#links = new RegionLinks({
       ...deps,
-      metadata: () => this.#metadata(),
+      metadata: (region) => this.#metadata(region),
       formats: this.#formats,
     });
     this.#metrics = new RegionMetrics(metrics);
@@ -96,7 +102,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       settings,
       objection: () => checkMemberModes(this.#raft),
       propose,
-      append: (writes) => this.#bound().append(writes.map((write) => this.#waits.hold(write))),
+      append: (writes) => this.#admit(writes),
       applied: () => this.#bound().applied().index,
       lookAgain: () => this.#poller.invalidate(),
       note: (event, reason) => this.#note(event, settings.self, reason),
@@ -133,7 +139,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     return new RequestHandler({
       promoted: (promotion) => this.#promotions.observe(promotion),
       facts: () => this.#info,
-      isLeading: () => this.#streamer.isLeading,
+      leadership: () => this.#leadership,
       take: (message) => this.#streamer.request(message),
       format: () => this.#deps.level?.current,
       surveyFormat: () => this.#raft.surveyFormat(),
@@ -150,7 +156,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       facts: () => this.#info,
       regions: () => this.#regions(),
       reportedSeq: (region) => this.#requestHandler.reportedSeq(region),
-      obstacle: () => this.#bootstrap.obstacle,
+      leadership: () => this.#leadership,
+      obstacle: () => this.#bootstrap.obstacle ?? this.#historyObstacle(),
       probe: (region) => this.#probe(region),
       lookAgain: () => {
         this.#poller.invalidate();
@@ -171,7 +178,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
           return kept;
         },
       },
-      send: (region, message) => this.#links.send(region, message),
+      send: async (region, message) =>
+        this.#leadership?.gate.send(region, message) ?? { kind: "failed" },
       retarget: (region, leader) => this.#links.retarget(region, leader),
       propose: (operation, done) => this.#receive(operation, done),
       release: (request, reached) => this.#waits.released(request, reached),
@@ -181,6 +189,48 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       },
       fail: (error) => this.#bound().fail(error),
     });
+  }
+
+  /** Returns the current leadership, which begins when the bootstrap admits writes. */
+  #lead(): Leadership {
+    this.#leadership ??= new Leadership({
+      ...this.#deps,
+      self: this.#deps.settings.self,
+      links: this.#links,
+      streamer: this.#streamer,
+      metrics: this.#metrics,
+      isFirstLeader: this.#isFirstLeader,
+      info: () => this.#info as RegionInfo,
+      applied: () => this.#bound().applied().index,
+      propose: this.#propose.bind(this),
+      append: (writes) => this.#append(writes),
+      note: this.#note.bind(this),
+    });
+    return this.#leadership;
+  }
+
+  #endLeadership(): void {
+    const ended = this.#leadership;
+    this.#leadership = undefined;
+    ended?.end();
+  }
+
+  #admit(writes: readonly Write[]): void {
+    if (this.#bootstrap.isOpen && this.#leads()) this.#lead().admission.pass(writes);
+    else this.#append(writes);
+  }
+
+  #append(writes: readonly Write[]): void {
+    this.#bound().append(writes.map((write) => this.#waits.hold(write)));
+  }
+
+  #historyObstacle(): ReplicationError | undefined {
+    if (this.#leadership !== undefined) return this.#leadership.obstacle;
+    return this.#info && historyObstacle(this.#info, false, undefined);
+  }
+
+  #isCopying(): boolean {
+    return this.#info !== undefined && conditionOf(this.#info) === "copying";
   }
 
   bind(host: ModeHost<RaftState, RaftInput>): void {
@@ -197,6 +247,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
 
   async started(): Promise<void> {
     this.#deps.onChanges((from, payload) => this.#requestHandler.handle(from, payload));
+    // A node that stopped during a copy must refuse its first read.
+    this.#info = await this.#deps.regions.facts();
     await this.#raft.started();
     this.#ticks.restart();
     this.#started = true;
@@ -218,10 +270,15 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
 
   damaged(found: ContentCheck | undefined): void {
     this.#raft.damaged?.(found);
+    if (found !== undefined && !this.#isDamaged) this.#leadership?.verifier.hurry();
+    this.#isDamaged = found !== undefined;
   }
 
   read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
-    this.#raft.read(level, key, settle);
+    const isLocal = level === "ONE" || level === "LOCAL_ONE";
+    const obstacle = isLocal && !this.#isCopying() ? undefined : this.#historyObstacle();
+    if (obstacle === undefined) this.#raft.read(level, key, settle);
+    else settle(obstacle);
   }
 
   stepped(): void {
@@ -247,12 +304,14 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
 
   health(): ModeHealth {
     const health = this.#raft.health();
-    const obstacle = this.#bootstrap.obstacle;
+    const ofHistory = this.#historyObstacle();
+    const obstacle = this.#bootstrap.obstacle ?? ofHistory;
     return {
       ...health,
       region: this.#deps.settings.self,
       regions: this.#regions(),
       ...(obstacle === undefined ? {} : { reason: obstacle.message, healthy: false }),
+      ...(ofHistory === undefined ? {} : { state: "unavailable" }),
     };
   }
 
@@ -272,6 +331,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   async close(): Promise<void> {
     this.#started = false;
     this.#poller.close();
+    this.#endLeadership();
     this.#streamer.close();
     this.#links.disconnect();
     await this.#raft.close();
@@ -300,6 +360,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
    * the region's bootstrap is waiting for it.
    */
   #pauseMs(): number {
+    if (this.#info !== undefined && conditionOf(this.#info) !== "open") return 0;
     if (!this.#leads()) return MAINTENANCE_MS;
     return this.#bootstrap.isOpen && !this.#waits.areFresh ? this.#deps.tickMs : 0;
   }
@@ -319,7 +380,13 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
   }
 
   #seen(info: RegionInfo | undefined, index: LogIndex): void {
+    const wasCopying = this.#isCopying();
     this.#info = info;
+    // A copy replaces the history on which the positions of the streams and the verdicts rest.
+    if (wasCopying && !this.#isCopying()) {
+      this.#streamer.input({ kind: "role", leading: false, leader: null });
+      this.#endLeadership();
+    }
     const { self } = this.#deps.settings;
     if (info?.self === self) {
       const { have, floor, known, lost } = info;
@@ -327,6 +394,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       this.#waits.appliedUpTo(index, have.get(self) ?? 0);
     }
     this.#bootstrap.seen(info, index);
+    if (this.#bootstrap.isOpen) this.#lead().admission.beginTimeline();
     this.#follow();
   }
 
@@ -353,6 +421,7 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     const leads = this.#leads();
     this.#bootstrap.follow({ leads, serves: leads && host.view().isLeader });
     this.#followRole();
+    this.#leadership?.advance();
     const ticks = this.#ticks.advance();
     for (let tick = 0; tick < Number(ticks); tick += 1) this.#streamer.input({ kind: "tick" });
     if (ticks !== 0) this.#waits.tick();
@@ -365,8 +434,11 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       return;
     }
     this.#metrics.measure(this.#regions());
-    this.#tombstoneGc.tick();
     this.#promotions.tick();
+    const { admission, obstacle, verifier } = this.#lead();
+    if (admission.isHolding || obstacle !== undefined) return;
+    verifier.tick();
+    this.#tombstoneGc.tick();
     // Replicate indexes and constraints that other regions have not been sent yet. The operation is
     // idempotent, so it is proposed repeatedly until it has been applied.
     if (this.#info?.hasUnpublishedSchema) this.#propose({ op: "publish_schema" }, () => {});
@@ -376,6 +448,8 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     const leading = this.#bootstrap.isOpen;
     const was = this.#streamer.isLeading;
     const { leader, role } = this.#bound().state();
+    if (!leading) this.#endLeadership();
+    if (leader !== null && role !== "leader") this.#isFirstLeader = false;
     if (leading === was && leader === this.#leader) return;
     this.#leader = leader;
     // A leader that is not serving yet must not redirect other regions to its own address.
@@ -397,15 +471,20 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
       changeBytes: changes === 0 ? undefined : chars / changes,
       links: this.#links,
       clockAheadMs: (region) => this.#alarms.of(region),
+      problemWith: (region) =>
+        this.#leadership?.problemWith(region) ??
+        (this.#info && problemWith(this.#info, region, undefined)),
+      differences: (region) => this.#leadership?.verifier.differencesWith(region).length ?? 0,
       objection: (region) => this.#requestHandler.objection(region) ?? this.#formats.held(region),
     });
   }
 
-  #metadata(): MessageMetadata {
+  #metadata(region: RegionId): MessageMetadata {
     const { settings } = this.#deps;
     const agreement = { strategy: settings.strategy, regions: allRegions(settings) };
     const format = this.#deps.level?.current;
-    return { agreement, promotion: this.#info?.promotion, format };
+    const history = this.#leadership?.gate.reportFor(region);
+    return { agreement, promotion: this.#info?.promotion, format, history };
   }
 
   /**

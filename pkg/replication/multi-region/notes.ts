@@ -9,6 +9,11 @@ interface NoteText {
 export type RegionEvent =
   | RegionNote
   | "region_promoted"
+  | "region_forked"
+  | "region_copied"
+  | "region_recovered"
+  | "region_differs"
+  | "region_repaired"
   | "region_settled"
   | "region_foreign"
   | "region_unsettled"
@@ -30,7 +35,18 @@ export const REGION_NOTES: Readonly<Record<RegionEvent, NoteText>> = {
   },
   region_is_ahead: {
     level: "error",
-    text: "[region] This region's data is an old copy: another region has newer changes of it",
+    text: "[region] This region's data is an old copy: another region has changes that it lost",
+  },
+  region_forked: {
+    level: "error",
+    text: "[region] This region's history has forked: no writes until nornicctl region rejoin",
+  },
+  region_copied: { level: "info", text: "[region] This region has copied another region's data" },
+  region_recovered: { level: "info", text: "[region] This region accepts writes again" },
+  region_differs: { level: "error", text: "[region] Entities differ from those of another region" },
+  region_repaired: {
+    level: "warn",
+    text: "[region] Entities were replaced with another region's copies",
   },
   region_refuses: { level: "error", text: "[region] Another region refuses this region's changes" },
   region_clock_ahead: {

@@ -2,7 +2,7 @@ import type { RegionId } from "../../base/index.js";
 import { noMetrics } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import { MessageType, type Transport } from "../ports/index.js";
-import { type OpenRaftDeps, openRaft, raftTickMs } from "../raft/index.js";
+import { type OpenRaftDeps, openRaft, raftTickMs, VERIFY_INTERVAL_MS } from "../raft/index.js";
 import type { LinkedClusters } from "../upgrade/index.js";
 import { createRegionCore, type RegionCoreOptions } from "./core/index.js";
 import { REGION_STREAM_LIMITS } from "./limits.js";
@@ -110,6 +110,9 @@ export async function openMultiRegion(deps: OpenMultiRegionDeps): Promise<MultiR
     closeLinks: () => deps.links.close(),
     clock,
     timers: deps.timers,
+    random: deps.random,
+    setAside: deps.setAside,
+    verifyIntervalMs: settings.verifyIntervalMs ?? VERIFY_INTERVAL_MS,
     logger,
     metrics: deps.metrics ?? noMetrics,
   });

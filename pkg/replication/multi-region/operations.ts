@@ -1,4 +1,5 @@
 import type { RegionId } from "../../base/index.js";
+import type { HistoryOperation } from "../ports/index.js";
 import type { RegionProposal, Vector } from "./core/index.js";
 
 /**
@@ -20,6 +21,7 @@ export interface RegionSettings {
  */
 export type RegionOperation =
   | RegionProposal
+  | HistoryOperation
   | { readonly op: "settle"; readonly settings: RegionSettings }
   | { readonly op: "adopt"; readonly settings: RegionSettings }
   | { readonly op: "forget"; readonly beforeMs: number; readonly after: string }

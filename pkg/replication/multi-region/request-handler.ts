@@ -8,6 +8,8 @@ import type {
   RegionInfo,
 } from "../ports/index.js";
 import type { ChangesMessage, ChangesResponse } from "./core/index.js";
+import type { Leadership } from "./leadership.js";
+import type { RegionReply } from "./links.js";
 import {
   type MessageMetadata,
   type RegionAgreement,
@@ -18,7 +20,7 @@ import {
 
 export interface RequestHandlerDeps {
   facts(): RegionInfo | undefined;
-  isLeading(): boolean;
+  leadership(): Leadership | undefined;
   /** Passes another region's changes to the streaming protocol and returns its response. */
   take(message: ChangesMessage): Promise<ChangesResponse>;
   /**
@@ -74,25 +76,37 @@ export class RequestHandler {
       throw new ReplicationError("INVALID", text, { field: "region_changes.from" });
     }
     const metadata = readMetadata(payload);
-    const answer = await this.#respond(message, metadata);
+    const reply = await this.#respond(message, metadata);
     const { format, surveyFormat } = this.#deps;
-    return toResponseFrame(answer, metadata.survey ? await surveyFormat() : format());
+    return toResponseFrame(reply.answer, metadata.survey ? await surveyFormat() : format(), reply);
   }
 
   async #respond(
     message: ChangesMessage,
-    { agreement, promotion, format }: MessageMetadata,
-  ): Promise<ChangesResponse> {
+    { agreement, promotion, format, survey, history, query }: MessageMetadata,
+  ): Promise<RegionReply> {
+    const { from, contains } = message;
     const info = this.#deps.facts();
-    if (info !== undefined && this.#deps.isLeading() && info.known.has(message.from)) {
-      this.#reported.set(message.from, message.contains.get(message.from) ?? 0);
-      this.#deps.promoted(promotion);
-      if (format !== undefined) this.#deps.followFormat(format.level);
-      if (this.#disagrees(message.from, info, agreement)) {
-        return { kind: "refused", reason: "settings" };
-      }
+    const leadership = this.#deps.leadership();
+    if (info === undefined || leadership === undefined || !info.known.has(from))
+      return { answer: await this.#deps.take(message) };
+    if (query === undefined) this.#reported.set(from, contains.get(from) ?? 0);
+    this.#deps.promoted(promotion);
+    if (format !== undefined) this.#deps.followFormat(format.level);
+    if (this.#disagrees(from, info, agreement))
+      return { answer: { kind: "refused", reason: "settings" } };
+    if (info.lost.has(from)) return { answer: { kind: "refused", reason: "lost" } };
+    const accepted = { kind: "accepted", have: info.have, learned: false } as const;
+    if (survey) return { answer: accepted };
+    const { gate } = leadership;
+    if (query === undefined)
+      return { answer: await gate.take(message, history), history: gate.reportFor(from) };
+    try {
+      const result = await leadership.respond(from, query);
+      return { answer: accepted, result, history: gate.reportFor(from, query.kind === "report") };
+    } catch (error) {
+      return { answer: { kind: "failed" }, result: (error as Error).message };
     }
-    return this.#deps.take(message);
   }
 
   /**

@@ -43,6 +43,31 @@ export { ForwardingStateMachine } from "./forwarding-state-machine.js";
 export { LOG_ERROR_CODES, LogError, type LogErrorCode, type LogErrorDetails } from "./log-error.js";
 export type { HardState, LogOutline, LogStore } from "./log-store.js";
 export { MessageType } from "./message-type.js";
+export {
+  type CopiedState,
+  type EntityText,
+  FORK_MARK,
+  type HistoryOperation,
+  isNonce,
+  isVectorPairs,
+  NO_NONCE,
+  type RegionHistory,
+  type RegionRecovery,
+  type StreamIdentity,
+  type StreamTimeline,
+  streamOf,
+  toStreams,
+  type VectorPairs,
+} from "./region-history.js";
+export {
+  type EntityDetail,
+  type EntitySummary,
+  KEY_RANGES,
+  type KeyRange,
+  type RegionQuery,
+  type RegionResult,
+  type RegionResults,
+} from "./region-queries.js";
 export type {
   ChangeLimits,
   Promotion,

@@ -1,4 +1,6 @@
 import type { Awaitable, RegionId } from "../../base/index.js";
+import type { RegionHistory } from "./region-history.js";
+import type { RegionQuery, RegionResult } from "./region-queries.js";
 
 /** A version vector: the number of contiguous changes from each region. An absent region is 0. */
 export type Vector = ReadonlyMap<RegionId, number>;
@@ -41,6 +43,10 @@ export interface RegionInfo {
    * created before the cluster supported cross-region schema replication.
    */
   readonly hasUnpublishedSchema?: boolean | undefined;
+  /** Undefined below format level 8. */
+  readonly history?: RegionHistory | undefined;
+  /** The fork mark for each region from which this one has forked; undefined if there is none. */
+  readonly forks?: ReadonlyMap<RegionId, number> | undefined;
 }
 
 /**
@@ -77,4 +83,6 @@ export interface RegionLog {
    * @throws ReplicationError `COMPACTED` if the next change is no longer retained
    */
   changes(origin: RegionId, after: number, limits: ChangeLimits): Awaitable<RetainedChanges>;
+  /** Reads entities for verification between regions, and for copying one region from another. */
+  inspect?(query: RegionQuery): Awaitable<RegionResult | undefined>;
 }

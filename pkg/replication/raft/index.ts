@@ -51,4 +51,10 @@ export {
 export { MembersFile } from "./membership/members-file.js";
 export type { RaftMessage } from "./messages.js";
 export type { RaftMode, RaftOwnEffect } from "./mode.js";
-export { type OpenRaftDeps, openRaft, type RaftSettings, raftTickMs } from "./open-raft.js";
+export {
+  type OpenRaftDeps,
+  openRaft,
+  type RaftSettings,
+  raftTickMs,
+  VERIFY_INTERVAL_MS,
+} from "./open-raft.js";

@@ -61,6 +61,13 @@ export type RaftOwnEffect = Exclude<RaftEffect, { readonly kind: SharedKind }>;
 
 const VERIFY = "verify";
 const RESEED = "reseed";
+const LONG_COMMANDS: ReadonlySet<string> = new Set([
+  VERIFY,
+  RESEED,
+  "verify regions",
+  "repair region",
+  "rejoin region",
+]);
 /**
  * Timeout of a forwarded command that compares replicas (verify) or replaces one from a snapshot
  * (reseed), including repairs, in milliseconds.
@@ -350,7 +357,7 @@ export class RaftMode
 
   #commandTimeoutMs(action: string): number {
     const { timing } = this.#deps;
-    if (action === VERIFY || action === RESEED) return VERIFY_TIMEOUT_MS;
+    if (LONG_COMMANDS.has(action)) return VERIFY_TIMEOUT_MS;
     return action === READ_HERE || action === DIAGNOSTICS_ACTION
       ? timing.callTimeoutMs
       : timing.retryMs;

@@ -58,7 +58,15 @@ const RECORDED: readonly (RaftNote | "node_failed")[] = [
 ];
 
 /** Names of the server log events about regions, which occur only in mode `multi_region`. */
-const REGION_EVENTS = ["region_promoted", "region_given_up", "region_needs_copy", "region_refuses"];
+const REGION_EVENTS = [
+  "region_promoted",
+  "region_given_up",
+  "region_needs_copy",
+  "region_refuses",
+  "region_forked",
+  "region_copied",
+  "region_repaired",
+];
 
 /** The events that are kept in this node's list of recent failovers and role changes. */
 export const HISTORY_EVENTS: ReadonlySet<string> = new Set([...RECORDED, ...REGION_EVENTS]);

@@ -200,7 +200,7 @@ async function recoverInterruptedInstall(
   await members.write({ configs, installing: null });
 }
 
-const VERIFY_INTERVAL_MS = 30_000;
+export const VERIFY_INTERVAL_MS = 30_000;
 const TICK_MS_MAX = 50;
 /**
  * Timer ticks per heartbeat interval. Kept low because timer wake-ups are most of an idle node's

@@ -19,4 +19,12 @@ export const REGION_LIMITS = {
   noticesMax: 256,
   /** A page of conflicts ends once its JSON exceeds this many characters. */
   pageCharsMax: 4 * 1024 * 1024,
+  /** The timelines that are kept per origin, and at most while their changes are retained. */
+  timelinesMin: 100,
+  timelinesMax: 1_000,
+  /** The entities that one query for verification or a copy reads, and their characters. */
+  inspectKeysMax: 256,
+  inspectCharsMax: 1024 * 1024,
+  /** A pin is released once it preserves more characters than this. */
+  pinCharsMax: 64 * 1024 * 1024,
 } as const;

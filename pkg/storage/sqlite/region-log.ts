@@ -16,5 +16,6 @@ export function latestRegionLog(latest: () => RegionLog | undefined): RegionLog 
     },
     facts: () => current().facts(),
     changes: (...args) => current().changes(...args),
+    inspect: (query) => current().inspect?.(query),
   };
 }

@@ -19,6 +19,7 @@ import {
   type Entry,
   type FormatInfo,
   type RegionLog,
+  type RegionQuery,
   type SnapshotReader,
   type StateMachine,
   StateMachineError,
@@ -136,6 +137,7 @@ export function serveStateMachine(
     regionFacts: () => regionsOf(stateMachine).facts(),
     regionChanges: (origin: RegionId, after: number, limits: ChangeLimits) =>
       regionsOf(stateMachine).changes(origin, after, limits),
+    regionInspect: (query: RegionQuery) => regionsOf(stateMachine).inspect?.(query),
     close: () => stateMachine.close(),
     snapshot: async () => {
       const reader = await stateMachine.snapshot();
@@ -235,6 +237,7 @@ class RemoteStateMachine implements StateMachine {
     const regions: RegionLog = {
       facts: () => client.call("regionFacts", []),
       changes: (...args) => client.call("regionChanges", args),
+      inspect: (query) => client.call("regionInspect", [query]),
     };
     this.content = members.content ? content : undefined;
     this.regions = members.regions ? regions : undefined;

@@ -1,6 +1,7 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import {
   type JsonValue,
   NO_POSITION,
@@ -25,6 +26,7 @@ import type {
   Receipt,
   RegionHealth,
 } from "../../../pkg/replication/replicator.js";
+import { FormatLevelCache } from "../../../pkg/replication/upgrade/index.js";
 import {
   type LogFields,
   type Logger,
@@ -48,6 +50,7 @@ import {
   seededRandom,
   VirtualTime,
 } from "../../support/index.js";
+import { settleDiskAndRemovals } from "./settle-disk.js";
 import { simSetAside } from "./sim-set-aside.js";
 
 export const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name) as RegionId) as [
@@ -66,6 +69,11 @@ const LIMITS = { ...DEFAULT_LIMITS, commitTimeoutMs: COMMIT_MS, drainTimeoutMs: 
 type Storage = Awaited<ReturnType<typeof openStorage>>;
 export type NodeSettings = Partial<MultiRegionSettings> & {
   readonly skewMs?: number;
+  /** Gives the node other random numbers than its namesake in another lab. */
+  readonly seed?: string;
+  /** The highest format level that the node supports. By default it stays at level 1. */
+  readonly newestLevel?: number;
+  readonly verifyIntervalMs?: number;
   /**
    * The host name that the region's only node uses for itself. Other regions reach it by `name`.
    */
@@ -144,7 +152,9 @@ export class LabNode {
   async #open(): Promise<OpenChannel> {
     this.#incarnation += 1;
     const { network, metrics } = this.#lab;
-    const random = this.#lab.random.fork(`${this.name}-${this.#incarnation}`);
+    const random = this.#lab.random.fork(
+      `${this.#settings.seed ?? ""}${this.name}-${this.#incarnation}`,
+    );
     const logger: Logger = {
       log: (_level, event, _message, fields = {}) => void this.lines.push({ event, fields }),
       child: () => logger,
@@ -156,6 +166,7 @@ export class LabNode {
     const log = await openSegmentedLog({ ...ports, directory, clusterId: CLUSTER });
     this.storage ??= await openStorage(join(this.#folder, "graph.db"));
     const stateMachine = machineOf(this.storage);
+    const level = await this.#openLevel(this.storage);
     const position = this.storage.getWALPosition();
     if (log.last.index < position.index) await log.reset(position);
     const transport = (name: string) =>
@@ -171,6 +182,7 @@ export class LabNode {
     const mode = await openMultiRegion({
       ...ports,
       nodeId: this.id,
+      level,
       diskId: `${this.name}-disk`,
       settings: {
         bootstrap: true,
@@ -183,6 +195,7 @@ export class LabNode {
         leaderLeaseMs: 100,
         inflightMessagesMax: 64,
         retryMs: COMMIT_MS,
+        verifyIntervalMs: this.#settings.verifyIntervalMs,
       },
       directory: "/",
       log,
@@ -200,10 +213,50 @@ export class LabNode {
       mode,
       log,
       stateMachine,
+      level,
       logDirectory: directory,
       limits: LIMITS,
       readMetrics: async () => null,
     });
+  }
+
+  async #openLevel(storage: Storage): Promise<FormatLevelCache | undefined> {
+    const newest = this.#settings.newestLevel;
+    if (newest === undefined) return undefined;
+    return FormatLevelCache.of({
+      format: async () => ({ level: (await storage.format())?.level ?? 1, newest }),
+    });
+  }
+
+  get storeFile(): string {
+    return join(this.#folder, "graph.db");
+  }
+
+  async snapshot(): Promise<readonly Uint8Array[]> {
+    const reader = await (this.storage as Storage).snapshot();
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of reader.chunks()) chunks.push(Uint8Array.from(chunk));
+    await reader.close();
+    return chunks;
+  }
+
+  /** Restarts the node on a new disk that is empty, or holds the restored snapshot. */
+  async replaceDisk(snapshot?: readonly Uint8Array[]): Promise<void> {
+    await this.stop();
+    this.remove();
+    mkdirSync(this.#folder);
+    this.#disk = new SimDisk({ time: this.#lab.time, random: this.#lab.random.fork(this.name) });
+    if (snapshot !== undefined) {
+      const storage = await openStorage(this.storeFile);
+      await storage.restore(Readable.from(snapshot));
+      await storage.close();
+    }
+    await this.resume();
+  }
+
+  /** Restarts the node with its current settings. */
+  resume(): Promise<void> {
+    return this.restart(this.#settings);
   }
 
   /** Seeds this node from a snapshot of another, before its first start. */
@@ -300,7 +353,7 @@ export const put = (id: string, properties: Readonly<Record<string, number>> = {
 
 /** A simulated multi-region deployment. */
 export class RegionsLab {
-  readonly time = new VirtualTime();
+  readonly time = new VirtualTime({ settle: settleDiskAndRemovals });
   readonly random = seededRandom("regions-lab");
   readonly network = new SimNetwork({ time: this.time, random: this.random.fork("network") });
   readonly metrics: Metrics;

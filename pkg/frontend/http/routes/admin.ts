@@ -200,6 +200,7 @@ interface ActionRoute {
 }
 
 const REGION = { region: string };
+const SOURCE = { from: string, confirm: { type: "boolean" } };
 
 const ACTIONS: readonly ActionRoute[] = [
   {
@@ -262,6 +263,8 @@ const ACTIONS: readonly ActionRoute[] = [
   { method: "POST", url: "/admin/region/give-up", action: "give up region", fields: REGION },
   { method: "POST", url: "/admin/region/readmit", action: "readmit region", fields: REGION },
   { method: "POST", url: "/admin/region/adopt", action: "adopt region" },
+  { method: "POST", url: "/admin/region/rejoin", action: "rejoin region", fields: SOURCE },
+  { method: "POST", url: "/admin/region/repair", action: "repair region", fields: SOURCE },
   {
     method: "GET",
     url: "/admin/conflicts",

@@ -28,6 +28,11 @@ export type RegionInput =
   /** This node became, or ceased to be, the active Raft leader of its region. */
   | { readonly kind: "role"; readonly leading: boolean; readonly leader: string | null }
   | { readonly kind: "applied"; readonly view: RegionView }
+  /**
+   * Another region has a new leader or history, so its position must be requested again. While it
+   * is recovering, it cannot send the changes that it has lost, and they are relayed.
+   */
+  | { readonly kind: "peer_changed"; readonly region: RegionId; readonly isRecovering: boolean }
   /** Delivers the changes that were read from local storage to be sent to another region. */
   | {
       readonly kind: "loaded";
@@ -63,6 +68,7 @@ export type RegionProposal =
       readonly upTo: number;
       readonly contains: Vector;
       readonly texts: readonly string[];
+      readonly streams?: ChangesMessage["streams"];
     }
   | { readonly op: "give_up"; readonly region: RegionId };
 

@@ -12,3 +12,4 @@ export type { RegionCoreOptions } from "./options.js";
 export { STREAM_RULES, type StreamRules } from "./rules.js";
 export type { RegionState, RegionView } from "./state.js";
 export { createRegionCore, type RegionCore } from "./step.js";
+export { includes, seqOf } from "./vectors.js";

@@ -1,5 +1,5 @@
 import type { RegionId } from "../../../base/index.js";
-import type { Vector } from "../../ports/index.js";
+import type { StreamIdentity, Vector } from "../../ports/index.js";
 
 export type { Vector } from "../../ports/index.js";
 
@@ -20,6 +20,8 @@ export interface ChangesMessage {
    * sender's version vector.
    */
   readonly runs: readonly ChangesRun[];
+  /** The timelines of the changes, which the receiver records with them. */
+  readonly streams?: readonly StreamIdentity[] | undefined;
 }
 
 /**
@@ -27,8 +29,9 @@ export interface ChangesMessage {
  * - `stranger`: the sender is not in the receiver's region list.
  * - `lost`: the receiver has stopped replicating with the sender.
  * - `settings`: their conflict resolution strategies or region lists differ.
+ * - `history`: one of the two regions is forked, or must catch up first.
  */
-export type Refusal = "stranger" | "lost" | "settings";
+export type Refusal = "stranger" | "lost" | "settings" | "history";
 
 /**
  * The response to a `ChangesMessage`. `have` is the version vector of the receiver's committed

@@ -72,7 +72,7 @@ function onNothingNew(turn: Turn, call: number, message: ChangesMessage, receive
 function propose(
   turn: Turn,
   call: number,
-  { from, contains }: ChangesMessage,
+  { from, contains, streams }: ChangesMessage,
   texts: readonly string[],
 ): void {
   const ticket = takeTicket(turn);
@@ -80,7 +80,7 @@ function propose(
   const upTo = seqOf(contains, from);
   const proposal = { ticket, call, upTo };
   setReceiver(turn, from, { proposals: [...proposals, proposal], learnedAt: turn.s.now });
-  const operation = { op: "receive", from, upTo, contains, texts } as const;
+  const operation = { op: "receive", from, upTo, contains, texts, streams } as const;
   turn.effects.push({ kind: "propose", ticket, operation });
 }
 

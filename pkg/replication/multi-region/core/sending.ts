@@ -29,7 +29,9 @@ export function advanceSender(turn: Turn, region: RegionId): void {
   }
   if (sender.inFlight.length > 0) return;
   const orphan = orphanOf(turn, sender.position);
+  const stranded = strandedOf(turn, region, sender.position);
   if (orphan !== undefined) relay(turn, region, orphan, seqOf(sender.position, orphan));
+  else if (stranded !== undefined) relay(turn, region, stranded.origin, stranded.after);
   else if (
     s.now - sender.reportedAt >= options.reportTicks &&
     turn.rules.hasAdvanced(s.view.have, sender.reported)
@@ -43,6 +45,25 @@ export function advanceSender(turn: Turn, region: RegionId): void {
  */
 function orphanOf({ s }: Turn, position: Vector): RegionId | undefined {
   return [...s.view.lost].find((lost) => seqOf(s.view.have, lost) > seqOf(position, lost));
+}
+
+/** Returns a recovering region whose last changes are retained here and the receiver lacks. */
+function strandedOf(
+  { s }: Turn,
+  region: RegionId,
+  position: Vector,
+): { readonly origin: RegionId; readonly after: number } | undefined {
+  for (const [origin, { isRecovering }] of s.senders) {
+    if (!isRecovering || origin === region) continue;
+    const after = Math.max(seqOf(position, origin), seqOf(s.view.floor, origin));
+    if (seqOf(s.view.have, origin) > after) return { origin, after };
+  }
+  return undefined;
+}
+
+export function onPeerChanged(turn: Turn, region: RegionId, isRecovering: boolean): void {
+  if (turn.s.leading)
+    backOff(turn, region, { isRecovering, failures: 0, retryAt: 0, reported: EMPTY_VECTOR });
 }
 
 function relay(turn: Turn, region: RegionId, origin: RegionId, after: number): void {

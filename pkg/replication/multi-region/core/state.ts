@@ -50,6 +50,8 @@ export interface Sender {
   readonly reported: Vector;
   readonly reportedAt: number;
   readonly needsCopy: boolean;
+  /** Whether the receiver has lost changes, possibly its own. */
+  readonly isRecovering: boolean;
   /**
    * Why the stream is refused; null if it is not. `ahead` means that the receiver has changes of
    * this region that do not exist here.
@@ -122,6 +124,7 @@ export const NEW_SENDER: Sender = {
   reported: EMPTY_VECTOR,
   reportedAt: 0,
   needsCopy: false,
+  isRecovering: false,
   refused: null,
 };
 

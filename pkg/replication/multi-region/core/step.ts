@@ -5,7 +5,14 @@ import { lagOf, type RegionLag } from "./lag.js";
 import { checkRegionOptions, type RegionCoreOptions } from "./options.js";
 import { endReceiving, onProposed, onRequest } from "./receiving.js";
 import { STREAM_RULES, type StreamRules } from "./rules.js";
-import { advanceSender, onLoaded, onNotKept, onReply, onUnreachable } from "./sending.js";
+import {
+  advanceSender,
+  onLoaded,
+  onNotKept,
+  onPeerChanged,
+  onReply,
+  onUnreachable,
+} from "./sending.js";
 import { INITIAL_REGION_STATE, type RegionState, type RegionView } from "./state.js";
 import { note, type Turn, takeTicket } from "./turn.js";
 import { seqOf } from "./vectors.js";
@@ -53,6 +60,9 @@ function handle(turn: Turn, input: RegionInput): void {
       return;
     case "applied":
       onApplied(turn, input.view);
+      return;
+    case "peer_changed":
+      onPeerChanged(turn, input.region, input.isRecovering);
       return;
     case "loaded":
       onLoaded(turn, input.region, input.ticket, input.run);
@@ -106,6 +116,7 @@ function onApplied(turn: Turn, view: RegionView): void {
   s.view = view;
   const seq = seqOf(view.have, options.self);
   if (seq === before) return;
+  if (seq < before) s.marks = [];
   const last = s.marks.at(-1);
   const kept = last?.at === s.now ? s.marks.slice(0, -1) : s.marks;
   const thinned = kept.length < MARKS_MAX ? kept : kept.filter((_, at) => at % 2 === 1);

@@ -6,4 +6,7 @@ export const REGION_WIRE_LIMITS = {
   changesMax: 1_000,
   /** Maximum length of a redirect address. */
   addressLengthMax: 300,
+  /** Maximum entity keys in a query. */
+  keysMax: 4_096,
+  nonceLengthMax: 32,
 } as const;

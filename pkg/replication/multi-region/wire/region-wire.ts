@@ -9,6 +9,8 @@ import {
 } from "../../ports/index.js";
 import { PayloadFields } from "../../wire/index.js";
 import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "../core/index.js";
+import type { HistoryReport } from "../history/report.js";
+import { historyPayload, type PeerQuery, readHistory, readQuery } from "./history-wire.js";
 import { REGION_WIRE_LIMITS } from "./limits.js";
 
 const { regionsMax, changesMax, addressLengthMax } = REGION_WIRE_LIMITS;
@@ -30,6 +32,15 @@ export interface MessageMetadata {
    * changes) that the responder's whole region supports, not only that of the responding node.
    */
   readonly survey?: boolean | undefined;
+  readonly history?: HistoryReport | undefined;
+  readonly query?: PeerQuery | undefined;
+}
+
+/** The fields of a response that earlier releases neither send nor read. */
+export interface ResponseExtras {
+  readonly history?: HistoryReport | undefined;
+  /** The result of the request's query, or the cause if the response is `failed`. */
+  readonly result?: unknown;
 }
 
 /**
@@ -38,7 +49,7 @@ export interface MessageMetadata {
  */
 export function toChangesFrame(
   { from, contains, runs }: ChangesMessage,
-  { agreement, promotion, format, survey }: MessageMetadata = {},
+  { agreement, promotion, format, survey, history, query }: MessageMetadata = {},
 ): PeerMessage {
   const payload = {
     from,
@@ -48,6 +59,8 @@ export function toChangesFrame(
     ...(promotion === undefined ? {} : { promotion: { ...promotion } }),
     ...(format === undefined ? {} : { format: { ...format } }),
     ...(survey === true ? { survey } : {}),
+    ...(history === undefined ? {} : { history: historyPayload(history) }),
+    ...(query === undefined ? {} : { query: query as PeerPayload }),
   };
   return { type: MessageType.regionChanges, payload };
 }
@@ -63,7 +76,18 @@ export function readMetadata(payload: PeerPayload): MessageMetadata {
     promotion: readPromotion(fields),
     ...(fields.value("format") === undefined ? {} : { format: toFormat(fields.value("format")) }),
     ...(fields.value("survey") === true ? { survey: true } : {}),
+    history: readHistory(fields),
+    query:
+      fields.value("query") === undefined
+        ? undefined
+        : readQuery(fields.fields("query"), readRegion(fields, "from")),
   };
+}
+
+/** @throws ReplicationError `INVALID` naming the bad field */
+export function readResponseExtras(payload: PeerPayload): ResponseExtras {
+  const fields = new PayloadFields(payload, "region_changes_response");
+  return { history: readHistory(fields), result: fields.value("result") };
 }
 
 /**
@@ -105,9 +129,17 @@ export function readChangesFrame(payload: PeerPayload): ChangesMessage {
   return { from: readRegion(fields, "from"), contains: readVector(fields, "contains"), runs };
 }
 
-export function toResponseFrame(answer: ChangesResponse, format?: FormatInfo): PeerMessage {
-  const body = responsePayload(answer);
-  const payload = format === undefined ? body : { ...body, format: { ...format } };
+export function toResponseFrame(
+  answer: ChangesResponse,
+  format?: FormatInfo,
+  { history, result }: ResponseExtras = {},
+): PeerMessage {
+  const payload = {
+    ...responsePayload(answer),
+    ...(format === undefined ? {} : { format: { ...format } }),
+    ...(history === undefined ? {} : { history: historyPayload(history) }),
+    ...(result === undefined ? {} : { result: result as PeerPayload }),
+  };
   return { type: MessageType.regionChangesResponse, payload };
 }
 
@@ -164,7 +196,7 @@ export function readResponseFrame(payload: PeerPayload): ChangesResponse {
       return { kind, leader: isNamed ? fields.text("leader", addressLengthMax) : null };
     }
     case "refused":
-      return { kind, reason: fields.oneOf("reason", ["stranger", "lost", "settings"]) };
+      return { kind, reason: fields.oneOf("reason", ["stranger", "lost", "settings", "history"]) };
     default:
       return unreachable(kind);
   }

@@ -40,6 +40,8 @@ export interface CommandResult extends Session {
   readonly keys?: readonly string[] | undefined;
   /** The node, edge and index records that the command writes. Set only for a client command. */
   readonly writeSet?: WriteSet | undefined;
+  /** True if the state is now a copy of another region's, which voids the retained changes. */
+  readonly dropsChanges?: boolean | undefined;
 }
 
 /**

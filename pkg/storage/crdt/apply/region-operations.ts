@@ -1,4 +1,4 @@
-import { type JsonValue, type RegionId, unreachable } from "../../../base/index.js";
+import type { JsonValue, RegionId } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { Counts } from "../../apply/state-engine.js";
 import type { RegionOperation } from "../codec/region-commands.js";
@@ -7,12 +7,15 @@ import type { RegionSettings } from "../codec/region-settings.js";
 import { isViolation } from "../conflicts/constraint-violations.js";
 import { findConflict } from "../conflicts/open-conflicts.js";
 import { resolveConflict } from "../conflicts/resolve-conflict.js";
+import { runHistoryOperation } from "../history/history-operations.js";
+import { followTimelines, withHistory } from "../history/timelines.js";
 import { REGION_LIMITS } from "../limits.js";
 import type { Change } from "../merge/change.js";
 import { CLOCK_START } from "../merge/hlc.js";
 import type { RegionState } from "../merge/region-state.js";
 import type { RegionRules } from "../merge/rules.js";
-import { includes, type VersionVector, vectorPairs } from "../merge/version-vector.js";
+import { stableVector } from "../merge/tombstone-gc.js";
+import { includes, join, type VersionVector, vectorPairs } from "../merge/version-vector.js";
 import type { BaseWrite } from "./base-write.js";
 import { type CommandResult, type EncodedChange, encodeLocalChange } from "./command-result.js";
 import type { GcRange } from "./entity-write-set.js";
@@ -46,7 +49,7 @@ interface BootstrappedContext extends OperationContext {
  * @throws ReplicationError if the command is refused
  */
 export function runRegionOperation(
-  operation: RegionOperation,
+  operation: Exclude<RegionOperation, Step<"repair">>,
   context: OperationContext,
 ): CommandResult {
   if (operation.op === "settle") return configure(operation.settings, context);
@@ -71,7 +74,7 @@ export function runRegionOperation(
     case "readmit":
       return readmit(operation, bootstrapped);
     default:
-      return unreachable(operation);
+      return runHistoryOperation(operation, bootstrapped);
   }
 }
 
@@ -153,7 +156,7 @@ function adopt(settings: RegionSettings, context: BootstrappedContext): CommandR
 
 function receive(operation: Step<"receive">, context: BootstrappedContext): CommandResult {
   const session = context.open(context.region);
-  const { from, upTo, contains } = operation;
+  const { from, upTo, contains, streams } = operation;
   // First record a change for each local index and constraint that is not replicated yet, so that a
   // remote definition of the same name is treated as a concurrent write.
   const published = context.publishSchema(session);
@@ -165,7 +168,9 @@ function receive(operation: Step<"receive">, context: BootstrappedContext): Comm
   if (!session.state.isLost(from)) session.state.learn(from, upTo, contains);
   const have = vectorPairs(session.state.meta.have);
   const value = { op: "receive", applied: encoded.length, have, stopped, clockAheadMs };
-  return { ...session, changes: [...published, ...encoded], published, value };
+  const region =
+    streams && followTimelines(context.region, session.state.meta.have, { from, streams });
+  return { ...session, changes: [...published, ...encoded], published, region, value };
 }
 
 /**
@@ -239,7 +244,15 @@ function collectTombstones(
   const scanned = [...session.entities.withTombstones()].map(({ key }) => key);
   const forgotten = session.state.collectTombstones(beforeMs);
   const next = scanned.length < limit ? null : (scanned.at(-1) as string);
-  return { ...session, changes: [], value: { op: "forget", forgotten, next } };
+  const region = forgotten > 0 ? withCollected(context.region) : undefined;
+  return { ...session, changes: [], region, value: { op: "forget", forgotten, next } };
+}
+
+function withCollected(region: Region): Region {
+  const { history, meta } = region;
+  if (history === undefined) return region;
+  const stable = stableVector(meta.have, meta.known, new Set());
+  return withHistory(region, { collected: vectorPairs(join(new Map(history.collected), stable)) });
 }
 
 function giveUp(region: RegionId, context: BootstrappedContext): CommandResult {

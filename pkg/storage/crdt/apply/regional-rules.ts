@@ -1,5 +1,6 @@
-import type { JsonValue, RegionId } from "../../../base/index.js";
+import { invariant, type JsonValue, type RegionId } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
+import type { EntityText, RegionQuery, RegionResult } from "../../../replication/ports/index.js";
 import type { Envelope } from "../../apply/envelope.js";
 import { isFeatureEnabled } from "../../apply/format-level.js";
 import { runToCompletion } from "../../apply/slices.js";
@@ -30,11 +31,16 @@ import {
   type ConflictNotifications,
 } from "../conflicts/notifications.js";
 import { ViolationMarks } from "../conflicts/violation-marks.js";
+import { overwriteEntities, repairableEntities } from "../history/history-operations.js";
+import { isReadable } from "../inspect/examine-entity.js";
+import { inspectRegion } from "../inspect/inspect-region.js";
+import { Pins } from "../inspect/pins.js";
 import { REGION_LIMITS } from "../limits.js";
 import { isUserKey } from "../merge/entity.js";
 import { join } from "../merge/version-vector.js";
 import type { EntityWrite } from "../merge/write-change.js";
 import { PendingChanges } from "../store/pending-changes.js";
+import type { RegionFile } from "../store/region-file.js";
 import {
   type ChangeRun,
   noteDigestKey,
@@ -66,6 +72,8 @@ export class RegionalRules implements StateRules {
   readonly #store: RegionStore;
   readonly #graph: GraphRules;
   readonly #options: RegionalOptions;
+  readonly #file: RegionFile | undefined;
+  readonly #pins = new Pins();
   readonly #pending = new PendingChanges();
   readonly #notifications = new ConflictNotificationBuffer();
   #region: Region | undefined;
@@ -83,7 +91,8 @@ export class RegionalRules implements StateRules {
    */
   #isSchemaPublished = false;
 
-  constructor(store: RegionStore, options: RegionalOptions) {
+  constructor(store: RegionStore, options: RegionalOptions, file?: RegionFile) {
+    this.#file = file;
     this.#store = store;
     this.#graph = new GraphRules(store, store.tableRows);
     this.#options = options;
@@ -127,9 +136,31 @@ export class RegionalRules implements StateRules {
     return this.#pending.of(origin);
   }
 
+  inspect(query: RegionQuery): RegionResult {
+    const region = this.#bootstrapped();
+    const deps = {
+      region,
+      session: this.#open(region),
+      pins: this.#pins,
+      file: this.#requireFile(),
+    };
+    return deps.file.store.readOnly(() => inspectRegion(query, deps));
+  }
+
+  #requireFile(): RegionFile {
+    invariant(this.#file !== undefined, "only a store in a file is inspected or repaired");
+    return this.#file;
+  }
+
+  #bootstrapped(): Region {
+    if (this.#region !== undefined) return this.#region;
+    throw new ReplicationError("CONFLICT", "the region is not bootstrapped yet");
+  }
+
   /** Discards the in-memory state and reloads it from the store. */
   reload(): void {
     this.#pending.clear();
+    this.#pins.clear();
     this.#isSchemaPublished = false;
     this.#noteDue = undefined;
     this.#droppedTo = new Map();
@@ -172,6 +203,11 @@ export class RegionalRules implements StateRules {
     }
     return this.#orRefused(() => {
       const operation = readRegionOperation(envelope, this.level);
+      if (operation.op === "repair")
+        return this.#prepareRepair(
+          repairableEntities(operation, this.#bootstrapped(), this.#store),
+          index,
+        );
       const done = runRegionOperation(operation, {
         region: this.#region,
         wallMs: envelope.timestampMs,
@@ -211,6 +247,33 @@ export class RegionalRules implements StateRules {
       const value = applied as unknown as JsonValue;
       return this.#prepared({ ...session, changes, published, value, writeSet }, version);
     });
+  }
+
+  /** The old rows may be unreadable, so the new ones can be derived only after they are purged. */
+  #prepareRepair(texts: readonly EntityText[], version: number): Prepared {
+    const repaired = texts.map(([key]) => key);
+    const value = { op: "repair", repaired };
+    const commit = (digest: DigestSums): void => {
+      if (texts.length === 0) return;
+      this.settle(digest);
+      this.flush();
+      this.#pins.clear();
+      const { content, counts } = this.#requireFile().purge(repaired, version);
+      digest.setShards(content.sums);
+      this.counts = counts;
+      const session = this.#open(this.#bootstrapped());
+      const keys = overwriteEntities(session, texts).filter((key) => isReadable(session, key));
+      this.#prepared({ ...session, changes: [], keys, value }, version).commit(digest);
+    };
+    return { outcome: { ok: true, value }, effects: texts.length === 0 ? "[]" : OMITTED, commit };
+  }
+
+  #dropAllChanges(): void {
+    this.#pending.clear();
+    this.#pins.clear();
+    this.#droppedTo = new Map();
+    for (const origin of this.#bootstrapped().meta.have.keys())
+      this.#store.dropChanges(origin, Number.MAX_SAFE_INTEGER);
   }
 
   #prepareUsers(envelope: Envelope, version: number): Prepared {
@@ -273,6 +336,8 @@ export class RegionalRules implements StateRules {
       outcome: { ok: true, value },
       effects: effectsText(writeSet) ?? OMITTED,
       commit: (digest) => {
+        this.#pins.preserve(entities);
+        if (work.dropsChanges) this.#dropAllChanges();
         const write = () => {
           this.#graph.commit(writeSet, digest);
           entities.commit(digest, version);

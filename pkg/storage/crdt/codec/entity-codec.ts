@@ -58,6 +58,11 @@ export function decodeEntity(key: string, text: string): Entity {
   };
 }
 
+/** The writes whose versions an encoded entity holds. */
+export function writesOf(text: string): readonly WriteData[] {
+  return (JSON.parse(text) as EntityData)[0];
+}
+
 /**
  * Encodes one entity and collects its list of distinct writes. Concatenates the JSON directly for
  * speed, because it runs on every write.

@@ -1,10 +1,16 @@
 import { isSafeCount, type JsonValue, type RegionId } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
+import {
+  type HistoryOperation,
+  type StreamIdentity,
+  toStreams,
+} from "../../../replication/ports/index.js";
 import { asText, type Envelope, type Fields, invalid, toObject } from "../../apply/envelope.js";
 import { isFeatureEnabled } from "../../apply/format-level.js";
 import { validateOperations } from "../../graph/validate.js";
 import { STORAGE_LIMITS } from "../../limits.js";
 import type { Choice } from "../conflicts/resolve-conflict.js";
+import { readHistoryOperation } from "../history/history-commands.js";
 import { REGION_LIMITS } from "../limits.js";
 import type { Change } from "../merge/change.js";
 import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
@@ -20,6 +26,7 @@ export const REGION_COMMAND = 140;
  * Internal commands that a region's leader appends to its Raft log, as opposed to client writes.
  */
 export type RegionOperation =
+  | HistoryOperation
   /** Bootstraps the region or updates its settings. It cannot rename the region. */
   | { readonly op: "settle"; readonly settings: RegionSettings }
   /** Gives a store that was restored from another region's snapshot its own region identity. */
@@ -42,6 +49,8 @@ export type RegionOperation =
       readonly changes: readonly Change[];
       /** The encoded form of `changes`, in the same order. */
       readonly texts: readonly string[];
+      /** The sender's timelines, from format level 8 on. */
+      readonly streams?: readonly StreamIdentity[] | undefined;
     }
   | { readonly op: "resolve"; readonly id: string; readonly choice: Choice }
   /**
@@ -91,8 +100,8 @@ function headerOf(
     case "adopt":
       return { op: operation.op, ...operation.settings };
     case "receive": {
-      const { op, from, upTo, contains } = operation;
-      return { op, from, upTo, contains: vectorPairs(contains) };
+      const { op, from, upTo, contains, streams } = operation;
+      return { op, from, upTo, contains: vectorPairs(contains), streams };
     }
     case "readmit":
       return { ...operation, contains: vectorPairs(operation.contains) };
@@ -110,6 +119,9 @@ export function readRegionOperation(envelope: Envelope, level: number): RegionOp
   const fields = toObject(Buffer.from(header));
   if (fields.op === "publish_schema" && isFeatureEnabled("regionSchema", level))
     return { op: fields.op };
+  const ofHistory =
+    isFeatureEnabled("historyIdentity", level) && readHistoryOperation(fields, level);
+  if (ofHistory) return ofHistory;
   switch (fields.op) {
     case "settle":
     case "adopt":
@@ -147,6 +159,7 @@ function readReceive(fields: Fields, texts: readonly string[], level: number): R
   if (texts.length > REGION_LIMITS.receiveMax) {
     throw invalid(`${texts.length} changes came at once; ${REGION_LIMITS.receiveMax} are allowed`);
   }
+  const hasStreams = fields.streams !== undefined && isFeatureEnabled("historyIdentity", level);
   return {
     op: "receive",
     from: toRegion(fields.from, "from"),
@@ -154,6 +167,7 @@ function readReceive(fields: Fields, texts: readonly string[], level: number): R
     contains: toVector(fields.contains),
     changes: texts.map((text) => readChange(text, level)),
     texts,
+    streams: hasStreams ? toStreams(fields.streams) : undefined,
   };
 }
 

@@ -1,5 +1,5 @@
 import type { RegionId } from "../../../base/index.js";
-import type { Promotion } from "../../../replication/ports/index.js";
+import type { Promotion, RegionHistory } from "../../../replication/ports/index.js";
 import type { BaseWrite } from "../apply/base-write.js";
 import type { ClosedEntry } from "../conflicts/closed-conflicts.js";
 import type { RegionMeta } from "../merge/region-state.js";
@@ -17,6 +17,7 @@ export interface Region {
    */
   readonly floor: VersionVector;
   readonly promotion?: Promotion | undefined;
+  readonly history?: RegionHistory | undefined;
 }
 
 /**
@@ -37,13 +38,14 @@ interface RegionData {
   readonly lost: readonly RegionId[];
   readonly floor: Pairs;
   readonly promotion?: Promotion | undefined;
+  readonly history?: RegionHistory | undefined;
 }
 
 /**
  * Encodes the region's metadata, except for the resolved conflicts, which are stored in one row
  * each.
  */
-export function encodeRegion({ settings, base, meta, floor, promotion }: Region): string {
+export function encodeRegion({ settings, base, meta, floor, promotion, history }: Region): string {
   const known = [...meta.known].sort(([a], [b]) => (a < b ? -1 : 1));
   return JSON.stringify({
     settings,
@@ -54,6 +56,7 @@ export function encodeRegion({ settings, base, meta, floor, promotion }: Region)
     lost: [...meta.lost].sort(),
     floor: vectorPairs(floor),
     promotion,
+    history,
   } satisfies RegionData);
 }
 
@@ -77,5 +80,6 @@ export function decodeRegion(text: string, closed: readonly ClosedEntry[]): Regi
     },
     floor: new Map(data.floor),
     promotion: data.promotion,
+    history: data.history,
   };
 }

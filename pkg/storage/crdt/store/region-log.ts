@@ -4,10 +4,14 @@ import type {
   ChangeLimits,
   RegionInfo,
   RegionLog,
+  RegionQuery,
+  RegionResult,
   RetainedChanges,
 } from "../../../replication/ports/index.js";
+import { isFeatureEnabled } from "../../apply/format-level.js";
 import type { Connection, Statement } from "../../sqlite/connection.js";
 import type { RegionalRules } from "../apply/regional-rules.js";
+import { forkMarksOf, historyOf, withoutForkMarks } from "../history/timelines.js";
 import type { ChangeRun } from "./region-store.js";
 
 /**
@@ -32,9 +36,19 @@ export class WriterRegionLog implements RegionLog {
     const { region } = this.#rules;
     if (region === undefined) return undefined;
     const { settings, meta, floor, promotion } = region;
-    const { have, known, lost } = meta;
-    const info = { ...settings, have, known, lost, floor, promotion, clockMs: meta.clock.ms };
+    const { have, lost } = meta;
+    const marks = forkMarksOf(region);
+    const forks = marks.size === 0 ? undefined : marks;
+    const known = forks === undefined ? meta.known : withoutForkMarks(region);
+    const hasHistory = isFeatureEnabled("historyIdentity", this.#rules.level);
+    const history = hasHistory ? historyOf(region) : undefined;
+    const clockMs = meta.clock.ms;
+    const info = { ...settings, have, known, lost, floor, promotion, clockMs, history, forks };
     return this.#rules.hasUnpublishedSchema ? { ...info, hasUnpublishedSchema: true } : info;
+  }
+
+  inspect(query: RegionQuery): RegionResult {
+    return this.#rules.inspect(query);
   }
 
   changes(origin: RegionId, after: number, limits: ChangeLimits): RetainedChanges {

@@ -6,6 +6,7 @@ import type { SqliteModel } from "../../sqlite/model.js";
 import { type RegionalOptions, strategyOf } from "../apply/open-session.js";
 import { RegionalRules } from "../apply/regional-rules.js";
 import { RegionContent, repairRegion } from "./region-content.js";
+import { regionFile } from "./region-file.js";
 import { WriterRegionLog } from "./region-log.js";
 import { REGION_TABLES, SqliteRegionStore } from "./sqlite-regions.js";
 
@@ -23,7 +24,7 @@ export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules
     open: (connection) => {
       const store = new SqliteRegionStore(connection);
       store.selfRepairs = true;
-      const rules = new RegionalRules(store, options);
+      const rules = new RegionalRules(store, options, regionFile(connection, store));
       store.format = rules;
       if (rules.region !== undefined) strategyOf(rules.region.settings, options.resolver);
       return {

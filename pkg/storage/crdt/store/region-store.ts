@@ -104,6 +104,10 @@ export function entityRecord(key: string, text: string, version: number): TextRe
   return { id: key, text, version, hash: textHash(entityDigestKey(key), text, version) };
 }
 
+export function isValidEntityRow({ id, text, version, hash }: TextRecord): boolean {
+  return hash === textHash(entityDigestKey(id), text, version);
+}
+
 export function noteRecord(id: string, text: string, version: number): TextRecord {
   return { id, text, version, hash: textHash(noteDigestKey(id), text, version) };
 }

@@ -1,3 +1,4 @@
+import type { KeyRange } from "../../../replication/ports/index.js";
 import { BatchedInsert } from "../../sqlite/batched-insert.js";
 import { type Connection, limitedBy, type Statement } from "../../sqlite/connection.js";
 import { SqliteStore } from "../../sqlite/graph/sqlite-store.js";
@@ -35,6 +36,8 @@ export const REGION_TABLE_NAMES = [
   "region_notes",
   "region_changes",
 ] as const;
+
+const GRAPH_TABLES: Readonly<Record<string, string>> = { "n:": "nodes", "e:": "edges" };
 
 export const ENTITY_COLUMNS = "key AS id, text, version, hash";
 export const NOTE_COLUMNS = "id, text, version, hash";
@@ -108,6 +111,20 @@ export class SqliteRegionStore extends SqliteStore implements RegionStore {
     )
       .pluck()
       .all(marks, after, limit) as string[];
+  }
+
+  /** Returns the keys in the range that have CRDT metadata or a graph record, ascending. */
+  entityKeys({ after, upTo }: KeyRange, limit: number): readonly string[] {
+    const limited = `ORDER BY 1 ${limitedBy("@limit")}`;
+    const prefix = after.slice(0, 2);
+    const table = GRAPH_TABLES[prefix];
+    const metadata = `SELECT key FROM region_things WHERE key > @after AND key <= @upTo ${limited}`;
+    const records = `SELECT id FROM ${table} WHERE id > @id ${limited}`;
+    const both = `SELECT key FROM (${metadata})
+      UNION SELECT @prefix || id FROM (${records}) WHERE @prefix || id <= @upTo ${limited}`;
+    return this.#prepared(table === undefined ? metadata : both)
+      .pluck()
+      .all({ after, upTo, limit, prefix, id: after.slice(2) }) as string[];
   }
 
   notes(): Iterable<TextRecord> {

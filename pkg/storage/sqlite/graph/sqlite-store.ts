@@ -130,6 +130,20 @@ export class SqliteStore implements GraphStore {
     this.entries.save();
   }
 
+  /** Runs reads between commands. They repair nothing and leave no cached keys behind. */
+  readOnly<T>(body: () => T): T {
+    const { selfRepairs } = this;
+    const nodeKeys = this.#nodeKeys;
+    this.selfRepairs = false;
+    this.#nodeKeys = new Map();
+    try {
+      return body();
+    } finally {
+      this.selfRepairs = selfRepairs;
+      this.#nodeKeys = nodeKeys;
+    }
+  }
+
   node(id: string): NodeRecord | undefined {
     return this.#readVerified(`n:${id}`, () => this.#readNode(id), verifyNode);
   }

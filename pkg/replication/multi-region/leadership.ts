@@ -1,0 +1,134 @@
+import type { LogIndex, RegionId } from "../../base/index.js";
+import type { Clock } from "../../runtime/index.js";
+import type { Write } from "../driver/tickets.js";
+import { ReplicationError } from "../errors.js";
+import type { RegionInfo } from "../ports/index.js";
+import type { RegionRejoinResult } from "../region-results.js";
+import type { SetAside } from "../set-aside/index.js";
+import { WriteAdmission } from "./history/admission.js";
+import { type HistoryProblem, historyObstacle, problemWith } from "./history/describe.js";
+import { type Contact, HistoryGate } from "./history/gate.js";
+import { Recovery } from "./history/recovery.js";
+import { rejoin } from "./history/rejoin.js";
+import { conditionOf, peersOf } from "./history/report.js";
+import type { RegionLinks } from "./links.js";
+import type { RegionMetrics } from "./metrics.js";
+import type { RegionEvent } from "./notes.js";
+import { RegionAccess, type RegionAccessDeps } from "./region-access.js";
+import type { RegionStreamer } from "./region-streamer.js";
+import { RegionVerifier } from "./verify/verifier.js";
+import type { PeerQuery } from "./wire/index.js";
+
+export interface LeadershipDeps extends RegionAccessDeps {
+  readonly links: RegionLinks;
+  readonly streamer: Pick<RegionStreamer, "input" | "request">;
+  readonly clock: Clock;
+  readonly setAside: SetAside;
+  readonly metrics: RegionMetrics;
+  readonly verifyIntervalMs: number;
+  readonly isFirstLeader: boolean;
+  info(): RegionInfo;
+  applied(): LogIndex;
+  append(writes: readonly Write[]): void;
+  note(event: RegionEvent, region: RegionId, reason: string): void;
+}
+
+/** The components that exist while this node leads a bootstrapped region. */
+export class Leadership {
+  readonly gate: HistoryGate;
+  readonly admission: WriteAdmission;
+  readonly verifier: RegionVerifier;
+  readonly #deps: LeadershipDeps;
+  readonly #access: RegionAccess;
+  readonly #recovery: Recovery;
+
+  constructor(deps: LeadershipDeps) {
+    const { info, note, links, streamer } = deps;
+    const access = new RegionAccess(deps);
+    this.#deps = deps;
+    this.#access = access;
+    this.gate = new HistoryGate({
+      session: access.nonce(),
+      info,
+      call: (region, message) => links.call(region, message),
+      take: (message) => streamer.request(message),
+      holds: (region, seq) => this.#holds(region, seq),
+      changed: (contact, before) => this.#onChanged(contact, before),
+    });
+    this.#recovery = new Recovery({ access, gate: this.gate, info, note });
+    this.admission = new WriteAdmission({
+      ...deps,
+      hasTimelines: () => info().history !== undefined,
+      hasHeardAll: () => this.gate.contacts.length === peersOf(info()).length,
+      obstacle: () => this.obstacle,
+      begin: (failed) =>
+        deps.propose({ op: "begin", nonce: access.nonce() }, ({ ok }) => ok || failed()),
+    });
+    this.verifier = new RegionVerifier({
+      ...deps,
+      access,
+      intervalMs: deps.verifyIntervalMs,
+      problemWith: (region) => this.problemWith(region),
+      isEarlierRelease: (region) => this.#contactOf(region)?.report.session === "",
+      assertCompatible: (region) => this.#assertCompatible(region),
+    });
+  }
+
+  get obstacle(): ReplicationError | undefined {
+    return historyObstacle(this.#deps.info(), this.gate.isSuspect, this.#recovery.delay);
+  }
+
+  problemWith(region: RegionId): HistoryProblem | undefined {
+    return problemWith(this.#deps.info(), region, this.#contactOf(region));
+  }
+
+  advance(): void {
+    this.admission.advance();
+    if (this.gate.isSuspect || conditionOf(this.#deps.info()) !== "open") this.#recovery.advance();
+  }
+
+  end(): void {
+    this.#access.end();
+    this.admission.end();
+  }
+
+  async rejoin(from: RegionId | undefined, confirm: boolean): Promise<RegionRejoinResult> {
+    return rejoin(this.#access, this.#deps.setAside, await this.#recovery.survey(), {
+      from,
+      confirm,
+    });
+  }
+
+  /** Executes another region's query. */
+  async respond(region: RegionId, query: PeerQuery): Promise<unknown> {
+    if (query.kind === "report") return null;
+    if (query.kind !== "examine") return this.#access.local(query);
+    await this.#assertCompatible(region);
+    await this.verifier.settle(region, query.keys);
+    return null;
+  }
+
+  async #assertCompatible(region: RegionId): Promise<void> {
+    const { report } = await this.#access.request(region, { kind: "report" });
+    await this.gate.check({ region, report });
+    const reason = this.problemWith(region)?.reason ?? this.obstacle?.message;
+    if (reason !== undefined) throw new ReplicationError("CONFLICT", reason);
+  }
+
+  async #holds(region: RegionId, seq: number): Promise<boolean> {
+    const { regions, self } = this.#deps;
+    const { texts } = await regions.changes(self, seq - 1, { countMax: 1, charsMax: 1 });
+    return this.#access.remote(region, { kind: "holds", change: texts[0] as string });
+  }
+
+  #onChanged({ region, report, verdict }: Contact, before: Contact | undefined): void {
+    const isRecovering = report.condition !== "open";
+    if (before !== undefined || isRecovering || verdict.conflict !== undefined)
+      this.#deps.streamer.input({ kind: "peer_changed", region, isRecovering });
+    this.advance();
+  }
+
+  #contactOf(region: RegionId): Contact | undefined {
+    return this.gate.contacts.find((contact) => contact.region === region);
+  }
+}

@@ -1,0 +1,108 @@
+import { isSafeCount, type RegionId } from "../../../base/index.js";
+import {
+  isVectorPairs,
+  type KeyRange,
+  type PeerPayload,
+  type RegionQuery,
+  toStreams,
+  type Vector,
+} from "../../ports/index.js";
+import type { PayloadFields } from "../../wire/index.js";
+import { type HistoryReport, REGION_CONDITIONS } from "../history/report.js";
+import { REGION_WIRE_LIMITS } from "./limits.js";
+
+/** A request to another region's leader that is no part of the change stream. */
+export type PeerQuery =
+  | RegionQuery
+  /** Asks for a report with all timelines. */
+  | { readonly kind: "report" }
+  /** Asks the region to compare these entities with the sender's, and to repair its own. */
+  | { readonly kind: "examine"; readonly keys: readonly string[] };
+
+const { keysMax, nonceLengthMax } = REGION_WIRE_LIMITS;
+const KINDS = [
+  "report",
+  "examine",
+  "summaries",
+  "details",
+  "holds",
+  "pin",
+  "texts",
+  "closed",
+] as const;
+
+export function historyPayload(report: HistoryReport): PeerPayload {
+  return {
+    session: report.session,
+    serial: report.serial,
+    condition: report.condition,
+    timelines: report.hasTimelines,
+    have: [...report.have],
+    floor: [...report.floor],
+    collected: [...report.collected],
+    streams: report.streams.map(({ origin, id, timelines }) => ({ origin, id, timelines })),
+    resolved: report.resolved,
+  };
+}
+
+/** @throws ReplicationError `INVALID` naming the bad field */
+export function readHistory(all: PayloadFields): HistoryReport | undefined {
+  if (all.value("history") === undefined) return undefined;
+  const fields = all.fields("history");
+  const vector = (name: string): Vector => {
+    const pairs: unknown = fields.value(name);
+    if (!isVectorPairs(pairs)) throw fields.bad(name, "regions, each with a count");
+    return new Map(pairs);
+  };
+  const resolved = fields.list("resolved", keysMax);
+  if (!resolved.every(isSafeCount)) throw fields.bad("resolved", "integers");
+  return {
+    session: fields.text("session", nonceLengthMax),
+    serial: fields.count("serial"),
+    condition: fields.oneOf("condition", REGION_CONDITIONS),
+    hasTimelines: fields.flag("timelines"),
+    have: vector("have"),
+    floor: vector("floor"),
+    collected: vector("collected"),
+    streams: toStreams(fields.value("streams")),
+    resolved,
+  };
+}
+
+/** @throws ReplicationError `INVALID` naming the bad field */
+export function readQuery(fields: PayloadFields, from: RegionId): PeerQuery {
+  const kind = fields.oneOf("kind", KINDS);
+  const pin = (): string => fields.text("pin", nonceLengthMax);
+  switch (kind) {
+    case "report":
+      return { kind };
+    case "examine":
+    case "details": {
+      const keys = fields.list("keys", keysMax);
+      if (!keys.every((key) => typeof key === "string")) throw fields.bad("keys", "strings");
+      return { kind, keys };
+    }
+    case "summaries": {
+      const unless = fields.value("unless") === null ? null : fields.count("unless");
+      return { kind, range: readRange(fields.fields("range")), unless };
+    }
+    case "holds":
+      return { kind, change: readString(fields, "change") };
+    case "pin":
+      return { kind, region: from, pin: pin() };
+    case "texts":
+      return { kind, range: readRange(fields.fields("range")), pin: pin() };
+    case "closed":
+      return { kind, offset: fields.count("offset"), pin: pin() };
+  }
+}
+
+function readRange(fields: PayloadFields): KeyRange {
+  return { after: readString(fields, "after"), upTo: readString(fields, "upTo") };
+}
+
+function readString(fields: PayloadFields, name: string): string {
+  const value = fields.value(name);
+  if (typeof value !== "string") throw fields.bad(name, "a string");
+  return value;
+}

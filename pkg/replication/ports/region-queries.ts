@@ -1,0 +1,73 @@
+import type { RegionId } from "../../base/index.js";
+import type { ContentRecord } from "./content.js";
+import type { CopiedState, EntityText, VectorPairs } from "./region-history.js";
+
+/** The entity keys above `after`, up to and including `upTo`. */
+export interface KeyRange {
+  readonly after: string;
+  readonly upTo: string;
+}
+
+/**
+ * All entity keys: nodes, then edges, which need their endpoints, then the schema and users. A
+ * query stays within one of these ranges.
+ */
+export const KEY_RANGES: readonly KeyRange[] = [
+  { after: "n:", upTo: "n;" },
+  { after: "e:", upTo: "e;" },
+  { after: "", upTo: "e:" },
+  { after: "e;", upTo: "n:" },
+  { after: "n;", upTo: "~" },
+];
+
+/** What regions compare of one entity. */
+export interface EntitySummary {
+  readonly key: string;
+  /** A hash that is independent of log indexes and garbage collection; 0 if deleted or absent. */
+  readonly hash: number;
+  /** The changes whose versions the entity holds. */
+  readonly dots: VectorPairs;
+  /** False if a row fails its hash, or the visible record contradicts the CRDT state. */
+  readonly isIntact: boolean;
+}
+
+export interface EntityDetail extends EntitySummary {
+  readonly text: string | null;
+  /** The hashes of the fields, which add up to `hash`. */
+  readonly fields: readonly number[];
+}
+
+/** A bounded read of a region's applied state, for verifying or copying it. */
+export type RegionQuery =
+  /** @param unless - the summaries are omitted if all are intact and have this digest */
+  | { readonly kind: "summaries"; readonly range: KeyRange; readonly unless: number | null }
+  | { readonly kind: "details"; readonly keys: readonly string[] }
+  /** Reads the unverified rows that a repair is about to replace. */
+  | { readonly kind: "rows"; readonly keys: readonly string[] }
+  /** Whether the content is consistent with having applied this encoded change. */
+  | { readonly kind: "holds"; readonly change: string }
+  /** Pins the current state under the name `pin`, replacing the region's earlier pin. */
+  | { readonly kind: "pin"; readonly region: RegionId; readonly pin: string }
+  /** Reads the pinned state, or the current one if `pin` is null. */
+  | { readonly kind: "texts"; readonly range: KeyRange; readonly pin: string | null }
+  /** Reads pinned closed conflicts. The empty last page releases the pin. */
+  | { readonly kind: "closed"; readonly offset: number; readonly pin: string };
+
+/** A page covers the requested range up to its own `upTo`. */
+export interface RegionResults {
+  readonly summaries: {
+    readonly have: VectorPairs;
+    readonly upTo: string;
+    readonly digest: number | null;
+    readonly entities: readonly EntitySummary[] | null;
+  };
+  /** Covers at least the first key. */
+  readonly details: { readonly have: VectorPairs; readonly entities: readonly EntityDetail[] };
+  readonly rows: readonly ContentRecord[];
+  readonly holds: boolean;
+  readonly pin: CopiedState;
+  readonly texts: { readonly upTo: string; readonly entities: readonly EntityText[] };
+  readonly closed: readonly string[];
+}
+
+export type RegionResult = RegionResults[keyof RegionResults];

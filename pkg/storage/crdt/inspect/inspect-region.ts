@@ -1,0 +1,150 @@
+import { ReplicationError } from "../../../replication/errors.js";
+import {
+  type EntityText,
+  type KeyRange,
+  nameOfKey,
+  type RegionQuery,
+  type RegionResult,
+  type RegionResults,
+} from "../../../replication/ports/index.js";
+import type { Session } from "../apply/materialize.js";
+import { parseChange } from "../codec/change-codec.js";
+import { writesOf } from "../codec/entity-codec.js";
+import type { Region } from "../codec/region-record.js";
+import { forkMarksOf, historyOf } from "../history/timelines.js";
+import { REGION_LIMITS } from "../limits.js";
+import { covers, vectorPairs } from "../merge/version-vector.js";
+import type { RegionFile } from "../store/region-file.js";
+import { examineEntity, sumOfHashes } from "./examine-entity.js";
+import type { Pins } from "./pins.js";
+
+type Query<Kind extends RegionQuery["kind"]> = Extract<RegionQuery, { readonly kind: Kind }>;
+
+export interface InspectDeps {
+  readonly region: Region;
+  readonly session: Session;
+  readonly pins: Pins;
+  readonly file: RegionFile;
+}
+
+const { inspectKeysMax, inspectCharsMax } = REGION_LIMITS;
+
+/** Answers a query between two commands. Its size is bounded, because it delays the next one. */
+export function inspectRegion(query: RegionQuery, deps: InspectDeps): RegionResult {
+  const { region, session } = deps;
+  switch (query.kind) {
+    case "summaries":
+      return summaries(query, deps);
+    case "details": {
+      const entities = bounded(query.keys, (key) => examineEntity(session, key));
+      return { have: vectorPairs(region.meta.have), entities };
+    }
+    case "rows":
+      return query.keys.map((key) => {
+        const record = deps.file.rawRecord(key);
+        const versions = session.view.entity(key)?.text ?? null;
+        return { key, value: record === null && versions === null ? null : { record, versions } };
+      });
+    case "holds":
+      return holds(query.change, session);
+    case "pin":
+      return pin(query, deps);
+    case "texts":
+      return texts(query, deps);
+    case "closed":
+      return closed(query, deps);
+  }
+}
+
+function summaries(
+  { range, unless }: Query<"summaries">,
+  { region, session, file }: InspectDeps,
+): RegionResults["summaries"] {
+  const { upTo, items } = page(range, file, (key) => examineEntity(session, key));
+  const areIntact = items.every(({ isIntact }) => isIntact);
+  const digest = areIntact ? sumOfHashes(items.map(({ hash }) => hash)) : null;
+  const entities =
+    digest !== null && digest === unless
+      ? null
+      : items.map(({ key, hash, dots, isIntact }) => ({ key, hash, dots, isIntact }));
+  return { have: vectorPairs(region.meta.have), upTo, digest, entities };
+}
+
+/** Each entity that a change wrote holds its version, or one that the change had not seen. */
+function holds(encoded: string, session: Session): boolean {
+  const change = parseChange(JSON.parse(encoded));
+  return change.entities.slice(0, inspectKeysMax).every(({ key, existence }) => {
+    const { text, isIntact } = examineEntity(session, key);
+    if (!isIntact) return true;
+    if (text === null) return !existence;
+    const writes = writesOf(text);
+    const same = writes.find(([origin, seq]) => origin === change.origin && seq === change.seq);
+    if (same !== undefined) return same[2] === change.ms && same[3] === change.counter;
+    return writes.some(([origin, seq]) => !covers(change.seen, { origin, seq }));
+  });
+}
+
+function pin(query: Query<"pin">, { region, pins }: InspectDeps): RegionResults["pin"] {
+  const { have, clock, closed: conflicts } = region.meta;
+  const { streams, collected, recovery, resolved } = historyOf(region);
+  if (recovery?.phase === "copying")
+    throw new ReplicationError("CONFLICT", "the source is itself copying another region");
+  pins.add(query.region, query.pin, conflicts);
+  const marks = [...resolved, ...forkMarksOf(region).values()].slice(-REGION_LIMITS.othersMax);
+  return { have: vectorPairs(have), clock: [clock.ms, clock.counter], streams, collected, marks };
+}
+
+function texts(
+  query: Query<"texts">,
+  { region, session, pins, file }: InspectDeps,
+): RegionResults["texts"] {
+  const preserved = query.pin === null ? undefined : pins.get(query.pin).preserved;
+  const { upTo, items } = page(query.range, file, (key) => {
+    const text = preserved?.get(key);
+    return text === undefined ? examineEntity(session, key) : { key, text, isIntact: true };
+  });
+  const corrupt = items.find(({ isIntact }) => !isIntact);
+  if (corrupt !== undefined) {
+    const cause = `${nameOfKey(corrupt.key)} is corrupt in region "${region.settings.self}"`;
+    throw new ReplicationError("CONFLICT", cause);
+  }
+  return { upTo, entities: items.map(({ key, text }): EntityText => [key, text]) };
+}
+
+function closed(query: Query<"closed">, { pins }: InspectDeps): RegionResults["closed"] {
+  const pinned = pins.get(query.pin);
+  const rest = pinned.closed.slice(query.offset);
+  if (rest.length === 0) pins.release(pinned);
+  return bounded(rest, (entry) => ({ text: JSON.stringify(entry) })).map(({ text }) => text);
+}
+
+interface Sized {
+  readonly text: string | null;
+}
+
+function page<Item extends Sized>(
+  range: KeyRange,
+  { store }: RegionFile,
+  read: (key: string) => Item,
+): { readonly upTo: string; readonly items: readonly Item[] } {
+  const keys = store.entityKeys(range, inspectKeysMax + 1);
+  const items = bounded(keys, read);
+  const upTo = items.length === keys.length ? range.upTo : (keys[items.length - 1] as string);
+  return { upTo, items };
+}
+
+/** Reads a prefix of the sources within the limits of a query, and at least the first. */
+function bounded<Source, Item extends Sized>(
+  sources: readonly Source[],
+  read: (source: Source) => Item,
+): readonly Item[] {
+  const items: Item[] = [];
+  let chars = 0;
+  for (const source of sources.slice(0, inspectKeysMax)) {
+    const item = read(source);
+    chars += item.text?.length ?? 0;
+    if (chars > inspectCharsMax && items.length > 0) break;
+    items.push(item);
+  }
+  return items;
+}
