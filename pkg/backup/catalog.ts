@@ -1,9 +1,13 @@
 /**
- * The structure of a backup, derived from its object names. Timelines form trees. A history is the
- * path from a root to the end of one timeline: one linear sequence of log entries.
+ * The structure of a backup, derived from its object names and identities. Timelines form trees. A
+ * history is the path from a root to the end of one timeline: one linear sequence of log entries.
  */
 
-import { type Point, parseName, type Range, type TimelineName } from "./names.js";
+import { isTermOfNewHistory } from "../base/index.js";
+import { EMPTY_HISTORY, type History as LogHistory, historyUpTo } from "../replication/history/index.js";
+import type { Identity } from "./identity.js";
+import { BACKUP_RULES } from "./ownership/rules.js";
+import { type Contest, parseContestName, parseIdentityName, parseReplacementName, type Point, parseName, type Range, type TimelineName } from "./names.js";
 import type { StoredObject } from "./object-store.js";
 
 export interface PointObject extends Point, StoredObject {}
@@ -14,6 +18,8 @@ export interface Timeline extends TimelineName {
   readonly heads: PointObject[];
   readonly snapshots: PointObject[];
   readonly segments: Segment[];
+  /** Undefined if an earlier release wrote the timeline. */
+  readonly identity: Identity | undefined;
 }
 
 export interface History {
@@ -26,6 +32,10 @@ export interface History {
   readonly segments: readonly Segment[];
   /** The last entry that is known to have been archived. */
   readonly end: Point;
+  /** That of its last timeline that has one. */
+  readonly identity: Identity | undefined;
+  /** The identity of the entries up to `end`. */
+  readonly log: LogHistory;
 }
 
 export interface Catalog {
@@ -34,22 +44,29 @@ export interface Catalog {
   readonly histories: readonly History[];
   /** Subdirectories that hold backups of their own, as those of regions do. */
   readonly nested: readonly string[];
+  /** The names of all identity objects by timeline, including corrupt and orphaned ones. */
+  readonly identityNames: ReadonlyMap<string, string>;
+  readonly contests: readonly Contest[];
+  /** The ids that `backup replace` has named. */
+  readonly replacements: readonly string[];
 }
 
 const byPosition = (a: Point, b: Point): number => a.index - b.index || a.timeMs - b.timeMs;
 
-export function buildCatalog(objects: readonly StoredObject[]): Catalog {
+export function buildCatalog(objects: readonly StoredObject[], identities: ReadonlyMap<string, Identity> = new Map()): Catalog {
+  const others: string[] = [];
   const byId = new Map<string, Timeline>();
   const nested = new Set<string>();
   for (const { name, sizeBytes } of objects) {
     const parsed = parseName(name);
     if (parsed === undefined) {
+      others.push(name);
       const slash = name.indexOf("/");
       if (parseName(name.slice(slash + 1)) !== undefined) nested.add(name.slice(0, slash));
       continue;
     }
     const { id } = parsed.timeline;
-    const timeline = byId.get(id) ?? { ...parsed.timeline, heads: [], snapshots: [], segments: [] };
+    const timeline = byId.get(id) ?? { ...parsed.timeline, heads: [], snapshots: [], segments: [], identity: identities.get(id) };
     byId.set(id, timeline);
     const { index, term, timeMs } = parsed;
     if (parsed.kind === "log") {
@@ -66,7 +83,15 @@ export function buildCatalog(objects: readonly StoredObject[]): Catalog {
     segments.sort((a, b) => a.first - b.first || a.index - b.index);
   }
   const timelines = [...byId.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
-  return { timelines, histories: distinctHistories(timelines), nested: [...nested].sort() };
+  const identityNames = new Map<string, string>();
+  for (const name of others) {
+    const id = parseIdentityName(name);
+    if (id !== undefined) identityNames.set(id, name);
+  }
+  return { timelines, histories: distinctHistories(timelines), nested: [...nested].sort(), identityNames,
+    contests: others.flatMap((name) => parseContestName(name) ?? []),
+    replacements: others.flatMap((name) => parseReplacementName(name) ?? []),
+  };
 }
 
 function endOf({ heads, snapshots, segments }: Timeline): Point {
@@ -76,68 +101,113 @@ function endOf({ heads, snapshots, segments }: Timeline): Point {
   return end;
 }
 
+/** A timeline and its ancestors, oldest first. */
+function pathTo(last: Timeline, all: ReadonlyMap<string, Timeline>): Timeline[] {
+  const path = new Set([last]);
+  for (const { parent = "" } of path) {
+    const found = all.get(parent);
+    if (found !== undefined) path.add(found);
+  }
+  return [...path].reverse();
+}
+
+type Lineage = Pick<History, "id" | "end" | "identity" | "log">;
+
+/** The entries of a timeline without an identity are known by their terms alone. */
+function lineageOf(timeline: Timeline, parent: Lineage | undefined): Lineage {
+  const { id, identity, start, snapshots, segments } = timeline;
+  const end = endOf(timeline);
+  const last = end.index;
+  if (identity !== undefined)
+    return { id, end, identity, log: historyUpTo({ ...identity.history, last }, last) };
+  const inherited = historyUpTo(parent?.log ?? EMPTY_HISTORY, start);
+  const timelines = [...inherited.timelines];
+  const points = [...snapshots, end].map(({ index, term }) => ({ first: index, term }));
+  for (const { first, term } of [...segments, ...points].sort((a, b) => a.first - b.first)) {
+    const before = timelines.at(-1);
+    if (first <= inherited.last || (before?.id === null && before.term === term)) continue;
+    timelines.push({ first, term, id: null, writer: null, cause: "unknown" });
+  }
+  return { id, end, identity: parent?.identity, log: { ...inherited, timelines, last } };
+}
+
 /** @param all - the timelines of the catalog, by id */
 export function historyOf(last: Timeline, all: ReadonlyMap<string, Timeline>): History {
-  const timelines = [last];
-  for (;;) {
-    const parent = all.get(timelines[0]?.parent ?? "");
-    if (parent === undefined || timelines.includes(parent)) break;
-    timelines.unshift(parent);
-  }
+  const timelines = pathTo(last, all);
+  let lineage: Lineage | undefined;
+  for (const timeline of timelines) lineage = lineageOf(timeline, lineage);
   const inherited = <T extends Point>(of: (timeline: Timeline) => readonly T[]): T[] =>
     timelines.flatMap((timeline, at) => {
       const fork = timelines[at + 1]?.start ?? Number.POSITIVE_INFINITY;
       return of(timeline).filter(({ index }) => index <= fork);
     });
   return {
-    id: last.id,
+    ...(lineage as Lineage),
     timelines,
     snapshots: inherited(({ snapshots }) => snapshots),
     segments: inherited(({ segments }) => segments),
-    end: endOf(last),
   };
 }
 
 /** Histories with the same root come from one replicated log, so their terms are comparable. */
-function rootOf({ timelines }: History): string {
+function rootOf({ timelines }: Pick<History, "timelines">): string {
   const { id, parent } = timelines[0] as Timeline;
   return parent ?? id;
 }
 
-/**
- * Whether a history of the same tree has the entry at this position. By the log matching property
- * it then has all earlier entries too. A position that retention has removed counts as contained.
- */
-function contains({ segments, snapshots, end }: History, { index, term }: Point): boolean {
-  if (index > end.index) return false;
-  const found =
-    segments.find((one) => one.first <= index && index <= one.index) ??
-    [...snapshots, end].find((one) => one.index === index);
-  return found === undefined || found.term === term;
-}
+const generationOf = ({ identity }: Lineage): number => identity?.tenure.generation ?? 0;
+const byAuthority = (a: Lineage, b: Lineage): number =>
+  generationOf(b) - generationOf(a) || b.end.term - a.end.term;
+const byNewest = (a: Lineage, b: Lineage): number => (a.id < b.id ? 1 : -1);
 
-/**
- * BK-2: within a tree the highest term wins, as it does in replication, whatever the clocks say.
- * Between trees the one that was written last wins, unless it has no data: a node that restarts on
- * an empty disk must not hide the backup of what it has lost.
- */
+/** BK-2: the highest generation wins, and in it the highest term, whatever the clocks say. */
 function distinctHistories(timelines: readonly Timeline[]): History[] {
   const byId = new Map(timelines.map((timeline) => [timeline.id, timeline]));
-  const ends = timelines.map((timeline) => ({ timeline, end: endOf(timeline) })).reverse();
-  ends.sort((a, b) => b.end.term - a.end.term || byPosition(b.end, a.end));
+  const lineages = new Map<string, Lineage>();
+  for (const one of timelines) lineages.set(one.id, lineageOf(one, lineages.get(one.parent ?? "")));
+  const longestFirst = [...lineages.values()].sort(
+    (a, b) => byAuthority(a, b) || b.end.index - a.end.index || byNewest(a, b),
+  );
   const trees = new Map<string, History[]>();
-  for (const { timeline, end } of ends) {
-    let root = timeline;
-    for (let steps = 0; byId.has(root.parent ?? "") && steps < byId.size; steps += 1)
-      root = byId.get(root.parent as string) as Timeline;
-    const key = root.parent ?? root.id;
+  for (const { id, log } of longestFirst) {
+    const timeline = byId.get(id) as Timeline;
+    const key = rootOf({ timelines: pathTo(timeline, byId) });
     const tree = trees.get(key) ?? [];
     trees.set(key, tree);
-    if (!tree.some((history) => contains(history, end))) tree.push(historyOf(timeline, byId));
+    if (!tree.some((history) => BACKUP_RULES.isContained(log, history.log)))
+      tree.push(historyOf(timeline, byId));
   }
-  const lastWritten = ([winner]: readonly History[]) =>
-    winner === undefined || isUnused(winner) ? 0 : winner.end.timeMs;
-  return [...trees.values()].sort((a, b) => lastWritten(b) - lastWritten(a)).flat();
+  for (const tree of trees.values()) tree.sort((a, b) => byAuthority(a, b) || byNewest(a, b));
+  const winners = [...trees.values()].map(([winner]) => winner as History);
+  return inOrderOfSuccession(winners).flatMap((winner) => trees.get(rootOf(winner)) ?? []);
+}
+
+/** Histories without an identity keep the order of their release: the last written that has data. */
+function inOrderOfSuccession(winners: readonly History[]): History[] {
+  const lastWritten = (one: History): number => (isUnused(one) ? 0 : one.end.timeMs);
+  const identified = winners.filter(({ identity }) => identity !== undefined);
+  identified.sort((a, b) => byAuthority(a, b) || byNewest(a, b));
+  const others = winners.filter(({ identity }) => identity === undefined);
+  others.sort((a, b) => lastWritten(b) - lastWritten(a));
+  const all = [...identified, ...others];
+  const [owner] = identified;
+  const successor = owner && all.find((one) => succeedsWithoutIdentity(one, owner));
+  return successor ? [successor, ...all.filter((one) => one !== successor)] : all;
+}
+
+/** An earlier release asks for no admission, so its right is inferred from what it has written. */
+function succeedsWithoutIdentity(history: History, owner: History): boolean {
+  const { id, timelines, end, identity } = history;
+  if (history === owner || timelines.at(-1)?.identity !== undefined || isUnused(history))
+    return false;
+  const provisionalAtMs = owner.identity?.tenure.provisionalAtMs ?? Number.POSITIVE_INFINITY;
+  const root = timelines[0] as Timeline;
+  if (root.id < rootOf(owner) && end.timeMs > provisionalAtMs) return true;
+  if (identity !== undefined || id < owner.id) return false;
+  if (isUnused(owner)) return true;
+  // After a downgrade, a gap or a restore starts a new tree. An emptied node starts near 0.
+  if (end.term > owner.end.term && (root.start > 0 || isTermOfNewHistory(end.term))) return true;
+  return end.term === owner.end.term && root.start >= owner.end.index;
 }
 
 /** Whether the history is that of a new database to which nothing has been written. */

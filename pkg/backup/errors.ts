@@ -41,3 +41,11 @@ export function corruptObject(name: string, defect: string): BackupError {
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+/** Resolves to undefined if the object is missing, is corrupt or has another key. */
+export function unlessUnreadable<T>(reading: Promise<T>): Promise<T | undefined> {
+  return reading.catch((error: unknown) => {
+    if (error instanceof BackupError && error.code !== "BACKUP_UNAVAILABLE") return undefined;
+    throw error;
+  });
+}

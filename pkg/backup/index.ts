@@ -5,6 +5,7 @@
  * snapshot now and then. Each leader writes a timeline of its own, which names the position at which
  * it continues another, so diverged histories never share an object. A restore picks a history from
  * the object names, loads its last snapshot before the target and replays the segments after it.
+ * `ownership` decides which writer may open a timeline.
  *
  * Only `stores` touches the machine. See docs/architecture/wal.md for the rules.
  */
@@ -12,7 +13,7 @@
 export { Archiver, type ArchiverDeps, type ArchiveSchedule } from "./archive/archiver.js";
 export { NodeArchive, type RunningArchiver } from "./archive/node-archive.js";
 export type { ArchiveProgress, ArchiveSource } from "./archive/source.js";
-export { type Catalog, type History, segmentsBetween } from "./catalog.js";
+export { type Catalog, type History, isUnused, segmentsBetween } from "./catalog.js";
 export { BackupError } from "./errors.js";
 export type { ObjectStore } from "./object-store.js";
 export {
@@ -39,3 +40,7 @@ export {
 } from "./recovery/transactions.js";
 export { Repository, type SnapshotOrigin } from "./repository.js";
 export { openStore, type StoreLocation } from "./stores/open-store.js";
+export type { RestoredFrom } from "./identity.js";
+export { isContested } from "./ownership/contest.js";
+export { requestReplacement } from "./ownership/replacement.js";
+export { BACKUP_RULES } from "./ownership/rules.js";

@@ -17,6 +17,18 @@ export const BACKUP_LIMITS = {
   followerRetainMs: 30_000,
   /** Largest difference between the nodes' clocks for which a target time is resolved exactly. */
   clockSkewMs: 300_000,
+  /** Interval at which a writer looks for another one. */
+  ownerCheckMs: 1_000,
+  /** A node that still leads this long after a later leader has appeared is in another group. */
+  deposedMsMax: 15_000,
+  /** How long a writer waits before it applies a shorter retention than its predecessor's. */
+  retentionDelayMs: 30_000,
+  /** Retention of a superseded history whose writer did not record its own. */
+  unknownRetentionMs: 604_800_000,
+  /** A restore does not replace a history that was still written this long after it. */
+  restoreAgeMsMax: 86_400_000,
+  /** Ids of restores that a backup remembers. */
+  restoresMax: 1_000,
   /** Segments that a restore downloads ahead. */
   prefetchSegments: 8,
 } as const;

@@ -1,10 +1,12 @@
 /**
- * Object names. They carry all that is needed to plan a restore or to apply retention, so neither
- * reads an object for it.
+ * Object names. With the identities they carry all that is needed to plan a restore or to apply
+ * retention.
  *
  *   TIMELINE/head-INDEX-TERM-TIME
+ *   TIMELINE/identity
  *   TIMELINE/log-FIRST-LAST-TERM-TIME-COMMANDS
  *   TIMELINE/snapshot-INDEX-TERM-TIME
+ *   writer, contest-REPLACED-TIME, replace-ID
  *
  * TIMELINE is `ID-at-INDEX` for one that starts with a snapshot, and `ID-at-INDEX-of-PARENT` for one
  * that continues another after that index. Heads sort first, so a paged listing that has a head
@@ -79,7 +81,7 @@ const TIMELINE = new RegExp(`^(${ID})-at-(\\d{1,16})(?:-of-(${ID}))?$`);
 const POINT = new RegExp(`^(head|snapshot)-(\\d{16})-(\\d{1,16})-(${TIME})$`);
 const SEGMENT = new RegExp(`^log-(\\d{16})-(\\d{16})-(\\d{1,16})-(${TIME})-(\\d{1,16})$`);
 
-/** @returns undefined for a name that is not part of a backup */
+/** @returns undefined for a name that is not that of a head, a segment or a snapshot */
 export function parseName(name: string): ParsedName | undefined {
   const [directory = "", file = "", deeper] = name.split("/");
   const [, id, start, parent] = TIMELINE.exec(directory) ?? [];
@@ -92,4 +94,37 @@ export function parseName(name: string): ParsedName | undefined {
   if (Number.isNaN(point.timeMs)) return undefined;
   if (first === "head" || first === "snapshot") return { timeline, kind: first, ...point };
   return { timeline, kind: "log", first: Number(first), commands: Number(commands), ...point };
+}
+
+export const identityName = (timeline: TimelineName): string =>
+  `${timelineDirectory(timeline)}/identity`;
+
+/** @returns the id of the timeline, if the name is that of an identity */
+export function parseIdentityName(name: string): string | undefined {
+  return TIMELINE.exec(/^(.*)\/identity$/.exec(name)?.[1] ?? "")?.[1];
+}
+
+/** The object that each new writer overwrites, so that a running one notices it. */
+export const WRITER_NAME = "writer";
+
+/** The record that two copies of a database were running at `timeMs`. */
+export interface Contest {
+  /** That of the tenure at the time. A later replacement decides the contest. */
+  readonly replacedAtMs: number;
+  readonly timeMs: number;
+}
+
+export const contestName = ({ replacedAtMs, timeMs }: Contest): string =>
+  `contest-${replacedAtMs}-${timeMs}`;
+
+export function parseContestName(name: string): Contest | undefined {
+  const match = /^contest-(\d{1,16})-(\d{1,16})$/.exec(name);
+  return match ? { replacedAtMs: Number(match[1]), timeMs: Number(match[2]) } : undefined;
+}
+
+/** The request that the node with this timeline in its log replace the current history. */
+export const replacementName = (id: string): string => `replace-${id}`;
+
+export function parseReplacementName(name: string): string | undefined {
+  return /^replace-([0-9a-f]{16})$/.exec(name)?.[1];
 }

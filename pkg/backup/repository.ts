@@ -1,9 +1,11 @@
+import { decodeIdentity, type Identity } from "./identity.js";
+import { parseIdentityName } from "./names.js";
 import type { JsonObject } from "../base/index.js";
 import type { Entry } from "../replication/ports/index.js";
 import type { Random } from "../runtime/index.js";
 import { buildCatalog, type Catalog, type Segment } from "./catalog.js";
 import { unpackEntries } from "./entry-codec.js";
-import { corruptObject } from "./errors.js";
+import { corruptObject, unlessUnreadable } from "./errors.js";
 import {
   type DecodedObject,
   decodeObject,
@@ -34,6 +36,8 @@ export class Repository {
   readonly store: ObjectStore;
   readonly #secret: string | undefined;
   readonly #random: Random;
+  /** The identities of the last listing, by timeline. They never change. */
+  #identities: ReadonlyMap<string, Identity> = new Map();
 
   /** @param secret - the encryption key; undefined for an unencrypted backup */
   constructor(store: ObjectStore, secret: string | undefined, random: Random) {
@@ -43,7 +47,37 @@ export class Repository {
   }
 
   async catalog(): Promise<Catalog> {
-    return buildCatalog(await this.store.list());
+    const objects = await this.store.list();
+    const identities = new Map<string, Identity>();
+    for (const { name } of objects) {
+      const id = parseIdentityName(name);
+      if (id === undefined) continue;
+      const identity =
+        this.#identities.get(id) ??
+        (await unlessUnreadable(this.readPlain(name).then(decodeIdentity)));
+      if (identity !== undefined) identities.set(id, identity);
+    }
+    this.#identities = identities;
+    return buildCatalog(objects, identities);
+  }
+
+  /** Writes an object without a body, which is readable without the key. */
+  writePlain(name: string, metadata: JsonObject): Promise<void> {
+    const salt = new Uint8Array(SALT_BYTES);
+    return this.store.put(name, encodeObject(name, { metadata, body: [] }, undefined, salt));
+  }
+
+  async readPlain(name: string): Promise<JsonObject> {
+    const { metadata, body } = await decodeObject(name, this.store.get(name), undefined);
+    for await (const _ of body);
+    return metadata;
+  }
+
+  /** Reads the metadata of a snapshot, which also checks the key. */
+  async readOrigin(name: string): Promise<SnapshotOrigin> {
+    const { metadata, body } = await this.open(name);
+    await body[Symbol.asyncIterator]().return?.();
+    return metadata as SnapshotOrigin;
   }
 
   write(name: string, content: ObjectContent, sizeHint?: number): Promise<void> {

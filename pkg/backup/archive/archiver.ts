@@ -1,15 +1,17 @@
+import { encodeIdentity, type Identity } from "../identity.js";
+import { type Admission, NotOwner, Ownership, type OwnershipDeps } from "../ownership/ownership.js";
+import { latestWriter } from "../ownership/succession.js";
 import { type Deferred, deferred } from "../../base/index.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Cancel, Logger, Random, Timers } from "../../runtime/index.js";
-import { type Catalog, type History, isRestorable, isUnused } from "../catalog.js";
+import { type Catalog, isRestorable, isUnused } from "../catalog.js";
 import { messageOf } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
-import { type Point, pointName, sequenceOf, timelineId } from "../names.js";
+import { identityName, type Point, pointName, sequenceOf, timelineId } from "../names.js";
 import { findContinuation } from "./continuation.js";
 import { expiredObjects, type RetentionPolicy } from "./retention.js";
 import {
   TimelineBroken,
-  type TimelineDeps,
   type TimelineStart,
   TimelineWriter,
   uploadSnapshot,
@@ -21,7 +23,7 @@ export interface ArchiveSchedule extends RetentionPolicy {
   readonly snapshotIntervalMs: number;
 }
 
-export interface ArchiverDeps extends TimelineDeps {
+export interface ArchiverDeps extends OwnershipDeps {
   readonly schedule: ArchiveSchedule;
   /** The last entry after which the store was modified offline, which no replay reproduces. */
   readonly modifiedAt: number;
@@ -31,7 +33,7 @@ export interface ArchiverDeps extends TimelineDeps {
 }
 
 /** After a failure, this multiple of the time that the attempt took passes before the next one. */
-const SNAPSHOT_BACKOFF_FACTOR = 10;
+const BACKOFF_FACTOR = 10;
 const INCOMPLETE_UPLOAD_MS = 86_400_000;
 
 /**
@@ -41,6 +43,8 @@ const INCOMPLETE_UPLOAD_MS = 86_400_000;
 export class Archiver {
   readonly #deps: ArchiverDeps;
   #writer: TimelineWriter | undefined;
+  #ownership: Ownership | undefined;
+  #isRefused = false;
   /** The last term of leadership whose entries have been archived or left to the next leader. */
   #finishedTerm: number | undefined;
   #isActive = false;
@@ -54,6 +58,8 @@ export class Archiver {
   /** Monotonic times before which no snapshot is attempted, and retention is not applied again. */
   #snapshotNotBeforeMs = Number.NEGATIVE_INFINITY;
   #pruneNotBeforeMs = Number.NEGATIVE_INFINITY;
+  /** A copy with a shorter retention must not prune before the running original has noticed it. */
+  #retentionFromMs = Number.NEGATIVE_INFINITY;
   #roundEnded: Deferred = deferred();
 
   constructor(deps: ArchiverDeps) {
@@ -82,7 +88,10 @@ export class Archiver {
         const { intervalMs } = schedule;
         const backoffMs = Math.min(intervalMs * 2 ** this.#failedRounds, BACKUP_LIMITS.retryMsMax);
         const remainingMs = Math.max(0, beganMs + intervalMs - clock.monotonicMs());
-        this.#schedule(this.#failedRounds > 0 ? backoffMs : remainingMs);
+        // A refused writer lists the backup in every round, and waits for `backup replace`.
+        const pauseMs = BACKOFF_FACTOR * (clock.monotonicMs() - beganMs);
+        if (this.#isRefused) this.#schedule(Math.max(BACKUP_LIMITS.ownerCheckMs, pauseMs));
+        else this.#schedule(this.#failedRounds > 0 ? backoffMs : remainingMs);
       });
     });
   }
@@ -96,9 +105,12 @@ export class Archiver {
         logger.log("info", "backup_resumed", "The backup is up to date again", { url });
       this.#roundError = null;
       this.#failedRounds = 0;
+      this.#isRefused = false;
     } catch (error) {
       const reason = messageOf(error);
-      if (this.#roundError === null) {
+      const wasRefused = this.#isRefused;
+      this.#isRefused = error instanceof NotOwner;
+      if (this.#roundError === null || (this.#isRefused && !wasRefused)) {
         const text = `The backup is failing and will be retried; writes continue: ${reason}`;
         logger.log("error", "backup_failed", text, { url });
       }
@@ -124,7 +136,31 @@ export class Archiver {
     this.#isActive = ledTerm === term || (isLast && ledTerm !== this.#finishedTerm);
     if (ledTerm === undefined || !this.#isActive) return;
     if (this.#writer === undefined) this.#report();
-    this.#writer ??= await this.#openTimeline(ledTerm, true);
+    if (this.#ownership?.term !== ledTerm) this.#ownership = new Ownership(this.#deps, ledTerm);
+    const ownership = this.#ownership;
+    try {
+      let writer = await this.#archive(ownership, isLast);
+      let standing = await ownership.check(writer.name.id, isLast);
+      if (standing === "displaced") {
+        this.#writer = undefined;
+        writer = await this.#archive(ownership, isLast);
+        standing = await ownership.check(writer.name.id, isLast);
+      }
+      if (standing === "displaced") this.#writer = undefined;
+      // A deposed leader must not add a snapshot to a part of the history that its successor has pruned.
+      if (standing === "owner" && isLeader && !isLast && !this.#isMaintaining)
+        void this.#maintain(writer);
+    } catch (error) {
+      if (!(error instanceof NotOwner) || this.#isRefused) throw error;
+      // A former leader is behind its successor, which has archived its entries.
+      const now = await this.#deps.source.status();
+      if (now.term === ledTerm && (now.isLeader || isLast)) throw error;
+      this.#isActive = false;
+    }
+  }
+
+  async #archive(ownership: Ownership, isLast: boolean): Promise<TimelineWriter> {
+    this.#writer ??= await this.#openTimeline(ownership, true);
     try {
       await this.#writer.archive(isLast);
     } catch (error) {
@@ -132,28 +168,34 @@ export class Archiver {
       this.#writer = undefined;
       const text = `The backup has a gap and starts again with a snapshot: ${error.message}`;
       this.#deps.logger.log("warn", "backup_gap", text);
-      this.#writer = await this.#openTimeline(ledTerm, false);
+      this.#writer = await this.#openTimeline(ownership, false);
       await this.#writer.archive(isLast);
     }
-    // A deposed leader must not add a snapshot to a part of the history that its successor has pruned.
-    if (isLeader && !isLast && !this.#isMaintaining) void this.#maintain(this.#writer);
+    return this.#writer;
   }
 
-  async #openTimeline(term: number, mayContinue: boolean): Promise<TimelineWriter> {
+  async #openTimeline(ownership: Ownership, isIntact: boolean): Promise<TimelineWriter> {
     const { repository, source, logger, modifiedAt } = this.#deps;
-    const catalog = await repository.catalog();
+    const { term } = ownership;
+    const admission = await ownership.admit();
+    const { catalog, right, identity } = admission;
     const id = this.#newTimelineId(catalog);
-    const found = mayContinue ? await findContinuation(catalog, source, repository) : undefined;
-    const start: TimelineStart =
-      found === undefined || found.snapshot.index <= modifiedAt
-        ? await this.#startWithSnapshot(id, term, mayContinue ? catalog : undefined)
-        : {
-            name: { id, start: found.fork.index, parent: found.parent },
-            term,
-            archived: found.fork,
-            snapshot: found.snapshot,
-            proofFrom: found.proofFrom,
-          };
+    const found =
+      isIntact && right !== "command"
+        ? await findContinuation(catalog, identity.history, source, repository)
+        : undefined;
+    let start: TimelineStart;
+    if (found === undefined || found.snapshot.index <= modifiedAt) {
+      const isFirst = isIntact && catalog.histories.every(isUnused);
+      start = await this.#startWithSnapshot(id, term, identity, isFirst);
+    } else {
+      const { fork, parent, snapshot, proofFrom } = found;
+      const name = { id, start: fork.index, parent };
+      await repository.writePlain(identityName(name), encodeIdentity(identity));
+      start = { name, term, archived: fork, snapshot, proofFrom };
+    }
+    ownership.opened(id, admission);
+    this.#onSuccession(admission, id);
     const { parent, start: index } = start.name;
     const origin = parent === undefined ? "with a snapshot" : `from timeline ${parent}`;
     const text = `Backup timeline ${id} starts ${origin} at position ${index}`;
@@ -161,28 +203,43 @@ export class Archiver {
     return new TimelineWriter(this.#deps, start);
   }
 
+  #onSuccession({ catalog, right, identity }: Admission, timeline: string): void {
+    const { clock, logger } = this.#deps;
+    const [previous] = catalog.histories;
+    if (identity.retentionMs < (previous?.identity?.retentionMs ?? 0))
+      this.#retentionFromMs = clock.monotonicMs() + BACKUP_LIMITS.retentionDelayMs;
+    if (right === "reclaim") {
+      const text = `A copy of this database has written to the backup; timeline ${timeline} takes it back. Stop the copy, or give it another NORNICDB_BACKUP_URL`;
+      logger.log("warn", "backup_reclaimed", text, { timeline });
+    } else if (right === "restore" || right === "command") {
+      const cause = right === "restore" ? "a restore" : "nornicctl backup replace";
+      const text = `Backup timeline ${timeline} supersedes ${previous?.id} after ${cause}`;
+      logger.log("info", "backup_replaced", text, { timeline });
+    }
+  }
+
   #newTimelineId({ timelines }: Catalog): string {
     const last = timelines.reduce((most, { id }) => Math.max(most, sequenceOf(id)), 0);
     return timelineId(last + 1, this.#deps.random.bytes(4));
   }
 
-  /** @param catalog - undefined after a broken timeline, whose objects may be gone */
+  /** @param isFirst - whether the backup has never had data */
   async #startWithSnapshot(
     id: string,
     term: number,
-    catalog: Catalog | undefined,
+    identity: Identity,
+    isFirst: boolean,
   ): Promise<TimelineStart> {
     const { source, repository, origin, clock } = this.#deps;
-    const startAt = (at: Point): TimelineStart => {
+    const startAt = async (at: Point): Promise<TimelineStart> => {
       const name = { id, start: at.index, parent: undefined };
+      await repository.writePlain(identityName(name), encodeIdentity(identity));
       return { name, term, archived: at, snapshot: at, proofFrom: at.index + 1 };
     };
-    // A new database is archived from its first entry, however soon that was written. It must not overlap
-    // an unrelated history in time, though, or neither would be clearly current.
+    // A new database is archived from its first entry, however soon that was written.
     const { emptyAtMs } = await source.status();
-    const isEarlier = (one: History) => isUnused(one) || one.end.timeMs < (emptyAtMs ?? 0);
-    if (emptyAtMs !== undefined && catalog?.histories.every(isEarlier)) {
-      const start = startAt({ index: 0, term: 0, timeMs: emptyAtMs });
+    if (emptyAtMs !== undefined && isFirst) {
+      const start = await startAt({ index: 0, term: 0, timeMs: emptyAtMs });
       const content = { metadata: { ...origin, isEmpty: true }, body: [] };
       await repository.write(pointName(start.name, "snapshot", start.snapshot), content);
       return start;
@@ -191,7 +248,7 @@ export class Archiver {
       throw new Error(this.#roundError ?? this.#maintenanceError ?? "the last snapshot failed");
     return this.#withSnapshot(async (reader, at) => {
       if (at.term > term) throw new Error("another node has become the leader");
-      const start = startAt(at);
+      const start = await startAt(at);
       await uploadSnapshot(this.#deps, start.name, reader, at);
       return start;
     });
@@ -212,7 +269,7 @@ export class Archiver {
       }
     } catch (error) {
       const nowMs = clock.monotonicMs();
-      this.#snapshotNotBeforeMs = nowMs + SNAPSHOT_BACKOFF_FACTOR * (copyMs ?? nowMs - beganMs);
+      this.#snapshotNotBeforeMs = nowMs + BACKOFF_FACTOR * (copyMs ?? nowMs - beganMs);
       throw error;
     }
   }
@@ -220,7 +277,7 @@ export class Archiver {
   /** Takes a snapshot if one is due, and then applies retention. Never rejects. */
   async #maintain(writer: TimelineWriter): Promise<void> {
     const { clock, schedule, logger } = this.#deps;
-    if (clock.monotonicMs() < this.#snapshotNotBeforeMs) return;
+    if (clock.monotonicMs() < Math.max(this.#snapshotNotBeforeMs, this.#retentionFromMs)) return;
     const isDue = clock.wallMs() - writer.snapshot.timeMs >= schedule.snapshotIntervalMs;
     const needsSnapshot = isDue && writer.archived.index > writer.snapshot.index;
     if (!needsSnapshot && clock.monotonicMs() < this.#pruneNotBeforeMs) return;
@@ -273,7 +330,11 @@ export class Archiver {
       writer.abandon("objects that it needs have been deleted");
       return;
     }
-    if (catalog.histories[0]?.id !== writer.name.id) return;
+    const { id } = writer.name;
+    if (catalog.histories[0]?.id !== id || latestWriter(catalog)?.id !== id) {
+      this.#ownership?.doubt();
+      return;
+    }
     for (const name of expiredObjects(catalog, schedule, clock.wallMs())) {
       if (this.#writer !== writer || this.#isStopping) return;
       await repository.store.delete(name);

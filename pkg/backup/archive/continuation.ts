@@ -1,6 +1,7 @@
+import { compareHistories, type History as LogHistory } from "../../replication/history/index.js";
 import { type Catalog, type History, type Segment, segmentsBetween } from "../catalog.js";
 import { commandOf, unpackEntries } from "../entry-codec.js";
-import { BackupError } from "../errors.js";
+import { unlessUnreadable } from "../errors.js";
 import type { Point } from "../names.js";
 import type { Repository } from "../repository.js";
 import type { ArchiveSource } from "./source.js";
@@ -23,13 +24,16 @@ const TERMS_PER_REQUEST = 256;
  */
 export async function findContinuation(
   { histories }: Catalog,
+  own: LogHistory,
   source: ArchiveSource,
   repository: Repository,
 ): Promise<Continuation | undefined> {
   const { firstIndex } = await source.status();
   const candidates: { history: History; last: Segment }[] = [];
   for (const history of histories) {
-    const last = await lastCommonSegment(history, firstIndex, source);
+    const { common } = compareHistories(own, history.log);
+    const retained = history.segments.filter(({ index }) => index >= firstIndex && index <= common);
+    const last = await lastCommonSegment(retained, source);
     if (last !== undefined) candidates.push({ history, last });
   }
   for (const { history, last } of candidates.sort((a, b) => b.last.index - a.last.index)) {
@@ -37,7 +41,8 @@ export async function findContinuation(
     if (snapshot === undefined) continue;
     if ("gap" in segmentsBetween(history, snapshot.index, last.index)) continue;
     const proof = history.segments.findLast((one) => one.commands > 0 && one.index <= last.index);
-    if (proof === undefined || !(await hasSameCommand(proof, source, repository))) continue;
+    // A segment that is corrupt or has another key cannot be part of a restore.
+    if (!proof || (await compareLastCommand(proof, source, repository)) !== "same") continue;
     const parent = history.timelines.find(({ segments }) => segments.includes(last)) as {
       id: string;
     };
@@ -47,11 +52,9 @@ export async function findContinuation(
 }
 
 async function lastCommonSegment(
-  { segments }: History,
-  firstIndex: number,
+  retained: Segment[],
   source: ArchiveSource,
 ): Promise<Segment | undefined> {
-  const retained = segments.filter(({ index }) => index >= firstIndex);
   while (retained.length > 0) {
     const batch = retained.splice(-TERMS_PER_REQUEST);
     const terms = await source.termsAt(batch.map(({ index }) => index));
@@ -65,21 +68,19 @@ async function lastCommonSegment(
  * Whether the segment's last command is also in the log. Equal positions prove nothing, because
  * every new database starts at term 1, but a command carries a unique request id and a timestamp.
  */
-async function hasSameCommand(
+export async function compareLastCommand(
   segment: Segment,
   source: ArchiveSource,
   repository: Repository,
-): Promise<boolean> {
-  const content = await repository.readSegment(segment).catch((error: unknown) => {
-    // A segment that is corrupt or has another key cannot be part of a restore.
-    if (error instanceof BackupError && error.code !== "BACKUP_UNAVAILABLE") return undefined;
-    throw error;
-  });
+): Promise<"same" | "different" | "unknown"> {
+  const content = await unlessUnreadable(repository.readSegment(segment));
   const archived = content?.entries.findLast((entry) => commandOf(entry) !== undefined);
-  if (archived === undefined) return false;
+  if (archived === undefined) return "unknown";
   const index = archived.index - 1;
   const [term = null] = await source.termsAt([index]);
   const range = term === null ? undefined : await source.read({ index, term }, archived.index);
   const own = range && unpackEntries(range.bytes, range)?.[0];
-  return own?.term === archived.term && Buffer.compare(own.payload, archived.payload) === 0;
+  if (own === undefined) return "unknown";
+  const isSame = own.term === archived.term && Buffer.compare(own.payload, archived.payload) === 0;
+  return isSame ? "same" : "different";
 }

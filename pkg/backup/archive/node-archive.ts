@@ -1,3 +1,4 @@
+import type { History, NodeHistory } from "../../replication/history/index.js";
 import { type LogIndex, toLogIndex } from "../../base/index.js";
 import type { ArchiveHost, BackupHealth, LogArchive } from "../../replication/index.js";
 import type { LogStore, StateMachine } from "../../replication/ports/index.js";
@@ -17,6 +18,7 @@ export interface NodeArchiveDeps {
   readonly host: ArchiveHost;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
+  readonly history: Pick<NodeHistory, "withOpenTimeline">;
   readonly url: string;
   readonly logBytesMax: number;
   /** Whether the store had no data when the node started. */
@@ -133,6 +135,10 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       firstIndex: log.firstIndex,
       appliedIndex: host.applied().index,
     };
+  }
+
+  history(): History {
+    return this.#open().history.withOpenTimeline();
   }
 
   async checkpoint(): ReturnType<ArchiveSource["checkpoint"]> {

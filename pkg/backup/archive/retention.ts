@@ -1,3 +1,6 @@
+import { contestName, sequenceOf } from "../names.js";
+import { isOpenContest } from "../ownership/contest.js";
+import { BACKUP_RULES } from "../ownership/rules.js";
 import type { Catalog, History } from "../catalog.js";
 import { BACKUP_LIMITS } from "../limits.js";
 
@@ -20,25 +23,28 @@ function oldestNeeded({ snapshots }: History, cutoffMs: number, snapshotsMin: nu
  * list leaves every remaining snapshot with its segments.
  */
 export function expiredObjects(
-  { timelines, histories }: Catalog,
+  catalog: Catalog,
   { retentionMs, snapshotsMin }: RetentionPolicy,
   nowMs: number,
 ): string[] {
+  const { timelines, histories } = catalog;
   const [current, ...others] = histories;
   if (current === undefined) return [];
   const cutoffMs = nowMs - retentionMs;
-  // An empty node that starts with the URL of a lost one must not delete the only copy of the data.
+  // After a gap, the earlier part of the window is in another history.
   const coversWindow =
     current.snapshots.length >= snapshotsMin && (current.snapshots[0]?.timeMs ?? nowMs) <= cutoffMs;
   // An idle writer leaves a head marker only once in a while, and may still be running.
   const quietSinceMs = Math.min(cutoffMs, nowMs - 2 * BACKUP_LIMITS.idleHeadMs);
+  const held = others.filter((other) => isHeld(other, current, retentionMs, nowMs));
   const kept = [
     current,
-    ...others.filter(({ end }) => !coversWindow || end.timeMs >= quietSinceMs),
+    ...others.filter((one) => held.includes(one) || !coversWindow || one.end.timeMs >= quietSinceMs),
   ];
   const needed = new Set<string>();
   for (const history of kept) {
-    const from = oldestNeeded(history, cutoffMs, history === current ? snapshotsMin : 1);
+    const least = history === current ? snapshotsMin : 1;
+    const from = held.includes(history) ? 0 : oldestNeeded(history, cutoffMs, least);
     for (const { name, index } of history.snapshots) if (index >= from) needed.add(name);
   }
   // A snapshot that one history needs may precede another too, which then keeps all that follows it.
@@ -51,9 +57,36 @@ export function expiredObjects(
   const settled = timelines.filter(
     (one) => ancestors.has(one) || (one.heads.at(-1)?.timeMs ?? 0) < quietSinceMs,
   );
-  return (["snapshots", "heads", "segments"] as const)
+  const expired = (["snapshots", "heads", "segments"] as const)
     .flatMap((kind) => settled.flatMap((timeline) => timeline[kind].map(({ name }) => name)))
     .filter((name) => !needed.has(name));
+  return [...expired, ...expiredRecords(catalog, current, new Set(expired))];
+}
+
+/** Whether a superseded history is kept whole, because the current writer's policy is not its own. */
+function isHeld(other: History, { identity }: History, ownMs: number, nowMs: number): boolean {
+  if (identity === undefined) return false;
+  const { generation, replacedAtMs } = identity.tenure;
+  const retentionMs = BACKUP_RULES.retentionOfSuperseded(ownMs, other.identity);
+  if (retentionMs === ownMs && other.identity?.tenure.generation === generation) return false;
+  return nowMs < Math.max(other.end.timeMs, replacedAtMs) + retentionMs;
+}
+
+/** The identities of timelines without other objects, and the contests that are over. */
+function expiredRecords(
+  { timelines, identityNames, contests }: Catalog,
+  current: History,
+  expired: ReadonlySet<string>,
+): string[] {
+  const unused = new Map(identityNames);
+  for (const { id, heads, snapshots, segments } of timelines) {
+    if ([heads, snapshots, segments].some((list) => list.some(({ name }) => !expired.has(name))))
+      unused.delete(id);
+  }
+  // A later timeline may still be uploading its first snapshot.
+  const earlier = [...unused].filter(([id]) => sequenceOf(id) < sequenceOf(current.id));
+  const over = contests.filter((one) => !isOpenContest(one, current));
+  return [...earlier.map(([, name]) => name), ...over.map(contestName)];
 }
 
 function keepFromFirstNeeded(

@@ -1,3 +1,4 @@
+import type { History } from "../../replication/history/index.js";
 import type { Awaitable, Position } from "../../base/index.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Point } from "../names.js";
@@ -42,6 +43,8 @@ export interface ArchiveProgress {
 /** The node whose log is archived. It may be in another thread. */
 export interface ArchiveSource {
   status(): Awaitable<SourceStatus>;
+  /** The history of the whole log, with the timeline that this node writes even if it is empty. */
+  history(): Awaitable<History>;
   /** The applied position, and the `digestHash` at it. Only committed entries are applied. */
   checkpoint(): Promise<Position & { readonly digest: string }>;
   /** The terms of entries; null for one that is not in the log or not applied. */

@@ -16,13 +16,11 @@ export interface ReplayOptions {
 }
 
 /** Reads the metadata of the plan's snapshot, which also checks the key. */
-export async function originOf(
+export function originOf(
   plan: RecoveryPlan,
   repository: Repository,
 ): Promise<SnapshotOrigin> {
-  const { metadata, body } = await repository.open(plan.snapshot.name);
-  await body[Symbol.asyncIterator]().return?.();
-  return metadata as SnapshotOrigin;
+  return repository.readOrigin(plan.snapshot.name);
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Resolves what an operator asks for to a history and a position in it. */
 
+import { isContested } from "../ownership/contest.js";
 import type { Entry } from "../../replication/ports/index.js";
 import { decodeEnvelope } from "../../storage/index.js";
 import { type Catalog, type History, historyOf, survivingHistories } from "../catalog.js";
@@ -49,16 +50,31 @@ export function chooseHistory(catalog: Catalog, url: string, target: RecoveryTar
     (snapshots[0] ?? segments[0] ?? end).timeMs;
   const begun = all.filter((history) => startMs(history) <= atMs);
   const [chosen = all.at(-1) as History, ...others] = begun;
-  // Two databases that wrote to one URL at the same time: a clone, or a mistake in the settings.
+  const corrupt = corruptIdentities(catalog).findLast((name) => name > chosen.id);
+  if (corrupt !== undefined) {
+    const message = `the backup object ${corrupt} is corrupt, so the current history is unknown`;
+    throw new BackupError("BACKUP_CORRUPT", message, `choose one with --timeline; ${LIST}`);
+  }
+  if (chosen === all[0] && isContested(catalog)) {
+    throw targetError(
+      `the history has forked: two copies of the database ran at the same time, and timeline ${chosen.id} has the writes of only one`,
+      `choose with --timeline; ${LIST}`,
+    );
+  }
+  // Earlier releases let two databases write to one URL at the same time.
   const momentMs = Math.min(atMs, chosen.end.timeMs - 2 * BACKUP_LIMITS.idleHeadMs);
   const rival = others.find(
-    ({ end }) => end.timeMs >= momentMs && end.timeMs > startMs(chosen) + OVERLAP_MS,
+    ({ end, identity }) => identity === undefined && end.timeMs >= momentMs && end.timeMs > startMs(chosen) + OVERLAP_MS,
   );
   if (rival === undefined) return chosen;
   throw targetError(
     `the timelines ${chosen.id} and ${rival.id} are unrelated and were written at the same time`,
     `choose one with --timeline; ${LIST}`,
   );
+}
+
+function corruptIdentities({ timelines, identityNames }: Catalog): string[] {
+  return timelines.flatMap(({ id, identity }) => (identity ? [] : (identityNames.get(id) ?? [])));
 }
 
 /** Successive leaders can overlap by this much: clocks differ, and a deposed one notices it late. */

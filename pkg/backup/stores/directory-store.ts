@@ -1,17 +1,25 @@
+import { randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { mkdir, open, readdir, rename, rm, rmdir, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { BackupError, messageOf, missingObject } from "../errors.js";
-import { parseName } from "../names.js";
+import { parseIdentityName, parseName } from "../names.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";
 
 const PARTIAL = /\.partial$/;
+const SHARED_UPLOAD = /^(writer|contest-|replace-)[^/]*\.[0-9a-f-]{36}$/;
 /** Timelines, and those of the regions one level below. */
 const DEPTH_MAX = 3;
 const READ_BYTES = 1024 * 1024;
 
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
+
+function isOwnPartial(file: string): boolean {
+  if (!PARTIAL.test(file)) return false;
+  const name = file.replace(PARTIAL, "");
+  return SHARED_UPLOAD.test(name) || (parseName(name) ?? parseIdentityName(name)) !== undefined;
+}
 
 async function syncDirectory(path: string): Promise<void> {
   // Windows cannot sync a directory.
@@ -66,8 +74,8 @@ export class DirectoryStore implements ObjectStore {
 
   async put(name: string, body: AsyncIterable<Uint8Array>): Promise<void> {
     const path = join(this.#root, name);
-    // No other process writes to this timeline.
-    const partial = `${path}.partial`;
+    // Only the objects of a timeline have a single writer.
+    const partial = name.includes("/") ? `${path}.partial` : `${path}.${randomUUID()}.partial`;
     try {
       const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       for (let at = dirname(path); created !== undefined && at.length >= created.length; ) {
@@ -110,12 +118,12 @@ export class DirectoryStore implements ObjectStore {
     const path = join(this.#root, name);
     await rm(path, { force: true }).catch((error) => Promise.reject(this.#unavailable(error)));
     // Fails unless this was the timeline's last object.
-    await rmdir(dirname(path)).catch(() => {});
+    if (name.includes("/")) await rmdir(dirname(path)).catch(() => {});
   }
 
   async removeIncomplete(beforeMs: number): Promise<void> {
     for await (const { name, mtimeMs } of this.#walk("", 1))
-      if (PARTIAL.test(name) && parseName(name.replace(PARTIAL, "")) && mtimeMs < beforeMs)
+      if (isOwnPartial(name) && mtimeMs < beforeMs)
         await this.delete(name);
   }
 

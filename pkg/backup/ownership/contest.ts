@@ -1,0 +1,27 @@
+import type { Catalog, History } from "../catalog.js";
+import { BACKUP_LIMITS } from "../limits.js";
+import type { Contest } from "../names.js";
+import { BACKUP_RULES } from "./rules.js";
+
+/** A writer that was last seen before this time had stopped when the history ended. */
+const runningSinceMs = ({ end }: History): number => end.timeMs - 2 * BACKUP_LIMITS.idleHeadMs;
+
+export function isOpenContest({ replacedAtMs, timeMs }: Contest, current: History): boolean {
+  const isUndecided = replacedAtMs === current.identity?.tenure.replacedAtMs;
+  return isUndecided && timeMs >= runningSinceMs(current);
+}
+
+/**
+ * BK-11: whether a copy of the database was running when the current history ended, and nothing
+ * shows which of the two is the original.
+ */
+export function isContested({ histories, contests }: Catalog): boolean {
+  const [current, ...others] = histories;
+  if (current === undefined) return false;
+  const isRival = ({ identity, end, log }: History): boolean =>
+    identity !== undefined &&
+    isOpenContest({ replacedAtMs: identity.tenure.replacedAtMs, timeMs: end.timeMs }, current) &&
+    BACKUP_RULES.isUnresolvedFork(current.log, log);
+  const used = others.filter(({ segments }) => segments.some(({ commands }) => commands > 0));
+  return contests.some((one) => isOpenContest(one, current)) || used.some(isRival);
+}

@@ -1,0 +1,263 @@
+import type { History as LogHistory, Relation } from "../../replication/history/index.js";
+import type { TimelineDeps } from "../archive/timeline-writer.js";
+import { type Catalog, type History, isUnused } from "../catalog.js";
+import { unlessUnreadable } from "../errors.js";
+import type { Identity, RestoredFrom } from "../identity.js";
+import { BACKUP_LIMITS } from "../limits.js";
+import { type Contest, contestName, replacementName, WRITER_NAME } from "../names.js";
+import { isRestoredFrom, relationTo } from "./relation.js";
+import { BACKUP_RULES } from "./rules.js";
+import {
+  classifyRival,
+  latestWriter,
+  newRestores,
+  nextTenure,
+  type Right,
+  restoreIds,
+  tenureOf,
+} from "./succession.js";
+
+export interface OwnershipDeps extends TimelineDeps {
+  readonly schedule: { readonly retentionMs: number };
+  readonly restoredFrom: RestoredFrom | undefined;
+}
+
+/** The backup belongs to another history. The message names the remedy. */
+export class NotOwner extends Error {
+  override readonly name = "NotOwner";
+}
+
+export interface Admission {
+  readonly catalog: Catalog;
+  readonly right: Right;
+  readonly identity: Identity;
+}
+
+/**
+ * - `owner`: the writer may add snapshots and apply retention.
+ * - `deposed`: it may only complete its log.
+ * - `displaced`: its timeline has ended, and it must ask for admission again.
+ */
+export type Standing = "owner" | "deposed" | "displaced";
+
+/**
+ * A node's right to the backup during one term of leadership. The store has no locks, so two
+ * writers can be admitted at once. Each therefore overwrites one object, and lists the backup again
+ * when it finds that object changed.
+ */
+export class Ownership {
+  readonly term: number;
+  readonly #deps: OwnershipDeps;
+  #identity: Identity | undefined;
+  /** The timelines that were opened in this term. */
+  readonly #timelines = new Set<string>();
+  /** A right that lasts until a timeline has been opened with it. */
+  #pending: "command" | "reclaim" | undefined;
+  #isIncumbent = false;
+  #hasYielded = false;
+  #deposedAtMs: number | undefined;
+  /** The last content of the writer object; null forces a listing. */
+  #seen: string | null = null;
+  #announcements = 0;
+  #mustAnnounce = false;
+  #checkAtMs = Number.NEGATIVE_INFINITY;
+  /** When to look for a writer of an earlier release, which does not announce itself. */
+  #relistAtMs: number[] = [];
+  #contest: Contest | undefined;
+
+  constructor(deps: OwnershipDeps, term: number) {
+    this.#deps = deps;
+    this.term = term;
+  }
+
+  /**
+   * BK-8: decides whether this node may open a timeline.
+   * @throws NotOwner
+   */
+  async admit(): Promise<Admission> {
+    const { repository, source, origin, schedule, clock, restoredFrom } = this.#deps;
+    this.#seen = await this.#readWriter();
+    const catalog = await repository.catalog();
+    const history = await source.history();
+    const order = catalog.replacements.find((id) => history.timelines.some((one) => one.id === id));
+    if (order !== undefined) {
+      this.#pending = "command";
+      await repository.store.delete(replacementName(order));
+    }
+    const right = this.#pending ?? (await this.#rightTo(catalog, history));
+    const tenure = nextTenure({
+      right,
+      current: catalog.histories[0],
+      latest: tenureOf(catalog),
+      own: this.#identity?.tenure,
+      restores: restoreIds(history, restoredFrom),
+      nowMs: clock.wallMs(),
+    });
+    const { retentionMs } = schedule;
+    const identity = { clusterId: origin.clusterId, history, retentionMs, tenure };
+    return { catalog, right, identity };
+  }
+
+  opened(timeline: string, { identity, right }: Admission): void {
+    this.#timelines.add(timeline);
+    this.#identity = identity;
+    this.#pending = undefined;
+    this.#hasYielded = false;
+    this.#deposedAtMs = undefined;
+    this.#contest = undefined;
+    this.#mustAnnounce = true;
+    const { ownerCheckMs, busyHeadMs, idleHeadMs } = BACKUP_LIMITS;
+    const isProvisional = right === "restore" && identity.tenure.provisionalAtMs !== null;
+    const delays = isProvisional ? [ownerCheckMs, busyHeadMs, idleHeadMs] : [];
+    this.#relistAtMs = delays.map((ms) => this.#deps.clock.monotonicMs() + 2 * ms);
+  }
+
+  async #rightTo(catalog: Catalog, own: LogHistory): Promise<Right> {
+    const [current] = catalog.histories;
+    if (current === undefined || catalog.timelines.every((one) => one.snapshots.length === 0))
+      return "vacancy";
+    if (this.#hasYielded) return this.#refuse("another running node has taken it over", own);
+    if (this.#timelines.has(current.id)) return "continuation";
+    const relation = await relationTo(current, own, this.#deps);
+    if (BACKUP_RULES.isFailover(own, current.log, relation)) return "continuation";
+    if (await this.#isRestored(catalog, own, relation)) return "restore";
+    if (BACKUP_RULES.continuesOwner(relation)) return "continuation";
+    if (catalog.histories.every(isUnused)) return "vacancy";
+    if (relation.kind === "forked" && !hasWritesAfter(current, relation.common))
+      this.#beginContest(current.identity, own);
+    return this.#refuse(describe(relation, current), own);
+  }
+
+  async #isRestored(catalog: Catalog, own: LogHistory, relation: Relation): Promise<boolean> {
+    const { restoredFrom } = this.#deps;
+    const causes = newRestores(own, restoredFrom, catalog)
+      .filter(({ first }) => first > relation.common)
+      .map(({ cause }) => cause);
+    if (relation.kind === "forked") return causes.length > 0;
+    if (!causes.includes("restore")) return false;
+    if (restoredFrom === undefined) return relation.kind !== "foreign";
+    const origin = catalog.histories[0]?.log.origin;
+    if (origin && origin.id === own.origin?.id) return true;
+    for (const history of catalog.histories)
+      if (await isRestoredFrom(history, restoredFrom, this.#deps)) return true;
+    return false;
+  }
+
+  async #refuse(cause: string, own: LogHistory): Promise<never> {
+    await this.#recordContest();
+    const { url } = this.#deps.repository.store;
+    const id = own.timelines.findLast((one) => one.id !== null)?.id;
+    throw new NotOwner(
+      `this node's writes are not backed up, because the backup belongs to another history: ${cause}. Set another NORNICDB_BACKUP_URL, or stop the node and run nornicctl restore --force, or make this node's data the current history: nornicctl backup replace --from ${url} --with ${id}`,
+    );
+  }
+
+  /** Makes the next check list the backup. */
+  doubt(): void {
+    this.#seen = null;
+  }
+
+  /** BK-10: looks for a writer that was admitted after this one. */
+  async check(timeline: string, isLast: boolean): Promise<Standing> {
+    const { repository, clock } = this.#deps;
+    if (!isLast && !this.#mustAnnounce && clock.monotonicMs() < this.#checkAtMs)
+      return this.#deposedAtMs === undefined ? "owner" : "deposed";
+    const found = await this.#readWriter();
+    this.#checkAtMs = clock.monotonicMs() + BACKUP_LIMITS.ownerCheckMs;
+    if (clock.monotonicMs() >= (this.#relistAtMs[0] ?? Number.POSITIVE_INFINITY)) {
+      this.#relistAtMs.shift();
+      this.doubt();
+    }
+    if (found !== this.#seen) {
+      const standing = await this.#standingIn(await repository.catalog(), timeline);
+      if (standing !== "owner") return standing;
+      this.#mustAnnounce = true;
+    }
+    this.#isIncumbent = true;
+    this.#deposedAtMs = undefined;
+    if (!this.#mustAnnounce) return "owner";
+    this.#announcements += 1;
+    const writer = `${timeline}/${this.#announcements}`;
+    await repository.writePlain(WRITER_NAME, { writer });
+    this.#seen = writer;
+    this.#mustAnnounce = false;
+    return "owner";
+  }
+
+  async #standingIn(catalog: Catalog, timeline: string): Promise<Standing> {
+    const { source, clock } = this.#deps;
+    const own = this.#identity as Identity;
+    const latest = latestWriter(catalog);
+    // Objects of this timeline have been deleted, or an upload that seemed to fail has arrived.
+    const isListed = catalog.timelines.some((one) => one.id === timeline && one.identity);
+    if (latest === undefined || !isListed) return "displaced";
+    if (latest.id === timeline) {
+      if (!isOutlived(catalog, own)) return "owner";
+      this.#hasYielded = true;
+      return "displaced";
+    }
+    if (writerOf(latest.identity) === writerOf(own)) return "displaced";
+    const { appliedIndex, isLeader, term } = await source.status();
+    const rival = classifyRival(own, appliedIndex, latest.identity);
+    if (term !== this.term || rival !== "copy") {
+      if (rival === "predecessor" && isLeader) return "displaced";
+      if (!isLeader || this.#deposedAtMs === undefined) this.#deposedAtMs = clock.monotonicMs();
+      if (clock.monotonicMs() - this.#deposedAtMs < BACKUP_LIMITS.deposedMsMax) return "deposed";
+    }
+    const { tenure } = latest.identity;
+    if (tenure.replacedAtMs === own.tenure.replacedAtMs && rival !== "promoted")
+      this.#beginContest(latest.identity, own.history);
+    await this.#recordContest();
+    const isEntitled = this.#isIncumbent && rival !== "promoted";
+    if (isEntitled && BACKUP_RULES.mayReclaim(own.tenure, tenure)) this.#pending = "reclaim";
+    else this.#hasYielded = true;
+    return "displaced";
+  }
+
+  #beginContest(rival: Identity | undefined, own: LogHistory): void {
+    // If only one of the two was restored, the other is the original.
+    if (rival === undefined || lastRestoreTerm(rival.history) !== lastRestoreTerm(own)) return;
+    this.#contest ??= { replacedAtMs: rival.tenure.replacedAtMs, timeMs: 0 };
+  }
+
+  /** BK-11: tells a later restore that two copies were running. */
+  async #recordContest(): Promise<void> {
+    const { repository, clock } = this.#deps;
+    const previous = this.#contest;
+    const timeMs = Math.floor(clock.wallMs());
+    if (previous === undefined || timeMs - previous.timeMs < BACKUP_LIMITS.idleHeadMs) return;
+    await repository.writePlain(contestName({ ...previous, timeMs }), {});
+    this.#contest = { ...previous, timeMs };
+    await repository.store.delete(contestName(previous));
+  }
+
+  async #readWriter(): Promise<string> {
+    const metadata = await unlessUnreadable(this.#deps.repository.readPlain(WRITER_NAME));
+    return String(metadata?.writer ?? "");
+  }
+}
+
+const writerOf = ({ history }: Identity): string | null | undefined => history.timelines.at(-1)?.id;
+
+function lastRestoreTerm({ timelines }: LogHistory): number | undefined {
+  return timelines.findLast(({ cause }) => cause === "restore")?.term;
+}
+
+/** Whether a node of an earlier release has extended the history that this restore replaced. */
+function isOutlived({ histories: [current] }: Catalog, { tenure }: Identity): boolean {
+  const generation = current?.identity?.tenure.generation ?? 0;
+  return tenure.provisionalAtMs !== null && generation < tenure.generation;
+}
+
+function hasWritesAfter({ segments, snapshots }: History, common: number): boolean {
+  if ((snapshots[0]?.index ?? 0) > common) return true;
+  return segments.some(({ index, commands }) => index > common && commands > 0);
+}
+
+function describe({ kind, common }: Relation, { id, end }: History): string {
+  const timeline = `timeline ${id} reaches position ${end.index}`;
+  if (kind === "foreign")
+    return `${timeline} and is foreign to this node, which has another database or lost its data`;
+  if (kind === "forked") return `${timeline}, and this node forked from it after ${common}`;
+  return `${timeline}, but this node has only reached ${common}, as on an empty or older disk`;
+}

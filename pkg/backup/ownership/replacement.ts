@@ -1,0 +1,35 @@
+import { delay, type Timers } from "../../runtime/index.js";
+import { BackupError } from "../errors.js";
+import { parseReplacementName, replacementName } from "../names.js";
+import type { Repository } from "../repository.js";
+
+const POLL_MS = 250;
+/** A refused node lists the backup after a pause that grows with the duration of a listing. */
+const POLLS_MAX = 80;
+const HINT = "copy the command from nornicctl status on the running leader";
+
+/**
+ * Asks the refused node that has the timeline `id` in its log to replace the current history. The
+ * request is an object, so it also reaches an embedded node without listeners.
+ * @throws BackupError `BACKUP_TARGET` if no node accepts the request, which is then withdrawn
+ */
+export async function requestReplacement(
+  repository: Repository,
+  id: string,
+  timers: Timers,
+): Promise<void> {
+  const name = replacementName(id);
+  if (parseReplacementName(name) === undefined)
+    throw new BackupError("BACKUP_TARGET", `${id} is not an id of 16 hexadecimal digits`, HINT);
+  await repository.writePlain(name, {});
+  try {
+    for (let polls = 0; polls < POLLS_MAX; polls += 1) {
+      await delay(timers, POLL_MS);
+      if (!(await repository.catalog()).replacements.includes(id)) return;
+    }
+  } finally {
+    await repository.store.delete(name);
+  }
+  const message = `no running node with the id ${id} is waiting for this backup; nothing was changed`;
+  throw new BackupError("BACKUP_TARGET", message, HINT);
+}
