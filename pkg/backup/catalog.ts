@@ -4,11 +4,24 @@
  */
 
 import { isTermOfNewHistory } from "../base/index.js";
-import { EMPTY_HISTORY, type History as LogHistory, historyUpTo } from "../replication/history/index.js";
+import {
+  EMPTY_HISTORY,
+  historyUpTo,
+  type History as LogHistory,
+} from "../replication/history/index.js";
 import type { Identity } from "./identity.js";
-import { BACKUP_RULES } from "./ownership/rules.js";
-import { type Contest, parseContestName, parseIdentityName, parseReplacementName, type Point, parseName, type Range, type TimelineName } from "./names.js";
+import {
+  type Contest,
+  type Point,
+  parseContestName,
+  parseIdentityName,
+  parseName,
+  parseReplacementName,
+  type Range,
+  type TimelineName,
+} from "./names.js";
 import type { StoredObject } from "./object-store.js";
+import { BACKUP_RULES } from "./ownership/rules.js";
 
 export interface PointObject extends Point, StoredObject {}
 export interface Segment extends Range, StoredObject {}
@@ -53,7 +66,10 @@ export interface Catalog {
 
 const byPosition = (a: Point, b: Point): number => a.index - b.index || a.timeMs - b.timeMs;
 
-export function buildCatalog(objects: readonly StoredObject[], identities: ReadonlyMap<string, Identity> = new Map()): Catalog {
+export function buildCatalog(
+  objects: readonly StoredObject[],
+  identities: ReadonlyMap<string, Identity> = new Map(),
+): Catalog {
   const others: string[] = [];
   const byId = new Map<string, Timeline>();
   const nested = new Set<string>();
@@ -66,7 +82,13 @@ export function buildCatalog(objects: readonly StoredObject[], identities: Reado
       continue;
     }
     const { id } = parsed.timeline;
-    const timeline = byId.get(id) ?? { ...parsed.timeline, heads: [], snapshots: [], segments: [], identity: identities.get(id) };
+    const timeline = byId.get(id) ?? {
+      ...parsed.timeline,
+      heads: [],
+      snapshots: [],
+      segments: [],
+      identity: identities.get(id),
+    };
     byId.set(id, timeline);
     const { index, term, timeMs } = parsed;
     if (parsed.kind === "log") {
@@ -88,7 +110,11 @@ export function buildCatalog(objects: readonly StoredObject[], identities: Reado
     const id = parseIdentityName(name);
     if (id !== undefined) identityNames.set(id, name);
   }
-  return { timelines, histories: distinctHistories(timelines), nested: [...nested].sort(), identityNames,
+  return {
+    timelines,
+    histories: distinctHistories(timelines),
+    nested: [...nested].sort(),
+    identityNames,
     contests: others.flatMap((name) => parseContestName(name) ?? []),
     replacements: others.flatMap((name) => parseReplacementName(name) ?? []),
   };

@@ -15,7 +15,11 @@ export { NodeArchive, type RunningArchiver } from "./archive/node-archive.js";
 export type { ArchiveProgress, ArchiveSource } from "./archive/source.js";
 export { type Catalog, type History, isUnused, segmentsBetween } from "./catalog.js";
 export { BackupError } from "./errors.js";
+export type { RestoredFrom } from "./identity.js";
 export type { ObjectStore } from "./object-store.js";
+export { isContested } from "./ownership/contest.js";
+export { requestReplacement } from "./ownership/replacement.js";
+export { BACKUP_RULES } from "./ownership/rules.js";
 export {
   planRecovery,
   type RecoveryPlan,
@@ -40,7 +44,3 @@ export {
 } from "./recovery/transactions.js";
 export { Repository, type SnapshotOrigin } from "./repository.js";
 export { openStore, type StoreLocation } from "./stores/open-store.js";
-export type { RestoredFrom } from "./identity.js";
-export { isContested } from "./ownership/contest.js";
-export { requestReplacement } from "./ownership/replacement.js";
-export { BACKUP_RULES } from "./ownership/rules.js";

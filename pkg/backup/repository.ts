@@ -1,11 +1,11 @@
-import { decodeIdentity, type Identity } from "./identity.js";
-import { parseIdentityName } from "./names.js";
 import type { JsonObject } from "../base/index.js";
 import type { Entry } from "../replication/ports/index.js";
 import type { Random } from "../runtime/index.js";
 import { buildCatalog, type Catalog, type Segment } from "./catalog.js";
 import { unpackEntries } from "./entry-codec.js";
 import { corruptObject, unlessUnreadable } from "./errors.js";
+import { decodeIdentity, type Identity } from "./identity.js";
+import { parseIdentityName } from "./names.js";
 import {
   type DecodedObject,
   decodeObject,

@@ -158,6 +158,7 @@ export interface BackupConfig {
   readonly snapshotIntervalMs: number;
   readonly retentionMs: number;
   readonly snapshotsMin: number;
+  readonly restoreIfEmpty?: boolean | undefined;
   readonly logBytesMax: number;
   readonly encryptionKey: Secret | null;
   readonly encryptionKeyFile: string | null;
@@ -257,6 +258,7 @@ function backupConfig(v: Values): BackupConfig {
     snapshotIntervalMs: v["backup.snapshot_interval"],
     retentionMs: v["backup.retention"],
     snapshotsMin: v["backup.retain_snapshots"],
+    restoreIfEmpty: v["backup.restore_if_empty"],
     logBytesMax: v["backup.log_bytes"],
     encryptionKey: v["backup.encryption_key"],
     encryptionKeyFile: v["backup.encryption_key_file"],

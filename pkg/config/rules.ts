@@ -43,6 +43,14 @@ function checkBackup(v: Values, report: Report, name: (s: SettingName) => string
     if (v[secret] !== null && v[`${secret}_file`] !== null)
       report(`${secret}_file`, `is set together with ${name(secret)}; keep one`);
   }
+  if (v["backup.restore_if_empty"]) {
+    if (v.witness || v["cluster.mode"] !== "standalone") {
+      const text = "works only on a standalone node: an empty replica copies its peers. Unset it";
+      report("backup.restore_if_empty", text);
+    } else if (v["backup.url"] === null) {
+      report("backup.restore_if_empty", `needs ${name("backup.url")}`);
+    }
+  }
   if (v.witness || !v["backup.url"]?.startsWith("s3:")) return;
   const needed = ["backup.s3.endpoint", "backup.s3.access_key_id"] as const;
   const missing: SettingName[] = needed.filter((setting) => v[setting] === null);

@@ -167,6 +167,11 @@ export const SETTINGS = {
     "2",
     "Snapshots that are kept, with the log after them, even if they are older than the retention.",
   ),
+  "backup.restore_if_empty": setting(
+    bool,
+    "false",
+    "Restore the backup when the node starts on an empty data directory. Only in mode standalone.",
+  ),
   "backup.log_bytes": setting(
     count(0, 1e12),
     "1073741824",

@@ -13,7 +13,6 @@ import {
   type Queries,
   type QueryPool,
 } from "../session/index.js";
-import type { SqliteStorage } from "../storage/index.js";
 import { TransactionManager } from "../txn/index.js";
 import {
   authenticationOf,
@@ -22,6 +21,7 @@ import {
   originPolicyOf,
   type PreparedNode,
   prepareNode,
+  runningHistoryAt,
   toPeerCredentials,
 } from "../wiring/index.js";
 import { clusterActions, nodeActions, pairActions, regionActions } from "./admin-actions.js";
@@ -188,7 +188,7 @@ async function openComponents(
     readLevel: config.cluster.readConsistency,
     workers,
     freeBytes: () => fileSystem.freeBytes(config.dataDir),
-    snapshot: () => containedSnapshot(config, storage),
+    snapshot: () => containedSnapshot({ config, storage, replicator }),
     adminActions: nodeActions(replicator),
     ...(config.mode === "standalone" ? {} : clusterDeps(config, replicator)),
   });
@@ -280,7 +280,11 @@ function clusterDeps(config: Config, replicator: ReplicatorClient) {
 }
 
 /** Wraps a storage snapshot in the backup file format, whose checksums let a backup be verified. */
-async function containedSnapshot(config: Config, storage: SqliteStorage) {
+async function containedSnapshot({
+  config,
+  storage,
+  replicator,
+}: Pick<PreparedNode, "config" | "storage" | "replicator">) {
   const reader = await storage.snapshot();
   const manifest = {
     clusterId: config.cluster.clusterId,
@@ -288,6 +292,7 @@ async function containedSnapshot(config: Config, storage: SqliteStorage) {
     position: reader.position,
     createdAt: systemClock.wallMs(),
     storage: "sqlite",
+    history: await runningHistoryAt(replicator, config.cluster.dataDir, reader.position),
   };
   return {
     ...reader,

@@ -112,6 +112,12 @@ export function createReplicatorOn(
       hint: "unset it: nornicctl restore cannot replay the log of another state machine",
     });
   }
+  if (config.backup.restoreIfEmpty === true) {
+    throw new ReplicationError("INVALID", "a store that is already open cannot be restored", {
+      field: "NORNICDB_BACKUP_RESTORE_IF_EMPTY",
+      hint: "use openReplicator or openGraph, or unset it",
+    });
+  }
   const checked = isBuiltIn(storage) ? undefined : new CheckedStateMachine(storage, system.clock);
   const stateMachine = checked ?? storage;
   const limits: ReplicationLimits = {

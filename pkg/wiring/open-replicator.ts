@@ -82,13 +82,16 @@ export async function prepareNode(
   };
   try {
     await rejoinIfPending(directories, nodeSystem(), parent);
+    if (loaded.backup.restoreIfEmpty === true)
+      await (await import("./restore/restore-if-empty.js")).restoreIfEmpty(loaded, parent);
     const bindsClusterPort = options.network === undefined;
     const nodeId = await preflight(loaded, { listeners, bindsClusterPort });
     const config = { ...loaded, nodeId };
     const logger = labelsLog ? parent.child({ node: nodeId, mode: config.mode }) : parent;
     const storage = await openStorage(config, logger);
     closeStorage = () => storage.close();
-    const replicator = createReplicator(config, storage, { ...options, logger });
+    const restored = { ...config, backup: { ...config.backup, restoreIfEmpty: false } };
+    const replicator = createReplicator(restored, storage, { ...options, logger });
     const start = () => {
       // Once started, the replicator owns the storage and closes it on shutdown.
       closeStorage = () => replicator.shutdown();

@@ -19,11 +19,10 @@ import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import { nodeFileSystem, systemClock, systemRandom } from "../../../pkg/runtime/node/index.js";
 import { type Operation, openSqliteStorage } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { loadOrCreateIdentity } from "../../../pkg/wiring/index.js";
+import { loadOrCreateIdentity, RestoreTarget } from "../../../pkg/wiring/index.js";
 import { Entries } from "../../../test/contract/entries.js";
 import { checkClock, checkNodeVersion, checkOpenFiles } from "../doctor/machine.js";
 import { run } from "../testing.js";
-import { RestoreTarget } from "./snapshot/restore-target.js";
 
 const root = mkdtempSync(join(tmpdir(), "nornicctl-offline-"));
 const fileSystem = nodeFileSystem();

@@ -11,6 +11,7 @@ import { nodeFileSystem, systemClock, systemRandom } from "../../../pkg/runtime/
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import {
   loadOrCreateIdentity,
+  RestoreTarget,
   type StoredIdentity,
   walDirectory,
 } from "../../../pkg/wiring/index.js";
@@ -18,7 +19,6 @@ import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 import { type CommandResult, rangeText, table } from "../output.js";
 import { directoriesOf } from "../settings.js";
-import { RestoreTarget } from "./snapshot/restore-target.js";
 import { requireLog } from "./wal.js";
 
 /**

@@ -14,6 +14,7 @@ import {
   type DataDirectories,
   databaseFile,
   hasRegionHistory,
+  RestoreTarget,
   walDirectory,
 } from "../../../pkg/wiring/index.js";
 import { EXIT } from "../../exit-codes.js";
@@ -22,7 +23,6 @@ import type { Io } from "../io.js";
 import { type CommandResult, table } from "../output.js";
 import { directoriesOf } from "../settings.js";
 import { restoreLocked, snapshotSource } from "./snapshot/restore.js";
-import { RestoreTarget } from "./snapshot/restore-target.js";
 import { saveStorage } from "./snapshot/save.js";
 
 /**
@@ -119,6 +119,7 @@ async function saveAsGraph(
       const origin = {
         clusterId: store.clusterId ?? loaded.config.cluster.clusterId,
         nodeId: target.nodeId() ?? "unknown",
+        replicationDir: directories.replicationDir,
       };
       await saveStorage(graph, origin, snapshotFile(directories), io);
     } finally {

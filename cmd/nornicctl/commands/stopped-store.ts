@@ -1,10 +1,9 @@
 import type { LoadedConfig } from "../../../pkg/config/index.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/index.js";
-import { type DataDirectories, databaseFile } from "../../../pkg/wiring/index.js";
+import { type DataDirectories, databaseFile, RestoreTarget } from "../../../pkg/wiring/index.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 import { directoriesOf } from "../settings.js";
-import { RestoreTarget } from "./snapshot/restore-target.js";
 
 interface LockedStore {
   readonly directories: DataDirectories;

@@ -1,13 +1,13 @@
-import { encodeIdentity, type Identity } from "../identity.js";
-import { type Admission, NotOwner, Ownership, type OwnershipDeps } from "../ownership/ownership.js";
-import { latestWriter } from "../ownership/succession.js";
 import { type Deferred, deferred } from "../../base/index.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Cancel, Logger, Random, Timers } from "../../runtime/index.js";
 import { type Catalog, isRestorable, isUnused } from "../catalog.js";
 import { messageOf } from "../errors.js";
+import { encodeIdentity, type Identity } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { identityName, type Point, pointName, sequenceOf, timelineId } from "../names.js";
+import { type Admission, NotOwner, Ownership, type OwnershipDeps } from "../ownership/ownership.js";
+import { latestWriter } from "../ownership/succession.js";
 import { findContinuation } from "./continuation.js";
 import { expiredObjects, type RetentionPolicy } from "./retention.js";
 import {

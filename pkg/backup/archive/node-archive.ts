@@ -1,5 +1,5 @@
-import type { History, NodeHistory } from "../../replication/history/index.js";
 import { type LogIndex, toLogIndex } from "../../base/index.js";
+import type { History, NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, BackupHealth, LogArchive } from "../../replication/index.js";
 import type { LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";

@@ -1,8 +1,8 @@
+import type { Catalog, History } from "../catalog.js";
+import { BACKUP_LIMITS } from "../limits.js";
 import { contestName, sequenceOf } from "../names.js";
 import { isOpenContest } from "../ownership/contest.js";
 import { BACKUP_RULES } from "../ownership/rules.js";
-import type { Catalog, History } from "../catalog.js";
-import { BACKUP_LIMITS } from "../limits.js";
 
 export interface RetentionPolicy {
   /** Every time in this window can be restored. */
@@ -39,7 +39,9 @@ export function expiredObjects(
   const held = others.filter((other) => isHeld(other, current, retentionMs, nowMs));
   const kept = [
     current,
-    ...others.filter((one) => held.includes(one) || !coversWindow || one.end.timeMs >= quietSinceMs),
+    ...others.filter(
+      (one) => held.includes(one) || !coversWindow || one.end.timeMs >= quietSinceMs,
+    ),
   ];
   const needed = new Set<string>();
   for (const history of kept) {

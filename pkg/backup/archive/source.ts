@@ -1,5 +1,5 @@
-import type { History } from "../../replication/history/index.js";
 import type { Awaitable, Position } from "../../base/index.js";
+import type { History } from "../../replication/history/index.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Point } from "../names.js";
 

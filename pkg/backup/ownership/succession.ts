@@ -71,8 +71,12 @@ interface Succession {
 export function nextTenure({ right, current, latest, own, nowMs, ...added }: Succession): Tenure {
   const all = new Set([...latest.restores, ...added.restores]);
   const restores = [...all].slice(-BACKUP_LIMITS.restoresMax);
-  if (right === "continuation") return { ...latest, restores };
   const generation = latest.generation + 1;
+  if (right === "continuation") {
+    // A writer without an identity has succeeded the latest one that had an identity.
+    const isBehind = (current?.identity?.tenure.generation ?? 0) < latest.generation;
+    return { ...latest, restores, ...(isBehind && { generation, provisionalAtMs: null }) };
+  }
   if (right === "reclaim") return { ...(own ?? latest), generation, settled: generation, restores };
   const isProvisional = right === "restore" && current?.timelines.at(-1)?.identity === undefined;
   return {

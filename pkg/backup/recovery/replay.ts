@@ -16,10 +16,7 @@ export interface ReplayOptions {
 }
 
 /** Reads the metadata of the plan's snapshot, which also checks the key. */
-export function originOf(
-  plan: RecoveryPlan,
-  repository: Repository,
-): Promise<SnapshotOrigin> {
+export function originOf(plan: RecoveryPlan, repository: Repository): Promise<SnapshotOrigin> {
   return repository.readOrigin(plan.snapshot.name);
 }
 

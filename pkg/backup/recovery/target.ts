@@ -1,12 +1,12 @@
 /** Resolves what an operator asks for to a history and a position in it. */
 
-import { isContested } from "../ownership/contest.js";
 import type { Entry } from "../../replication/ports/index.js";
 import { decodeEnvelope } from "../../storage/index.js";
 import { type Catalog, type History, historyOf, survivingHistories } from "../catalog.js";
 import { commandOf } from "../entry-codec.js";
 import { BackupError } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
+import { isContested } from "../ownership/contest.js";
 import type { Repository } from "../repository.js";
 import { readSegments, requireSegments, startOf } from "./plan.js";
 
@@ -64,7 +64,8 @@ export function chooseHistory(catalog: Catalog, url: string, target: RecoveryTar
   // Earlier releases let two databases write to one URL at the same time.
   const momentMs = Math.min(atMs, chosen.end.timeMs - 2 * BACKUP_LIMITS.idleHeadMs);
   const rival = others.find(
-    ({ end, identity }) => identity === undefined && end.timeMs >= momentMs && end.timeMs > startMs(chosen) + OVERLAP_MS,
+    ({ end, identity }) =>
+      identity === undefined && end.timeMs >= momentMs && end.timeMs > startMs(chosen) + OVERLAP_MS,
   );
   if (rival === undefined) return chosen;
   throw targetError(

@@ -123,8 +123,7 @@ export class DirectoryStore implements ObjectStore {
 
   async removeIncomplete(beforeMs: number): Promise<void> {
     for await (const { name, mtimeMs } of this.#walk("", 1))
-      if (isOwnPartial(name) && mtimeMs < beforeMs)
-        await this.delete(name);
+      if (isOwnPartial(name) && mtimeMs < beforeMs) await this.delete(name);
   }
 
   close(): void {}

@@ -1,6 +1,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { ByteReader, isSafeCount, type Position, toLogIndex, toTerm } from "../../base/index.js";
+import { decodeHistory, encodeHistory, type History } from "../history/index.js";
 import { StateMachineError } from "../ports/index.js";
 
 /*
@@ -13,6 +14,8 @@ const MAGIC = Buffer.from("NORNSNAP", "latin1");
 const VERSION = 1;
 const HEADER_BYTES = MAGIC.length + 8;
 const MANIFEST_BYTES_MAX = 65_536;
+/** The newest timelines of a history that fit in a manifest, with the longest node ids. */
+const MANIFEST_TIMELINES_MAX = 250;
 const HASH_BYTES = 32;
 /** Maximum payload of one chunk. Longer buffers are split on write. */
 export const CHUNK_BYTES_MAX = 1_048_576;
@@ -26,6 +29,8 @@ export interface SnapshotManifest {
   readonly createdAt: number;
   /** Format of the body, such as `sqlite`. */
   readonly storage: string;
+  /** The identity of the entries up to `position`. Earlier releases neither write nor read it. */
+  readonly history?: History | undefined;
 }
 
 function invalidSnapshot(what: string): StateMachineError {
@@ -53,7 +58,9 @@ export async function* encodeSnapshot(
     hash.update(bytes);
     return bytes;
   };
-  const json = Buffer.from(JSON.stringify(manifest));
+  const timelines = manifest.history?.timelines.slice(-MANIFEST_TIMELINES_MAX) ?? [];
+  const history = manifest.history && encodeHistory({ ...manifest.history, timelines });
+  const json = Buffer.from(JSON.stringify({ ...manifest, history }));
   if (json.length > MANIFEST_BYTES_MAX) throw invalidSnapshot("its manifest is too long");
   const head = Buffer.concat([MAGIC, u32(VERSION, json.length), json]);
   yield hashed(Buffer.concat([head, u32(crc32(head))]));
@@ -141,12 +148,17 @@ function parseManifest(json: Buffer): SnapshotManifest {
   } catch {
     throw invalidSnapshot("its manifest is not JSON");
   }
-  const { clusterId, nodeId, position, createdAt, storage } = Object(value);
+  const { clusterId, nodeId, position, createdAt, storage, history } = Object(value);
   const { index, term } = Object(position);
   const hasStrings = [clusterId, nodeId, storage].every((text) => typeof text === "string");
   if (!hasStrings || ![index, term, createdAt].every(isSafeCount)) {
     throw invalidSnapshot("its manifest lacks a field");
   }
   const at = { index: toLogIndex(index), term: toTerm(term) };
-  return { clusterId, nodeId, position: at, createdAt, storage };
+  const manifest = { clusterId, nodeId, position: at, createdAt, storage };
+  try {
+    return history === undefined ? manifest : { ...manifest, history: decodeHistory(history) };
+  } catch {
+    throw invalidSnapshot("its manifest has an invalid history");
+  }
 }

@@ -1,5 +1,10 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
-import type { ArchiveProgress, ArchiveSource, RunningArchiver } from "../../backup/index.js";
+import type {
+  ArchiveProgress,
+  ArchiveSource,
+  RestoredFrom,
+  RunningArchiver,
+} from "../../backup/index.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
 import { startThread, THREAD_LIMITS, threadProgram } from "../../runtime/node/index.js";
@@ -9,6 +14,7 @@ import type { BackupSetup } from "./backup-setup.js";
 export interface ArchiverSetup {
   readonly backup: BackupSetup;
   readonly modifiedAt: number;
+  readonly restoredFrom: RestoredFrom | undefined;
 }
 
 /** The `workerData` of the archiver's thread. */
@@ -102,6 +108,7 @@ function serveSource(port: MessagePort, source: ArchiveSource, logger: Logger): 
   };
   serveCalls(port, {
     status: () => source.status(),
+    history: () => source.history(),
     checkpoint: () => source.checkpoint(),
     termsAt: source.termsAt.bind(source),
     read: source.read.bind(source),

@@ -14,12 +14,13 @@ import type { ArchiverWorkerData } from "./archiver-thread.js";
 
 /** Entry point of the thread that uploads the continuous backup. */
 invariant(parentPort !== null, "this file runs as a worker thread");
-const { backup, modifiedAt, source: port } = workerData as ArchiverWorkerData;
+const { backup, modifiedAt, restoredFrom, source: port } = workerData as ArchiverWorkerData;
 const node = new CallClient(port);
 let lastProgress: ArchiveProgress | undefined;
 
 const source: ArchiveSource = {
   status: () => node.call("status", []),
+  history: () => node.call("history", []),
   checkpoint: () => node.call("checkpoint", []),
   termsAt: (indexes) => node.call("termsAt", [indexes]),
   read: ({ index, term }, upTo) => node.call("read", [{ index, term }, upTo]),
@@ -43,6 +44,7 @@ const store = await openStore(backup.location, systemTimers);
 const archiver = new Archiver({
   ...backup,
   modifiedAt,
+  restoredFrom,
   source,
   repository: new Repository(store, backup.encryptionKey, systemRandom),
   clock: systemClock,

@@ -7,18 +7,21 @@ import {
   Repository,
   type RunningArchiver,
 } from "../../backup/index.js";
+import type { NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, LogArchive } from "../../replication/index.js";
 import type { LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { databaseFile } from "../data-layout.js";
 import type { NodeSetup } from "../modes/node-setup.js";
 import type { NodeSystem } from "../node-system.js";
-import { ArchiverThread } from "./archiver-thread.js";
+import { readRestoredFrom } from "../restore/restored-from.js";
+import { type ArchiverSetup, ArchiverThread } from "./archiver-thread.js";
 import { type BackupSetup, modificationFile } from "./backup-setup.js";
 
 interface ArchiveDeps {
   readonly setup: NodeSetup;
   readonly stateMachine: StateMachine;
+  readonly history: NodeHistory;
   readonly system: NodeSystem;
   readonly logger: Logger;
 }
@@ -32,9 +35,11 @@ export async function prepareArchive(
   const backup = setup.backup as BackupSetup;
   const file = modificationFile({ replicationDir: setup.directory });
   const modifiedAt = existsSync(file) ? Number(readFileSync(file, "utf8")) : -1;
+  const restoredFrom = readRestoredFrom(system.fileSystem, setup.directory);
+  const archiverSetup = { backup, modifiedAt, restoredFrom };
   const startArchiver = backup.hasThread
-    ? (source: ArchiveSource) => new ArchiverThread({ backup, modifiedAt }, source, deps)
-    : await inThisThread(deps, backup, modifiedAt);
+    ? (source: ArchiveSource) => new ArchiverThread(archiverSetup, source, deps)
+    : await inThisThread(deps, archiverSetup);
   const isNew = log.last.index === 0 && stateMachine.lost === undefined;
   const digest = isNew ? await stateMachine.digest() : undefined;
   const startedEmpty = digest?.position.index === 0 && digest.shards.every((sum) => sum === 0);
@@ -43,6 +48,7 @@ export async function prepareArchive(
       ...system,
       host,
       log,
+      history: deps.history,
       stateMachine,
       logger,
       url: backup.location.url,
@@ -55,13 +61,12 @@ export async function prepareArchive(
 
 async function inThisThread(
   { system, logger }: ArchiveDeps,
-  backup: BackupSetup,
-  modifiedAt: number,
+  { backup, ...stored }: ArchiverSetup,
 ): Promise<(source: ArchiveSource) => RunningArchiver> {
   const store = system.backupStore ?? (await openStore(backup.location, system.timers));
   const repository = new Repository(store, backup.encryptionKey, system.random);
   return (source) => {
-    const archiver = new Archiver({ ...system, ...backup, source, repository, modifiedAt, logger });
+    const archiver = new Archiver({ ...system, ...backup, ...stored, source, repository, logger });
     archiver.start();
     return { stop: () => archiver.stop(), close: () => store.close() };
   };

@@ -3,6 +3,7 @@ import type { Io } from "../../io.js";
 import type { CommandResult } from "../../output.js";
 import type { LogOptions } from "./log.js";
 import type { BackupOptions } from "./open-backup.js";
+import type { ReplaceOptions } from "./replace.js";
 import type { RestoreOptions } from "./restore.js";
 import { parseTime } from "./time-argument.js";
 import type { VerifyOptions } from "./verify.js";
@@ -50,7 +51,9 @@ export function addBackupCommands(program: Command, helpers: CommandHelpers): vo
     .action(async (options: RestoreOptions) =>
       print(await (await import("./restore.js")).restore(options, io)),
     );
-  const backup = program.command("backup").description("inspects the continuous backup");
+  const backup = program
+    .command("backup")
+    .description("inspects and manages the continuous backup");
   withLocation(backup.command("list"))
     .description("shows the histories and snapshots, and the range that each can restore")
     .action(async (options: BackupOptions) =>
@@ -64,6 +67,12 @@ export function addBackupCommands(program: Command, helpers: CommandHelpers): vo
     .option("--limit <transactions>", "show only the latest ones", count, 100)
     .action(async (options: LogOptions) =>
       print(await (await import("./log.js")).backupLog(options, io)),
+    );
+  withLocation(backup.command("replace"))
+    .description("makes the data of a node that the backup refuses its current history")
+    .requiredOption("--with <id>", "the id that nornicctl status shows on that node")
+    .action(async (options: ReplaceOptions) =>
+      print(await (await import("./replace.js")).backupReplace(options, io)),
     );
   withHistory(backup.command("verify"))
     .description("restores every snapshot and segment into a temporary directory, and checks them")

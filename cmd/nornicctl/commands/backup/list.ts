@@ -1,8 +1,11 @@
-import { type History, segmentsBetween } from "../../../../pkg/backup/index.js";
+import { type History, isContested, segmentsBetween } from "../../../../pkg/backup/index.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
 import { bytesText, type CommandResult, table, timeText } from "../../output.js";
 import { type BackupOptions, withBackup } from "./open-backup.js";
+
+const FORKED =
+  "forked: two copies of the database ran at the same time; a restore needs --timeline\nnext: nornicctl status on each copy shows which one is backed up\n";
 
 function describe(history: History, isCurrent: boolean) {
   const { id, snapshots, segments, end } = history;
@@ -14,6 +17,7 @@ function describe(history: History, isCurrent: boolean) {
   const gap = "gap" in log ? `the entries ${log.gap.join(" to ")} are missing` : null;
   return {
     timeline: id,
+    history: history.log.origin?.id ?? null,
     current: isCurrent,
     first: snapshots[0] === undefined ? null : point(snapshots[0]),
     last: point(end),
@@ -24,17 +28,18 @@ function describe(history: History, isCurrent: boolean) {
   };
 }
 
-/** Shows what can be restored, from the object names alone; exit 2 if objects are missing. */
+/** Shows what can be restored, without the key; exit 2 if objects are missing or it has forked. */
 export function backupList(options: BackupOptions, io: Io): Promise<CommandResult> {
   return withBackup(options, io, async ({ url, catalog }) => {
     const histories = catalog.histories.map((history, at) => describe(history, at === 0));
-    const rows = histories.map(({ timeline, current, first, last, bytes, problem }) => [
+    const rows = histories.map(({ timeline, history, current, first, last, bytes, problem }) => [
       timeline,
       `${first?.position ?? "-"}..${last.position}`,
       first?.time ?? "-",
       last.time,
       bytesText(bytes),
       [current ? "current" : "superseded", ...(problem === null ? [] : [problem])].join("; "),
+      history ?? "unknown",
     ]);
     const snapshots = (histories[0]?.snapshots ?? []).map(({ position, time, bytes }) => [
       String(position),
@@ -42,12 +47,14 @@ export function backupList(options: BackupOptions, io: Io): Promise<CommandResul
       bytesText(bytes),
     ]);
     const isDamaged = histories[0]?.problem !== null;
+    const forked = isContested(catalog);
     return {
-      exit: isDamaged ? EXIT.problemFound : EXIT.ok,
-      json: { url, histories },
+      exit: isDamaged || forked ? EXIT.problemFound : EXIT.ok,
+      json: { url, histories, forked },
       text: [
-        table([["timeline", "positions", "from", "to", "size", "state"], ...rows]),
+        table([["timeline", "positions", "from", "to", "size", "state", "history"], ...rows]),
         table([["snapshot", "time", "size"], ...snapshots]),
+        ...(forked ? [FORKED] : []),
         ...(isDamaged ? ["next: nornicctl backup verify\n"] : []),
       ].join("\n"),
     };

@@ -13,12 +13,16 @@ import {
 import { backupUrl, type LoadedConfig } from "../../../../pkg/config/index.js";
 import { systemRandom, systemTimers } from "../../../../pkg/runtime/node/index.js";
 import type { SqliteStorage } from "../../../../pkg/storage/index.js";
-import { backupUrlOf, databaseFile, toBackupAccess } from "../../../../pkg/wiring/index.js";
+import {
+  backupUrlOf,
+  databaseFile,
+  OPEN_STORAGE,
+  toBackupAccess,
+} from "../../../../pkg/wiring/index.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { type SettingsOptions, settingsFrom } from "../../settings.js";
-import { OPEN_STORAGE } from "../snapshot/restore.js";
 
 export interface BackupOptions extends SettingsOptions {
   readonly from?: string | undefined;

@@ -32,6 +32,7 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
     const source = {
       clusterId,
       model,
+      history: history.log,
       details: {
         from: url,
         timeline: history.id,

@@ -29,6 +29,8 @@ export function backupVerify(options: VerifyOptions, io: Io): Promise<CommandRes
     const history = chooseHistory(catalog, url, options);
     const { end } = history;
     startOf(history);
+    for (const name of history.timelines.flatMap(({ id }) => catalog.identityNames.get(id) ?? []))
+      await repository.readPlain(name);
     const snapshots = history.snapshots.slice(options.latest ? -1 : 0);
     const plans = snapshots.map(({ index }, at) =>
       planRecovery(history, snapshots[at + 1]?.index ?? end.index, index),

@@ -52,6 +52,7 @@ export function snapshotResult(file: string, info: SnapshotInfo): CommandResult 
     ["file", file],
     ["cluster", manifest.clusterId],
     ["node", manifest.nodeId],
+    ["history", manifest.history?.origin?.id ?? "unknown"],
     ["index", String(manifest.position.index)],
     ["term", String(manifest.position.term)],
     ["created", timeText(manifest.createdAt)],

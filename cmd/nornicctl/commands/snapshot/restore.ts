@@ -2,36 +2,23 @@ import { createWriteStream, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import {
-  NO_POSITION,
-  type NodeId,
-  type Position,
-  parseNodeId,
-  termOfNewHistory,
-  toLogIndex,
-} from "../../../../pkg/base/index.js";
+import { parseNodeId } from "../../../../pkg/base/index.js";
 import { formatHostPort, type LoadedConfig } from "../../../../pkg/config/index.js";
 import { StateMachineError } from "../../../../pkg/replication/ports/index.js";
-import { forceSingleVoter } from "../../../../pkg/replication/raft/index.js";
 import {
   decodeSnapshot,
   type SnapshotManifest,
 } from "../../../../pkg/replication/snapshot/index.js";
-import { type FileSystem, noMetrics, silentLogger } from "../../../../pkg/runtime/index.js";
-import { nodeFileSystem, systemClock, systemRandom } from "../../../../pkg/runtime/node/index.js";
-import {
-  isRegionFileError,
-  openRegionStorage,
-  openSqliteStorage,
-  renameCluster,
-  type SqliteStorage,
-} from "../../../../pkg/storage/index.js";
-import { openSegmentedLog } from "../../../../pkg/wal/index.js";
+import { nodeFileSystem, systemClock } from "../../../../pkg/runtime/node/index.js";
+import { isRegionFileError, type SqliteStorage } from "../../../../pkg/storage/index.js";
 import {
   type DataDirectories,
-  databaseFile,
-  loadOrCreateIdentity,
-  walDirectory,
+  type NewCluster,
+  type RestoreSource,
+  RestoreTarget,
+  type StagedNode,
+  type StageOptions,
+  stageNode,
 } from "../../../../pkg/wiring/index.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
@@ -40,18 +27,6 @@ import { type CommandResult, table } from "../../output.js";
 import { directoriesOf } from "../../settings.js";
 import { verifySnapshotFile } from "./info.js";
 import { readSnapshotInput } from "./input.js";
-import { RestoreTarget } from "./restore-target.js";
-
-/** The data that a restore puts into a node: a snapshot file, or a point of a continuous backup. */
-export interface RestoreSource {
-  readonly clusterId: string;
-  /** The kind of store, if it is known in advance. */
-  readonly model?: keyof typeof OPEN_STORAGE | undefined;
-  /** Additional fields for the command's result. */
-  readonly details?: Readonly<Record<string, string>> | undefined;
-  /** Fills an empty store. Without a `model` it may be called a second time, for the other kind. */
-  load(storage: SqliteStorage): Promise<Position>;
-}
 
 export interface RestoreOptions {
   readonly source: RestoreSource;
@@ -85,7 +60,7 @@ export async function snapshotRestore(
 export async function snapshotSource(file: string, io: Io): Promise<RestoreSource> {
   const { manifest } = await verifySnapshotFile(file, io);
   if (manifest.storage !== "sqlite") throw foreign(manifest);
-  const { clusterId, position } = manifest;
+  const { clusterId, position, history } = manifest;
   const load = async (storage: SqliteStorage) => {
     io.progress(`restoring ${file}`);
     const got = await storage.restore((await decodeSnapshot(readSnapshotInput(file, io))).chunks());
@@ -95,7 +70,7 @@ export async function snapshotSource(file: string, io: Io): Promise<RestoreSourc
       `the snapshot's manifest has index ${position.index}, but its contents are at index ${got.index}`,
     );
   };
-  return { clusterId, load };
+  return { clusterId, history, load };
 }
 
 /**
@@ -131,19 +106,12 @@ export async function restoreLocked(
     const joins = newCluster === undefined && joinsOthers(loaded);
     const bootstrap = newCluster === undefined ? undefined : newClusterOf(newCluster, loaded);
     const stageOptions = { source, stage: target.stage, wanted, joins, bootstrap };
-    const built = await buildEither(loaded, stageOptions, target, nodeFileSystem());
+    const built = await buildEither(loaded, stageOptions, target);
     const stamp = new Date(systemClock.wallMs()).toISOString().replace(/[-:]/g, "");
     return { ...built, kept: await target.swap(built.nodeId, stamp) };
   } finally {
     await target.clearStage();
   }
-}
-
-/** The bootstrap parameters of `--new-cluster`. */
-interface NewCluster {
-  readonly name: string;
-  /** The advertised address of the new cluster's only voter; null unless the mode is `raft`. */
-  readonly address: string | null;
 }
 
 function newClusterOf(name: string, { config }: LoadedConfig): NewCluster {
@@ -165,26 +133,6 @@ function checkNewCluster(name: string, { config }: LoadedConfig): void {
   throw new Failure(EXIT.usage, "USAGE", cause, next);
 }
 
-type OpenStorage = (path: string, clusterId: string) => Promise<SqliteStorage>;
-
-const openGraph: OpenStorage = (path, clusterId) =>
-  openSqliteStorage({ path, threads: "single", clusterId });
-const openRegion: OpenStorage = (path, clusterId) =>
-  openRegionStorage({ path, threads: "single", clusterId });
-export const OPEN_STORAGE = { graph: openGraph, region: openRegion } as const;
-
-interface StageOptions {
-  readonly source: RestoreSource;
-  readonly stage: DataDirectories;
-  readonly wanted: string | null;
-  /**
-   * True if the restored node will join a running cluster, in which case the snapshot only shortens
-   * its catch-up.
-   */
-  readonly joins: boolean;
-  readonly bootstrap: NewCluster | undefined;
-}
-
 function joinsOthers({ config }: LoadedConfig): boolean {
   const isRaft = config.mode === "raft" || config.mode === "multi_region";
   const { bootstrap, bootstrapOnce = false, peers } = config.raft;
@@ -201,77 +149,25 @@ async function buildEither(
   loaded: LoadedConfig,
   stageOptions: StageOptions,
   target: RestoreTarget,
-  fileSystem: FileSystem,
-): Promise<Built> {
+): Promise<StagedNode> {
   const { model } = stageOptions.source;
-  if (model !== undefined) return build(stageOptions, OPEN_STORAGE[model], fileSystem);
+  if (model !== undefined) return stageNode(stageOptions, model);
   const isRegion = loaded.config.mode === "multi_region";
-  const [likely, other] = isRegion ? [openRegion, openGraph] : [openGraph, openRegion];
   try {
-    return await build(stageOptions, likely, fileSystem);
+    return await stageNode(stageOptions, isRegion ? "region" : "graph");
   } catch (error) {
     // Fall back to the multi-region format only after a format mismatch error, because opening a
     // single-region snapshot in that format would convert it.
     const retries = isRegion ? error instanceof StateMachineError : isRegionFileError(error);
     if (!retries) throw error;
     await target.clearStage();
-    return build(stageOptions, other, fileSystem).catch(() => Promise.reject(error));
+    return stageNode(stageOptions, isRegion ? "graph" : "region").catch(() =>
+      Promise.reject(error),
+    );
   }
 }
 
-async function build(
-  { source, stage, wanted, joins, bootstrap }: StageOptions,
-  open: OpenStorage,
-  fileSystem: FileSystem,
-): Promise<Built> {
-  await fileSystem.makeDirectory(stage.dataDir);
-  await fileSystem.makeDirectory(stage.replicationDir);
-  const clusterId = bootstrap?.name ?? source.clusterId;
-  const storage = await open(databaseFile(stage), source.clusterId);
-  let position: Position;
-  try {
-    position = await source.load(storage);
-    await storage.flush();
-  } finally {
-    await storage.close();
-  }
-  if (clusterId !== source.clusterId) await renameCluster(databaseFile(stage), clusterId);
-  await fileSystem.syncDirectory(stage.dataDir);
-  const ports = { fileSystem, random: systemRandom };
-  const identity = await loadOrCreateIdentity(
-    { nodeId: wanted, clusterId },
-    stage.replicationDir,
-    ports,
-  );
-  const log = await openSegmentedLog({
-    directory: walDirectory(stage),
-    fileSystem,
-    clock: systemClock,
-    logger: silentLogger,
-    metrics: noMetrics,
-    clusterId,
-  });
-  try {
-    const term = joins ? position.term : termOfNewHistory(position.term, systemClock.wallMs());
-    log.saveHardState({ term, votedFor: null, commit: toLogIndex(0), epoch: 0 });
-    await log.sync();
-    if (position.index > NO_POSITION.index) await log.reset(position);
-    if (bootstrap?.address != null) {
-      const self = { id: identity.nodeId, address: bootstrap.address, disk: identity.diskId };
-      await forceSingleVoter(log, self, systemClock.wallMs());
-    }
-  } finally {
-    await log.close();
-  }
-  return { nodeId: identity.nodeId, position };
-}
-
-interface Built {
-  readonly nodeId: NodeId;
-  readonly position: Position;
-}
-
-interface Restored extends Built {
+interface Restored extends StagedNode {
   /** The directories that received the old data. */
   readonly kept: readonly string[];
 }

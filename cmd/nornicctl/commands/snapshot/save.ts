@@ -11,7 +11,7 @@ import {
   openSqliteStorage,
   type SqliteStorage,
 } from "../../../../pkg/storage/index.js";
-import { databaseFile } from "../../../../pkg/wiring/index.js";
+import { databaseFile, RestoreTarget, storedHistoryAt } from "../../../../pkg/wiring/index.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Client } from "../../client.js";
 import { Failure } from "../../failure.js";
@@ -19,7 +19,6 @@ import type { Io } from "../../io.js";
 import { bytesText, type CommandResult } from "../../output.js";
 import { directoriesOf } from "../../settings.js";
 import { snapshotResult, verifySnapshotFile, verifySnapshotStream } from "./info.js";
-import { RestoreTarget } from "./restore-target.js";
 
 /**
  * Downloads a snapshot from the running node. `file` is created or replaced atomically, after the
@@ -48,7 +47,7 @@ export async function snapshotSaveOffline(
     const { clusterId } = loaded.config.cluster;
     const nodeId = target.nodeId() ?? loaded.config.nodeId ?? "unknown";
     return await withStored({ path, clusterId, mode: "read" }, (storage) =>
-      saveStorage(storage, { clusterId, nodeId }, file, io),
+      saveStorage(storage, { clusterId, nodeId, ...directories }, file, io),
     );
   } finally {
     lock.release();
@@ -58,16 +57,18 @@ export async function snapshotSaveOffline(
 /** Saves a snapshot of a storage that this process has open. */
 export async function saveStorage(
   storage: SqliteStorage,
-  origin: { readonly clusterId: string; readonly nodeId: string },
+  origin: { readonly clusterId: string; readonly nodeId: string; readonly replicationDir: string },
   file: string,
   io: Io,
 ): Promise<CommandResult> {
   const reader = await storage.snapshot();
   const manifest = {
-    ...origin,
+    clusterId: origin.clusterId,
+    nodeId: origin.nodeId,
     position: reader.position,
     createdAt: systemClock.wallMs(),
     storage: "sqlite",
+    history: storedHistoryAt(origin.replicationDir, reader.position),
   };
   try {
     return await save(async () => encodeSnapshot(manifest, reader.chunks()), file, io);

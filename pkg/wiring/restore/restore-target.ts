@@ -8,15 +8,12 @@ import {
   rmSync,
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { type NodeId, parseNodeId } from "../../../../pkg/base/index.js";
-import type { FileLock, FileSystem } from "../../../../pkg/runtime/index.js";
-import {
-  clearRejoin,
-  type DataDirectories,
-  databaseFile,
-  modificationFile,
-  walDirectory,
-} from "../../../../pkg/wiring/index.js";
+import { type NodeId, parseNodeId } from "../../base/index.js";
+import { HISTORY_FILE } from "../../replication/history/index.js";
+import type { FileLock, FileSystem } from "../../runtime/index.js";
+import { modificationFile } from "../backup/backup-setup.js";
+import { type DataDirectories, databaseFile, walDirectory } from "../data-layout.js";
+import { RESTORED_FROM_FILE } from "./restored-from.js";
 
 const IDENTITY = "node.json";
 /**
@@ -24,6 +21,7 @@ const IDENTITY = "node.json";
  * It is stored on disk, so the text must not change.
  */
 const RESTORE_MARKER = "a restore is under way";
+const HISTORY_FILES = [HISTORY_FILE, RESTORED_FROM_FILE];
 const STAGE = "restoring.tmp";
 
 /** One directory of the node and the entries in it that a restore replaces. */
@@ -54,7 +52,7 @@ export class RestoreTarget {
       { directory: dataDir, names: ["graph.db", "graph.db-wal", "graph.db-shm"] },
       {
         directory: replicationDir,
-        names: ["wal", "members.json", basename(modificationFile(directories))],
+        names: ["wal", "members.json", ...HISTORY_FILES, basename(modificationFile(directories))],
       },
     ];
   }
@@ -164,6 +162,11 @@ export class RestoreTarget {
     const { stage } = this;
     fileSystem.rename(databaseFile(stage), databaseFile(this.#paths));
     fileSystem.rename(walDirectory(stage), walDirectory(this.#paths));
+    for (const name of HISTORY_FILES) {
+      const staged = join(stage.replicationDir, name);
+      if (fileSystem.exists(staged))
+        fileSystem.rename(staged, join(this.#paths.replicationDir, name));
+    }
     for (const { directory } of this.#directories) await fileSystem.syncDirectory(directory);
     fileSystem.rename(join(stage.replicationDir, IDENTITY), this.#identity);
     await fileSystem.syncDirectory(this.#paths.replicationDir);
