@@ -19,6 +19,7 @@ import { until } from "./until.js";
 
 export interface BackupStatus {
   readonly state: string;
+  readonly error: string | null;
   readonly archived_index: number | null;
   readonly snapshot_at: number | null;
   readonly appliedIndex: number;

@@ -41,9 +41,10 @@ export async function status(client: Client): Promise<CommandResult> {
   ];
   const members = membersText(list(cluster.members), 2);
   const conflicts = conflictsText(own, cluster) + regionProblemsText(cluster.regions);
+  const isBackupFailing = object(own.backup).state === "failing";
   const next = conflicts || (isHealthy ? "" : "next: nornicctl explain\n");
   return {
-    exit: isHealthy && !conflicts ? EXIT.ok : EXIT.problemFound,
+    exit: isHealthy && !conflicts && !isBackupFailing ? EXIT.ok : EXIT.problemFound,
     json: { endpoint: client.endpoint, healthy: isHealthy, health: own, cluster, log, storage },
     text: `${table(rows)}${members && `\n${members}`}${next}`,
   };

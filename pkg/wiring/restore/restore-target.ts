@@ -1,3 +1,4 @@
+import { clearRejoin } from "../rejoin.js";
 import {
   copyFileSync,
   existsSync,

@@ -1,8 +1,9 @@
+import { encodeIdentity, type Identity } from "../../../pkg/backup/identity.js";
 import { existsSync } from "node:fs";
 import { expect, it } from "vitest";
 import { packEntries } from "../../../pkg/backup/entry-codec.js";
 import { Repository } from "../../../pkg/backup/index.js";
-import { pointName, segmentName } from "../../../pkg/backup/names.js";
+import { contestName, identityName, replacementName, WRITER_NAME, pointName, segmentName } from "../../../pkg/backup/names.js";
 import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { MemoryBucket } from "../../support/backup/memory-bucket.js";
 import { seededRandom } from "../../support/index.js";
@@ -50,4 +51,34 @@ it.each([
     entries: ENTRIES,
     digest: "d1",
   });
+});
+
+it("backup-ownership: the names are stable, and the objects can be read without the key", async () => {
+  const id = "00112233445566aa";
+  const identity: Identity = {
+    clusterId: "nornicdb",
+    history: {
+      origin: { id: "8899aabbccddeeff", first: 1, isFinal: true },
+      timelines: [{ first: 1, term: 1, id, writer: "a", cause: "start" }],
+      last: 7,
+    },
+    retentionMs: 1_000,
+    tenure: { generation: 3, settled: 2, replacedAtMs: 5, provisionalAtMs: 4, restores: [id] },
+  };
+  const contest = { replacedAtMs: 5, timeMs: AT.timeMs };
+  const bucket = new MemoryBucket();
+  const repository = new Repository(bucket.connect(), "k".repeat(32), seededRandom("ownership"));
+  await repository.writePlain(identityName(ROOT), encodeIdentity(identity));
+  await repository.write(pointName(ROOT, "head", AT), { metadata: {}, body: [] });
+  await repository.writePlain(WRITER_NAME, { writer: `${ROOT.id}/1` });
+  await repository.writePlain(contestName(contest), {});
+  await repository.writePlain(replacementName(id), {});
+  if (!existsSync(new URL("../released/formats/backup-ownership.txt", import.meta.url)))
+    expectFixture("backup-ownership", Object.fromEntries(bucket.objects));
+  const pinned = readFixture("backup-ownership");
+  expect([...bucket.objects.keys()]).toEqual([...pinned.keys()]);
+  for (const [name, bytes] of pinned) bucket.objects.set(name, bytes);
+  const reader = new Repository(bucket.connect(), undefined, seededRandom("reader"));
+  expect(await reader.catalog()).toMatchObject({ histories: [{ identity }], contests: [contest], replacements: [id] });
+  expect(await reader.readPlain(WRITER_NAME)).toEqual({ writer: `${ROOT.id}/1` });
 });

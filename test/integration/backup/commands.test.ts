@@ -206,7 +206,7 @@ describe("the backup of a node that was stopped cleanly", () => {
     expect(existsSync(at(`restored-${directories}`))).toBe(false);
   });
 
-  it("BK-3 keeps a rollback, and a new database at the same URL, apart from the old history", async () => {
+  it("BK-3 keeps a rollback apart from the old history, and refuses a new database", async () => {
     cpSync(at("backup"), at("shared"), { recursive: true });
     const shared = ["--from", urlOf("shared")];
     const environment = { ...KEY, NORNICDB_BACKUP_URL: urlOf("shared") };
@@ -214,19 +214,16 @@ describe("the backup of a node that was stopped cleanly", () => {
       ["restore", "--data-dir", at("rolled-back"), "--at", times[1] as string],
       environment,
     );
-    for (const [name, expected] of [
-      ["rolled-back", 11],
-      ["wiped", 1],
-    ] as const) {
+    for (const name of ["rolled-back", "wiped"]) {
       const node = await start(name, environment);
       await put(node, "later");
       await node.kill("SIGTERM");
-      expect(await restoredNodes(shared)).toBe(expected);
+      expect(await restoredNodes(shared)).toBe(11);
     }
     expect(await restoredNodes([...shared, "--at", times[2] as string])).toBe(5);
     const { histories } = await json(["backup", "list", ...shared]);
-    expect(histories).toMatchObject([{ current: true }, { current: false }, { current: false }]);
-    expect(await restoredNodes([...shared, "--timeline", histories[1].timeline])).toBe(11);
+    expect(histories).toMatchObject([{ current: true }, { current: false }]);
+    expect(await restoredNodes([...shared, "--timeline", histories[1].timeline])).toBe(5);
   });
 });
 

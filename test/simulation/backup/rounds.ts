@@ -42,7 +42,7 @@ export async function runRounds(mode: ModeName, seed: number, rounds: number): P
   } finally {
     await run.sim.close();
   }
-  return { problems: run.sim.problems, counts: run.counts };
+  return { problems: [...run.sim.problems, ...run.sim.alarms], counts: run.counts };
 }
 
 class Run {

@@ -10,13 +10,23 @@ import { type SeededRandom, SimNetwork, seededRandom, VirtualTime } from "../../
 import { Machine } from "../queries/machine.js";
 import { settleDiskAndRemovals } from "../support/settle-disk.js";
 
+/** Deployments with the same time and bucket run side by side, on separate networks. */
+interface SimulationOptions {
+  readonly time?: VirtualTime;
+  readonly bucket?: MemoryBucket;
+  /** Replaces the random settings of the backup. */
+  readonly settings?: Readonly<Record<string, string>>;
+}
+
 /** Production nodes on simulated machines, of which the first site writes to a simulated bucket. */
 export class BackupSimulation {
-  readonly time = new VirtualTime({ settle: settleDiskAndRemovals });
+  readonly time: VirtualTime;
   readonly random: SeededRandom;
-  readonly bucket = new MemoryBucket();
+  readonly bucket: MemoryBucket;
   readonly folder = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "backup-"));
   readonly problems: string[] = [];
+  /** The log lines about another writer of the backup. */
+  readonly alarms: string[] = [];
   readonly key: string | undefined;
   /** Whether neither retention nor a gap may remove a position from the backup. */
   readonly keepsEverything: boolean;
@@ -28,7 +38,9 @@ export class BackupSimulation {
   readonly #network: SimNetwork;
   readonly #witness: SimWitness | undefined;
 
-  constructor(mode: ModeName, seed: number) {
+  constructor(mode: ModeName, seed: number, options: SimulationOptions = {}) {
+    this.time = options.time ?? new VirtualTime({ settle: settleDiskAndRemovals });
+    this.bucket = options.bucket ?? new MemoryBucket();
     const { time, folder } = this;
     const random = seededRandom(`backup-${mode}-${seed}`);
     this.random = random;
@@ -45,9 +57,13 @@ export class BackupSimulation {
       trailingEntries: this.keepsEverything ? 10_000 : 4,
       segmentEntries: this.keepsEverything ? 0 : 8,
       backupStore: (timers: Timers) => this.#connect(timers),
+      onLog: (event: string, message: string) => {
+        if (event === "backup_reclaimed" || message.includes("belongs to another history"))
+          this.alarms.push(message);
+      },
       report: (problem: string) => void this.problems.push(problem),
     };
-    const backup = this.#backupSettings();
+    const backup = options.settings ?? this.#backupSettings();
     const pair = mode === "ha_standby" && { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
     const [own = [], remote = []] = sitesOf(mode, "sync").map(({ machines }, site) =>
       [...machines].map(
@@ -82,9 +98,9 @@ export class BackupSimulation {
     });
   }
 
-  async start(): Promise<void> {
+  async start(machines = [...this.machines, ...this.remote]): Promise<void> {
     await this.#witness?.start();
-    for (const machine of [...this.machines, ...this.remote]) machine.boot();
+    for (const machine of machines) machine.boot();
   }
 
   wait(lowMs: number, highMs = lowMs): Promise<void> {

@@ -37,6 +37,7 @@ interface MachineContext {
   readonly segmentEntries?: number;
   /** Connects a process to the bucket of its continuous backup. */
   readonly backupStore?: (timers: NodeTime) => ObjectStore;
+  readonly onLog?: (event: string, message: string) => void;
   readonly report: (problem: string) => void;
 }
 
@@ -93,6 +94,11 @@ export class Machine {
     return join(this.#context.folder, `${this.name}-${this.#incarnation}`, "graph.db");
   }
 
+  /** The simulated disk with the replication directory, and the real file of the store. */
+  get files(): { readonly disk: SimDisk; readonly store: string } {
+    return { disk: this.#disk, store: this.#path };
+  }
+
   boot(): void {
     if (this.process !== undefined) return;
     const { time, network } = this.#context;
@@ -115,6 +121,7 @@ export class Machine {
     const { config } = this;
     const logger: Logger = {
       log: (_level, event, message, fields) => {
+        this.#context.onLog?.(event, message);
         if (FORBIDDEN_EVENTS.has(event))
           report(`${this.name}: ${message} ${JSON.stringify(fields)}`);
       },

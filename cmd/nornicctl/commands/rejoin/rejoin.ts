@@ -12,7 +12,7 @@ import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { CommandResult } from "../../output.js";
 import { nodeDirectories } from "../set-aside.js";
-import { RestoreTarget } from "../snapshot/restore-target.js";
+import { RestoreTarget } from "../../../../pkg/wiring/index.js";
 import { choicesText, readSides, sidesText } from "./sides.js";
 
 export interface RejoinOptions {

@@ -1,0 +1,191 @@
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { pathToFileURL } from "node:url";
+import { afterAll, expect, it, onTestFinished } from "vitest";
+import { run } from "../../../cmd/nornicctl/testing.js";
+import { NO_POSITION } from "../../../pkg/base/index.js";
+import { loadConfig } from "../../../pkg/config/index.js";
+import { type FileSystem, silentLogger } from "../../../pkg/runtime/index.js";
+import { nodeFileSystem } from "../../../pkg/runtime/node/index.js";
+import { openSqliteStorage } from "../../../pkg/storage/index.js";
+import { openReplicator } from "../../../pkg/wiring/index.js";
+import { restoreIfEmpty } from "../../../pkg/wiring/restore/restore-if-empty.js";
+import { backupStatus, untilArchived } from "../../harness/backup-rounds.js";
+import { directoryHashes } from "../../harness/directory-hashes.js";
+import { httpRequest } from "../../harness/http-request.js";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
+import { requires } from "../../harness/prerequisites.js";
+import { buildReleased } from "../../harness/released.js";
+import { runNode } from "../../harness/run-program.js";
+import { until } from "../../harness/until.js";
+
+type Settings = Record<string, string>;
+const folder = mkdtempSync(path.join(tmpdir(), "backup-ownership-"));
+const at = (name: string) => path.join(folder, name);
+const backupAt = (name: string) => ({ NORNICDB_BACKUP_URL: pathToFileURL(at(name)).href });
+afterAll(() => rmSync(folder, { recursive: true }));
+
+async function start(name: string, environment: Settings, program?: string): Promise<Nornicd> {
+  const node = await startNornicd({ dataDir: at(name), environment, program });
+  onTestFinished(async () => void (await node.kill("SIGKILL")));
+  return node;
+}
+
+async function put(node: Nornicd, id: string): Promise<void> {
+  expect((await httpRequest(`${node.url}/nodes/${id}`, "PUT", {})).status).toBeLessThan(300);
+}
+
+/** Runs a node for one write. */
+async function writeOnce(name: string, id: string, environment: Settings, program?: string) {
+  const node = await start(name, environment, program);
+  await put(node, id);
+  await node.kill("SIGTERM");
+}
+
+async function ctl(args: readonly string[], environment: Settings = {}) {
+  const { out, err } = await run([...args, "--json"], environment);
+  expect(err).toBe("");
+  return JSON.parse(out);
+}
+
+async function idsIn(dataDir: string): Promise<string> {
+  const storage = await openSqliteStorage({ path: `${dataDir}/graph.db`, threads: "single" });
+  const { items } = await storage.findNodes({ limit: 100 }, NO_POSITION);
+  await storage.close();
+  return items.map(({ id }) => id).sort().join("");
+}
+
+async function restored(environment: Settings, ...args: string[]): Promise<string> {
+  const dataDir = mkdtempSync(at("restored-"));
+  await ctl(["restore", "--data-dir", dataDir, ...args], environment);
+  return idsIn(dataDir);
+}
+
+const untilFailing = (node: Nornicd) =>
+  until("the backup fails", async () => (await backupStatus(node)).state === "failing", 1_200);
+
+it("BK-8 another cluster leaves the backup untouched until the command that its status names", async () => {
+  const backup = backupAt("owned");
+  await writeOnce("owner", "a", backup);
+  const before = directoryHashes(at("owned"));
+  const other = await start("other", {
+    ...backup,
+    NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "other",
+    NORNICDB_BACKUP_RETENTION: "2s",
+    NORNICDB_BACKUP_SNAPSHOT_INTERVAL: "1s",
+  });
+  await put(other, "x");
+  await untilFailing(other);
+  const status = () => run(["status", "--endpoint", other.url]);
+  const { exit, out } = await status();
+  expect([exit, directoryHashes(at("owned")), await restored(backup)]).toEqual([2, before, "a"]);
+  expect(await run(["backup", "replace", "--with", "other"], backup)).toMatchObject({ exit: 1 });
+  const { superseded } = await ctl(/backup replace .*/.exec(out)?.[0].split(" ") ?? []);
+  await untilArchived(other);
+  expect([(await status()).exit, await restored(backup)]).toEqual([0, "x"]);
+  expect(await restored(backup, "--timeline", superseded.timeline)).toBe("a");
+});
+
+it("BK-9 snapshot files carry the history into a restored node, but not into a new cluster", async () => {
+  const backup = backupAt("renamed");
+  const directory = ["--data-dir", at("saved")];
+  const current = async () => (await ctl(["backup", "list"], backup)).histories[0].history;
+  const node = await start("saved", backup);
+  await put(node, "a");
+  const online = await ctl(["snapshot", "save", at("online"), "--endpoint", node.url]);
+  await node.kill("SIGTERM");
+  const offline = await ctl(["snapshot", "save", at("offline"), "--offline", ...directory]);
+  expect(offline.manifest.history).toEqual(online.manifest.history);
+  const id = await current();
+  expect((await run(["snapshot", "info", at("online")])).out).toMatch(new RegExp(`history +${id}`));
+  await ctl(["snapshot", "restore", at("online"), "--force", ...directory]);
+  await writeOnce("saved", "b", backup);
+  expect([await current(), await restored(backup)]).toEqual([id, "ab"]);
+  await ctl(["snapshot", "restore", at("offline"), "--force", "--new-cluster", "new", ...directory]);
+  await writeOnce("saved", "c", { ...backup, NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "new" });
+  expect([(await current()) === id, await restored(backup)]).toEqual([false, "ac"]);
+});
+
+it("BK-12 an empty node restores its backup at start, or does not start", async () => {
+  const env = { ...backupAt("automatic"), NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" };
+  await writeOnce("first", "a", env);
+  await writeOnce("second", "b", env);
+  expect([await idsIn(at("second")), await restored(env)]).toEqual(["ab", "ab"]);
+  const open = (name: string, more: Settings = {}) =>
+    openReplicator({ dataDir: at(name), env: { ...env, NORNICDB_CLUSTER_THREADS: "single", ...more } });
+  await (await open("first")).close();
+  expect(await idsIn(at("first"))).toBe("a");
+  writeFileSync(at("file"), "");
+  for (const [more, message] of [
+    [backupAt("unmounted/backup"), "does not exist"],
+    [backupAt("file"), "ENOTDIR"],
+    [{ NORNICDB_BACKUP_ENCRYPTION_KEY: "k".repeat(32) }, "is not encrypted"],
+    [{ NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "other" }, "belongs to cluster nornicdb"],
+    [{ NORNICDB_CLUSTER_MODE: "raft" }, "NORNICDB_BACKUP_RESTORE_IF_EMPTY"],
+  ] as const) {
+    await expect(open("third", more)).rejects.toThrow(message);
+    expect(existsSync(at("third/graph.db"))).toBe(false);
+  }
+  let renames = 0;
+  for (let isDone = false; !isDone; renames += 1) {
+    const name = `crashed-${renames}`;
+    const { config } = loadConfig({ env: { ...env, NORNICDB_DATA_DIR: at(name) } });
+    const outcome = await restoreIfEmpty(config, silentLogger, crashingAfter(renames)).catch(String);
+    expect([undefined, "Error: crash"]).toContain(outcome);
+    isDone = outcome === undefined;
+    await (await open(name)).close();
+    expect(await idsIn(at(name))).toBe("ab");
+  }
+  expect(renames).toBeGreaterThan(5);
+});
+
+function crashingAfter(renames: number): FileSystem {
+  const real = nodeFileSystem();
+  let left = renames;
+  const rename = (from: string, to: string): void => {
+    left -= 1;
+    if (left < 0) throw new Error("crash");
+    real.rename(from, to);
+  };
+  return new Proxy(real, {
+    get: (_, name: keyof FileSystem) => (name === "rename" ? rename : real[name]?.bind(real)),
+  });
+}
+
+it("BK-8 20ce6cc and this version continue each other's backup", { ...requires("history"), timeout: 600_000 }, async () => {
+  const program = await buildReleased(at("release"), "20ce6cc");
+  const releasedCtl = async (...args: string[]) => {
+    const result = await runNode([program.replace("nornicd/", "nornicctl/"), ...args]);
+    expect(result).toMatchObject({ code: 0 });
+  };
+  const backup = backupAt("upgraded");
+  const directory = ["--data-dir", at("node")];
+  await writeOnce("node", "a", backup, program);
+  await releasedCtl("snapshot", "save", "--offline", at("old.snap"), ...directory);
+  await writeOnce("emptied", "x", backup);
+  await writeOnce("node", "b", backup);
+  await (await start("node", backup)).kill("SIGTERM");
+  await writeOnce("node", "c", backup, program);
+  await writeOnce("node", "d", backup);
+  expect((await ctl(["backup", "list"], backup)).histories).toHaveLength(1);
+  await releasedCtl("restore", "--from", at("upgraded"), "--data-dir", at("from-backup"));
+  await ctl(["snapshot", "save", "--offline", at("new.snap"), ...directory]);
+  await releasedCtl("snapshot", "restore", at("new.snap"), "--data-dir", at("from-file"));
+  expect([await idsIn(at("from-backup")), await idsIn(at("from-file"))]).toEqual(["abcd", "abcd"]);
+  await ctl(["snapshot", "restore", at("old.snap"), "--force", ...directory]);
+  await writeOnce("node", "e", backup);
+  expect(await restored(backup)).toBe("ae");
+
+  const original = await start("node", backup, program);
+  await untilArchived(original);
+  await ctl(["restore", "--data-dir", at("copy")], backup);
+  const copy = await start("copy", backup);
+  await untilArchived(copy);
+  await put(original, "f");
+  await untilFailing(copy);
+  await original.kill("SIGTERM");
+  expect(await restored(backup)).toBe("aef");
+  await writeOnce("node", "g", backup);
+  expect(await restored(backup)).toBe("aefg");
+});

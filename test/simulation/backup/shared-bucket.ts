@@ -1,0 +1,170 @@
+import { cpSync, mkdtempSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { chooseHistory, originOf, planRecovery, type RecoveryTarget, Repository, replay } from "../../../pkg/backup/index.js";
+import { parseName } from "../../../pkg/backup/names.js";
+import type { BackupHealth } from "../../../pkg/replication/index.js";
+import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
+import type { ModeName } from "../../../pkg/simulation/topology.js";
+import { encodeOperations } from "../../../pkg/storage/index.js";
+import { openSegmentedLog } from "../../../pkg/wal/index.js";
+import { loadOrCreateIdentity, OPEN_STORAGE, type RestoreSource, stageNode } from "../../../pkg/wiring/index.js";
+import { MemoryBucket } from "../../support/backup/memory-bucket.js";
+import { readMarkers } from "../../support/backup/model.js";
+import { seededRandom, VirtualTime } from "../../support/index.js";
+import type { Machine } from "../queries/machine.js";
+import { settleDiskAndRemovals } from "../support/settle-disk.js";
+import { BackupSimulation } from "./simulation.js";
+
+type Settings = Readonly<Record<string, string>>;
+type Source = RestoreSource & { readonly model: "graph" | "region" };
+
+/** Several deployments of one mode that have the same backup URL. */
+export class SharedBucket {
+  readonly time = new VirtualTime({ settle: settleDiskAndRemovals });
+  readonly bucket = new MemoryBucket();
+  readonly deployments: Deployment[] = [];
+  readonly mode: ModeName;
+  /** The encryption key with which the backup is read. */
+  key: string | undefined;
+  readonly #seed: number;
+
+  constructor(mode: ModeName, seed: number) {
+    this.mode = mode;
+    this.#seed = seed;
+  }
+
+  /** Creates a stopped deployment with empty disks. */
+  add(own: Settings = {}): Deployment {
+    const settings = { NORNICDB_BACKUP_URL: "file:///backup", ...own };
+    // Even seeds compact the log.
+    const seed = this.#seed * 101 + 2 * this.deployments.length;
+    const { mode, time, bucket } = this;
+    const deployment = new Deployment(mode, seed, { time, bucket, settings });
+    this.deployments.push(deployment);
+    return deployment;
+  }
+
+  repository(bucket = this.bucket): Repository {
+    return new Repository(bucket.connect(), this.key, seededRandom("reader"));
+  }
+
+  /** The heads, segments and snapshots. */
+  dataObjects(): string[] {
+    return [...this.bucket.objects.keys()].filter((name) => parseName(name) !== undefined);
+  }
+
+  /** Leaves the bucket and the stopped nodes as a release without identities does. */
+  async removeIdentities(): Promise<void> {
+    for (const name of this.bucket.objects.keys())
+      if (parseName(name) === undefined) this.bucket.objects.delete(name);
+    for (const { files } of this.deployments.flatMap(({ machines }) => machines)) {
+      files.disk.remove("/replication/history.json");
+      await this.time.run(files.disk.syncDirectory("/replication"));
+    }
+  }
+
+  /** What `nornicctl restore` would restore now. */
+  async source(target: RecoveryTarget = {}): Promise<Source> {
+    const frozen = new MemoryBucket();
+    for (const [name, bytes] of this.bucket.objects) frozen.objects.set(name, bytes);
+    const repository = this.repository(frozen);
+    const history = chooseHistory(await repository.catalog(), "", target);
+    const plan = planRecovery(history, history.end.index);
+    const origin = await originOf(plan, repository);
+    return { ...origin, history: history.log, load: (store) => replay(plan, repository, store) };
+  }
+
+  /** The ids of the writes that a restore returns. */
+  async restored(target: RecoveryTarget = {}): Promise<string[]> {
+    const { model, clusterId, load } = await this.source(target);
+    const folder = mkdtempSync(join((this.deployments[0] as Deployment).folder, "restored-"));
+    const storage = await OPEN_STORAGE[model](join(folder, "graph.db"), clusterId);
+    try {
+      await load(storage);
+      return (await readMarkers(storage)).map(({ id }) => id).sort();
+    } finally {
+      await storage.close();
+    }
+  }
+}
+
+/** One deployment, with an operator's actions. The other region stays down. */
+export class Deployment extends BackupSimulation {
+  #hasStarted = false;
+  #members = [...this.machines];
+
+  #run<T>(work: Promise<T>): Promise<T> {
+    return this.time.run(work, { ticksMax: 2_000_000 });
+  }
+
+  /** Starts the nodes if necessary, writes, and returns the state of the backup once it is stable. */
+  async write(...ids: string[]): Promise<BackupHealth> {
+    await this.boot();
+    for (const id of ids) {
+      const command = encodeOperations([{ op: "put_node", id, labels: ["Write"], properties: {} }]);
+      const apply = () => this.leader()?.process?.replicator?.apply(command).catch(() => undefined);
+      await this.#run(this.until("a write", apply));
+    }
+    await this.#run(this.wait(4_000));
+    const settled = async () => {
+      const { backup, appliedIndex } = (await this.leader()?.process?.replicator?.health()) ?? {};
+      return backup?.state === "failing" || backup?.archivedIndex === appliedIndex ? backup : undefined;
+    };
+    return this.#run(this.until("the backup", settled));
+  }
+
+  async boot(): Promise<void> {
+    if (!this.#hasStarted) await this.#run(this.start([]));
+    this.#hasStarted = true;
+    for (const machine of this.#members) machine.boot();
+  }
+
+  kill(): void {
+    for (const machine of this.machines) machine.end("kill");
+  }
+
+  /** Copies the disks of a stopped deployment. */
+  async copy(original: Deployment): Promise<this> {
+    for (const [at, { files }] of this.machines.entries()) {
+      const from = (original.machines[at] as Machine).files;
+      cpSync(dirname(from.store), dirname(files.store), { recursive: true });
+      for (const [path, bytes] of from.disk.snapshotFiles()) {
+        await this.#run(files.disk.makeDirectory(dirname(path)));
+        const file = files.disk.open(path, "create");
+        file.write(bytes, 0);
+        file.close();
+      }
+    }
+    return this;
+  }
+
+  /** Follows the restore runbook of the mode on the first node. */
+  async restore(source: Source, newCluster?: string): Promise<this> {
+    const { name, files, config } = this.machines[0] as Machine;
+    const stage = { dataDir: dirname(files.store), replicationDir: "/replication" };
+    const bootstrap = newCluster === undefined ? undefined : { name: newCluster, address: null };
+    const system = { fileSystem: files.disk, clock: this.time, random: this.random };
+    const options = { source, stage, wanted: name, joins: false, bootstrap };
+    await this.#run(stageNode(options, source.model, system));
+    if (config.mode === "raft" || config.mode === "multi_region") await this.recover();
+    return this;
+  }
+
+  /** Makes the first node the only voter, as `nornicctl recover` does. */
+  async recover(): Promise<void> {
+    const machine = this.machines[0] as Machine;
+    const { clusterId } = machine.config.cluster;
+    const system = { fileSystem: machine.files.disk, clock: this.time, random: this.random };
+    const force = async () => {
+      const own = await loadOrCreateIdentity({ nodeId: null, clusterId }, "/replication", system);
+      const ports = { ...system, logger: silentLogger, metrics: noMetrics };
+      const log = await openSegmentedLog({ ...ports, directory: "/replication/wal", clusterId });
+      const self = { id: own.nodeId, address: `${machine.name}:7688`, disk: own.diskId };
+      await forceSingleVoter(log, self, this.time.wallMs());
+      await log.close();
+    };
+    await this.#run(force());
+    this.#members = [machine];
+  }
+}
