@@ -23,6 +23,7 @@ export {
 } from "./history.js";
 export { HISTORY_FILE, readStoredHistory, writeStoredHistory } from "./history-file.js";
 export { HISTORY_LEVEL, NodeHistory } from "./node-history.js";
+export { HISTORY_RULES } from "./rules.js";
 
 /** The admin action that returns the encoded history of a node's applied entries. */
 export const HISTORY_ACTION = "history identity";

@@ -78,6 +78,14 @@ export class NodeHistory {
     };
   }
 
+  /** Like `current`, with the timeline that this node has begun even if it has no entry yet. */
+  withOpenTimeline(): History {
+    const current = this.current();
+    const { own, followed } = this.#stored;
+    if (followed !== null || own.timelines.at(-1)?.first !== current.last + 1) return current;
+    return { ...current, origin: current.origin ?? own.origin, timelines: own.timelines };
+  }
+
   /** HI-2: starts a timeline at the end of the log, before this node appends to it. */
   begin(term: Term, cause: TimelineCause): void {
     const { log, nodeId } = this.#deps;

@@ -1,4 +1,3 @@
-import { clearRejoin } from "../rejoin.js";
 import {
   copyFileSync,
   existsSync,
@@ -14,6 +13,7 @@ import { HISTORY_FILE } from "../../replication/history/index.js";
 import type { FileLock, FileSystem } from "../../runtime/index.js";
 import { modificationFile } from "../backup/backup-setup.js";
 import { type DataDirectories, databaseFile, walDirectory } from "../data-layout.js";
+import { clearRejoin } from "../rejoin.js";
 import { RESTORED_FROM_FILE } from "./restored-from.js";
 
 const IDENTITY = "node.json";

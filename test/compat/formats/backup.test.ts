@@ -1,9 +1,16 @@
-import { encodeIdentity, type Identity } from "../../../pkg/backup/identity.js";
 import { existsSync } from "node:fs";
 import { expect, it } from "vitest";
 import { packEntries } from "../../../pkg/backup/entry-codec.js";
+import { encodeIdentity, type Identity } from "../../../pkg/backup/identity.js";
 import { Repository } from "../../../pkg/backup/index.js";
-import { contestName, identityName, replacementName, WRITER_NAME, pointName, segmentName } from "../../../pkg/backup/names.js";
+import {
+  contestName,
+  identityName,
+  pointName,
+  replacementName,
+  segmentName,
+  WRITER_NAME,
+} from "../../../pkg/backup/names.js";
 import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { MemoryBucket } from "../../support/backup/memory-bucket.js";
 import { seededRandom } from "../../support/index.js";
@@ -79,6 +86,10 @@ it("backup-ownership: the names are stable, and the objects can be read without 
   expect([...bucket.objects.keys()]).toEqual([...pinned.keys()]);
   for (const [name, bytes] of pinned) bucket.objects.set(name, bytes);
   const reader = new Repository(bucket.connect(), undefined, seededRandom("reader"));
-  expect(await reader.catalog()).toMatchObject({ histories: [{ identity }], contests: [contest], replacements: [id] });
+  expect(await reader.catalog()).toMatchObject({
+    histories: [{ identity }],
+    contests: [contest],
+    replacements: [id],
+  });
   expect(await reader.readPlain(WRITER_NAME)).toEqual({ writer: `${ROOT.id}/1` });
 });

@@ -1,4 +1,4 @@
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
@@ -53,7 +53,10 @@ async function idsIn(dataDir: string): Promise<string> {
   const storage = await openSqliteStorage({ path: `${dataDir}/graph.db`, threads: "single" });
   const { items } = await storage.findNodes({ limit: 100 }, NO_POSITION);
   await storage.close();
-  return items.map(({ id }) => id).sort().join("");
+  return items
+    .map(({ id }) => id)
+    .sort()
+    .join("");
 }
 
 async function restored(environment: Settings, ...args: string[]): Promise<string> {
@@ -102,7 +105,15 @@ it("BK-9 snapshot files carry the history into a restored node, but not into a n
   await ctl(["snapshot", "restore", at("online"), "--force", ...directory]);
   await writeOnce("saved", "b", backup);
   expect([await current(), await restored(backup)]).toEqual([id, "ab"]);
-  await ctl(["snapshot", "restore", at("offline"), "--force", "--new-cluster", "new", ...directory]);
+  await ctl([
+    "snapshot",
+    "restore",
+    at("offline"),
+    "--force",
+    "--new-cluster",
+    "new",
+    ...directory,
+  ]);
   await writeOnce("saved", "c", { ...backup, NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "new" });
   expect([(await current()) === id, await restored(backup)]).toEqual([false, "ac"]);
 });
@@ -113,7 +124,10 @@ it("BK-12 an empty node restores its backup at start, or does not start", async 
   await writeOnce("second", "b", env);
   expect([await idsIn(at("second")), await restored(env)]).toEqual(["ab", "ab"]);
   const open = (name: string, more: Settings = {}) =>
-    openReplicator({ dataDir: at(name), env: { ...env, NORNICDB_CLUSTER_THREADS: "single", ...more } });
+    openReplicator({
+      dataDir: at(name),
+      env: { ...env, NORNICDB_CLUSTER_THREADS: "single", ...more },
+    });
   await (await open("first")).close();
   expect(await idsIn(at("first"))).toBe("a");
   writeFileSync(at("file"), "");
@@ -131,7 +145,9 @@ it("BK-12 an empty node restores its backup at start, or does not start", async 
   for (let isDone = false; !isDone; renames += 1) {
     const name = `crashed-${renames}`;
     const { config } = loadConfig({ env: { ...env, NORNICDB_DATA_DIR: at(name) } });
-    const outcome = await restoreIfEmpty(config, silentLogger, crashingAfter(renames)).catch(String);
+    const outcome = await restoreIfEmpty(config, silentLogger, crashingAfter(renames)).catch(
+      String,
+    );
     expect([undefined, "Error: crash"]).toContain(outcome);
     isDone = outcome === undefined;
     await (await open(name)).close();
@@ -153,7 +169,10 @@ function crashingAfter(renames: number): FileSystem {
   });
 }
 
-it("BK-8 20ce6cc and this version continue each other's backup", { ...requires("history"), timeout: 600_000 }, async () => {
+it("BK-8 20ce6cc and this version continue each other's backup", {
+  ...requires("history"),
+  timeout: 600_000,
+}, async () => {
   const program = await buildReleased(at("release"), "20ce6cc");
   const releasedCtl = async (...args: string[]) => {
     const result = await runNode([program.replace("nornicd/", "nornicctl/"), ...args]);

@@ -1,6 +1,13 @@
 import { cpSync, mkdtempSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { chooseHistory, originOf, planRecovery, type RecoveryTarget, Repository, replay } from "../../../pkg/backup/index.js";
+import {
+  chooseHistory,
+  originOf,
+  planRecovery,
+  type RecoveryTarget,
+  Repository,
+  replay,
+} from "../../../pkg/backup/index.js";
 import { parseName } from "../../../pkg/backup/names.js";
 import type { BackupHealth } from "../../../pkg/replication/index.js";
 import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
@@ -8,7 +15,12 @@ import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { loadOrCreateIdentity, OPEN_STORAGE, type RestoreSource, stageNode } from "../../../pkg/wiring/index.js";
+import {
+  loadOrCreateIdentity,
+  OPEN_STORAGE,
+  type RestoreSource,
+  stageNode,
+} from "../../../pkg/wiring/index.js";
 import { MemoryBucket } from "../../support/backup/memory-bucket.js";
 import { readMarkers } from "../../support/backup/model.js";
 import { seededRandom, VirtualTime } from "../../support/index.js";
@@ -103,13 +115,18 @@ export class Deployment extends BackupSimulation {
     await this.boot();
     for (const id of ids) {
       const command = encodeOperations([{ op: "put_node", id, labels: ["Write"], properties: {} }]);
-      const apply = () => this.leader()?.process?.replicator?.apply(command).catch(() => undefined);
+      const apply = () =>
+        this.leader()
+          ?.process?.replicator?.apply(command)
+          .catch(() => undefined);
       await this.#run(this.until("a write", apply));
     }
     await this.#run(this.wait(4_000));
     const settled = async () => {
       const { backup, appliedIndex } = (await this.leader()?.process?.replicator?.health()) ?? {};
-      return backup?.state === "failing" || backup?.archivedIndex === appliedIndex ? backup : undefined;
+      return backup?.state === "failing" || backup?.archivedIndex === appliedIndex
+        ? backup
+        : undefined;
     };
     return this.#run(this.until("the backup", settled));
   }
