@@ -131,6 +131,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       term,
       isLeader,
       ledUntilMs: isLeader ? clock.wallMs() : (this.#led?.untilMs ?? 0),
+      startedAtMs: this.#startedAtMs,
       emptyAtMs: startedEmpty && log.firstIndex === 1 ? this.#startedAtMs : undefined,
       firstIndex: log.firstIndex,
       appliedIndex: host.applied().index,

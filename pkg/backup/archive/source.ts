@@ -11,6 +11,7 @@ export interface SourceStatus {
   readonly isLeader: boolean;
   /** The wall clock when this node was last the leader. */
   readonly ledUntilMs: number;
+  readonly startedAtMs: number;
   /** The wall clock at the node's start, if it started without data and its log is complete. */
   readonly emptyAtMs: number | undefined;
   /** The oldest entry in the log. */

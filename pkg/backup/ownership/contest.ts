@@ -1,3 +1,5 @@
+import type { History as LogHistory, Relation } from "../../replication/history/index.js";
+import type { SourceStatus } from "../archive/source.js";
 import type { Catalog, History } from "../catalog.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import type { Contest } from "../names.js";
@@ -24,4 +26,18 @@ export function isContested({ histories, contests }: Catalog): boolean {
     BACKUP_RULES.isUnresolvedFork(current.log, log);
   const used = others.filter(({ segments }) => segments.some(({ commands }) => commands > 0));
   return contests.some((one) => isOpenContest(one, current)) || used.some(isRival);
+}
+
+/** Whether a refused node and the owner started from one state, and have run at the same time. */
+export function isSibling(
+  { log, end }: History,
+  own: LogHistory,
+  { kind, common }: Relation,
+  { startedAtMs, appliedIndex }: SourceStatus,
+): boolean {
+  const [mine, theirs] = [own, log].map(({ timelines }) => timelines.find(({ first }) => first === common + 1));
+  if (kind === "foreign" || mine === undefined || theirs === undefined) return false;
+  // A leader that has committed nothing, or that a promotion has replaced, is merely deposed.
+  if (mine.cause !== "start" && appliedIndex <= common) return false;
+  return end.timeMs > startedAtMs && !BACKUP_RULES.isFailover(log, own, { kind, common });
 }

@@ -1,3 +1,4 @@
+import { isSibling } from "./contest.js";
 import type { History as LogHistory, Relation } from "../../replication/history/index.js";
 import type { TimelineDeps } from "../archive/timeline-writer.js";
 import { type Catalog, type History, isUnused } from "../catalog.js";
@@ -123,7 +124,7 @@ export class Ownership {
     if (await this.#isRestored(catalog, own, relation)) return "restore";
     if (BACKUP_RULES.continuesOwner(relation)) return "continuation";
     if (catalog.histories.every(isUnused)) return "vacancy";
-    if (relation.kind === "forked" && !hasWritesAfter(current, relation.common))
+    if (isSibling(current, own, relation, await this.#deps.source.status()))
       this.#beginContest(current.identity, own);
     return this.#refuse(describe(relation, current), own);
   }
@@ -247,11 +248,6 @@ function lastRestoreTerm({ timelines }: LogHistory): number | undefined {
 function isOutlived({ histories: [current] }: Catalog, { tenure }: Identity): boolean {
   const generation = current?.identity?.tenure.generation ?? 0;
   return tenure.provisionalAtMs !== null && generation < tenure.generation;
-}
-
-function hasWritesAfter({ segments, snapshots }: History, common: number): boolean {
-  if ((snapshots[0]?.index ?? 0) > common) return true;
-  return segments.some(({ index, commands }) => index > common && commands > 0);
 }
 
 function describe({ kind, common }: Relation, { id, end }: History): string {

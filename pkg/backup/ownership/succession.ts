@@ -37,8 +37,9 @@ export function restoreIds(own: LogHistory, restored: RestoredFrom | undefined):
 }
 
 function idsOf({ id, first }: LogTimeline, restored: RestoredFrom | undefined): string[] {
-  // A standalone node draws a new id for this timeline at every start until its first write.
-  const isFirst = restored !== undefined && first === restored.history.last + 1;
+  // The restore's own timeline, which may follow a recovery entry, gets a new id at every start
+  // until it has an entry.
+  const isFirst = restored !== undefined && first <= restored.history.last + 2;
   return [...(id === null ? [] : [id]), ...(isFirst ? [restored.id] : [])];
 }
 

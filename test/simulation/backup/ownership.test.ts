@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { requestReplacement } from "../../../pkg/backup/index.js";
 import { MODES, type ModeName } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { SharedBucket } from "./shared-bucket.js";
+import { LIMIT, SharedBucket } from "./shared-bucket.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = Number(process.env.SIM_COUNT ?? 1);
@@ -85,7 +85,17 @@ describe.each(RUNS)(
       expect(await shared.restored()).toEqual(expected);
     });
 
-    it("BK-9 BK-10 a restored copy does not take the backup from the running original", async () => {
+    it("BK-11 a restore asks which copy to use if the later one started behind the running other", async () => {
+const { shared, original } = await open(mode, seed);
+original.kill();
+const copy = await shared.add().copy(original);
+await copy.write("x");
+expect(await original.write("c")).toMatchObject(REFUSED);
+await copy.write("y");
+await expect(shared.restored()).rejects.toThrow("the history has forked");
+});
+
+it("BK-9 BK-10 a restored copy does not take the backup from the running original", async () => {
       const { shared, original } = await open(mode, seed);
       const source = await shared.source();
       await original.write("c");
@@ -134,7 +144,8 @@ describe.each(RUNS)(
       expect(await moved.write("c")).toMatchObject(ARCHIVING);
       if (mode === "raft") {
         moved.isolate(moved.machines[0]!, true);
-        await moved.write("lost");
+        await shared.time.advance(5_000);
+await moved.write("lost");
         moved.kill();
         await moved.recover();
       }
@@ -147,7 +158,7 @@ describe.each(RUNS)(
       const timeline = (await original.write()).timeline ?? "";
       const other = shared.add(SHORT);
       const id = (await other.write("x")).error?.split(" ").at(-1) ?? "";
-      await shared.time.run(requestReplacement(shared.repository(), id, shared.time));
+      await shared.time.run(requestReplacement(shared.repository(), id, shared.time), LIMIT);
       expect(await other.write("y")).toMatchObject(ARCHIVING);
       expect(await original.write()).toMatchObject(REFUSED);
       expect(await shared.restored()).toEqual(["x", "y"]);

@@ -28,6 +28,8 @@ import type { Machine } from "../queries/machine.js";
 import { settleDiskAndRemovals } from "../support/settle-disk.js";
 import { BackupSimulation } from "./simulation.js";
 
+export const LIMIT = { ticksMax: 2_000_000 };
+
 type Settings = Readonly<Record<string, string>>;
 type Source = RestoreSource & { readonly model: "graph" | "region" };
 
@@ -72,7 +74,7 @@ export class SharedBucket {
       if (parseName(name) === undefined) this.bucket.objects.delete(name);
     for (const { files } of this.deployments.flatMap(({ machines }) => machines)) {
       files.disk.remove("/replication/history.json");
-      await this.time.run(files.disk.syncDirectory("/replication"));
+      await this.time.run(files.disk.syncDirectory("/replication"), LIMIT);
     }
   }
 
@@ -107,7 +109,7 @@ export class Deployment extends BackupSimulation {
   #members = [...this.machines];
 
   #run<T>(work: Promise<T>): Promise<T> {
-    return this.time.run(work, { ticksMax: 2_000_000 });
+    return this.time.run(work, LIMIT);
   }
 
   /** Starts the nodes if necessary, writes, and returns the state of the backup once it is stable. */
