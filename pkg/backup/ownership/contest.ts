@@ -35,7 +35,9 @@ export function isSibling(
   { kind, common }: Relation,
   { startedAtMs, appliedIndex }: SourceStatus,
 ): boolean {
-  const [mine, theirs] = [own, log].map(({ timelines }) => timelines.find(({ first }) => first === common + 1));
+  const [mine, theirs] = [own, log].map(({ timelines }) =>
+    timelines.find(({ first }) => first === common + 1),
+  );
   if (kind === "foreign" || mine === undefined || theirs === undefined) return false;
   // A leader that has committed nothing, or that a promotion has replaced, is merely deposed.
   if (mine.cause !== "start" && appliedIndex <= common) return false;

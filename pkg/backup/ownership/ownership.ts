@@ -1,4 +1,3 @@
-import { isSibling } from "./contest.js";
 import type { History as LogHistory, Relation } from "../../replication/history/index.js";
 import type { TimelineDeps } from "../archive/timeline-writer.js";
 import { type Catalog, type History, isUnused } from "../catalog.js";
@@ -6,6 +5,7 @@ import { unlessUnreadable } from "../errors.js";
 import type { Identity, RestoredFrom } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { type Contest, contestName, replacementName, WRITER_NAME } from "../names.js";
+import { isSibling } from "./contest.js";
 import { isRestoredFrom, relationTo } from "./relation.js";
 import { BACKUP_RULES } from "./rules.js";
 import {

@@ -2,11 +2,12 @@ import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { requestReplacement } from "../../../pkg/backup/index.js";
 import { MODES, type ModeName } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
+import { someOf } from "../../support/lane-sampling.js";
 import { LIMIT, SharedBucket } from "./shared-bucket.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = Number(process.env.SIM_COUNT ?? 1);
-const RUNS = MODES.flatMap((mode, at) =>
+const RUNS = someOf(MODES).flatMap((mode, at) =>
   Array.from({ length: COUNT }, (_, run) => ({ mode, seed: FIRST + at + run })),
 );
 const DAY_MS = 86_400_000;
@@ -86,16 +87,16 @@ describe.each(RUNS)(
     });
 
     it("BK-11 a restore asks which copy to use if the later one started behind the running other", async () => {
-const { shared, original } = await open(mode, seed);
-original.kill();
-const copy = await shared.add().copy(original);
-await copy.write("x");
-expect(await original.write("c")).toMatchObject(REFUSED);
-await copy.write("y");
-await expect(shared.restored()).rejects.toThrow("the history has forked");
-});
+      const { shared, original } = await open(mode, seed);
+      original.kill();
+      const copy = await shared.add().copy(original);
+      await copy.write("x");
+      expect(await original.write("c")).toMatchObject(REFUSED);
+      await copy.write("y");
+      await expect(shared.restored()).rejects.toThrow("the history has forked");
+    });
 
-it("BK-9 BK-10 a restored copy does not take the backup from the running original", async () => {
+    it("BK-9 BK-10 a restored copy does not take the backup from the running original", async () => {
       const { shared, original } = await open(mode, seed);
       const source = await shared.source();
       await original.write("c");
@@ -145,7 +146,7 @@ it("BK-9 BK-10 a restored copy does not take the backup from the running origina
       if (mode === "raft") {
         moved.isolate(moved.machines[0]!, true);
         await shared.time.advance(5_000);
-await moved.write("lost");
+        await moved.write("lost");
         moved.kill();
         await moved.recover();
       }
