@@ -167,7 +167,7 @@ describe("snapshot restore", () => {
     expect(exit).toBe(0);
     expect(out).toContain("NORNICDB_CLUSTER_RAFT_CLUSTER_ID=other");
     expect(readdirSync(target)).toEqual(["LOCK.kernel", "graph.db"]);
-    expect(readdirSync(logs)).toEqual(["node.json", "wal"]);
+    expect(readdirSync(logs)).toEqual(["node.json", "restored-from.json", "wal"]);
     expect(await factsOf(target, "other")).toEqual(await factsOf(source, "other"));
   });
 
