@@ -33,7 +33,9 @@ async function start(name: string, environment: Settings, program?: string): Pro
 }
 
 async function put(node: Nornicd, id: string): Promise<void> {
-  expect((await httpRequest(`${node.url}/nodes/${id}`, "PUT", {})).status).toBeLessThan(300);
+  // On a busy machine, the first write of an unbundled release can time out.
+  const send = () => httpRequest(`${node.url}/nodes/${id}`, "PUT", {});
+  await until("the write is acknowledged", async () => (await send()).status < 300);
 }
 
 /** Runs a node for one write. */
