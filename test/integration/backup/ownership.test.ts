@@ -175,7 +175,7 @@ it("BK-8 20ce6cc and this version continue each other's backup", {
   ...requires("history"),
   timeout: 600_000,
 }, async () => {
-  const program = await buildReleased(at("release"), "20ce6cc");
+  const program = await buildReleased("20ce6cc");
   const releasedCtl = async (...args: string[]) => {
     const result = await runNode([program.replace("nornicd/", "nornicctl/"), ...args]);
     expect(result).toMatchObject({ code: 0 });

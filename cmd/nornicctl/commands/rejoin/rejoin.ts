@@ -5,6 +5,7 @@ import {
   type DataDirectories,
   holdsState,
   pendingRejoin,
+  RestoreTarget,
   rejoin,
   requestRejoin,
 } from "../../../../pkg/wiring/index.js";
@@ -12,7 +13,6 @@ import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { CommandResult } from "../../output.js";
 import { nodeDirectories } from "../set-aside.js";
-import { RestoreTarget } from "../../../../pkg/wiring/index.js";
 import { choicesText, readSides, sidesText } from "./sides.js";
 
 export interface RejoinOptions {
