@@ -23,7 +23,7 @@ import { IDENTITY_FILE, readIdentity, writeIdentity } from "./node-identity.js";
 import type { NodeSystem } from "./node-system.js";
 
 /** In the replication directory: this empty node must not bootstrap a cluster or a pair. */
-const REJOINING = "rejoining";
+export const REJOINING = "rejoining";
 /** The `format` of node.json during the move. */
 const IN_PROGRESS = "a rejoin is in progress";
 

@@ -22,6 +22,7 @@ import {
 } from "../../runtime/node/index.js";
 import { backupUrlOf, toBackupAccess } from "../backup/backup-setup.js";
 import { databaseFile, walDirectory } from "../data-layout.js";
+import { REJOINING } from "../rejoin.js";
 import { RestoreTarget } from "./restore-target.js";
 import { type RestoreSource, stageNode } from "./stage-node.js";
 
@@ -40,6 +41,8 @@ export async function restoreIfEmpty(
   fileSystem: FileSystem = nodeFileSystem(),
 ): Promise<void> {
   const directories = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
+  // The emptied replica of a cluster must not become a database of its own.
+  if (existsSync(join(directories.replicationDir, REJOINING))) return;
   const target = new RestoreTarget(directories, fileSystem);
   const intent = join(config.dataDir, INTENT_FILE);
   const isEmpty = ![databaseFile(directories), walDirectory(directories)].some(existsSync);
