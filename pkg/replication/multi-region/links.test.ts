@@ -58,7 +58,7 @@ test("MR-44 an unresponsive address is skipped once, however many sends failed",
     links.retarget(US, null);
   }
   expect(links.addressOf(US)).toBe("b:1");
-  expect(await links.call(US, MESSAGE)).toMatchObject({ kind: "accepted" });
+  expect((await links.call(US, MESSAGE)).answer).toMatchObject({ kind: "accepted" });
 });
 
 test("MR-44 a redirect is followed even to an unconfigured address", async () => {

@@ -26,6 +26,8 @@ export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "for
   readonly level?: FormatLevelCache | undefined;
   readonly regionCore: RegionCore;
   readonly regions: RegionLog;
+  /** Why the state machine skips all entries, so that it is older than the log; if it does. */
+  readonly lostState: () => string | undefined;
   readonly encode: EncodeRegionOperation;
   /** Interval between timer ticks of the streaming protocol, in milliseconds. */
   readonly tickMs: number;

@@ -18,7 +18,7 @@ import type { LinkedClusters } from "../upgrade/index.js";
 import { RegionAdminCommands } from "./admin-commands.js";
 import { RegionBootstrap } from "./bootstrap.js";
 import { ClockAlarms } from "./clock-alarms.js";
-import type { Proposed, RegionProposal, Vector } from "./core/index.js";
+import { includes, type Proposed, type RegionProposal, type Vector } from "./core/index.js";
 import { regionsHealth } from "./health.js";
 import { historyObstacle, problemWith } from "./history/describe.js";
 import { conditionOf } from "./history/report.js";
@@ -379,7 +379,18 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     });
   }
 
+  /**
+   * A corrupt state machine, or one that a full disk has rolled back, is older than the log. Other
+   * regions would take it for an old disk.
+   */
+  #isOutdated(info: RegionInfo | undefined): boolean {
+    if (this.#deps.lostState() !== undefined) return true;
+    if (this.#leadership === undefined || this.#info === undefined) return false;
+    return info === undefined || (!this.#isCopying() && !includes(info.have, this.#info.have));
+  }
+
   #seen(info: RegionInfo | undefined, index: LogIndex): void {
+    if (this.#isOutdated(info)) return;
     const wasCopying = this.#isCopying();
     this.#info = info;
     // A copy replaces the history on which the positions of the streams and the verdicts rest.

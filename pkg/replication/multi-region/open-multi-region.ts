@@ -96,6 +96,7 @@ export async function openMultiRegion(deps: OpenMultiRegionDeps): Promise<MultiR
     level: deps.level,
     regionCore: createRegionCore(coreOptions(region, tickMs)),
     regions,
+    lostState: () => stateMachine.lost,
     encode: deps.encode,
     transport: deps.links,
     remotes: addressesOf(region),

@@ -14,6 +14,7 @@ export interface RegionAccessDeps {
   readonly links: Pick<RegionLinks, "query">;
   readonly timers: Timers;
   readonly random: Random;
+  lostState(): string | undefined;
   propose(operation: RegionOperation, done: (outcome: OperationOutcome) => void): void;
 }
 
@@ -38,8 +39,7 @@ export class RegionAccess {
   }
 
   async pause(ms: number): Promise<void> {
-    this.#assertLeading();
-    await delay(this.#deps.timers, ms);
+    if (!this.#hasEnded) await delay(this.#deps.timers, ms);
   }
 
   /** The region's metadata now, rather than at the last poll. */
@@ -93,6 +93,8 @@ export class RegionAccess {
   }
 
   #assertLeading(): void {
+    const lost = this.#deps.lostState();
+    if (lost !== undefined) throw new ReplicationError("CONFLICT", lost);
     if (this.#hasEnded)
       throw new ReplicationError("NO_LEADER", "the region's leader changed", {
         retryAfterMs: 1_000,

@@ -4,6 +4,7 @@ import {
   REGION_HISTORY_RULES,
   type RegionHistoryRules,
 } from "../../../pkg/replication/multi-region/history/rules.js";
+import { openRegionStorage } from "../../../pkg/storage/index.js";
 import { encodeUserCommand } from "../../../pkg/storage/users/user-command.js";
 import { seededRandom } from "../../support/index.js";
 import { runsOf } from "../../support/lane-sampling.js";
@@ -209,6 +210,37 @@ test("MR-61 two regions that hold different branches of a third exchange nothing
     await lab.time.advance(5_000);
   }
   expect(await lab.converged()).toEqual(lost);
+});
+
+test("MR-62 a state that was rolled back for a moment is not taken for an old disk", async () => {
+  await using lab = await Deployment.open([EU, US], { newestLevel: 7 });
+  const regions = (lab.eu.storage as NonNullable<LabNode["storage"]>).regions;
+  const earlier = regions.facts();
+  const ids = await writeNodes(lab.eu, "a", 3);
+  await lab.converged();
+  const rolledBack = vi.spyOn(regions, "facts").mockReturnValue(earlier);
+  ids.push(...(await writeNodes(lab.us, "b", 1)));
+  await lab.time.advance(3_000);
+  expect(rolledBack).toHaveBeenCalled();
+  rolledBack.mockRestore();
+  ids.push(...(await writeNodes(lab.eu, "c", 1)));
+  expect(await lab.converged()).toEqual(ids);
+});
+
+test("MR-63 an empty region copies the data that a converted cluster had before its bootstrap", async () => {
+  const settings = { newestLevel: 8 };
+  await using lab = new Deployment([EU, US], 1, { eu: settings, us: settings });
+  const plain = await openRegionStorage({ path: lab.eu.storeFile });
+  for (const id of ["a", "b"]) await plain.createNode(id, ["T"], { v: 1 });
+  await plain.createEdge({ id: "e", from: "a", to: "b", type: "R", properties: {} });
+  await plain.close();
+  await lab.start(lab.nodes);
+  expect(await lab.converged()).toEqual(["a", "b"]);
+  await lab.us.write([{ op: "patch_node", id: "a", properties: { w: 2 } }]);
+  await lab.converged();
+  expect((await verifyRegions(lab.eu)).regions).toMatchObject([
+    { result: "equal", compared: 3, repaired: [] },
+  ]);
 });
 
 test("MR-65 the operator may keep the forked side", async () => {

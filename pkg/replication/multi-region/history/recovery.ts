@@ -57,7 +57,7 @@ export class Recovery {
       )
       .then(async (delay) => {
         this.#delay = delay;
-        await this.#deps.access.pause(recoveryRetryMs).catch(() => {});
+        await this.#deps.access.pause(recoveryRetryMs);
         this.#isRunning = false;
       });
   }
