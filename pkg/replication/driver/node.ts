@@ -735,6 +735,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       lagEntries: lag,
       region: null,
       ...ofMode,
+      ...(failed !== undefined && { reason: failed.message }),
       setAside: this.#deps.setAside?.health(),
       ...(failed === undefined && this.#history?.health(ofMode.peers)),
       ...(this.#archive && { backup: this.#archive.health() }),
