@@ -26,7 +26,7 @@ export const MUTATIONS: readonly Mutation[] = [
     seed: 1,
     rules: { voteAfter: (votedFor) => votedFor },
   },
-  { name: "no leader stickiness (FC-020)", seed: 92, rules: { hasLiveLeader: never } },
+  { name: "no leader stickiness (FC-020)", seed: 80, rules: { hasLiveLeader: never } },
   {
     name: "messages are sent before the term and vote are durable (FC-002)",
     seed: 1,
@@ -70,7 +70,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a leader of an older term is followed (FC-016)",
-    seed: 491,
+    seed: 64,
     rules: { acceptsLeaderTerm: always },
   },
   {

@@ -18,7 +18,10 @@ export class SnapshotNeed {
     const { log, lead } = leader.state;
     const disk = lead?.peers.get(follower.id)?.disk;
     if (disk !== follower.disk) return;
-    if (this.#logs.get(leader.id)?.get(disk)?.covers(log.base.index, log.base.term)) {
+    const image = this.#logs.get(leader.id)?.get(disk);
+    // RA-46: an uncommitted bootstrap entry cannot be compared with a compacted one.
+    if (log.base.index === 1 && image?.hard.commit === 0) return;
+    if (image?.covers(log.base.index, log.base.term)) {
       throw new Violation(`${follower.id} is sent a snapshot, but the log has all that it lacks`);
     }
   }
