@@ -25,6 +25,8 @@ export interface QueryContext {
    * default, `canonical`, also ignores the order of labels and the spelling of numbers.
    */
   readonly mergeIdentity?: "entity" | "pattern" | "canonical" | undefined;
+  /** Whether the entries of the write set get their `Annotations`. */
+  readonly recordsIntents?: boolean | undefined;
   /** Called with each entity that MERGE creates, so that its pattern can be locked. */
   readonly onMerge?: (entity: NodeValue | EdgeValue) => void;
   /** Requests a lock that keeps other transactions from writing the entity. */

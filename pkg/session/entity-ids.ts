@@ -48,7 +48,11 @@ export function derivedIds(
 }
 
 /** A cluster without locks relies on equal ids, so it derives them as its oldest members do. */
-export function mergeIdentityOf({ isMultiRegion }: WriteMode): QueryContext["mergeIdentity"] {
+export function mergeIdentityOf({
+  isMultiRegion,
+  recordsIntents,
+}: WriteMode): QueryContext["mergeIdentity"] {
+  if (recordsIntents) return "canonical";
   return isMultiRegion ? "pattern" : "entity";
 }
 

@@ -139,11 +139,9 @@ export class HostedTransaction {
   /** @param withLocks - false if the statements have taken their locks already */
   changes(withLocks = this.#start.isStatement): Changes {
     const { writeSet, skipped, schema, statements } = this.#attempt;
-    const isMultiRegion = statements.some(({ statement }) => statement.writeMode?.isMultiRegion);
+    const mode = statements.find(({ statement }) => statement.writeMode)?.statement.writeMode;
     // Indexes and constraints come first, so that they apply to the transaction's own writes.
-    const operations = schema.concat(
-      writeSet ? toOperations(writeSet, skipped, isMultiRegion) : [],
-    );
+    const operations = schema.concat(writeSet ? toOperations(writeSet, skipped, mode) : []);
     if (operations.length > QUERY_LIMITS.operationsMax) throw tooManyChanges(operations.length);
     const locks = withLocks && writeSet ? this.#locksOf(writeSet.entries) : {};
     const reads = this.#start.isolation === "serializable" ? this.#reads?.keys : undefined;
@@ -313,6 +311,7 @@ export class HostedTransaction {
       newId: freshIds(writeSet, random, statement.firstId),
       mergedId: writeMode && derivedIds(writeMode, () => this.#latestSnapshot().source, skipped),
       mergeIdentity: writeMode && mergeIdentityOf(writeMode),
+      recordsIntents: writeMode?.recordsIntents,
       onMerge: (entity) => locks.onMerge(entity),
       lockShared: (entity) => locks.lockShared(entity),
       isFilling: (index, secondsMax) => wait.isFilling(index, secondsMax),

@@ -2,7 +2,12 @@ import { invariant, NO_POSITION, type Position } from "../base/index.js";
 import type { ReadLevel, Replicator } from "../replication/index.js";
 import { type Clock, delay, type Logger, type Random, type Timers } from "../runtime/index.js";
 import type { Service } from "../service/index.js";
-import { GraphSnapshots, readAtBookmark, type SqliteStorage } from "../storage/index.js";
+import {
+  GraphSnapshots,
+  isFeatureEnabled,
+  readAtBookmark,
+  type SqliteStorage,
+} from "../storage/index.js";
 import type { TransactionManager } from "../txn/index.js";
 import { InlineRunner } from "./inline/inline-runner.js";
 import type { LocalHost } from "./local-host.js";
@@ -74,6 +79,9 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     },
     beginUsers: (actor, options) => service.beginUsers(actor, options),
     allowsNewer: () => service.allows("note"),
+    allowsIntents: isMultiRegion
+      ? async () => isFeatureEnabled("writeIntents", (await storage.format?.())?.level ?? 0)
+      : undefined,
     onClose: () => {
       closing.abort();
       inline?.close();

@@ -45,6 +45,8 @@ export interface WriteMode {
   readonly hasClusterLocks: boolean;
   /** Other regions write without these locks. */
   readonly isMultiRegion: boolean;
+  /** In a region from format level 8 on: operations carry their `WriteIntent`. */
+  readonly recordsIntents?: boolean | undefined;
 }
 
 export interface TransactionStart {

@@ -27,6 +27,7 @@ export class Queries {
     this.#parts = parts;
     this.#shared = {
       hasClusterLocks: false,
+      recordsIntents: false,
       contexts: new StatementContexts(parts),
       listHosts: async () => [{ address: null, isWriter: parts.isLeader() }],
     };

@@ -77,6 +77,8 @@ export interface QueriesParts extends LifetimeDeps {
   readonly beginUsers: Service["beginUsers"];
   /** Whether every member knows the operations of format level 2. */
   readonly allowsNewer: () => Promise<boolean>;
+  /** Whether this node has applied format level 8. Only a region provides it. */
+  readonly allowsIntents?: (() => Promise<boolean>) | undefined;
   readonly onClose?: (() => void) | undefined;
   readonly timers: Timers;
   readonly random: Random;
@@ -91,6 +93,8 @@ interface CommitOptions extends Pick<PlaceOptions, "timeoutMs" | "signal"> {
 export interface SharedState {
   /** True once locks are known to be cluster-wide, which is final. */
   hasClusterLocks: boolean;
+  /** True once a region is known to accept write intents, which is final. */
+  recordsIntents: boolean;
   readonly contexts: StatementContexts;
   listHosts(): Promise<readonly DatabaseHost[]>;
 }
@@ -351,7 +355,9 @@ export class OpenTransaction implements QueryTransaction {
   ): Promise<Started | Delegated | undefined> {
     const [host, { id }, { transactions }] = [this.#host, this.#own, this.#deps];
     const statement = this.#shared.contexts.statementOf(given);
-    if (this.#shared.hasClusterLocks) this.#writeMode ??= this.#modeOf(true);
+    const { hasClusterLocks, recordsIntents } = this.#shared;
+    if (hasClusterLocks && (recordsIntents || !this.#deps.isMultiRegion))
+      this.#writeMode ??= this.#modeOf(true);
     let server: ServerInfo | undefined;
     let users: Parameters<QueryHost["run"]>[1]["users"];
     for (let activities: Parameters<QueryHost["run"]>[1]["activities"]; ; ) {
@@ -372,6 +378,8 @@ export class OpenTransaction implements QueryTransaction {
       else if (begun.needs === "server") server = await this.#serverInfo();
       else {
         await this.#seeLeaderState();
+        if (!recordsIntents && (await this.#deps.allowsIntents?.()))
+          this.#shared.recordsIntents = true;
         this.#writeMode ??= this.#modeOf(await this.#isClusterWide());
       }
     }
@@ -384,7 +392,8 @@ export class OpenTransaction implements QueryTransaction {
   }
 
   #modeOf(hasClusterLocks: boolean): WriteMode {
-    return { hasClusterLocks, isMultiRegion: this.#deps.isMultiRegion };
+    const { recordsIntents } = this.#shared;
+    return { hasClusterLocks, isMultiRegion: this.#deps.isMultiRegion, recordsIntents };
   }
 
   async #isClusterWide(): Promise<boolean> {

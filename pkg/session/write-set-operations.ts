@@ -8,6 +8,8 @@ import {
   toStoredMap,
   type ValueMap,
 } from "../values/index.js";
+import type { WriteMode } from "./protocol.js";
+import { withIntent } from "./write-intents.js";
 
 type Guard = { readonly if?: Precondition };
 
@@ -17,13 +19,14 @@ type Guard = { readonly if?: Precondition };
  *
  * @param skipped - keys of the entities that had the id which a MERGE derived. Their versions are
  * guarded too, or two MERGEs could arrive at different ids
- * @param sendsIncrements - logs a sum as an increment, so that those of several regions add up
  */
 export function toOperations(
   writeSet: WriteSet,
   skipped: ReadonlySet<string>,
-  sendsIncrements: boolean,
+  mode?: WriteMode,
 ): Operation[] {
+  // Below format level 8, the sums of several regions add up only as increment operations.
+  const sendsIncrements = mode?.isMultiRegion && !mode.recordsIntents;
   const { nodes, edges } = writeSet.changes();
   const guarded = new Set<string>();
   const guard = (key: string): Guard => {
@@ -72,7 +75,8 @@ export function toOperations(
     const op = key.startsWith("n:") ? ("patch_node" as const) : ("patch_edge" as const);
     operations.push({ op, id: key.slice(2), ...UNCHANGED, if: { version } });
   }
-  return operations;
+  const { entries } = writeSet;
+  return mode?.recordsIntents ? operations.map((one) => withIntent(one, entries)) : operations;
 }
 
 interface SplitPatch {

@@ -1,3 +1,4 @@
+import { Float } from "../../values/index.js";
 import type { Expression, SetItem } from "../parser/ast.js";
 import { namesIn } from "./names.js";
 
@@ -19,7 +20,8 @@ export function isIncrement({
   const isOldValue = (one: Expression): boolean => {
     if (one.kind !== "call" || one.name.toLowerCase() !== "coalesce") return isProperty(one);
     const [first, fallback] = one.arguments;
-    return isProperty(first) && fallback?.kind === "literal" && fallback.value === 0;
+    if (!isProperty(first) || fallback?.kind !== "literal") return false;
+    return (fallback.value instanceof Float ? fallback.value.value : fallback.value) === 0;
   };
   const isDelta = (one: Expression): boolean => !namesIn(one).has(target.name);
   const isSum = (one: Expression): boolean => {

@@ -14,6 +14,8 @@ export class Frame {
    * so they outlive WITH. An aggregation ends them.
    */
   csvPosition: Readonly<Record<"file" | "linenumber", Variable>> | undefined;
+  /** For each variable that a MERGE introduces, the number of slots before that MERGE. */
+  readonly widthBeforeMerge = new Map<Variable, number>();
 
   variable(name: string, type: StaticType, holds: Holds = "value"): Variable {
     this.width += 1;

@@ -1,5 +1,6 @@
 import { syntaxError } from "../errors.js";
 import { expectKinds } from "../failures.js";
+import type { WriteRole } from "../graph/write-roles.js";
 import type {
   Clause,
   ClauseOf,
@@ -8,13 +9,14 @@ import type {
   RemoveItem,
   SetItem,
 } from "../parser/ast.js";
-import type { Assignment, NullCheck, Step, Update } from "../planner/plan.js";
+import type { Assignment, Expr, NullCheck, Step, Update } from "../planner/plan.js";
 import { ANY, LIST } from "../types.js";
 import { type Binder, pipeline } from "./binder.js";
 import { CreationBinder } from "./creation.js";
 import { literal } from "./expressions.js";
 import { isIncrement } from "./increments.js";
 import { bindLabelList } from "./labels.js";
+import { compareBranches } from "./merge-branches.js";
 import { fingerprint, namesIn, patternVariables } from "./names.js";
 import { alreadyBound, bindPatterns } from "./patterns.js";
 import type { Scope } from "./scope.js";
@@ -60,11 +62,16 @@ export function bindWrite(b: Binder, clause: WriteClause, scope: Scope): Step {
  * As in Neo4j 5, consecutive assignments to constant keys of one target expression form one update,
  * so that each reads the old values. Any other item ends the group.
  */
-function bindSet(b: Binder, items: readonly SetItem[], scope: Scope): Update[] {
+function bindSet(
+  b: Binder,
+  items: readonly SetItem[],
+  scope: Scope,
+  roles?: ReadonlyMap<SetItem, WriteRole>,
+): Update[] {
   const updates: Update[] = [];
   let previousGroup: string | undefined;
   for (const item of items) {
-    const update = bindUpdate(b, item, scope);
+    const update = bindUpdate(b, item, scope, false, roles?.get(item));
     const last = updates.at(-1);
     const group = groupOf(item);
     const isGrouped = group !== undefined && group === previousGroup;
@@ -82,7 +89,13 @@ function groupOf(item: SetItem): string | undefined {
   return hasConstantKey ? fingerprint(item.target) : undefined;
 }
 
-function bindUpdate(b: Binder, item: SetItem | RemoveItem, scope: Scope, isRemove = false): Update {
+function bindUpdate(
+  b: Binder,
+  item: SetItem | RemoveItem,
+  scope: Scope,
+  isRemove = false,
+  knownRole?: WriteRole,
+): Update {
   const { at } = item;
   const target = "target" in item ? b.expression(item.target, scope) : scope.use(item.variable, at);
   expectKinds(target, item.kind === "labels" ? ["node"] : ["node", "edge"], at);
@@ -95,13 +108,29 @@ function bindUpdate(b: Binder, item: SetItem | RemoveItem, scope: Scope, isRemov
       at,
     };
   const value = "value" in item ? b.expression(item.value, scope) : literal(null, at);
+  const role = knownRole ?? roleOf(item, target, scope);
   if (item.kind === "properties") {
     expectKinds(value, ["map", "node", "edge"], item.value.at);
-    return { kind: "properties", target, value, isMerge: item.merge, at };
+    return {
+      kind: "properties",
+      target,
+      value,
+      isMerge: item.merge,
+      role,
+      at,
+    };
   }
   const key = typeof item.key === "string" ? item.key : b.expression(item.key, scope);
-  const isSum = item.kind === "property" && "value" in item && isIncrement(item);
-  return { kind: "property", target, items: [{ key, value, isIncrement: isSum, at }], at };
+  return { kind: "property", target, items: [{ key, value, role, at }], at };
+}
+
+function roleOf(item: SetItem | RemoveItem, target: Expr, scope: Scope): WriteRole {
+  if (!("value" in item)) return "independent";
+  if (item.kind === "property" && isIncrement(item)) return "increment";
+  const width = target.kind === "variable" ? scope.frame.widthBeforeMerge.get(target) : undefined;
+  if (width === undefined) return "computed";
+  const isEarlier = (name: string): boolean => (scope.peek(name)?.slot ?? width) < width;
+  return [...namesIn(item.value)].every(isEarlier) ? "independent" : "computed";
 }
 
 function bindDelete(b: Binder, clause: ClauseOf<"delete">, scope: Scope): Step {
@@ -142,9 +171,12 @@ function bindMerge(b: Binder, clause: ClauseOf<"merge">, scope: Scope): Step {
     if (variable !== undefined && scope.has(variable)) throw alreadyBound(variable, edge.at);
   }
   const unbound = new Set([...patternVariables(pattern)].filter((name) => !scope.has(name)));
+  const { width, widthBeforeMerge } = scope.frame;
   const { pattern: graph, elements } = bindPatterns(b, [pattern], undefined, scope);
   const creations = new CreationBinder(b, scope, graph.binds);
   creations.add(pattern, elements[0]);
+  for (const { variable } of creations.entities) widthBeforeMerge.set(variable, width);
+  const { roles, branching } = compareBranches(clause, unbound);
   return {
     op: "merge",
     hoisted,
@@ -152,7 +184,8 @@ function bindMerge(b: Binder, clause: ClauseOf<"merge">, scope: Scope): Step {
     entities: creations.entities,
     paths: creations.paths,
     nullChecks: bindNullChecks(b, pattern, unbound, scope),
-    onCreate: clause.onCreate.flatMap((items) => bindSet(b, items, scope)),
+    onCreate: clause.onCreate.flatMap((items) => bindSet(b, items, scope, roles)),
+    branching,
     onMatch: clause.onMatch.flatMap((items) => bindSet(b, items, scope)),
   };
 }

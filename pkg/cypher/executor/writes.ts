@@ -1,8 +1,9 @@
 import type { EntityKind, Key } from "../../storage/keyed-graph.js";
-import type { EdgeValue, ValueMap } from "../../values/index.js";
+import { type EdgeValue, Float, type Value, type ValueMap } from "../../values/index.js";
 import { runtimeError } from "../errors.js";
 import type { EdgeEntry, NodeEntry } from "../graph/entries.js";
 import { Neighbors } from "../graph/neighbors.js";
+import type { WriteRole } from "../graph/write-roles.js";
 import type { Adjacency } from "../planner/plan.js";
 import { withoutNulls } from "./property-values.js";
 import type { ExecutionState } from "./state.js";
@@ -54,22 +55,45 @@ export function entryOf(
   return kind === "node" ? writeSet.nodeEntry(key) : writeSet.edgeEntry(key);
 }
 
-/** @param isSum - the one value is the result of `SET n.x = n.x + k` */
 export function patchProperties(
   entry: Entry,
   patch: ValueMap,
   run: ExecutionState,
-  isSum = false,
+  role: WriteRole = "computed",
 ): void {
   if (patch.size === 0) return;
   const { properties } = entry.value;
-  let isIncrement = isSum;
+  let actual = role;
+  let written = patch;
   for (const [key, value] of patch) {
     if (value !== null || properties.has(key)) run.counters.propertiesSet += 1;
-    isIncrement &&= Number.isSafeInteger(value) && Number.isSafeInteger(properties.get(key) ?? 0);
+    if (role !== "increment") continue;
+    // Adding to an absent property yields null, which must not remove another region's value.
+    if (value === null && !properties.has(key)) written = NOTHING;
+    else if (!isWhole(value) || !isWhole(properties.get(key) ?? 0)) actual = "computed";
   }
-  run.writeSet.patch(entry, patch, undefined, isIncrement);
+  run.writeSet.patch(entry, written, undefined, actual);
   account(run, patch, entry.patch.size === 0 ? entry.base?.properties.length : 0);
+}
+
+/** Only sums of these are exact in any order. */
+function isWhole(value: Value): boolean {
+  const number = value instanceof Float ? value.value : value;
+  return Number.isSafeInteger(number) && !Object.is(number, -0);
+}
+
+/** `SET n = map`. */
+export function replaceProperties(
+  entry: Entry,
+  properties: ValueMap,
+  run: ExecutionState,
+  role: WriteRole,
+): void {
+  const removals = [...entry.value.properties.keys()].map((key) => [key, null] as const);
+  const patch = new Map([...removals, ...properties]);
+  if (!run.context.recordsIntents) patchProperties(entry, patch, run, role);
+  else if (patch.size === 0) run.writeSet.annotate(entry, { isReplaced: true });
+  else patchProperties({ ...entry, isReplaced: true }, patch, run, role);
 }
 
 export function changeLabels(

@@ -1,9 +1,17 @@
 import type { SourceEdge, SourceNode } from "../../storage/graph-source.js";
 import type { Key } from "../../storage/keyed-graph.js";
 import type { EdgeValue, NodeValue, ValueMap } from "../../values/index.js";
+import type { MergeOrigin } from "./write-roles.js";
+
+/** What regions need to know about a write besides its values. */
+export interface Annotations {
+  readonly origin?: MergeOrigin | undefined;
+  /** All properties were assigned at once. */
+  readonly isReplaced?: true | undefined;
+}
 
 /** A node in the write set. Entries are immutable, because the undo log refers to old ones. */
-export interface NodeEntry {
+export interface NodeEntry extends Annotations {
   /** Negative for a node that the transaction has created. */
   readonly key: Key;
   readonly base: SourceNode | undefined;
@@ -18,7 +26,7 @@ export interface NodeEntry {
 }
 
 /** A relationship in the write set. */
-export interface EdgeEntry {
+export interface EdgeEntry extends Annotations {
   readonly key: Key;
   readonly source: Key;
   readonly target: Key;

@@ -9,8 +9,9 @@ import {
   type ValueMap,
 } from "../../values/index.js";
 import { type NetChanges, netChanges } from "./changes.js";
-import type { EdgeEntry, Entries, NodeEntry } from "./entries.js";
+import type { Annotations, EdgeEntry, Entries, NodeEntry } from "./entries.js";
 import { ReadTracker } from "./read-tracker.js";
+import { incrementedAfter, originAfter, type WriteRole } from "./write-roles.js";
 import { WrittenEntities } from "./written-entities.js";
 
 /** The version of an entity that the commit validates; 0 if it did not exist. */
@@ -224,6 +225,7 @@ export class WriteSet {
       patch: NO_PROPERTIES,
       labels: NO_LABELS,
       incremented: undefined,
+      origin: undefined,
       deleted: false,
     });
   }
@@ -237,6 +239,7 @@ export class WriteSet {
       value,
       patch: NO_PROPERTIES,
       incremented: undefined,
+      origin: undefined,
       deleted: false,
     });
   }
@@ -257,6 +260,7 @@ export class WriteSet {
         patch: NO_PROPERTIES,
         labels: NO_LABELS,
         incremented: undefined,
+        origin: undefined,
         deleted: false,
       }
     );
@@ -276,35 +280,40 @@ export class WriteSet {
       value: edgeFromStored(base),
       patch: NO_PROPERTIES,
       incremented: undefined,
+      origin: undefined,
       deleted: false,
     };
   }
 
-  /**
-   * Writes properties and labels. A null value removes the property.
-   * @param isIncrement - the patch has one value, which is the old one plus a delta
-   */
+  /** Writes properties and labels. A null value removes the property. */
   patch(
     entry: NodeEntry | EdgeEntry,
     patch: ValueMap,
     labels = NO_LABELS,
-    isIncrement = false,
+    role: WriteRole = "computed",
   ): void {
     const merged = entry.patch.size === 0 ? patch : new Map([...entry.patch, ...patch]);
-    const incremented = incrementedAfter(entry, patch, isIncrement);
+    const incremented = incrementedAfter(entry, patch, role);
+    const origin = entry.origin && originAfter(entry.origin, patch, role);
     if ("source" in entry) {
       this.#writeEdge({
         ...entry,
         value: withPatch(entry.value, patch),
         patch: merged,
         incremented,
+        origin,
       });
       return;
     }
     const { id, labels: had, properties } = entry.value;
     const value = new NodeValue(id, relabeled(had, labels), patched(properties, patch));
     const written = labels.size === 0 ? entry.labels : new Map([...entry.labels, ...labels]);
-    this.#writeNode({ ...entry, value, patch: merged, incremented, labels: written });
+    this.#writeNode({ ...entry, value, patch: merged, incremented, origin, labels: written });
+  }
+
+  annotate(entry: NodeEntry | EdgeEntry, annotations: Annotations): void {
+    if ("source" in entry) this.#writeEdge({ ...entry, ...annotations });
+    else this.#writeNode({ ...entry, ...annotations });
   }
 
   /** Does not delete a node's relationships. The caller must ensure that none remain. */
@@ -361,19 +370,6 @@ export class WriteSet {
     const key = `${kind === "node" ? "n" : "e"}:${id}`;
     if (!this.#readSet.has(key)) this.#readSet.set(key, { version });
   }
-}
-
-/** The written properties that have only ever been incremented. */
-function incrementedAfter(
-  entry: NodeEntry | EdgeEntry,
-  patch: ValueMap,
-  isIncrement: boolean,
-): ReadonlySet<string> | undefined {
-  const { incremented, base } = entry;
-  if (!isIncrement || base === undefined)
-    return incremented && new Set([...incremented].filter((key) => !patch.has(key)));
-  const added = [...patch.keys()].filter((key) => !entry.patch.has(key));
-  return new Set([...(incremented ?? []), ...added]);
 }
 
 function relabeled(

@@ -1,5 +1,6 @@
 import type { EntityKind, SearchIndex } from "../../storage/keyed-graph.js";
 import type { Value } from "../../values/index.js";
+import type { WriteRole } from "../graph/write-roles.js";
 import type {
   BinaryOperator,
   ComparisonOperator,
@@ -263,7 +264,12 @@ export interface Creations {
 
 export type Update = { readonly target: Expr; readonly at: number } & (
   | { readonly kind: "labels"; readonly labels: LabelList; readonly isAdded: boolean }
-  | { readonly kind: "properties"; readonly value: Expr; readonly isMerge: boolean }
+  | {
+      readonly kind: "properties";
+      readonly value: Expr;
+      readonly isMerge: boolean;
+      readonly role: WriteRole;
+    }
   /** Every value is evaluated before the first is written. */
   | { readonly kind: "property"; readonly items: readonly PropertyAssignment[] }
 );
@@ -271,7 +277,7 @@ export type Update = { readonly target: Expr; readonly at: number } & (
 export interface PropertyAssignment {
   readonly key: string | Expr;
   readonly value: Expr;
-  readonly isIncrement: boolean;
+  readonly role: WriteRole;
   readonly at: number;
 }
 
@@ -404,6 +410,11 @@ type ClauseStep =
       readonly match: Pipeline;
       readonly onCreate: readonly Update[];
       readonly onMatch: readonly Update[];
+      /**
+       * How ON CREATE differs from ON MATCH: not at all, by `initializing` the new entities, or so that
+       * it is correct only if it runs `once`.
+       */
+      readonly branching: "none" | "initializing" | "once";
     } & Creations)
   | { readonly op: "update"; readonly updates: readonly Update[] }
   | {

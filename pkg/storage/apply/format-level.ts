@@ -71,6 +71,8 @@ export const FEATURE_LEVELS = {
   historyIdentity: 8,
   /** A user command may have version preconditions, which a salvage replay adds. */
   userGuards: 8,
+  /** Regions replicate what a command wrote instead of the difference that it made. */
+  writeIntents: 8,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

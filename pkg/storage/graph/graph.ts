@@ -8,6 +8,7 @@ import type {
   Term,
 } from "../../base/index.js";
 import type { SchemaDefinition } from "../index/schema-definition.js";
+import type { WriteIntent } from "./write-intent.js";
 
 /**
  * The value of a node or edge property: a scalar, list or map. Map keys that begin with `$` require
@@ -51,6 +52,7 @@ export type Operation =
       readonly properties?: Properties;
       readonly labels?: readonly string[];
       readonly if?: Precondition;
+      readonly intent?: WriteIntent;
     }
   | {
       readonly op: "delete_node";
@@ -64,6 +66,7 @@ export type Operation =
       readonly id: string;
       readonly properties: Properties;
       readonly if?: Precondition;
+      readonly intent?: WriteIntent;
     }
   | { readonly op: "delete_edge"; readonly id: string; readonly if?: Precondition }
   | Increment<"increment_node">
@@ -84,6 +87,7 @@ export interface PutNode {
   readonly labels?: readonly string[];
   readonly properties?: Properties;
   readonly if?: Precondition;
+  readonly intent?: WriteIntent;
 }
 
 export interface PutEdge {
@@ -94,6 +98,7 @@ export interface PutEdge {
   readonly type: string;
   readonly properties?: Properties;
   readonly if?: Precondition;
+  readonly intent?: WriteIntent;
 }
 
 /** Adds an integer to an integer property. A missing property counts as 0. */
@@ -113,6 +118,7 @@ interface Touch<Op extends string> {
   readonly op: Op;
   readonly id: string;
   readonly if?: Precondition;
+  readonly intent?: WriteIntent;
 }
 
 /**

@@ -12,6 +12,7 @@ import { DEFINITION_TYPES, extensionProblem, SEARCH_FIELDS } from "../index/sche
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Operation, Precondition, Properties } from "./graph.js";
 import { OPERATION_FIELDS } from "./operation-fields.js";
+import { isWriteIntent, takesIntent } from "./write-intent.js";
 
 const UNPRINTABLE = /[\p{Cc}\p{Cs}]/u;
 const FORBIDDEN_KEYS = new Set(["__proto__", "constructor", "prototype"]);
@@ -105,7 +106,9 @@ function validateOperation(input: unknown, position: number, budget: Budget): vo
     if (field === "op" || needs.includes(field)) continue;
     if (may.includes(field) && (op !== "create_schema" || allows(budget, featureOf(field))))
       continue;
-    throw invalid(at(field), `is not a field of ${op}`);
+    if (field !== "intent" || !takesIntent(op) || !allows(budget, "writeIntents"))
+      throw invalid(at(field), `is not a field of ${op}`);
+    if (!isWriteIntent(input.intent)) throw invalid(at(field), "is not a valid write intent");
   }
   if (op === "create_index" || op === "drop_index") {
     checkName(input.label, at, "label", budget);

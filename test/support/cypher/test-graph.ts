@@ -96,7 +96,7 @@ export class TestGraph {
   }
 
   commit(writeSet: WriteSet): void {
-    if (!writeSet.isClean) this.apply(toOperations(writeSet, new Set(), false));
+    if (!writeSet.isClean) this.apply(toOperations(writeSet, new Set()));
   }
 
   close(): void {

@@ -1,9 +1,13 @@
+import type { Key } from "../../../storage/keyed-graph.js";
 import { runtimeError } from "../../errors.js";
-import type { StepOf } from "../../planner/plan.js";
+import type { EdgeEntry, NodeEntry } from "../../graph/entries.js";
+import type { MergeOrigin } from "../../graph/write-roles.js";
+import type { Creation, StepOf } from "../../planner/plan.js";
 import type { Compiler, Live } from "../compiler.js";
 import { drain, type Operator, ROW } from "../cursor.js";
 import { eagerly, RowBuffer } from "../row-buffer.js";
 import type { ExecutionState } from "../state.js";
+import { entryOf } from "../writes.js";
 import { compileCreations } from "./create.js";
 import { compileUpdates } from "./update.js";
 
@@ -35,9 +39,44 @@ export function compileMerge(step: StepOf<"merge">, c: Compiler, live: Live): Op
     }
     create(row, run);
     checkAfter(run);
+    const { recordsIntents } = run.context;
+    if (recordsIntents) recordOrigins(step, run);
     onCreate(run);
+    if (recordsIntents && step.branching !== "none") recordBranch(step, run);
     yield ROW;
   });
+}
+
+const UNWRITTEN: Pick<MergeOrigin, "initial" | "computed"> = {
+  initial: new Map(),
+  computed: new Set(),
+};
+
+function createdEntry({ kind, variable }: Creation, run: ExecutionState): NodeEntry | EdgeEntry {
+  return entryOf(kind, run.row[variable.slot] as Key, run) as NodeEntry | EdgeEntry;
+}
+
+function recordOrigins({ entities }: StepOf<"merge">, run: ExecutionState): void {
+  for (const creation of entities) {
+    const entry = createdEntry(creation, run);
+    const isUndirected = creation.kind === "edge" && creation.isUndirected;
+    const origin = { ...UNWRITTEN, pattern: entry.value.properties, isUndirected };
+    run.writeSet.annotate(entry, { origin });
+  }
+}
+
+/** Records what ON CREATE wrote on the entity with the lowest id, so that a pattern has one conflict. */
+function recordBranch({ entities, branching }: StepOf<"merge">, run: ExecutionState): void {
+  const entries = entities
+    .map((creation) => createdEntry(creation, run))
+    .sort((a, b) => (a.value.id < b.value.id ? -1 : 1));
+  const onCreate = entries.flatMap((entry) => {
+    const labels = "labels" in entry ? [...entry.labels.keys()].map((label) => `:${label}`) : [];
+    return [...labels, ...entry.patch.keys()].sort();
+  });
+  const first = entries[0] as NodeEntry | EdgeEntry;
+  const once = branching === "once" || undefined;
+  run.writeSet.annotate(first, { origin: { ...(first.origin as MergeOrigin), onCreate, once } });
 }
 
 /** Null equals nothing, so MERGE would create its pattern again and again. */

@@ -10,7 +10,7 @@ import { compileLabelList } from "../expressions/entities.js";
 import { checkedProperties, checkProperty } from "../property-values.js";
 import { eagerly } from "../row-buffer.js";
 import type { ExecutionState } from "../state.js";
-import { changeLabels, entryOf, patchProperties } from "../writes.js";
+import { changeLabels, entryOf, patchProperties, replaceProperties } from "../writes.js";
 
 type Write = (run: ExecutionState) => void;
 
@@ -59,7 +59,7 @@ function compileOne(update: Update, c: Compiler): Write {
         // Each write replaces the entry.
         const entry = entryFor(held, run);
         if (entry === undefined) return;
-        patchProperties(entry, patches[index] as ValueMap, run, items[index]?.isIncrement);
+        patchProperties(entry, patches[index] as ValueMap, run, items[index]?.role);
       }
     };
   }
@@ -71,11 +71,8 @@ function compileOne(update: Update, c: Compiler): Write {
     const patch = checkedProperties(map, at, run);
     const entry = entryFor(held, run);
     if (entry === undefined) return;
-    if (update.isMerge) patchProperties(entry, patch, run);
-    else {
-      const removals = [...entry.value.properties.keys()].map((key) => [key, null] as const);
-      patchProperties(entry, new Map([...removals, ...patch]), run);
-    }
+    if (update.isMerge) patchProperties(entry, patch, run, update.role);
+    else replaceProperties(entry, patch, run, update.role);
   };
 }
 

@@ -7,7 +7,7 @@ import { diffImages, type EntityWrite } from "../merge/write-change.js";
 import type { Session } from "./materialize.js";
 
 /**
- * Converts a client command's graph write set into CRDT writes, one per changed node or edge.
+ * Below format level 8: converts a client command's write set into one CRDT write per changed entity.
  * Deleting a node also deletes its hidden edges: those that still exist in the CRDT state but are
  * absent from the graph because their other endpoint is deleted.
  */
@@ -90,12 +90,12 @@ function hiddenImage({ state, entities }: Session, key: string): Image | undefin
   return isAlive ? state.conflictResolver.image(entity) : undefined;
 }
 
-function nodeImage(node: NodeRecord | undefined): Image | undefined {
+export function nodeImage(node: NodeRecord | undefined): Image | undefined {
   if (node === undefined) return undefined;
   return { labels: JSON.parse(node.labels), properties: parsed(node) };
 }
 
-function edgeImage(edge: EdgeRecord | undefined): Image | undefined {
+export function edgeImage(edge: EdgeRecord | undefined): Image | undefined {
   if (edge === undefined) return undefined;
   const { from, to, type } = edge;
   return { labels: [], properties: parsed(edge), shape: { from, to, type } };

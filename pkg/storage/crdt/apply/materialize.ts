@@ -3,7 +3,8 @@ import { type EdgeRecord, edgeRecord, type NodeRecord, nodeRecord } from "../../
 import { WriteSet } from "../../graph/write-set.js";
 import { hasConflicts } from "../conflicts/conflict.js";
 import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.js";
-import { type Entity, isEdgeKey, isUserKey } from "../merge/entity.js";
+import { type Entity, isDetached, isEdgeKey, isUserKey } from "../merge/entity.js";
+import { hasConcurrentIntents } from "../merge/intents.js";
 import type { RegionState } from "../merge/region-state.js";
 import type { Register } from "../merge/register.js";
 import { Mark, type RegionStore } from "../store/region-store.js";
@@ -77,7 +78,10 @@ export function materialize(
     const after = done === undefined ? edgeOf(id, state.image(key), before, version) : done.after;
     writeSet.setEdge(id, before, after);
     const isHidden =
-      after === undefined && entity !== undefined && state.conflictResolver.isAlive(entity);
+      after === undefined &&
+      entity !== undefined &&
+      state.conflictResolver.isAlive(entity) &&
+      !isDetached(entity);
     entities.mark(key, isHidden ? marks | Mark.hidden : marks);
   }
   for (const { before, after } of own?.indexes.values() ?? []) writeSet.setIndex(before, after);
@@ -131,7 +135,7 @@ interface EntitySummary {
 function summarize(entity: Entity | undefined, conflictResolver: ConflictResolver): EntitySummary {
   if (entity === undefined) return { marks: 0, isPlain: true };
   let hasTombstone = false;
-  let isPlain = true;
+  let isPlain = !hasConcurrentIntents(entity);
   // Visit the fields with a callback, because a generator is slower and this runs for every entity
   // that any command changes.
   const inspect = ({ versions, runs }: Register) => {

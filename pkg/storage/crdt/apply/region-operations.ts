@@ -4,9 +4,6 @@ import type { Counts } from "../../apply/state-engine.js";
 import type { RegionOperation } from "../codec/region-commands.js";
 import type { Region } from "../codec/region-record.js";
 import type { RegionSettings } from "../codec/region-settings.js";
-import { isViolation } from "../conflicts/constraint-violations.js";
-import { findConflict } from "../conflicts/open-conflicts.js";
-import { resolveConflict } from "../conflicts/resolve-conflict.js";
 import { runHistoryOperation } from "../history/history-operations.js";
 import { followTimelines, withHistory } from "../history/timelines.js";
 import { REGION_LIMITS } from "../limits.js";
@@ -17,9 +14,10 @@ import type { RegionRules } from "../merge/rules.js";
 import { stableVector } from "../merge/tombstone-gc.js";
 import { includes, join, type VersionVector, vectorPairs } from "../merge/version-vector.js";
 import type { BaseWrite } from "./base-write.js";
-import { type CommandResult, type EncodedChange, encodeLocalChange } from "./command-result.js";
+import type { CommandResult, EncodedChange } from "./command-result.js";
 import type { GcRange } from "./entity-write-set.js";
 import type { Session } from "./materialize.js";
+import { resolve } from "./resolve-operation.js";
 
 type Step<Op extends RegionOperation["op"]> = Extract<RegionOperation, { readonly op: Op }>;
 
@@ -62,7 +60,7 @@ export function runRegionOperation(
     case "receive":
       return receive(operation, bootstrapped);
     case "resolve":
-      return resolve(operation, bootstrapped);
+      return resolve(operation, context.open(region), context);
     case "forget":
       return collectTombstones(operation, bootstrapped);
     case "publish_schema":
@@ -206,33 +204,6 @@ function publishSchema(context: BootstrappedContext): CommandResult {
   const published = context.publishSchema(session);
   const value = { op: "publish_schema", published: published.length };
   return { ...session, changes: published, published, value };
-}
-
-function resolve({ id, choice }: Step<"resolve">, context: BootstrappedContext): CommandResult {
-  const session = context.open(context.region);
-  const conflict = findConflict(id, session);
-  if (conflict === undefined) throw refuse("NOT_FOUND", `there is no open conflict "${id}"`);
-  if (isViolation(conflict)) {
-    const entity = conflict.key.startsWith("e:") ? "relationship" : "node";
-    throw refuse(
-      "INVALID",
-      `conflict "${id}" is a constraint violation and has no side to keep; nothing was changed. Update or delete ${entity} "${conflict.key.slice(2)}", or drop the constraint`,
-    );
-  }
-  const write = resolveConflict(conflict, choice);
-  if (write === undefined) throw refuse("INVALID", `conflict "${id}" does not offer that choice`);
-  if (write.existence && write.revive !== true && !isAlive(write.key, session)) {
-    throw refuse("CONFLICT", `"${write.key}" is deleted for now; first resolve whether it is`);
-  }
-  const encoded = [
-    encodeLocalChange(session.state.write([write], context.wallMs, "resolved"), context.level),
-  ];
-  return { ...session, changes: encoded, value: { op: "resolve", id, outcome: "updated" } };
-}
-
-function isAlive(key: string, { state, entities }: Session): boolean {
-  const entity = entities.get(key);
-  return entity !== undefined && state.conflictResolver.isAlive(entity);
 }
 
 function collectTombstones(

@@ -49,6 +49,7 @@ import {
   type TextRecord,
 } from "../store/region-store.js";
 import { type CommandResult, type EncodedChange, encodeLocalChange } from "./command-result.js";
+import { toCommandWrites } from "./command-writes.js";
 import type { GcRange } from "./entity-write-set.js";
 import { markGuarded, toEntityWrites } from "./entity-writes.js";
 import { materialize, type Session } from "./materialize.js";
@@ -235,9 +236,7 @@ export class RegionalRules implements StateRules {
     return this.#orRefused(() => {
       const session = this.#open(region);
       const published = this.#publishSchema(session, command.timestampMs);
-      const plain = toEntityWrites(writeSet, session);
-      const isMarked = isFeatureEnabled("guardedWrites", this.level);
-      const writes = isMarked ? markGuarded(plain, command.operations) : plain;
+      const writes = this.#writesOf(command, writeSet, session);
       if (isFeatureEnabled("regionSchema", this.level)) writes.push(...schemaWrites(writeSet));
       const changes = [...published];
       if (writes.length > 0)
@@ -274,6 +273,13 @@ export class RegionalRules implements StateRules {
     this.#droppedTo = new Map();
     for (const origin of this.#bootstrapped().meta.have.keys())
       this.#store.dropChanges(origin, Number.MAX_SAFE_INTEGER);
+  }
+
+  #writesOf({ operations }: DecodedCommand, writeSet: WriteSet, session: Session): EntityWrite[] {
+    if (isFeatureEnabled("writeIntents", this.level))
+      return toCommandWrites(operations, writeSet, session);
+    const writes = toEntityWrites(writeSet, session);
+    return isFeatureEnabled("guardedWrites", this.level) ? markGuarded(writes, operations) : writes;
   }
 
   #prepareUsers(envelope: Envelope, version: number): Prepared {

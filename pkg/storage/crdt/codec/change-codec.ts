@@ -1,18 +1,22 @@
 import { isSafeCount, type JsonValue, parseRegionId, type RegionId } from "../../../base/index.js";
 import { invalid } from "../../apply/envelope.js";
 import { isFeatureEnabled, LEVEL_FIRST, LEVEL_NEWEST } from "../../apply/format-level.js";
+import { wholeNumberOf } from "../../graph/write-intent.js";
 import { packFloats, unpackFloats } from "../../packed-floats.js";
 import { isSchemaKey, isShapeOf } from "../apply/schema-replication.js";
 import { isUserChange } from "../apply/user-replication.js";
 import type { ClosedConflict, ConflictVersion } from "../conflicts/conflict.js";
-import type { Change, EntityChange, PropertyWrite } from "../merge/change.js";
-import { isUserKey } from "../merge/entity.js";
+import type { Change, EntityChange, IntentWrite, PropertyWrite } from "../merge/change.js";
+import { isEdgeKey, isUserKey } from "../merge/entity.js";
 import { COUNTER_MAX, parseHlc } from "../merge/hlc.js";
+import { Intent } from "../merge/intents.js";
 import type { CounterRun } from "../merge/register.js";
 import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
 
 type Fields = Readonly<Record<string, unknown>>;
 const KINDS = ["value", "update_delete", "edge_end", "increment"] as const;
+const INTENTS: readonly unknown[] = Object.values(Intent);
+const NO_FIELDS: Fields = {};
 const GRAPH_KEY = /^[ne]:./s;
 const GRAPH_OR_SCHEMA_KEY = /^[nedi]:./s;
 
@@ -39,12 +43,17 @@ function entityData(change: EntityChange, putData: (write: PropertyWrite) => unk
     key,
     life: existence,
     fresh,
-    guarded,
+    detached: change.detached,
+    keepsLife: change.keepsExistence,
+    guarded: guarded === true ? guarded : undefined,
+    computed: guarded === true ? undefined : guarded && [...guarded],
+    ranked: change.rankedLabels && [...change.rankedLabels],
+    intents: change.intents,
     shape,
     labels: labels.length === 0 ? undefined : labels,
     put: nonEmpty(properties.filter(({ value }) => value !== undefined).map(putData)),
     gone: nonEmpty(properties.filter(({ value }) => value === undefined).map(removalData)),
-    runs: nonEmpty(runs.map(([name, run]) => [name, runData(run)])),
+    runs: nonEmpty(runs.map(([name, run]) => [name, runWithResultData(run)])),
   };
 }
 
@@ -72,6 +81,10 @@ function runData({ origin, since, seq, ms, counter, total }: CounterRun) {
   return [origin, since, seq, ms, counter, total];
 }
 
+function runWithResultData(run: CounterRun) {
+  return run.result === undefined ? runData(run) : [...runData(run), run.result, run.createdAt];
+}
+
 /**
  * Decodes and validates a change from another region.
  * @param level - the format level (the version of the rules for applying log entries) in effect
@@ -92,7 +105,7 @@ export function parseChange(data: unknown, level: number = LEVEL_NEWEST): Change
     counter,
     seen: toVector(fields.seen),
     entities: toList(fields.things, "things").map((entity) => toEntityChange(entity, keys, level)),
-    closed: toList(fields.closed, "closed").map((closed) => toClosed(closed, keys)),
+    closed: toList(fields.closed, "closed").map((closed) => toClosed(closed, keys, level)),
   };
 }
 
@@ -116,16 +129,29 @@ function toEntityChange(data: unknown, keys: RegExp, level: number): EntityChang
   if (shape !== undefined) checkShape(key, shape, level);
   check(fresh !== true || isUser || key.startsWith("n:") || shape !== undefined, "shape");
   const parsePut = isFeatureEnabled("packedVectors", level) ? toPackedPut : toPut;
+  const hasIntents = isFeatureEnabled("writeIntents", level);
+  const { detached, keepsLife, computed, ranked, intents } = hasIntents
+    ? (data as Fields)
+    : NO_FIELDS;
+  check(detached === undefined || (detached === true && !existence && isEdgeKey(key)), "detached");
+  check(keepsLife === undefined || (keepsLife === true && existence && !fresh), "keepsLife");
   // Every field is always set: one object shape keeps the code that merges changes monomorphic.
   const change: EntityChange = {
     key,
     existence,
     fresh: fresh === true ? fresh : undefined,
-    guarded: guarded === true && isFeatureEnabled("guardedWrites", level) ? guarded : undefined,
+    detached,
+    keepsExistence: keepsLife,
+    guarded:
+      guarded === true && isFeatureEnabled("guardedWrites", level)
+        ? guarded
+        : toNames(computed, "computed"),
+    rankedLabels: toNames(ranked, "ranked"),
+    intents: intents === undefined ? undefined : nonEmpty(toList(intents, "intents").map(toIntent)),
     shape: shape as JsonValue | undefined,
     labels: addAll([], labels, "labels", toLabel),
     properties: addAll(addAll([], put, "put", parsePut), gone, "gone", toRemoval),
-    runs: addAll([], runs, "runs", toNamedRun),
+    runs: addAll([], runs, "runs", hasIntents ? toRunWithResult : toNamedRun),
   };
   check(!isUser || isUserChange(change), "user");
   return change;
@@ -143,6 +169,18 @@ function checkShape(key: string, shape: unknown, level: number): void {
   const { from, to, type } = fields;
   if (isSchemaKey(key)) check(isShapeOf(key, fields, level), "shape");
   else for (const part of [from, to, type]) check(typeof part === "string", "shape");
+}
+
+function toNames(data: unknown, field: string): ReadonlySet<string> | undefined {
+  if (data === undefined) return undefined;
+  for (const name of toList(data, field)) check(typeof name === "string", field);
+  return new Set(data as readonly string[]);
+}
+
+function toIntent(data: unknown): IntentWrite {
+  const [name, , isGuarded = false] = toList(data, "intents[]");
+  check(INTENTS.includes(name) && typeof isGuarded === "boolean", "intents[]");
+  return data as IntentWrite;
 }
 
 function toLabel(data: unknown): readonly [string, boolean] {
@@ -181,6 +219,14 @@ function toNamedRun(data: unknown): readonly [string, CounterRun] {
   return [name, toRun(run)];
 }
 
+function toRunWithResult(data: unknown): readonly [string, CounterRun] {
+  const [name, run] = toNamedRun(data);
+  const [result, createdAt] = (data as readonly [string, readonly JsonValue[]])[1].slice(6);
+  if (result === undefined) return [name, run];
+  check(wholeNumberOf(result) !== undefined && isSafeCount(createdAt), "run");
+  return [name, Object.assign(run, { result, createdAt })];
+}
+
 function toRun(data: unknown): CounterRun {
   const [origin, since, seq, ms, counter, total] = toList(data, "run");
   for (const part of [since, seq, ms, counter]) check(isSafeCount(part), "run");
@@ -188,8 +234,8 @@ function toRun(data: unknown): CounterRun {
   return { origin: toRegion(origin, "run"), since, seq, ms, counter, total } as CounterRun;
 }
 
-function toClosed(data: unknown, keys: RegExp): ClosedConflict {
-  const { id, key, field, kind, winner, losers, how } = toFields(data, "closed[]");
+function toClosed(data: unknown, keys: RegExp, level: number): ClosedConflict {
+  const { id, key, field, kind, winner, losers, how, resolvedWith } = toFields(data, "closed[]");
   check(typeof id === "string" && typeof field === "string", "closed[]");
   check(typeof key === "string" && keys.test(key), "closed[].key");
   const known = KINDS.find((name) => name === kind);
@@ -203,6 +249,9 @@ function toClosed(data: unknown, keys: RegExp): ClosedConflict {
     winner: toConflictVersion(winner),
     losers: toList(losers, "closed[].losers").map(toConflictVersion),
     how,
+    ...(typeof resolvedWith === "string" && isFeatureEnabled("writeIntents", level)
+      ? { resolvedWith }
+      : {}),
   };
 }
 

@@ -9,7 +9,13 @@ import type { CounterRun, Register, Version } from "../merge/register.js";
  * writes.
  */
 type WriteData = readonly [origin: RegionId, seq: number, ms: number, counter: number];
-type RunData = readonly [write: number, since: number, total: number];
+type RunData = readonly [
+  write: number,
+  since: number,
+  total: number,
+  result?: JsonValue,
+  createdAt?: number,
+];
 /**
  * The stored form of one version of a field. A field is a multi-value register, which keeps all
  * concurrent versions. The tuple holds the write that created the version, the value, and any
@@ -34,13 +40,15 @@ type EntityData = readonly [
   shape: RegisterData,
   labels: NamedData,
   properties: NamedData,
+  intents?: NamedData,
 ];
 
 /** The stored form of an entity. Regions that applied the same changes produce the same bytes. */
-export function encodeEntity({ existence, shape, labels, properties }: Entity): string {
+export function encodeEntity({ existence, shape, labels, properties, intents }: Entity): string {
   const writer = new EntityEncoder();
   const registers = `${writer.register(existence)},${writer.register(shape)}`;
-  return `[${writer.close(`${registers},${writer.named(labels)},${writer.named(properties)}`)}]`;
+  const fields = `${registers},${writer.named(labels)},${writer.named(properties)}`;
+  return `[${writer.close(intents === undefined ? fields : `${fields},${writer.named(intents)}`)}]`;
 }
 
 /**
@@ -48,13 +56,14 @@ export function encodeEntity({ existence, shape, labels, properties }: Entity): 
  * @param text - the output of `encodeEntity`
  */
 export function decodeEntity(key: string, text: string): Entity {
-  const [writes, existence, shape, labels, properties] = JSON.parse(text) as EntityData;
+  const [writes, existence, shape, labels, properties, intents] = JSON.parse(text) as EntityData;
   return {
     key,
     existence: toRegister(existence, writes),
     shape: toRegister(shape, writes),
     labels: toNamed(labels, writes),
     properties: toNamed(properties, writes),
+    intents: intents && toNamed(intents, writes),
   };
 }
 
@@ -93,7 +102,7 @@ class EntityEncoder {
   register({ versions, runs }: Register): string {
     let text = "";
     for (const version of versions) text += `${text === "" ? "" : ","}${this.#version(version)}`;
-    return runs === undefined ? `[[${text}]]` : `[[${text}],${this.#runs(runs)}]`;
+    return runs === undefined ? `[[${text}]]` : `[[${text}],${this.#runs(runs, true)}]`;
   }
 
   #version(version: Version): string {
@@ -106,11 +115,17 @@ class EntityEncoder {
     const { value, contains } = version;
     const shown = valueText(value ?? null);
     if (contains === undefined) return value === undefined ? `[${write}]` : `[${write},${shown}]`;
-    return `[${write},${shown},${this.#runs(contains)}${value === undefined ? ",0" : ""}]`;
+    return `[${write},${shown},${this.#runs(contains, false)}${value === undefined ? ",0" : ""}]`;
   }
 
-  #runs(runs: readonly CounterRun[]): string {
-    return `[${runs.map((run) => `[${this.#write(run)},${run.since},${run.total}]`).join(",")}]`;
+  #runs(runs: readonly CounterRun[], withResults: boolean): string {
+    return `[${runs.map((run) => this.#run(run, withResults)).join(",")}]`;
+  }
+
+  #run(run: CounterRun, withResult: boolean): string {
+    const latest =
+      !withResult || run.result === undefined ? "" : `,${valueText(run.result)},${run.createdAt}`;
+    return `[${this.#write(run)},${run.since},${run.total}${latest}]`;
   }
 
   #write(write: Version | CounterRun): number {
@@ -128,6 +143,8 @@ function valueText(value: JsonValue): string {
   return typeof value === "string" ? quoted(value) : JSON.stringify(value);
 }
 
+const GUARDED = { guarded: true } as const;
+
 type WriteList = readonly WriteData[];
 
 function toRegister([versions, runs]: RegisterData, writes: WriteList): Register {
@@ -143,7 +160,7 @@ function toNamed(data: NamedData, writes: WriteList): ReadonlyMap<string, Regist
 }
 
 function toVersion(data: VersionData | GuardedData, writes: WriteList): Version {
-  if ("guarded" in data) return { ...toVersion(data.guarded, writes), guarded: true };
+  if ("guarded" in data) return Object.assign(toVersion(data.guarded, writes), GUARDED);
   const [write, shown, contains] = data;
   const [origin, seq, ms, counter] = writes[write] as WriteData;
   const isTombstone = data.length === 1 || data.length === 4;
@@ -153,8 +170,8 @@ function toVersion(data: VersionData | GuardedData, writes: WriteList): Version 
 }
 
 function toRuns(runs: readonly RunData[], writes: WriteList): CounterRun[] {
-  return runs.map(([write, since, total]) => {
+  return runs.map(([write, since, total, result, createdAt]) => {
     const [origin, seq, ms, counter] = writes[write] as WriteData;
-    return { origin, seq, ms, counter, since, total };
+    return { origin, seq, ms, counter, since, total, result, createdAt };
   });
 }

@@ -1,5 +1,6 @@
 import type { JsonObject, JsonValue, RegionId } from "../../../base/index.js";
-import type { Entity } from "../merge/entity.js";
+import { type Entity, existenceOf } from "../merge/entity.js";
+import { withImpliedRemovals } from "../merge/intents.js";
 import { disagrees, effectiveValue, type Register, type Version } from "../merge/register.js";
 import type { RegionRules } from "../merge/rules.js";
 
@@ -63,15 +64,26 @@ export class ConflictResolver {
     return register.versions.length < 2 ? register.versions[0] : this.ranked(register)[0];
   }
 
+  /** An edge that is alive, as a detached one is, is visible only while its endpoints are. */
   isAlive(entity: Entity): boolean {
-    return this.winner(entity.existence)?.value === true;
+    const value = this.winner(existenceOf(entity))?.value;
+    return value === true || value === null;
+  }
+
+  /** A write that added the label wins. The strategy decides among all others. */
+  labelWinner(register: Register): Version | undefined {
+    return (
+      register.versions.find(({ value, guarded }) => value === true && !guarded) ??
+      this.winner(register)
+    );
   }
 
   /** The merged value of the entity, ignoring whether it is deleted. */
-  image(entity: Entity): Image {
+  image(stored: Entity): Image {
+    const entity = withImpliedRemovals(stored);
     const labels: string[] = [];
-    for (const [label, { versions }] of entity.labels) {
-      if (versions.some(({ value }) => value === true)) labels.push(label);
+    for (const [label, register] of entity.labels) {
+      if (this.labelWinner(register)?.value === true) labels.push(label);
     }
     const properties: [string, JsonValue][] = [];
     for (const [name, register] of entity.properties) {

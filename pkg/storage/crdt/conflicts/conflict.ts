@@ -1,7 +1,9 @@
 import type { JsonValue, RegionId } from "../../../base/index.js";
-import { type Entity, isUserKey } from "../merge/entity.js";
+import { type Entity, existenceOf, isDetached, isUserKey } from "../merge/entity.js";
 import { formatHlc, type HlcTimestamp } from "../merge/hlc.js";
+import { Intent, isUndirected, withImpliedRemovals } from "../merge/intents.js";
 import {
+  baseOf,
   type CounterRun,
   disagrees,
   effectiveValue,
@@ -46,8 +48,8 @@ export interface Conflict {
   readonly key: string;
   /**
    * The subject of the conflict: `property:NAME`, `shape` (an edge's endpoints and type, or a
-   * schema definition), `life` (update against delete), `end:NODE` (deleted endpoint) or
-   * `constraint:NAME`.
+   * schema definition), `life` (update against delete), `end:NODE` (deleted endpoint),
+   * `label:NAME`, `merge` (ON CREATE ran in several regions) or `constraint:NAME`.
    */
   readonly field: string;
   readonly kind:
@@ -69,6 +71,8 @@ export interface Conflict {
 export interface ClosedConflict extends Conflict {
   /** How the conflict ended: `overwritten` by an ordinary write, or `resolved` explicitly. */
   readonly how: "overwritten" | "resolved";
+  /** The id of the related conflict whose resolution also ended this one. */
+  readonly resolvedWith?: string | undefined;
 }
 
 /**
@@ -86,8 +90,16 @@ export function conflictsOf(
   if (existence !== undefined) found.push(existence);
   if (existence === undefined && !conflictResolver.isAlive(entity)) return found;
   const shape = valueConflict(entity.key, "shape", entity.shape, conflictResolver);
-  if (shape !== undefined) found.push(shape);
-  for (const [name, register] of entity.properties) {
+  if (shape !== undefined && !isUndirected(entity)) found.push(shape);
+  const { labels, properties, intents } = withImpliedRemovals(entity);
+  const merged = intents?.get(Intent.merge);
+  const merge = merged && valueConflict(entity.key, "merge", merged, conflictResolver);
+  if (merge !== undefined) found.push(merge);
+  for (const [label, register] of labels) {
+    if (isLabelConflicted(register))
+      found.push(labelConflict(entity.key, `label:${label}`, register, conflictResolver));
+  }
+  for (const [name, register] of properties) {
     const field = `property:${name}`;
     const value = valueConflict(entity.key, field, register, conflictResolver);
     if (value !== undefined) found.push(value);
@@ -97,13 +109,30 @@ export function conflictsOf(
   return found;
 }
 
-/** Whether `conflictsOf` would find a conflict, without the cost of building the list. */
+/** The register behind `Conflict.field`, for the kinds `value` and `increment`. */
+export function registerOf(entity: Entity, field: string): Register | undefined {
+  if (field === "shape") return entity.shape;
+  if (field === "merge") return entity.intents?.get(Intent.merge);
+  if (field.startsWith("label:")) return entity.labels.get(field.slice("label:".length));
+  return field.startsWith("property:")
+    ? entity.properties.get(field.slice("property:".length))
+    : undefined;
+}
+
+/**
+ * Whether `conflictsOf` would find a conflict, without the cost of building the list. Also true for an
+ * undirected edge whose direction depends on the strategy.
+ */
 export function hasConflicts(entity: Entity, conflictResolver: ConflictResolver): boolean {
   if (isUserKey(entity.key)) return false;
-  if (disagrees(entity.existence)) return true;
+  if (disagrees(existenceOf(entity))) return true;
   if (!conflictResolver.isAlive(entity)) return false;
   if (disagrees(entity.shape)) return true;
-  for (const register of entity.properties.values()) {
+  const { labels, properties, intents } = withImpliedRemovals(entity);
+  const merged = intents?.get(Intent.merge);
+  if (merged !== undefined && isConflicted(merged)) return true;
+  for (const register of labels.values()) if (isLabelConflicted(register)) return true;
+  for (const register of properties.values()) {
     if (isConflicted(register) || lostIncrements(register, conflictResolver).length > 0)
       return true;
   }
@@ -120,8 +149,9 @@ export function endpointConflict(
   conflictResolver: ConflictResolver,
 ): Conflict | undefined {
   const deleted = conflictResolver.winner(end.existence);
-  if (!conflictResolver.isAlive(edge) || deleted?.value !== false) return undefined;
-  const existence = conflictResolver.winner(edge.existence) as Version;
+  if (!conflictResolver.isAlive(edge) || isDetached(edge) || deleted?.value !== false)
+    return undefined;
+  const existence = conflictResolver.winner(existenceOf(edge)) as Version;
   const value = conflictResolver.image(edge) as unknown as JsonValue;
   const field = `end:${end.key.slice(2)}`;
   return {
@@ -138,8 +168,9 @@ function existenceConflict(
   entity: Entity,
   conflictResolver: ConflictResolver,
 ): Conflict | undefined {
-  if (!disagrees(entity.existence)) return undefined;
-  const [winner, ...others] = conflictResolver.ranked(entity.existence) as readonly [
+  const existence = existenceOf(entity);
+  if (!disagrees(existence)) return undefined;
+  const [winner, ...others] = conflictResolver.ranked(existence) as readonly [
     Version,
     ...Version[],
   ];
@@ -147,12 +178,35 @@ function existenceConflict(
   const show = (version: Version) =>
     toConflictVersion(version, version.value === true ? image : undefined);
   return {
-    id: idOf(entity.key, "life", entity.existence.versions),
+    id: idOf(entity.key, "life", existence.versions),
     key: entity.key,
     field: "life",
     kind: "update_delete",
     winner: show(winner),
     losers: others.filter(({ value }) => value !== winner.value).map(show),
+  };
+}
+
+/** Labels that were written below format level 8 have no guarded versions, and never conflict. */
+function isLabelConflicted(register: Register): boolean {
+  return disagrees(register) && register.versions.some(({ guarded }) => guarded);
+}
+
+function labelConflict(
+  key: string,
+  field: string,
+  register: Register,
+  conflictResolver: ConflictResolver,
+): Conflict {
+  const winner = conflictResolver.labelWinner(register) as Version;
+  const losers = conflictResolver.ranked(register).filter(({ value }) => value !== winner.value);
+  return {
+    id: idOf(key, field, register.versions),
+    key,
+    field,
+    kind: "value",
+    winner: toConflictVersion(winner, winner.value),
+    losers: losers.map((version) => toConflictVersion(version, version.value)),
   };
 }
 
@@ -181,7 +235,7 @@ function valueConflict(
 
 /**
  * Returns the conflict, if any, between increments of a property and a concurrent assignment of a
- * non-numeric value.
+ * non-numeric value, or its removal.
  */
 function incrementConflict(
   key: string,
@@ -199,17 +253,18 @@ function incrementConflict(
     field,
     kind: "increment",
     winner: toConflictVersion(winner, winner.value),
-    losers: missing.map((run) => toConflictVersion(run, run.total)),
+    losers: missing.map((run) => toConflictVersion(run, run.result ?? run.total)),
   };
 }
 
-function lostIncrements(
+export function lostIncrements(
   register: Register,
   conflictResolver: ConflictResolver,
 ): readonly CounterRun[] {
   const winner = register.runs && conflictResolver.winner(register);
-  const isNumeric = winner?.value === undefined || typeof winner.value === "number";
-  return isNumeric ? [] : missingRuns(register, winner);
+  if (winner === undefined || typeof winner.value === "number") return [];
+  const missing = missingRuns(register, winner);
+  return baseOf(winner, missing) === undefined ? missing : [];
 }
 
 export function toConflictVersion(

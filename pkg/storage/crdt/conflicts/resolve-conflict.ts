@@ -1,4 +1,6 @@
 import type { JsonValue } from "../../../base/index.js";
+import { Intent } from "../merge/intents.js";
+import { isSameDot } from "../merge/version-vector.js";
 import type { EntityWrite } from "../merge/write-change.js";
 import type { Conflict } from "./conflict.js";
 
@@ -32,11 +34,51 @@ export function resolveConflict(conflict: Conflict, choice: Choice): EntityWrite
   return { key: `n:${field.slice("end:".length)}`, existence: true, revive: true };
 }
 
+/**
+ * Extends a resolution to the entity's other fields on which one of the same writes is in conflict, so
+ * that values which were assigned together are kept together.
+ * @param open - the open conflicts of the written entity
+ */
+export function withRelatedFields(
+  write: EntityWrite,
+  conflict: Conflict,
+  choice: Choice,
+  open: readonly Conflict[],
+): EntityWrite {
+  if ("value" in choice) return write;
+  const region = choice.keep === "winner" ? conflict.winner.origin : choice.origin;
+  const involved = [conflict.winner, ...conflict.losers];
+  const related = open.flatMap(({ key, field, kind, winner, losers }) => {
+    if (field === conflict.field || (kind !== "value" && kind !== "increment")) return [];
+    const sides = [winner, ...losers];
+    const chosen = sides.findLast(({ origin }) => origin === region);
+    const isRelated = sides.some((side) => involved.some((one) => isSameDot(one, side)));
+    return (isRelated && chosen !== undefined && writeField(key, field, chosen.value)) || [];
+  });
+  const all = [write, ...related];
+  const labels = new Map(all.flatMap((one) => [...(one.labels ?? [])]));
+  return {
+    ...write,
+    shape: all.find(({ shape }) => shape !== undefined)?.shape,
+    intents: all.find(({ intents }) => intents !== undefined)?.intents,
+    labels,
+    rankedLabels: labels.size === 0 ? undefined : new Set(labels.keys()),
+    properties: new Map(all.flatMap((one) => [...(one.properties ?? [])])),
+  };
+}
+
 function writeField(
   key: string,
   field: string,
   value: JsonValue | undefined,
 ): EntityWrite | undefined {
+  if (field === "merge") return { key, existence: true, intents: [[Intent.merge, value ?? null]] };
+  if (field.startsWith("label:"))
+    return {
+      key,
+      existence: true,
+      labels: new Map([[field.slice("label:".length), value === true]]),
+    };
   if (field === "shape")
     return value === undefined ? undefined : { key, existence: true, shape: value };
   return { key, existence: true, properties: new Map([[field.slice("property:".length), value]]) };

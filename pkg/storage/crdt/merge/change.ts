@@ -27,13 +27,23 @@ export interface EntityChange {
    * dropped if the writer had observed them.
    */
   readonly fresh?: boolean | undefined;
-  /** True if the write depended on the entity's previous version: a read-modify-write. */
-  readonly guarded?: true | undefined;
+  /** The edge is deleted because an endpoint is. */
+  readonly detached?: true | undefined;
+  /** The update leaves the entity's existence, which is in conflict, as it is. */
+  readonly keepsExistence?: true | undefined;
+  /** The properties that may depend on the entity's previous version; true for all of them. */
+  readonly guarded?: true | ReadonlySet<string> | undefined;
+  /** The labels that were removed, or set while present. The strategy decides between such writes. */
+  readonly rankedLabels?: ReadonlySet<string> | undefined;
+  readonly intents?: readonly IntentWrite[] | undefined;
   readonly shape?: JsonValue | undefined;
   readonly labels: readonly (readonly [label: string, present: boolean])[];
   readonly properties: readonly PropertyWrite[];
   readonly runs: readonly (readonly [property: string, run: CounterRun])[];
 }
+
+/** A version for the register of an `Intent`. */
+export type IntentWrite = readonly [name: string, value?: JsonValue, isGuarded?: boolean];
 
 export interface PropertyWrite {
   readonly name: string;

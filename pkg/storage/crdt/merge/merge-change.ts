@@ -26,18 +26,38 @@ export function mergeEntity(
   const { shape } = written;
   return {
     key: entity.key,
-    existence: assign(entity.existence, change, rules, written.existence),
+    existence: written.keepsExistence
+      ? entity.existence
+      : assign(entity.existence, change, rules, written.detached ? null : written.existence),
     shape: shape === undefined ? start.shape : assign(start.shape, change, rules, shape),
     labels: mergeLabels(start.labels, change, written, rules),
     properties: mergeProperties(start.properties, change, written, rules),
+    intents: mergeIntents(start.intents, change, written, rules),
   };
+}
+
+function mergeIntents(
+  before: Registers | undefined,
+  change: Change,
+  written: EntityChange,
+  rules: RegionRules,
+): Registers | undefined {
+  if (written.intents === undefined) return before?.size ? before : undefined;
+  const intents = before === undefined ? new Map<string, Register>() : copyOf(before);
+  for (const [name, value, isGuarded] of written.intents) {
+    intents.set(name, assign(intents.get(name), change, rules, value, isGuarded));
+  }
+  return intents;
 }
 
 function mergeLabels(before: Registers, change: Change, written: EntityChange, rules: RegionRules) {
   if (written.labels.length === 0) return before;
   const labels = copyOf(before);
   for (const [label, present] of written.labels) {
-    labels.set(label, assign(labels.get(label), change, rules, present));
+    labels.set(
+      label,
+      assign(labels.get(label), change, rules, present, written.rankedLabels?.has(label)),
+    );
   }
   return labels;
 }
@@ -52,7 +72,8 @@ function mergeProperties(
   const properties = copyOf(before);
   const { guarded } = written;
   for (const { name, value, contains } of written.properties) {
-    properties.set(name, assign(properties.get(name), change, rules, value, { contains, guarded }));
+    const isGuarded = guarded === true || guarded?.has(name);
+    properties.set(name, assign(properties.get(name), change, rules, value, isGuarded, contains));
   }
   for (const [name, run] of written.runs) {
     properties.set(name, setRun(properties.get(name) ?? EMPTY_REGISTER, run));
@@ -65,20 +86,21 @@ function assign(
   { origin, seq, ms, counter, seen }: Change,
   rules: RegionRules,
   value: Version["value"],
-  { contains, guarded }: Pick<Version, "contains" | "guarded"> = {},
+  guarded = false,
+  contains?: Version["contains"],
 ): Register {
-  const plain = { origin, seq, ms, counter, value };
-  const counted = contains === undefined ? plain : { ...plain, contains };
-  const version = guarded ? { ...counted, guarded } : counted;
+  const plain = guarded
+    ? { origin, seq, ms, counter, value, guarded }
+    : { origin, seq, ms, counter, value };
+  const version = contains === undefined ? plain : { ...plain, contains };
   return addVersion(register ?? EMPTY_REGISTER, version, seen, rules);
 }
 
-/**
- * Copies a map of CRDT registers, each of which holds the concurrent versions of one label or
- * property. An empty map, which every new entity has, bypasses the slow `Map` copy constructor.
- */
+/** A loop is faster than the `Map` copy constructor. */
 function copyOf(registers: Registers): Map<string, Register> {
-  return registers.size === 0 ? new Map() : new Map(registers);
+  const copy = new Map<string, Register>();
+  for (const [name, register] of registers) copy.set(name, register);
+  return copy;
 }
 
 /**
@@ -93,6 +115,7 @@ function withoutObserved(entity: Entity, change: Change, rules: RegionRules): En
     shape: drop(entity.shape),
     labels: pruneRegisters(entity.labels, drop),
     properties: pruneRegisters(entity.properties, drop),
+    intents: entity.intents && pruneRegisters(entity.intents, drop),
   };
 }
 

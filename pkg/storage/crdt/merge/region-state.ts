@@ -23,11 +23,16 @@ import {
 } from "../conflicts/conflict.js";
 import { ConflictResolver, type Image, type Strategy } from "../conflicts/conflict-resolver.js";
 import type { Change } from "./change.js";
-import { type Entity, emptyEntity, isEdgeKey, isNodeKey } from "./entity.js";
+import { type Entity, emptyEntity, isDetached, isEdgeKey, isNodeKey } from "./entity.js";
 import { CLOCK_START, type ClockReading, observe } from "./hlc.js";
 import { mergeEntity } from "./merge-change.js";
 import type { RegionRules } from "./rules.js";
-import { stableVector, withoutStableTombstones } from "./tombstone-gc.js";
+import {
+  type GcCriteria,
+  isStablyDeleted,
+  stableVector,
+  withoutStableTombstones,
+} from "./tombstone-gc.js";
 import { covers, type Dot, join, type VersionVector } from "./version-vector.js";
 import { type EntityWrite, makeChange } from "./write-change.js";
 
@@ -116,6 +121,10 @@ export class RegionState {
     for (const region of options.others) this.#known.set(region, new Map());
   }
 
+  get self(): RegionId {
+    return this.#options.self;
+  }
+
   get meta(): RegionMeta {
     this.#unshared.clear();
     return {
@@ -138,12 +147,14 @@ export class RegionState {
   /**
    * Applies a local write.
    * @param wallMs - the leader's wall clock, from the log entry
+   * @param resolves - the id of the conflict that an operator chose
    * @returns the change to send to the other regions
    */
   write(
     writes: readonly EntityWrite[],
     wallMs: number,
     how: ClosedConflict["how"] = "overwritten",
+    resolves?: string,
   ): Change {
     const { self } = this.#options;
     this.#clock = this.#rules.nextReading(this.#clock, wallMs);
@@ -154,6 +165,8 @@ export class RegionState {
       seen: this.#have,
       conflictResolver: this.conflictResolver,
       how,
+      resolves,
+      conflictsOf: (entity) => this.#fieldConflicts(entity),
       getEntity: (key) => this.#store.get(key),
     });
     this.#apply(change);
@@ -237,6 +250,7 @@ export class RegionState {
       (a, b) => Number(isEdgeKey(b.key)) - Number(isEdgeKey(a.key)),
     );
     for (const entity of edgesFirst) {
+      changed += this.#collectDetached(entity, retention);
       const left = withoutStableTombstones(entity, retention, () => this.#isReferenced(entity));
       if (left === entity) continue;
       this.#store.set(entity.key, left);
@@ -261,7 +275,7 @@ export class RegionState {
   }
 
   conflictsOf(entity: Entity): readonly Conflict[] {
-    const own = conflictsOf(entity, this.conflictResolver);
+    const own = this.#fieldConflicts(entity);
     if (!isEdgeKey(entity.key) || !this.conflictResolver.isAlive(entity)) return own;
     const { from, to } = this.conflictResolver.image(entity).shape as unknown as {
       from: string;
@@ -274,11 +288,49 @@ export class RegionState {
     return [...own, ...ends.filter((conflict) => conflict !== undefined)];
   }
 
+  #fieldConflicts(entity: Entity): readonly Conflict[] {
+    if (isDetached(entity) && this.image(entity.key) === undefined) return [];
+    return conflictsOf(entity, this.conflictResolver);
+  }
+
+  /**
+   * Collects the edges that were deleted with a node, once no conflict is left whose resolution could
+   * revive the node.
+   * @returns their number
+   */
+  #collectDetached(node: Entity, retention: GcCriteria): number {
+    if (!isNodeKey(node.key) || !isStablyDeleted(node, retention)) return 0;
+    const detached: string[] = [];
+    for (const edge of this.#store.edgesAt(node.key.slice(2))) {
+      if (!isStablyDeleted(edge, retention)) return 0;
+      if (isDetached(edge)) detached.push(edge.key);
+    }
+    for (const key of detached) this.#store.set(key, undefined);
+    return detached.length;
+  }
+
+  /**
+   * A change that creates a node again deletes the node's detached edges. Any that it had observed and
+   * does not name have been collected in its region, and must not return with the node here.
+   */
+  #dropCollectedEdges(nodeId: string, change: Change): void {
+    for (const edge of [...this.#store.edgesAt(nodeId)]) {
+      const isObserved = edge.existence.versions.every((one) =>
+        this.#rules.knew(change.seen, change, one),
+      );
+      if (isObserved && isDetached(edge)) this.#store.set(edge.key, undefined);
+    }
+  }
+
   #apply(change: Change): void {
+    const recreated: string[] = [];
     for (const written of change.entities) {
       const entity = this.#store.get(written.key) ?? emptyEntity(written.key);
       this.#store.set(written.key, mergeEntity(entity, change, written, this.#rules));
+      if (written.fresh && entity.existence.versions.length > 0 && isNodeKey(written.key))
+        recreated.push(written.key.slice(2));
     }
+    for (const nodeId of recreated) this.#dropCollectedEdges(nodeId, change);
     this.#closed.add(change);
     this.#have = this.#withDot(this.#have, change);
   }

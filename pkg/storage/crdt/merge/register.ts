@@ -1,5 +1,6 @@
 import type { JsonValue, RegionId } from "../../../base/index.js";
 import { canonicalText } from "../../canonical.js";
+import { wholeNumberOf } from "../../graph/write-intent.js";
 import type { ClockReading } from "./hlc.js";
 import type { RegionRules } from "./rules.js";
 import type { Dot, VersionVector } from "./version-vector.js";
@@ -15,7 +16,10 @@ export interface Version extends Dot, ClockReading {
    * already includes, so that it is not added again.
    */
   readonly contains?: readonly CounterRun[] | undefined;
-  /** For a property: the value was computed from an earlier version of the entity. */
+  /**
+   * For a property: the value was computed from an earlier version of the entity. For a label: see
+   * `EntityChange.rankedLabels`.
+   */
   readonly guarded?: true | undefined;
 }
 
@@ -27,6 +31,10 @@ export interface Version extends Dot, ClockReading {
 export interface CounterRun extends Dot, ClockReading {
   readonly since: number;
   readonly total: number;
+  /** The value that the latest increment produced in its region. Absent below format level 8. */
+  readonly result?: JsonValue | undefined;
+  /** With `result`: the sequence number of the latest increment of an absent property, or 0. */
+  readonly createdAt?: number | undefined;
 }
 
 /**
@@ -50,7 +58,9 @@ export function addVersion(
 ): Register {
   if (register.versions.length === 0 && register.runs === undefined) return { versions: [version] };
   const kept = register.versions.filter((other) => !rules.knew(seen, version, other));
-  const known = (register.runs ?? []).filter((run) => rules.knew(seen, version, run));
+  if (register.runs === undefined)
+    return { versions: kept.length === 0 ? [version] : byOrigin([...kept, version]) };
+  const known = register.runs.filter((run) => rules.knew(seen, version, run));
   return { ...register, versions: byOrigin([...kept, containing(version, known)]) };
 }
 
@@ -112,7 +122,7 @@ export function missingRuns(
 
 /**
  * Returns the value that readers see if this version wins: its value (0 if absent) plus any
- * increments not yet included. A non-numeric value is returned unchanged.
+ * increments not yet included. It is a float if the value or an increment is.
  */
 export function effectiveValue(
   register: Register,
@@ -121,8 +131,32 @@ export function effectiveValue(
   const value = version?.value;
   const missing = missingRuns(register, version);
   if (missing.length === 0) return value;
-  if (value !== undefined && typeof value !== "number") return value;
-  return missing.reduce((sum, { total }) => sum + total, value ?? 0);
+  const base = baseOf(version, missing);
+  if (base === undefined) return value;
+  const sum = missing.reduce((sum, { total }) => sum + total, base);
+  const isFloat =
+    typeof value === "object" || missing.some(({ result }) => typeof result === "object");
+  return isFloat && Number.isSafeInteger(sum) ? { $float: sum } : sum;
+}
+
+/**
+ * Returns the number to which a version's missing increments are added, or undefined if they are lost:
+ * the version is not a number, or has removed the value that they incremented.
+ */
+export function baseOf(
+  version: Version | undefined,
+  missing: readonly CounterRun[],
+): number | undefined {
+  if (version === undefined) return 0;
+  const { value, contains } = version;
+  if (typeof value === "number") return value;
+  if (value !== undefined)
+    return missing.some(({ result }) => result !== undefined) ? wholeNumberOf(value) : undefined;
+  const isCreated = missing.some(
+    ({ origin, createdAt = Infinity }) =>
+      createdAt > (contains?.find((run) => run.origin === origin)?.seq ?? 0),
+  );
+  return isCreated ? 0 : undefined;
 }
 
 /** Whether the register's concurrent versions differ in value once increments are added. */
@@ -148,6 +182,6 @@ export function effectiveValueKey(register: Register, version: Version): string 
   return value === undefined ? "" : canonicalText(value);
 }
 
-function byOrigin<T extends { readonly origin: RegionId }>(items: T[]): T[] {
+export function byOrigin<T extends { readonly origin: RegionId }>(items: T[]): T[] {
   return items.sort((a, b) => (a.origin < b.origin ? -1 : 1));
 }

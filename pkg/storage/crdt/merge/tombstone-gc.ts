@@ -1,4 +1,4 @@
-import type { Entity } from "./entity.js";
+import { type Entity, isDetached } from "./entity.js";
 import { isContained, type Register } from "./register.js";
 import type { RegionRules } from "./rules.js";
 import { meet, type VersionVector } from "./version-vector.js";
@@ -39,12 +39,24 @@ export function withoutStableTombstones(
   retention: GcCriteria,
   isReferenced: () => boolean,
 ): Entity | undefined {
-  if (isCollectable(entity.existence, false, retention) && !isReferenced()) return undefined;
+  if (isStablyDeleted(entity, retention) && !isDetached(entity) && !isReferenced())
+    return undefined;
   const labels = retain(entity.labels, false, retention);
   const properties = retain(entity.properties, undefined, retention);
   if (labels.size === entity.labels.size && properties.size === entity.properties.size)
     return entity;
   return { ...entity, labels, properties };
+}
+
+/** Whether every version of the entity's existence deletes or detaches it, and can be collected. */
+export function isStablyDeleted(
+  { existence: { versions } }: Entity,
+  { stable, beforeMs, rules }: GcCriteria,
+): boolean {
+  return (
+    versions.length > 0 &&
+    versions.every((one) => one.value !== true && one.ms < beforeMs && rules.mayForget(stable, one))
+  );
 }
 
 function retain(

@@ -9,6 +9,10 @@ export interface Dot {
   readonly seq: number;
 }
 
+export function isSameDot(a: Dot, b: Dot): boolean {
+  return a.origin === b.origin && a.seq === b.seq;
+}
+
 export function covers(vector: VersionVector, dot: Dot): boolean {
   return (vector.get(dot.origin) ?? 0) >= dot.seq;
 }

@@ -1,28 +1,37 @@
 import { invariant, type JsonObject, type JsonValue } from "../../../base/index.js";
 import { canonicalText } from "../../canonical.js";
-import { type ClosedConflict, conflictsOf } from "../conflicts/conflict.js";
+import type { ClosedConflict, Conflict } from "../conflicts/conflict.js";
 import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.js";
 import type { Change, EntityChange, PropertyWrite } from "./change.js";
 import { type Entity, emptyEntity } from "./entity.js";
 import type { ClockReading } from "./hlc.js";
+import { Intent } from "./intents.js";
 import { type CounterRun, EMPTY_REGISTER, isContained, type Register } from "./register.js";
 import type { Dot, VersionVector } from "./version-vector.js";
 
-/** A local command's write to one entity. It lists only the fields that change. */
-export interface EntityWrite {
+/** A local command's write to one entity. It lists only the fields that are written. */
+export interface EntityWrite
+  extends Pick<
+    EntityChange,
+    "fresh" | "detached" | "keepsExistence" | "guarded" | "rankedLabels" | "intents"
+  > {
   readonly key: string;
   /** Whether the entity exists after the write; false deletes it. */
   readonly existence: boolean;
   /** Restores a deleted entity with its previous fields, instead of recreating it empty. */
   readonly revive?: boolean | undefined;
-  /** See `EntityChange.guarded`. */
-  readonly guarded?: true | undefined;
   readonly shape?: JsonValue | undefined;
   readonly labels?: ReadonlyMap<string, boolean> | undefined;
   /** The new property values by name. A value of undefined removes the property. */
   readonly properties?: ReadonlyMap<string, JsonValue | undefined> | undefined;
-  /** The integer to add to each named property. */
-  readonly increments?: ReadonlyMap<string, number> | undefined;
+  /** What to add to each named property. Below format level 8, only the integer is known. */
+  readonly increments?: ReadonlyMap<string, number | Increment> | undefined;
+}
+
+export interface Increment {
+  readonly by: number;
+  readonly result: JsonValue;
+  readonly wasAbsent: boolean;
 }
 
 /**
@@ -40,20 +49,22 @@ export function diffImages(
     if (!after.labels.includes(label)) labels.set(label, false);
   }
   for (const label of after.labels) if (!before?.labels.includes(label)) labels.set(label, true);
-  const isSame = (a: JsonValue | undefined, b: JsonValue | undefined): boolean =>
-    a === undefined || b === undefined ? a === b : canonicalText(a) === canonicalText(b);
   const old: JsonObject = before?.properties ?? {};
   const names = new Set([...Object.keys(old), ...Object.keys(after.properties)]);
   const properties = new Map<string, JsonValue | undefined>();
   for (const name of names) {
     const [was, is] = [own(old, name), own(after.properties, name)];
-    if (!isSame(was, is)) properties.set(name, is);
+    if (!isSameValue(was, is)) properties.set(name, is);
   }
-  const shape = isSame(before?.shape, after.shape) ? undefined : after.shape;
+  const shape = isSameValue(before?.shape, after.shape) ? undefined : after.shape;
   return { key, existence: true, labels, properties, ...(shape === undefined ? {} : { shape }) };
 }
 
-function own(properties: JsonObject, name: string): JsonValue | undefined {
+export function isSameValue(a: JsonValue | undefined, b: JsonValue | undefined): boolean {
+  return a === undefined || b === undefined ? a === b : canonicalText(a) === canonicalText(b);
+}
+
+export function own(properties: JsonObject, name: string): JsonValue | undefined {
   return Object.hasOwn(properties, name) ? properties[name] : undefined;
 }
 
@@ -63,6 +74,9 @@ export interface WriteContext {
   readonly seen: VersionVector;
   readonly conflictResolver: ConflictResolver;
   readonly how: ClosedConflict["how"];
+  /** The id of the conflict that an operator is resolving. */
+  readonly resolves: string | undefined;
+  conflictsOf(entity: Entity): readonly Conflict[];
   getEntity(key: string): Entity | undefined;
 }
 
@@ -71,10 +85,13 @@ export interface WriteContext {
  */
 export function makeChange(writes: readonly EntityWrite[], context: WriteContext): Change {
   const closed: ClosedConflict[] = [];
+  const { how, resolves } = context;
   const entities = writes.map((write) => {
     const entity = context.getEntity(write.key) ?? emptyEntity(write.key);
-    for (const conflict of conflictsOf(entity, context.conflictResolver)) {
-      if (closesConflict(write, conflict.field)) closed.push({ ...conflict, how: context.how });
+    for (const conflict of context.conflictsOf(entity)) {
+      if (!closesConflict(write, conflict.field)) continue;
+      const isRelated = resolves !== undefined && resolves !== conflict.id;
+      closed.push(isRelated ? { ...conflict, how, resolvedWith: resolves } : { ...conflict, how });
     }
     return toEntityChange(write, entity, context);
   });
@@ -83,20 +100,22 @@ export function makeChange(writes: readonly EntityWrite[], context: WriteContext
   return { origin: dot.origin, seq: dot.seq, ms, counter, seen, entities, closed };
 }
 
-/**
- * Whether the write resolves a conflict on `field`. Any write resolves an update-delete conflict
- * (field `life`), and a delete resolves all conflicts of the entity.
- */
+/** Whether the write ends a conflict on `field`. A delete ends all conflicts of the entity. */
 function closesConflict(write: EntityWrite, field: string): boolean {
-  if (!write.existence || field === "life") return true;
+  if (!write.existence) return true;
+  if (field === "life") return write.keepsExistence !== true;
+  if (field === "merge") return write.intents?.some(([name]) => name === Intent.merge) ?? false;
+  if (field.startsWith("label:")) return write.labels?.has(field.slice("label:".length)) ?? false;
   if (field === "shape") return write.shape !== undefined;
   return write.properties?.has(field.slice("property:".length)) ?? false;
 }
 
 function toEntityChange(write: EntityWrite, entity: Entity, context: WriteContext): EntityChange {
   const { key, existence } = write;
-  if (!existence) return { key, existence, labels: [], properties: [], runs: [] };
-  const fresh = write.revive !== true && !context.conflictResolver.isAlive(entity);
+  if (!existence)
+    return { key, existence, detached: write.detached, labels: [], properties: [], runs: [] };
+  const fresh =
+    write.fresh === true || (write.revive !== true && !context.conflictResolver.isAlive(entity));
   const properties: PropertyWrite[] = [];
   for (const [name, value] of write.properties ?? []) {
     const contains = entity.properties.get(name)?.runs;
@@ -109,9 +128,13 @@ function toEntityChange(write: EntityWrite, entity: Entity, context: WriteContex
   return {
     key,
     existence,
-    ...(fresh ? { fresh } : {}),
-    ...(write.guarded ? { guarded: write.guarded } : {}),
-    ...(write.shape === undefined ? {} : { shape: write.shape }),
+    fresh: fresh || undefined,
+    detached: undefined,
+    keepsExistence: write.keepsExistence,
+    guarded: write.guarded,
+    rankedLabels: write.rankedLabels,
+    intents: write.intents,
+    shape: write.shape,
     labels: [...(write.labels ?? [])],
     properties,
     runs,
@@ -129,12 +152,17 @@ function cancelEarlierRuns(entity: Entity, write: EntityWrite): PropertyWrite[] 
 }
 
 /**
- * Adds `by` to this region's running total of increments for a counter property, and returns the
+ * Adds to this region's running total of increments for a counter property, and returns the
  * new total. If every concurrently assigned value of the property already includes the old total,
  * the total restarts from zero. Otherwise a region that has garbage-collected the old total would
  * count those increments twice.
  */
-function advanceRun(register: Register, by: number, { dot, reading }: WriteContext): CounterRun {
+function advanceRun(
+  register: Register,
+  increment: number | Increment,
+  { dot, reading }: WriteContext,
+): CounterRun {
+  const by = typeof increment === "number" ? increment : increment.by;
   invariant(Number.isSafeInteger(by), "an increment is a safe integer");
   const { origin, seq } = dot;
   const run = register.runs?.find((known) => known.origin === origin);
@@ -142,6 +170,11 @@ function advanceRun(register: Register, by: number, { dot, reading }: WriteConte
     run === undefined ||
     (register.versions.length > 0 &&
       register.versions.every((version) => isContained(run, version)));
-  if (isFinished) return { origin, seq, ...reading, since: seq, total: by };
-  return { origin, seq, ...reading, since: run.since, total: run.total + by };
+  const { ms, counter } = reading;
+  const since = isFinished ? seq : run.since;
+  const total = isFinished ? by : run.total + by;
+  if (typeof increment === "number") return { origin, seq, ms, counter, since, total };
+  const createdBefore = isFinished ? 0 : (run.createdAt ?? run.seq);
+  const createdAt = increment.wasAbsent ? seq : createdBefore;
+  return { origin, seq, ms, counter, since, total, result: increment.result, createdAt };
 }

@@ -1,0 +1,73 @@
+import type { Entity } from "./entity.js";
+import { byOrigin, type Register, type Version } from "./register.js";
+import { type Dot, isSameDot } from "./version-vector.js";
+
+/** The names in `Entity.intents`. They are stored with most entities, and therefore short. */
+export const Intent = {
+  /** The write replaced all properties. */
+  properties: "p",
+  /** The write replaced all labels. */
+  labels: "l",
+  /** The write created an edge whose direction does not matter to it. */
+  undirected: "u",
+  /** A MERGE created the entity. The value names what its ON CREATE wrote. */
+  merge: "m",
+} as const;
+
+type Registers = ReadonlyMap<string, Register>;
+
+/** Whether concurrent writes have the same intent, so that it can affect the merged entity. */
+export function hasConcurrentIntents({ intents }: Entity): boolean {
+  if (intents === undefined) return false;
+  for (const { versions } of intents.values()) if (versions.length > 1) return true;
+  return false;
+}
+
+/**
+ * Adds the removals that concurrent replacements imply: each removes the fields that only the others
+ * have. They are not stored, because a writer cannot name fields that it has not seen.
+ */
+export function withImpliedRemovals(entity: Entity): Entity {
+  if (!hasConcurrentIntents(entity)) return entity;
+  const replacements = (name: string): readonly Version[] =>
+    entity.intents?.get(name)?.versions ?? [];
+  return {
+    ...entity,
+    labels: withRemovals(entity.labels, replacements(Intent.labels), {
+      value: false,
+      guarded: true,
+    }),
+    properties: withRemovals(entity.properties, replacements(Intent.properties), {
+      value: undefined,
+    }),
+  };
+}
+
+function withRemovals(
+  registers: Registers,
+  replacements: readonly Version[],
+  removal: Pick<Version, "value" | "guarded">,
+): Registers {
+  if (replacements.length < 2) return registers;
+  const all = new Map(registers);
+  for (const [name, register] of registers) {
+    const { versions } = register;
+    const present = versions.find(({ value }) => value !== removal.value);
+    if (present === undefined || !versions.every((one) => hasDot(replacements, one))) continue;
+    const implied = replacements
+      .filter((one) => !hasDot(versions, one))
+      .map((one) => ({ ...one, ...removal, contains: present.contains }));
+    all.set(name, { ...register, versions: byOrigin([...versions, ...implied]) });
+  }
+  return all;
+}
+
+/** Whether every version of an edge's endpoints comes from an undirected MERGE. */
+export function isUndirected({ shape, intents }: Entity): boolean {
+  const undirected = intents?.get(Intent.undirected)?.versions;
+  return undirected !== undefined && shape.versions.every((one) => hasDot(undirected, one));
+}
+
+function hasDot(versions: readonly Dot[], dot: Dot): boolean {
+  return versions.some((one) => isSameDot(one, dot));
+}
