@@ -1,9 +1,10 @@
-/** usage: bench standalone | raft | ha | regions | wal | storage | transport | sizes | statements | queries | fulltext | vectors | backup | transfer | console | users; BENCH_SECONDS sets the length of a case */
+/** usage: bench standalone | raft | ha | regions | region-cpu | wal | storage | transport | sizes | statements | queries | fulltext | vectors | backup | transfer | console | users; BENCH_SECONDS sets the length of a case */
 const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>> = {
   standalone: () => import("./standalone.js"),
   raft: () => import("./raft.js"),
   ha: () => import("./ha.js"),
   regions: () => import("./regions.js"),
+  "region-cpu": () => import("./region-cpu.js"),
   wal: () => import("./wal.js"),
   storage: () => import("./storage.js"),
   transport: () => import("./transport.js"),

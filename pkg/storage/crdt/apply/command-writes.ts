@@ -5,7 +5,8 @@
 
 import type { Operation } from "../../graph/graph.js";
 import type { WriteSet } from "../../graph/write-set.js";
-import { type Entity, endpointsOf, isDetached, isEdgeKey } from "../merge/entity.js";
+import { REGION_LIMITS } from "../limits.js";
+import { type Entity, endpointsOf, isDetached, isEdgeKey, isNodeKey } from "../merge/entity.js";
 import type { EntityWrite } from "../merge/write-change.js";
 import { toUpdate } from "./entity-update.js";
 import { edgeImage, nodeImage } from "./entity-writes.js";
@@ -42,7 +43,35 @@ export function toCommandWrites(
       if (write !== undefined) writes.set(edge.key, write);
     }
   }
-  return [...writes.values()];
+  const all: EntityWrite[] = [];
+  for (const write of writes.values()) {
+    const { key } = write;
+    const wasVisible = (isEdgeKey(key) ? writeSet.edges : writeSet.nodes).get(key.slice(2))?.before;
+    all.push(wasVisible ? write : withEndpointConflicts(write, session));
+  }
+  return all;
+}
+
+/** A write of a hidden edge, or of the deleted node that hides it, ends their conflict. */
+export function withEndpointConflicts(
+  write: EntityWrite,
+  { state, entities }: Session,
+): EntityWrite {
+  const { key, existence } = write;
+  const entity = entities.get(key);
+  if (entity === undefined) return write;
+  if (isEdgeKey(key)) {
+    if (existence && write.shape === undefined) return write;
+    return {
+      ...write,
+      endpointConflicts: state.conflictsOf(entity).filter(({ kind }) => kind === "edge_end"),
+    };
+  }
+  if (!existence || !isNodeKey(key) || state.conflictResolver.isAlive(entity)) return write;
+  const id = key.slice(2);
+  const conflicts = [...entities.edgesAt(id)].flatMap((edge) => state.conflictsOf(edge));
+  const ended = conflicts.filter(({ field }) => field === `end:${id}`);
+  return { ...write, endpointConflicts: ended.slice(0, REGION_LIMITS.closedConflictsMax) };
 }
 
 function addEdgeDeletions(

@@ -1,5 +1,6 @@
 import type { JsonValue, RegionId } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
+import { isFeatureEnabled } from "../../apply/format-level.js";
 import type { Counts } from "../../apply/state-engine.js";
 import type { RegionOperation } from "../codec/region-commands.js";
 import type { Region } from "../codec/region-record.js";
@@ -213,7 +214,8 @@ function collectTombstones(
   const limit = REGION_LIMITS.forgetMax;
   const session = context.open(context.region, { after, limit });
   const scanned = [...session.entities.withTombstones()].map(({ key }) => key);
-  const forgotten = session.state.collectTombstones(beforeMs);
+  const keepsConflicts = isFeatureEnabled("writeIntents", context.level);
+  const forgotten = session.state.collectTombstones(beforeMs, keepsConflicts);
   const next = scanned.length < limit ? null : (scanned.at(-1) as string);
   const region = forgotten > 0 ? withCollected(context.region) : undefined;
   return { ...session, changes: [], region, value: { op: "forget", forgotten, next } };

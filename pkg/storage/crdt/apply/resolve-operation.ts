@@ -9,7 +9,7 @@ import { missingRuns } from "../merge/register.js";
 import { isSameDot } from "../merge/version-vector.js";
 import type { EntityWrite } from "../merge/write-change.js";
 import { type CommandResult, encodeLocalChange } from "./command-result.js";
-import { detach, hasEnd } from "./command-writes.js";
+import { detach, hasEnd, withEndpointConflicts } from "./command-writes.js";
 import { keepsExistence } from "./entity-update.js";
 import type { Session } from "./materialize.js";
 
@@ -43,7 +43,17 @@ export function resolve(
       `"${write.key}" is deleted for now; first resolve whether it is`,
     );
   const change = isFeatureEnabled("writeIntents", level)
-    ? state.write(wholeSide(write, conflict, choice, session), wallMs, "resolved", id)
+    ? state.write(
+        wholeSide(
+          conflict.kind === "value" ? write : withEndpointConflicts(write, session),
+          conflict,
+          choice,
+          session,
+        ),
+        wallMs,
+        "resolved",
+        id,
+      )
     : state.write([write], wallMs, "resolved");
   const changes = [encodeLocalChange(change, level)];
   return { ...session, changes, value: { op: "resolve", id, outcome: "updated" } };

@@ -242,9 +242,9 @@ export class RegionState {
    * Collects causally stable tombstones older than `beforeMs`.
    * @returns the number of entities changed
    */
-  collectTombstones(beforeMs: number): number {
+  collectTombstones(beforeMs: number, keepsConflicts = true): number {
     const stable = stableVector(this.#have, this.#known, NO_REGIONS);
-    const retention = { stable, beforeMs, rules: this.#rules };
+    const retention = { stable, beforeMs, rules: this.#rules, keepsConflicts };
     let changed = 0;
     const edgesFirst = [...this.#store.withTombstones()].sort(
       (a, b) => Number(isEdgeKey(b.key)) - Number(isEdgeKey(a.key)),

@@ -1,5 +1,5 @@
 import { type Entity, isDetached } from "./entity.js";
-import { isContained, type Register } from "./register.js";
+import { isConflicted, isContained, type Register } from "./register.js";
 import type { RegionRules } from "./rules.js";
 import { meet, type VersionVector } from "./version-vector.js";
 
@@ -13,6 +13,8 @@ export interface GcCriteria {
   /** Only tombstones whose hybrid logical clock timestamp is before this time are collected. */
   readonly beforeMs: number;
   readonly rules: RegionRules;
+  /** Keeps removals that conflict with each other. Format levels below 8 collect them. */
+  readonly keepsConflicts: boolean;
 }
 
 /**
@@ -75,11 +77,13 @@ function retain(
  * @param tombstone - the value that denotes a deletion in this field
  */
 function isCollectable(
-  { versions, runs }: Register,
+  register: Register,
   tombstone: false | undefined,
-  { stable, beforeMs, rules }: GcCriteria,
+  { stable, beforeMs, rules, keepsConflicts }: GcCriteria,
 ): boolean {
+  const { versions, runs } = register;
   if (versions.length === 0) return false;
+  if (keepsConflicts && tombstone === undefined && isConflicted(register)) return false;
   return versions.every(
     (version) =>
       version.value === tombstone &&

@@ -20,6 +20,8 @@ export interface EntityWrite
   readonly existence: boolean;
   /** Restores a deleted entity with its previous fields, instead of recreating it empty. */
   readonly revive?: boolean | undefined;
+  /** The conflicts between an edge and its deleted endpoint that the write ends. */
+  readonly endpointConflicts?: readonly Conflict[] | undefined;
   readonly shape?: JsonValue | undefined;
   readonly labels?: ReadonlyMap<string, boolean> | undefined;
   /** The new property values by name. A value of undefined removes the property. */
@@ -93,6 +95,7 @@ export function makeChange(writes: readonly EntityWrite[], context: WriteContext
       const isRelated = resolves !== undefined && resolves !== conflict.id;
       closed.push(isRelated ? { ...conflict, how, resolvedWith: resolves } : { ...conflict, how });
     }
+    for (const conflict of write.endpointConflicts ?? []) closed.push({ ...conflict, how });
     return toEntityChange(write, entity, context);
   });
   const { dot, reading, seen } = context;

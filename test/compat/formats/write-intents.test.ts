@@ -1,0 +1,44 @@
+import { it } from "vitest";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
+import { exchange, openRegions, type Region } from "../../simulation/regions-serial/region.js";
+import { type Cases, expectFixture } from "./fixture.js";
+
+const STATEMENTS = {
+  counter:
+    "MERGE (a:Z:A {k: 1.0}) ON CREATE SET a.n = 5 ON MATCH SET a.m = 1 SET a.n = a.n + 1.0, a.c = a.k",
+  path: "MATCH (a:A) MERGE (a)-[:R]-(:B)",
+  unchanged: "MATCH (a:A) SET a.c = a.c, a.d = 1, a:A REMOVE a:Z",
+  replacement: "MATCH (b:B) SET b = {x: 1, y: 1}",
+};
+
+it("format level 8 pins MERGE ids, write intents, their changes and their metadata", () => {
+  const regions = openRegions(2, "manual");
+  const [eu, us] = regions as [Region, Region];
+  for (const region of regions) region.store.rules.level = 8;
+  const cases: Cases = {};
+  const record = (name: string, body: () => unknown): void => {
+    const seq = eu.meta.have.get(eu.name) ?? 0;
+    cases[`${name} operations`] = JSON.stringify(body() ?? []);
+    cases[`${name} change`] = eu.changesAfter(seq).join();
+    exchange(regions);
+    const rows = us.connection
+      .prepare("SELECT * FROM region_things ORDER BY key")
+      .raw()
+      .all() as string[][];
+    cases[`${name} metadata`] = rows.map(([key, text]) => `${key} ${text}`).join(" ");
+  };
+  for (const [name, cypher] of Object.entries(STATEMENTS))
+    record(name, () => eu.execute({ cypher }));
+  us.wallMs += 100;
+  us.execute({ cypher: "MATCH (a:A), (b:B) SET a.e = 1, b.x = 2, b.y = 2" });
+  record("detach", () =>
+    eu.execute({ cypher: "MATCH (a:A), (b:B) SET b.x = 3, b.y = 3 DETACH DELETE a" }),
+  );
+  record("update in conflict", () => eu.execute({ cypher: "MATCH (a:A) SET a.e = 2" }));
+  record("resolution", () =>
+    eu.resolve(eu.conflicts().find(({ kind }) => kind === "value") as Conflict, "eu"),
+  );
+  record("put", () => eu.execute({ operations: [{ op: "put_node", id: "p", labels: ["P"] }] }));
+  for (const region of regions) region.connection.close();
+  expectFixture("region-write-intents", cases);
+});

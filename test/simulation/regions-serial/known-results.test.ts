@@ -1,0 +1,184 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import type { StrategyName } from "../../../pkg/storage/crdt/codec/region-settings.js";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
+import { validateOperations } from "../../../pkg/storage/graph/validate.js";
+import type { Operation } from "../../../pkg/storage/index.js";
+import { converged } from "./oracle.js";
+import { STRATEGIES } from "./program.js";
+import { exchange, openRegions, type Region } from "./region.js";
+import { SETUP } from "./statements.js";
+
+const A = "MATCH (a) WHERE elementId(a) = 'a'";
+const AB = `${A} MATCH (b) WHERE elementId(b) = 'b'`;
+type Write = string | Operation;
+
+/** Two regions with the path a -r-> b -s-> c. The clock of `us` is ahead. */
+function open(strategy: StrategyName = "last_write_wins") {
+  const regions = openRegions(2, strategy);
+  const [eu, us] = regions as [Region, Region];
+  onTestFinished(() => {
+    for (const region of regions) region.connection.close();
+  });
+  for (const request of SETUP) eu.execute(request);
+  exchange(regions);
+  const execute = (region: Region, writes: readonly Write[]): void => {
+    region.wallMs = Math.max(eu.wallMs, us.wallMs) + 10;
+    for (const one of writes)
+      expect(
+        region.execute(typeof one === "string" ? { cypher: one } : { operations: [one] }),
+      ).not.toEqual([]);
+  };
+  /** Writes during a partition, and heals it. */
+  const race = (inEu: readonly Write[] = [], inUs: readonly Write[] = []) => {
+    execute(eu, inEu);
+    execute(us, inUs);
+    exchange(regions, true);
+    const { facts, open, ended } = converged(regions);
+    return {
+      facts: Object.fromEntries(facts),
+      open,
+      ended,
+      fields: open.map(({ field }) => field),
+    };
+  };
+  return { eu, us, race };
+}
+
+describe.each(STRATEGIES)("%s", (strategy) => {
+  it("MR-57 each user gets a cart, and an undirected relationship is created once", () => {
+    const { facts, fields } = open(strategy).race(
+      [`${AB} MERGE (a)-[:HAS]->(:Cart) MERGE (a)-[:FRIEND]-(b)`],
+      [`${AB} MERGE (b)-[:HAS]->(:Cart) MERGE (b)-[:FRIEND]-(a)`],
+    );
+    expect(facts).toMatchObject({ "Cart #": "Cart(a)=true Cart(b)=true", "FRIEND #": "a>b=true" });
+    expect(fields).toEqual([]);
+  });
+
+  it.each([
+    ["SET p.n = coalesce(p.n, 0) + 10", 60],
+    ["ON CREATE SET p.n = 1 ON MATCH SET p.n = p.n + 1", 6],
+    ["ON CREATE SET p.n = 100 SET p.n = p.n - 1.0", 94],
+  ])("MR-6 MR-57 a counter that MERGE creates adds up: %s", (set, total) => {
+    const writes = Array<string>(3).fill(`MERGE (p:Page) ${set}`);
+    expect(open(strategy).race(writes, writes)).toMatchObject({
+      facts: { "Page n": `Page()=${total}` },
+      fields: [],
+    });
+  });
+
+  it.each([
+    ["eu", "eu"],
+    ["eu", "us"],
+    ["us", "eu"],
+    ["us", "us"],
+  ])(
+    "MR-58 relationships share the outcome of a deletion in %s, resolved for %s",
+    (deleter, kept) => {
+      const { eu, race } = open(strategy);
+      const writes = [[`${A} DETACH DELETE a`], [`${A} SET a.seen = 1`]];
+      const {
+        facts,
+        fields,
+        open: conflicts,
+      } = race(...(deleter === "eu" ? writes : writes.reverse()));
+      expect(fields).toEqual(["life"]);
+      expect("r #" in facts).toBe("a #" in facts);
+      eu.collect();
+      eu.resolve(conflicts[0] as Conflict, kept);
+      const after = race();
+      expect(after.fields).toEqual([]);
+      expect([after.facts["a seen"], after.facts["r x"]]).toEqual(
+        kept === deleter ? [undefined, undefined] : ["a=1", "a>b=1"],
+      );
+    },
+  );
+});
+
+it("MR-6 a sum is a float if any region added a float", () => {
+  const { eu, us, race } = open();
+  race([`${A} SET a.x = a.x + 1.0, a.y = a.y + 1`], [`${A} SET a.x = a.x + 1, a.y = a.y + 1`]);
+  for (const region of [eu, us])
+    expect(region.read((source) => source.node("a")?.properties)).toBe('{"x":{"$float":3},"y":3}');
+});
+
+it("MR-6 an increment of a concurrently removed property is listed with its result", () => {
+  const { eu, race } = open();
+  const { facts, open: conflicts } = race([`${A} REMOVE a.x`], [`${A} SET a.x = a.x + 5`]);
+  expect(facts["a x"]).toBeUndefined();
+  eu.resolve(conflicts[0] as Conflict, "us");
+  expect(race()).toMatchObject({ facts: { "a x": "a=6" }, fields: [] });
+});
+
+it.each<[string, (x: number, y: number) => Write]>([
+  ["SET", (x, y) => `${A} SET a.x = ${x}, a.y = ${y}`],
+  ["patch", (x, y) => ({ op: "patch_node", id: "a", properties: { x, y } })],
+  ["put", (x, y) => ({ op: "put_node", id: "a", properties: { x, y } })],
+])("MR-59 values of one %s win, lose and are restored together", (_, assign) => {
+  const { us, race } = open("manual");
+  const { facts, open: conflicts } = race([assign(1, 2)], [assign(2, 1)]);
+  const [x, y] = conflicts as [Conflict, Conflict];
+  expect(facts).toMatchObject({ "a x": "a=2", "a y": "a=1" });
+  us.resolve(x, "eu");
+  expect(race()).toMatchObject({ facts: { "a x": "a=1", "a y": "a=2" }, fields: [] });
+  us.resolve(y, "us");
+  expect(race().facts).toMatchObject({ "a x": "a=1", "a y": "a=1" });
+  expect(() => us.resolve(y, "eu")).toThrow("NOT_FOUND");
+
+  expect(race([assign(3, 3)], [assign(4, 4)]).fields).toHaveLength(2);
+  expect(race([assign(4, 4)]).fields).toEqual([]);
+});
+
+it("MR-59 under manual, neither an update nor another resolution ends a deletion conflict", () => {
+  const { eu, race } = open("manual");
+  const [life, x] = race([`${A} SET a.x = 5`, `${A} DETACH DELETE a`], [`${A} SET a.x = 6`]).open;
+  eu.resolve(x as Conflict, "us");
+  expect(race([`${A} SET a.y = 2`]).open.map(({ id }) => id)).toEqual([life?.id]);
+});
+
+it.each(["eu", "us"] as const)(
+  "MR-58 a node that is created again has no relationships, although only %s has collected them",
+  (name) => {
+    const pair = open();
+    pair.race([`${A} DETACH DELETE a`]);
+    pair[name].collect();
+    expect(pair[name].read((source) => source.hasRegionHistory("edge", "r"))).toBe(false);
+    expect(pair.race([{ op: "put_node", id: "a" }]).facts["r #"]).toBeUndefined();
+  },
+);
+
+it("MR-13 MR-58 keeping a new relationship restores its deleted node with the old ones", () => {
+  const { eu, us, race } = open();
+  const [conflict] = race([`${A} DETACH DELETE a`], [`${AB} CREATE (a)-[:LIKES]->(b)`]).open;
+  eu.collect();
+  us.resolve(conflict as Conflict, "us");
+  expect(race()).toMatchObject({
+    facts: { "r #": "a>b=true", "LIKES #": "a>b=true" },
+    fields: [],
+    ended: [{ id: conflict?.id }],
+  });
+});
+
+it("MR-14 garbage collection keeps two removals that conflict", () => {
+  const { eu, race } = open();
+  race([`${A} REMOVE a.x`], [`${A} REMOVE a.x`]);
+  eu.collect();
+  expect(race().fields).toEqual(["property:x"]);
+});
+
+it("MR-57 an ON MATCH that ran in neither region is listed until it is resolved", () => {
+  const { eu, race } = open();
+  const writes = ["MERGE (p:Page) ON MATCH SET p.again = true"];
+  const { fields, open: conflicts } = race(writes, writes);
+  expect(fields).toEqual(["merge"]);
+  eu.resolve(conflicts[0] as Conflict, "eu");
+  expect(race().fields).toEqual([]);
+});
+
+it("refuses a malformed intent, and any below format level 8", () => {
+  const validate = (intent: unknown, level: number) => () =>
+    validateOperations([{ op: "touch_node", id: "a", intent }], level);
+  expect(validate({ assigned: ["x"] }, 8)).not.toThrow();
+  expect(validate({ assigned: ["x"] }, 7)).toThrow("is not a field of touch_node");
+  for (const intent of [null, [], { other: true }, { assigned: [1] }, { increments: [["x", "1"]] }])
+    expect(validate(intent, 8)).toThrow("is not a valid write intent");
+});
