@@ -61,7 +61,11 @@ export const EXCEPTIONS = {
       ? common(one.increments, writesOf(other))
       : [],
   phantom: (one, other) =>
-    union(common(one.merges, other.creates), common(one.scans, union(other.creates, other.merges))),
+    union(
+      common(one.merges, other.creates),
+      common(one.misses, writesOf(other)),
+      common(one.scans, union(other.creates, other.merges)),
+    ),
   "collected id": (one, other, { hasCollected, executed }) => {
     const deleted = executed.flatMap(({ statement }) => statement.deletes ?? []);
     return hasCollected &&

@@ -182,3 +182,10 @@ it("refuses a malformed intent, and any below format level 8", () => {
   for (const intent of [null, [], { other: true }, { assigned: [1] }, { increments: [["x", "1"]] }])
     expect(validate(intent, 8)).toThrow("is not a valid write intent");
 });
+
+it("MR-54 a region below format level 8 refuses a change that it would merge differently", () => {
+  const { eu, us } = open();
+  us.store.rules.level = 7;
+  eu.execute({ cypher: `${A} DETACH DELETE a` });
+  expect(() => us.pull(eu)).toThrow("INVALID");
+});

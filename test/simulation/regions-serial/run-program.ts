@@ -5,7 +5,7 @@ import { subjectOf } from "./facts.js";
 import type { Program } from "./program.js";
 import { exchange, type Region } from "./region.js";
 import type { PlantedBug } from "./replica.js";
-import { SETUP } from "./statements.js";
+import { SETUP, type Statement } from "./statements.js";
 
 const START_MS = 2_000_000;
 
@@ -32,10 +32,17 @@ export function runProgram(program: Program, regions: readonly Region[], bug: Pl
     const written = region.execute(step.statement, bug);
     operations.push(...written);
     const seq = (meta.have.get(origin) ?? 0) + 1;
-    if (written.length > 0) executed.push({ statement: step.statement, after, origin, seq });
+    if (written.length > 0)
+      executed.push({ statement: withMisses(step.statement, written), after, origin, seq });
   }
   exchange(regions);
   return { executed, hasCollected, ...namesOf(operations) };
+}
+
+function withMisses(statement: Statement, written: readonly Operation[]): Statement {
+  const text = JSON.stringify(written);
+  const misses = statement.increments?.filter((fact) => !text.includes(`"${fact.split(" ")[1]}"`));
+  return { ...statement, misses: misses ?? [] };
 }
 
 function namesOf(operations: readonly Operation[]): Pick<History, "subjects" | "attached"> {

@@ -15,6 +15,8 @@ export interface Footprint {
   readonly reads?: readonly string[];
   /** Subjects of which it writes every entity that it finds. */
   readonly scans?: readonly string[];
+  /** Properties that it found absent, and therefore did not increment. */
+  readonly misses?: readonly string[];
   /** Nodes that it needs and does not write. */
   readonly binds?: readonly string[];
 }

@@ -29,6 +29,8 @@ export interface CommandOptions {
   readonly steps: number;
   /** Regions begin at format level 2, reach level 3 one by one, and change their schema. */
   readonly hasSchema?: boolean | undefined;
+  /** Regions begin at format level 7, and reach level 8 one by one. */
+  readonly hasIntents?: boolean | undefined;
   readonly rules?: Partial<RegionRules> | undefined;
 }
 
@@ -83,6 +85,7 @@ export class CommandSimulation {
       this.#regions.push(region);
       this.#configure(region);
       if (options.hasSchema) this.#raise(region, 2);
+      if (options.hasIntents) this.#raise(region, 7);
     }
   }
 
@@ -95,6 +98,8 @@ export class CommandSimulation {
       if (step === admitsAt + 5 && admitsAt >= 0) this.#seedRegion();
       this.#step();
       if (this.#options.hasSchema) this.#schemaStep();
+      if (this.#options.hasIntents && this.#random.chance(1, 10))
+        this.#raise(this.#random.pick(this.#regions), 8);
     }
     this.#end();
     return [...this.#found, ...this.#differences()];
@@ -300,6 +305,9 @@ export class CommandSimulation {
   }
 
   #receive(from: SimRegion, to: SimRegion, texts: readonly string[]): void {
+    // MR-54: a region reaches the sender's level before it gets changes.
+    if (this.#options.hasIntents && to.machine.level < from.machine.level)
+      this.#raise(to, from.machine.level);
     const contains = this.#regionOf(from).meta.have;
     const upTo = contains.get(from.id) ?? 0;
     const result = this.#run(to, { op: "receive", from: from.id, upTo, contains, texts });

@@ -23,6 +23,13 @@ describe.each(STRATEGIES)("%s", (strategy) => {
     }
   }, 36_000_000);
 
+  it("MR-8 MR-58 regions converge across the upgrade to write intents", () => {
+    for (let run = FROM; run < FROM + RUNS / 2; run += 1) {
+      const options = optionsOf(`intents/${strategy}/${run}`, { strategy, hasIntents: true });
+      expect(new CommandSimulation(options).run(), options.seed).toEqual([]);
+    }
+  }, 36_000_000);
+
   it("MR-26 MR-27 MR-28 MR-29 indexes, constraints and their violations converge, across an upgrade", () => {
     for (let run = FROM; run < FROM + RUNS / 4; run += 1) {
       const options = optionsOf(`schema/${strategy}/${run}`, { strategy, hasSchema: true });

@@ -43,24 +43,33 @@ export function resolve(
       `"${write.key}" is deleted for now; first resolve whether it is`,
     );
   const change = isFeatureEnabled("writeIntents", level)
-    ? state.write(
-        wholeSide(
-          conflict.kind === "value" ? write : withEndpointConflicts(write, session),
-          conflict,
-          choice,
-          session,
-        ),
-        wallMs,
-        "resolved",
-        id,
-      )
+    ? state.write(wholeSide(write, conflict, choice, session), wallMs, "resolved", id)
     : state.write([write], wallMs, "resolved");
   const changes = [encodeLocalChange(change, level)];
   return { ...session, changes, value: { op: "resolve", id, outcome: "updated" } };
 }
 
-/** Extends the write of one field to all that the chosen side wrote to the entity. */
 function wholeSide(
+  write: EntityWrite,
+  conflict: Conflict,
+  choice: Choice,
+  session: Session,
+): readonly EntityWrite[] {
+  const { state, entities } = session;
+  let writes = [write];
+  if (conflict.kind === "edge_end" && write.existence) {
+    // The edge needs both of its nodes.
+    const ends = state
+      .conflictsOf(entities.get(conflict.key) as Entity)
+      .filter(({ kind }) => kind === "edge_end");
+    writes = ends.flatMap((end) => resolveConflict(end, choice) ?? []);
+  }
+  if (conflict.kind !== "value") writes = writes.map((one) => withEndpointConflicts(one, session));
+  return writes.flatMap((one) => wholeEntity(one, conflict, choice, session));
+}
+
+/** Extends the write of one field to all that the chosen side wrote to the entity. */
+function wholeEntity(
   write: EntityWrite,
   conflict: Conflict,
   choice: Choice,

@@ -27,12 +27,16 @@ const GRAPH_OR_SCHEMA_KEY = /^[nedi]:./s;
 export function encodeChange(change: Change, level: number = LEVEL_FIRST): string {
   const putData = isFeatureEnabled("packedVectors", level) ? packedPropertyData : propertyData;
   const { origin, seq, ms, counter, seen, entities, closed } = change;
+  const written = entities.map((entity) => entityData(entity, putData));
+  // A lower level would ignore the new fields and diverge. Under another name, it refuses the change.
+  const hasIntents = isFeatureEnabled("writeIntents", level);
   return JSON.stringify({
     origin,
     seq,
     clock: [ms, counter],
     seen: vectorPairs(seen),
-    things: entities.map((entity) => entityData(entity, putData)),
+    things: hasIntents ? undefined : written,
+    writes: hasIntents ? written : undefined,
     closed,
   });
 }
@@ -98,13 +102,16 @@ export function parseChange(data: unknown, level: number = LEVEL_NEWEST): Change
   check(isSafeCount(counter) && counter <= COUNTER_MAX, "clock[1]");
   const origin = toRegion(fields.origin, "origin");
   check(isSafeCount(fields.seq) && fields.seq > 0, "seq");
+  const writes = isFeatureEnabled("writeIntents", level) ? fields.writes : undefined;
   return {
     origin,
     seq: fields.seq,
     ms,
     counter,
     seen: toVector(fields.seen),
-    entities: toList(fields.things, "things").map((entity) => toEntityChange(entity, keys, level)),
+    entities: toList(writes ?? fields.things, "things").map((entity) =>
+      toEntityChange(entity, keys, level),
+    ),
     closed: toList(fields.closed, "closed").map((closed) => toClosed(closed, keys, level)),
   };
 }

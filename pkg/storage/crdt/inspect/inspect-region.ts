@@ -73,7 +73,9 @@ function summaries(
 /** Each entity that a change wrote holds its version, or one that the change had not seen. */
 function holds(encoded: string, session: Session): boolean {
   const change = parseChange(JSON.parse(encoded));
-  return change.entities.slice(0, inspectKeysMax).every(({ key, existence }) => {
+  return change.entities.slice(0, inspectKeysMax).every(({ key, existence, keepsExistence }) => {
+    // Such a write may leave no version.
+    if (keepsExistence) return true;
     const { text, isIntact } = examineEntity(session, key);
     if (!isIntact) return true;
     if (text === null) return !existence;

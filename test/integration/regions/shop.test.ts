@@ -1,0 +1,105 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { ROOT } from "../../harness/nornicd.js";
+import { type Json, RegionsCluster } from "../../harness/regions-cluster.js";
+import { runNode } from "../../harness/run-program.js";
+
+interface Sale {
+  readonly user: string;
+  readonly product: string;
+  readonly quantity: number;
+}
+
+const SHOP = path.join(ROOT, "examples/shop/shop.mjs");
+const CARTS = `MATCH (c:Cart)
+  RETURN [(u)-[:HAS]->(c) | [u.name, u.orders]], c.items,
+    reduce(sum = 0, quantity IN [(c)-[h:HOLDS]->() | h.quantity] | sum + quantity)`;
+
+const total = (sales: readonly Sale[]): number =>
+  sales.reduce((sum, { quantity }) => sum + quantity, 0);
+
+async function rows(cluster: RegionsCluster, id: string, statement: string): Promise<Json[]> {
+  return (await cluster.request(id, "/db/neo4j/query/v2", "POST", { statement })).body.data.values;
+}
+
+async function audit(
+  cluster: RegionsCluster,
+  sales: readonly Sale[],
+  users: number,
+): Promise<void> {
+  await cluster.converged();
+  for (const id of cluster.running()) {
+    const carts = await rows(cluster, id, CARTS);
+    expect(carts).toHaveLength(users);
+    expect(await rows(cluster, id, "MATCH (u:User) RETURN count(u)")).toEqual([[users]]);
+    for (const cart of carts) {
+      const name = cart[0][0]?.[0];
+      const own = sales.filter(({ user }) => user === name);
+      expect(cart).toEqual([[[name, own.length]], total(own), total(own)]);
+    }
+    expect(
+      await rows(cluster, id, "MATCH (p:Product) RETURN p.name, p.stock ORDER BY p.name"),
+    ).toEqual(
+      ["cocoa", "coffee", "tea"].map((name) => [
+        name,
+        1000 - total(sales.filter(({ product }) => product === name)),
+      ]),
+    );
+  }
+}
+
+it("MR-56 examples/shop stays exact through three partitions", { timeout: 240_000 }, async () => {
+  const folder = mkdtempSync(path.join(tmpdir(), "shop-"));
+  const environment = { NORNICDB_BOLT_ENABLED: "true", NORNICDB_BOLT_ADDR: "127.0.0.1:0" };
+  const cluster = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 2 }, environment });
+  onTestFinished(async () => {
+    await cluster.close();
+    rmSync(folder, { recursive: true, force: true });
+  });
+  await cluster.startAll();
+  const follower = (await cluster.leader("us")) === "us1" ? "us2" : "us1";
+  const sales: Sale[] = [];
+  const trade = async (id: string, region: number, day: number): Promise<Json> => {
+    const result = await runNode([
+      SHOP,
+      `${cluster.node(id).listening.bolt}`,
+      `${region}`,
+      `${day}`,
+    ]);
+    expect(result).toMatchObject({ code: 0, stderr: "" });
+    const report = JSON.parse(result.stdout);
+    sales.push(...report.sales);
+    return report.price;
+  };
+  const price = () =>
+    rows(cluster, "eu1", "MATCH (p:Product {name: 'tea'}) RETURN p {.amount, .currency}");
+  const keepEu = async ({ id, losers: [{ seq }] }: Json): Promise<void> =>
+    expect(
+      await cluster.ctl("eu1", "conflicts", "resolve", id, "--loser", `eu:${seq}`),
+    ).toMatchObject({ code: 0 });
+
+  for (const day of [1, 2, 3]) {
+    cluster.cut();
+    const lost = await trade("eu1", 0, day);
+    const won = await trade(follower, 1, day);
+    cluster.heal();
+    // Five users sign up each day. Of the two deletions, that of eu loses to a later order in us.
+    await audit(cluster, sales, 5 * day - (day - 1));
+    expect(await price()).toEqual([[won]]);
+    const values = (await cluster.conflicts("eu1")).filter(({ kind }) => kind === "value");
+    expect(values.map(({ losers }) => losers[0].value)).toEqual([
+      { $float: lost.amount },
+      lost.currency,
+    ]);
+    await keepEu(values[0]);
+    expect(await price()).toEqual([[lost]]);
+    await cluster.converged();
+  }
+
+  const deletions = (await cluster.conflicts("eu1")).filter(({ field }) => field === "life");
+  expect(deletions).toHaveLength(8);
+  for (const conflict of deletions) if (conflict.winner.value === undefined) await keepEu(conflict);
+  await audit(cluster, sales, 15);
+});
