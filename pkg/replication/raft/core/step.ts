@@ -153,14 +153,8 @@ function handle(turn: Turn, input: RaftInput): void {
     case "compacted":
       onCompacted(turn, input);
       break;
-    case "read":
-    case "change_members":
-    case "transfer":
-    case "step_down":
-      onRequest(turn, input);
-      break;
     default:
-      unreachable(input);
+      onRequest(turn, input);
   }
 }
 
