@@ -33,7 +33,7 @@ async function start(name: string, environment: Settings, program?: string): Pro
 }
 
 async function put(node: Nornicd, id: string): Promise<void> {
-  // On a busy machine, the first write of an unbundled release can time out.
+  // On a busy machine, the first write after a start can time out.
   const send = () => httpRequest(`${node.url}/nodes/${id}`, "PUT", {});
   await until("the write is acknowledged", async () => (await send()).status < 300);
 }

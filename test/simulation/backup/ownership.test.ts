@@ -26,13 +26,13 @@ beforeAll(async () => {
 });
 
 /** A running deployment whose backup has the writes a and b. */
-async function open(mode: ModeName, seed: number) {
+async function open(mode: ModeName, seed: number, settings = {}) {
   const shared = new SharedBucket(mode, seed);
   onTestFinished(async () => {
     for (const one of shared.deployments) await one.close();
     expect(shared.deployments.flatMap(({ problems }) => problems)).toEqual([]);
   });
-  const original = shared.add();
+  const original = shared.add(settings);
   expect(await original.write("a", "b")).toMatchObject(ARCHIVING);
   return { shared, original };
 }
@@ -179,3 +179,50 @@ describe.each(RUNS)(
     });
   },
 );
+
+it.each(["ha_standby", "raft"] as const)(
+  "BK-8 a change to mode %s keeps the owner",
+  async (mode) => {
+    const { shared, original } = await open("standalone", FIRST);
+    original.kill();
+    const converted = await shared.add({}, mode).copy(original);
+    if (mode === "raft") await converted.recover();
+    expect(await converted.write("c")).toMatchObject(ARCHIVING);
+    expect([await shared.restored(), converted.alarms]).toEqual([["a", "b", "c"], []]);
+  },
+);
+
+it("BK-8 a forced promotion that loses archived writes keeps the owner", async () => {
+  const manual = { NORNICDB_CLUSTER_HA_AUTO_FAILOVER: "false" };
+  const { shared, original: pair } = await open("ha_standby", FIRST, manual);
+  const [primary, standby] = pair.machines;
+  pair.isolate(primary!, true);
+  const timeline = (await pair.write("lost")).timeline ?? "";
+  primary!.end("kill");
+  await shared.time.advance(5_000);
+  await shared.time.run(
+    standby!.process!.replicator!.order("promote", { force: true }, { timeoutMs: 30_000 }),
+    LIMIT,
+  );
+  pair.isolate(primary!, false);
+  expect(await pair.write("c")).toMatchObject(ARCHIVING);
+  expect([await shared.restored(), pair.alarms]).toEqual([["a", "b", "c"], []]);
+  expect(await shared.restored({ timeline })).toEqual(["a", "b", "lost"]);
+});
+
+it("BK-2 BK-11 a restore detects the fork of two copies that died before they met", async () => {
+  const { shared, original } = await open("standalone", FIRST);
+  original.kill();
+  const copy = await shared.add().copy(original);
+  const { objects } = shared.bucket;
+  const common = new Set(objects.keys());
+  await copy.write(...MANY);
+  copy.kill();
+  const unseen = [...objects].filter(([name]) => !common.has(name));
+  for (const [name] of unseen) objects.delete(name);
+  const timeline = (await original.write("c")).timeline ?? "";
+  original.kill();
+  for (const [name, bytes] of unseen) objects.set(name, bytes);
+  await expect(shared.restored()).rejects.toThrow("the history has forked");
+  expect(await shared.restored({ timeline })).toEqual(["a", "b", "c"]);
+});

@@ -33,7 +33,7 @@ export const LIMIT = { ticksMax: 2_000_000 };
 type Settings = Readonly<Record<string, string>>;
 type Source = RestoreSource & { readonly model: "graph" | "region" };
 
-/** Several deployments of one mode that have the same backup URL. */
+/** Several deployments that have the same backup URL. */
 export class SharedBucket {
   readonly time = new VirtualTime({ settle: settleDiskAndRemovals });
   readonly bucket = new MemoryBucket();
@@ -49,11 +49,11 @@ export class SharedBucket {
   }
 
   /** Creates a stopped deployment with empty disks. */
-  add(own: Settings = {}): Deployment {
+  add(own: Settings = {}, mode = this.mode): Deployment {
     const settings = { NORNICDB_BACKUP_URL: "file:///backup", ...own };
     // Even seeds compact the log.
     const seed = this.#seed * 101 + 2 * this.deployments.length;
-    const { mode, time, bucket } = this;
+    const { time, bucket } = this;
     const deployment = new Deployment(mode, seed, { time, bucket, settings });
     this.deployments.push(deployment);
     return deployment;
@@ -145,8 +145,8 @@ export class Deployment extends BackupSimulation {
 
   /** Copies the disks of a stopped deployment. */
   async copy(original: Deployment): Promise<this> {
-    for (const [at, { files }] of this.machines.entries()) {
-      const from = (original.machines[at] as Machine).files;
+    for (const [at, { files: from }] of original.machines.entries()) {
+      const { files } = this.machines[at] as Machine;
       cpSync(dirname(from.store), dirname(files.store), { recursive: true });
       for (const [path, bytes] of from.disk.snapshotFiles()) {
         await this.#run(files.disk.makeDirectory(dirname(path)));
