@@ -2,6 +2,7 @@ import { CommandType } from "../../replication/command.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { readCommand } from "../graph/commands.js";
 import type { Operation } from "../graph/graph.js";
+import { ObjectCommandType, readOperation } from "../objects/commands.js";
 import { decodeRows, type RowCommand } from "../tables/row-command.js";
 import { INDEX_KEYSPACE, NOTIFICATION_KEYSPACE } from "../tables/row-store.js";
 import { decodeUserCommand } from "../users/user-command.js";
@@ -42,6 +43,11 @@ export function onlyDeletes(payload: Uint8Array): boolean {
     if (envelope.type === CommandType.users) {
       const operations = decodeUserCommand(envelope.data);
       return operations.length > 0 && operations.every(({ op }) => op === "drop");
+    }
+    // An application may use the same type codes, so the fields are validated too.
+    if (envelope.type === ObjectCommandType.remove || envelope.type === ObjectCommandType.evict) {
+      readOperation(envelope);
+      return true;
     }
   } catch (error) {
     if (error instanceof ReplicationError) return false;
