@@ -102,7 +102,10 @@ describe("operating a pair", () => {
       return result.code === 0 && result.out;
     });
     expect(out).toContain("sync_fallback");
-    expect(await promote()).toMatchObject({ code: 75, err: expect.stringContaining("sync_fallback") });
+    expect(await promote()).toMatchObject({
+      code: 75,
+      err: expect.stringContaining("sync_fallback"),
+    });
   });
 
   it("HB-32 a salvage replay does not overwrite a user that has changed since", async () => {

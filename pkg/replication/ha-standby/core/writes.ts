@@ -6,8 +6,9 @@ import type { Proposal } from "../../driver/effects.js";
 import { advanceCommit, releaseReadyReads } from "./commit.js";
 import type { HaEffect, HaInput } from "./effects.js";
 import { startAutomaticSwitchover } from "./failover/admin-commands.js";
-import { hasAuthority, peersOf, possiblyInSync } from "./failover/authority.js";
+import { hasAuthority } from "./failover/authority.js";
 import { abortPromotion } from "./failover/roles.js";
+import { noStandbyRefusal } from "./no-standby.js";
 import type { StandbyProgress } from "./state.js";
 import type { Turn } from "./turn.js";
 import { replicateAll } from "./wal-streamer.js";
@@ -86,29 +87,6 @@ function notPrimaryRefusal(turn: Turn): Refusal {
 function diskFullRefusal(turn: Turn): Refusal | undefined {
   const reason = diskFullReason(turn.s.obstacles);
   return reason === null ? undefined : { code: "OVERLOADED", reason };
-}
-
-/**
- * HA-8: returns the error for new writes if there are too few standbys to meet the sync mode's
- * durability guarantee; otherwise undefined.
- */
-export function noStandbyRefusal(turn: Turn): Refusal | undefined {
-  const { s, options } = turn;
-  const { syncMode, ticks } = options;
-  if (s.lead === null || syncMode === "async") return undefined;
-  const peers = peersOf(turn, possiblyInSync(turn));
-  const inContact = peers.filter(({ lastContactAt }) => s.now - lastContactAt < ticks.contactTicks);
-  if (syncMode === "semi_sync") {
-    if (peers.length === 0 || inContact.length > 0) return undefined;
-    return { code: "NO_STANDBY", reason: "no standby in sync is in contact" };
-  }
-  if (peers.length > 0) {
-    if (inContact.length > 0) return undefined;
-    return { code: "NO_STANDBY", reason: "no standby in sync is in contact" };
-  }
-  const { fallbackTicks } = ticks;
-  if (fallbackTicks !== null && s.now - s.lead.aloneSince >= fallbackTicks) return undefined;
-  return { code: "NO_STANDBY", reason: "no standby is in sync" };
 }
 
 /**

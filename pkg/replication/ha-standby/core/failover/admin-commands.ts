@@ -4,8 +4,8 @@ import { diskPressureReason } from "../../../driver/disk-conditions.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { Promote } from "../../messages.js";
 import type { HaInput } from "../effects.js";
+import { noStandbyRefusal } from "../no-standby.js";
 import type { Turn } from "../turn.js";
-import { noStandbyRefusal } from "../writes.js";
 import {
   definitelyInSync,
   hasArbiter,

@@ -1,0 +1,27 @@
+import { peersOf, possiblyInSync } from "./failover/authority.js";
+import type { Turn } from "./turn.js";
+
+/**
+ * HA-8: returns the error for new writes if there are too few standbys to meet the sync mode's
+ * durability guarantee; otherwise undefined.
+ */
+export function noStandbyRefusal(
+  turn: Turn,
+): { readonly code: "NO_STANDBY"; readonly reason: string } | undefined {
+  const { s, options } = turn;
+  const { syncMode, ticks } = options;
+  if (s.lead === null || syncMode === "async") return undefined;
+  const peers = peersOf(turn, possiblyInSync(turn));
+  const inContact = peers.filter(({ lastContactAt }) => s.now - lastContactAt < ticks.contactTicks);
+  if (syncMode === "semi_sync") {
+    if (peers.length === 0 || inContact.length > 0) return undefined;
+    return { code: "NO_STANDBY", reason: "no standby in sync is in contact" };
+  }
+  if (peers.length > 0) {
+    if (inContact.length > 0) return undefined;
+    return { code: "NO_STANDBY", reason: "no standby in sync is in contact" };
+  }
+  const { fallbackTicks } = ticks;
+  if (fallbackTicks !== null && s.now - s.lead.aloneSince >= fallbackTicks) return undefined;
+  return { code: "NO_STANDBY", reason: "no standby is in sync" };
+}
