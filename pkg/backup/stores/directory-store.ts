@@ -1,14 +1,14 @@
-import { randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { mkdir, open, readdir, rename, rm, rmdir, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import type { Random } from "../../runtime/index.js";
 import { BackupError, messageOf, missingObject } from "../errors.js";
 import { parseIdentityName, parseName } from "../names.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";
 
 const PARTIAL = /\.partial$/;
-const SHARED_UPLOAD = /^(writer|contest-|replace-)[^/]*\.[0-9a-f-]{36}$/;
+const SHARED_UPLOAD = /^(writer|contest-|replace-)[^/]*\.[0-9a-f]{16}$/;
 /** Timelines, and those of the regions one level below. */
 const DEPTH_MAX = 3;
 const READ_BYTES = 1024 * 1024;
@@ -40,9 +40,11 @@ export class DirectoryStore implements ObjectStore {
   readonly url: string;
   readonly #root: string;
   readonly #freeBytesMin: number;
+  readonly #random: Random;
 
   /** @param freeBytesMin - space to leave on the volume, which may also hold the database */
-  constructor(url: string, freeBytesMin: number) {
+  constructor(url: string, freeBytesMin: number, random: Random) {
+    this.#random = random;
     this.url = url;
     this.#root = fileURLToPath(url);
     this.#freeBytesMin = freeBytesMin;
@@ -75,7 +77,9 @@ export class DirectoryStore implements ObjectStore {
   async put(name: string, body: AsyncIterable<Uint8Array>): Promise<void> {
     const path = join(this.#root, name);
     // Only the objects of a timeline have a single writer.
-    const partial = name.includes("/") ? `${path}.partial` : `${path}.${randomUUID()}.partial`;
+    const partial = name.includes("/")
+      ? `${path}.partial`
+      : `${path}.${Buffer.from(this.#random.bytes(8)).toString("hex")}.partial`;
     try {
       const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       for (let at = dirname(path); created !== undefined && at.length >= created.length; ) {

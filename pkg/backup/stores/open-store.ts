@@ -1,4 +1,4 @@
-import type { Timers } from "../../runtime/index.js";
+import type { Random, Timers } from "../../runtime/index.js";
 import type { ObjectStore } from "../object-store.js";
 import { DirectoryStore } from "./directory-store.js";
 import type { S3Access } from "./s3-store.js";
@@ -16,8 +16,9 @@ export interface StoreLocation {
 export async function openStore(
   { url, s3, freeBytesMin }: StoreLocation,
   timers: Timers,
+  random: Random,
 ): Promise<ObjectStore> {
-  if (s3 === undefined) return new DirectoryStore(url, freeBytesMin);
+  if (s3 === undefined) return new DirectoryStore(url, freeBytesMin, random);
   const { S3Store } = await import("./s3-store.js");
   return new S3Store(url, s3, timers);
 }

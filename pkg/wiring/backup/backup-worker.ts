@@ -40,7 +40,7 @@ const source: ArchiveSource = {
 };
 
 const logger: Logger = { log: (...line) => node.tell("log", line), child: () => logger };
-const store = await openStore(backup.location, systemTimers);
+const store = await openStore(backup.location, systemTimers, systemRandom);
 const archiver = new Archiver({
   ...backup,
   modifiedAt,

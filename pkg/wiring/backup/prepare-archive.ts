@@ -63,7 +63,8 @@ async function inThisThread(
   { system, logger }: ArchiveDeps,
   { backup, ...stored }: ArchiverSetup,
 ): Promise<(source: ArchiveSource) => RunningArchiver> {
-  const store = system.backupStore ?? (await openStore(backup.location, system.timers));
+  const store =
+    system.backupStore ?? (await openStore(backup.location, system.timers, system.random));
   const repository = new Repository(store, backup.encryptionKey, system.random);
   return (source) => {
     const archiver = new Archiver({ ...system, ...backup, ...stored, source, repository, logger });

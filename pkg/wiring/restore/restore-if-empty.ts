@@ -82,7 +82,7 @@ async function withBackup(
 ): Promise<void> {
   const url = backupUrlOf(config, config.backup.url ?? "");
   const { location, encryptionKey } = toBackupAccess(config, url);
-  const store = await openStore(location, systemTimers);
+  const store = await openStore(location, systemTimers, systemRandom);
   try {
     // A directory store lists a volume that is not mounted as empty.
     const parent = location.s3 === undefined ? dirname(fileURLToPath(url)) : undefined;

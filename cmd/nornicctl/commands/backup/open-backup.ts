@@ -45,7 +45,7 @@ export async function withBackup<T>(
   const loaded = settingsFrom(options, io);
   const url = urlOf(options, loaded);
   const { location, encryptionKey } = toBackupAccess(loaded.config, url);
-  const store = await openStore(location, systemTimers);
+  const store = await openStore(location, systemTimers, systemRandom);
   try {
     const repository = new Repository(store, encryptionKey, systemRandom);
     io.progress(`listing ${url}`);
