@@ -13,7 +13,7 @@ import { until } from "../harness/until.js";
 
 const POLLS_MAX = 6_000;
 const TIMEOUT_MS = 1_200_000;
-/** `npm run -s SCRIPT -- ARGS` without the installation and the build, which are done. */
+/** `npm run --silent SCRIPT -- ARGS` without the installation and the build, which are done. */
 const NPM = `script=$3; shift 4
 [ "$script" = nornicctl ] && exec nornicctl "$@"
 exec "${process.execPath}" "${ROOT}/dist/examples/\${script#example:}/main.js" "$@"`;
