@@ -96,7 +96,7 @@ const PREREQUISITES = {
       ["cd62eb7", "12f5ee3", "20ce6cc"].every((id) => succeeds("git", "cat-file", "-e", id)),
   },
   tck: {
-    description: `the openCypher TCK in ${TCK_DIRECTORY} (or set TCK_DIR)`,
+    description: `the openCypher TCK in ${TCK_DIRECTORY} (clone the GitHub repository opencypher/openCypher, and set TCK_DIR to its folder tck)`,
     isMet: () => existsSync(path.join(TCK_DIRECTORY, "features")),
   },
 } satisfies Record<string, Prerequisite>;
