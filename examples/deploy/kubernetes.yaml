@@ -95,17 +95,29 @@ spec:
             # A cluster is bootstrapped only if all of these are empty. Further pods join through them.
             - name: NORNICDB_CLUSTER_RAFT_PEERS
               value: nornicdb-0:nornicdb-0.nornicdb-nodes:7688,nornicdb-1:nornicdb-1.nornicdb-nodes:7688,nornicdb-2:nornicdb-2.nornicdb-nodes:7688
+            #tls - {name: NORNICDB_TLS_ENABLED, value: "true"}
+            #tls - {name: NORNICDB_TLS_CERT_FILE, value: /tls/tls.crt}
+            #tls - {name: NORNICDB_TLS_KEY_FILE, value: /tls/tls.key}
           startupProbe:
-            httpGet: {path: /startupz, port: http}
+            httpGet:
+              path: /startupz
+              port: http
+              #tls scheme: HTTPS
             periodSeconds: 2
             failureThreshold: 300
           livenessProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet:
+              path: /livez
+              port: http
+              #tls scheme: HTTPS
             timeoutSeconds: 5
             failureThreshold: 6
           # A node with a full disk still serves reads; a node that is catching up gets no traffic.
           readinessProbe:
-            httpGet: {path: "/readyz?exclude=disk", port: http}
+            httpGet:
+              path: "/readyz?exclude=disk"
+              port: http
+              #tls scheme: HTTPS
             periodSeconds: 5
             timeoutSeconds: 3
           resources:
@@ -119,7 +131,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
+            #tls - {name: tls, mountPath: /tls, readOnly: true}
       volumes:
+        #tls - {name: tls, secret: {secretName: nornicdb-tls}}
         - name: tmp
           emptyDir: {}
   volumeClaimTemplates:
