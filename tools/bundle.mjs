@@ -7,24 +7,23 @@ import { build } from "esbuild";
 import { licensesOf } from "./licenses.mjs";
 import { loadOnDemand } from "./load-on-demand.mjs";
 import { rewriteSources } from "./rewrite-sources.mjs";
+import { sbomOf } from "./sbom.mjs";
 
 /**
- * Entry points by their file name in `dist/lib`. Each program and thread is a separate bundle with
- * only the code that it needs. The entry points of one bundle share their classes.
+ * Entry points by their file name in `dist/lib`. They are built together with the threads, so each
+ * module is in one chunk, which only the entry points that need it load.
  */
-const BUNDLES = [
-  {
-    index: "pkg/api/index.ts",
-    storage: "pkg/api/storage.ts",
-    contract: "test/contract/index.ts",
-    testing: "cmd/testing/index.ts",
-    "serve-node": "cmd/testing/serve-node.ts",
-    "node-process": "cmd/testing/node-process.ts",
-    "nornic-replication": "cmd/testing/main.ts",
-  },
-  { nornicd: "cmd/nornicd/main.ts" },
-  { nornicctl: "cmd/nornicctl/main.ts" },
-];
+const PUBLISHED = {
+  index: "pkg/api/index.ts",
+  storage: "pkg/api/storage.ts",
+  contract: "test/contract/index.ts",
+  testing: "cmd/testing/index.ts",
+  "serve-node": "cmd/testing/serve-node.ts",
+  "node-process": "cmd/testing/node-process.ts",
+  "nornic-replication": "cmd/testing/main.ts",
+  nornicd: "cmd/nornicd/main.ts",
+  nornicctl: "cmd/nornicctl/main.ts",
+};
 
 /**
  * Every `*-worker.ts` file in `pkg` is a thread's entry point. All output goes to one directory, so
@@ -36,16 +35,16 @@ const threadsOf = (root) =>
     .map((file) => ({ [path.basename(file, ".ts")]: path.join("pkg", file) }));
 
 /** Not published: examples, and programs that tests run. */
-const OWN_BUNDLES = [
-  { "own-world": "examples/world/main.ts" },
-  { "own-objects": "examples/objects/main.ts" },
-  { "own-files": "examples/files/main.ts" },
-  { "own-key-value": "examples/key-value/main.ts" },
-  { "own-key-value-load": "test/harness/workloads/key-value-load.ts" },
-  { "own-launcher": "cmd/testing/launcher/index.ts" },
-  { "own-people": "examples/people/main.ts" },
-  { "own-transport-peer": "test/harness/peers/transport-peer-process.ts" },
-];
+const UNPUBLISHED = {
+  "own-world": "examples/world/main.ts",
+  "own-objects": "examples/objects/main.ts",
+  "own-files": "examples/files/main.ts",
+  "own-key-value": "examples/key-value/main.ts",
+  "own-key-value-load": "test/harness/workloads/key-value-load.ts",
+  "own-launcher": "cmd/testing/launcher/index.ts",
+  "own-people": "examples/people/main.ts",
+  "own-transport-peer": "test/harness/peers/transport-peer-process.ts",
+};
 
 /** The stable paths under `dist` that users and service units run. */
 const PROGRAMS = {
@@ -84,12 +83,13 @@ export async function bundle(root) {
   for (const folder of ["lib", "pkg", "cmd", "examples", "test"]) {
     rmSync(path.join(dist, folder), { recursive: true, force: true });
   }
-  const built = await Promise.all(
-    [...BUNDLES, ...threadsOf(root), ...OWN_BUNDLES].map((entryPoints) =>
+  const [published] = await Promise.all(
+    [Object.assign({}, PUBLISHED, ...threadsOf(root)), UNPUBLISHED].map((entryPoints) =>
       build({
         absWorkingDir: root,
         entryPoints,
         outdir: path.join(dist, "lib"),
+        chunkNames: entryPoints === UNPUBLISHED ? "own-[name]-[hash]" : "[name]-[hash]",
         bundle: true,
         splitting: true,
         format: "esm",
@@ -105,9 +105,10 @@ export async function bundle(root) {
       }),
     ),
   );
-  built.push(...(await Promise.all([buildCommonJs(dist, root), buildConsole(dist, root)])));
-  const sources = built.flatMap(({ metafile }) => Object.keys(metafile.inputs));
+  const others = await Promise.all([buildCommonJs(dist, root), buildConsole(dist, root)]);
+  const sources = [published, ...others].flatMap(({ metafile }) => Object.keys(metafile.inputs));
   writeFileSync(path.join(dist, "lib/LICENSES.txt"), licensesOf(root, sources));
+  writeFileSync(path.join(dist, "lib/bom.cdx.json"), sbomOf(root, sources));
   for (const [file, name] of Object.entries(PROGRAMS)) {
     const target = path.join(dist, file);
     mkdirSync(path.dirname(target), { recursive: true });
@@ -149,6 +150,10 @@ function buildCommonJs(dist, root) {
     outfile: path.join(dist, "lib/testing.cjs"),
     bundle: true,
     format: "cjs",
+    // It is a second copy of the replication code, which the simulator runs.
+    minify: true,
+    keepNames: true,
+    lineLimit: 200,
     platform: "node",
     target: "node20.19",
     external: [...EXTERNAL, "./serve-node.js"],

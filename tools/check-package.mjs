@@ -19,7 +19,7 @@ const packed = spawnSync(...npmCommand(["pack", "--dry-run", "--json", "--ignore
 });
 const files = JSON.parse(packed.stdout)[0].files.map((file) => file.path);
 const expected =
-  /^(dist\/((cmd|lib)\/.*\.c?js|lib\/LICENSES\.txt|lib\/console\/[\w-]+\.(html|css|svg|woff2)|types\/.*\.d\.c?ts)|docs\/.*\.md|docs\/images\/[\w-]+\.png|examples\/README\.md|examples\/[\w-]+\/[\w.-]+|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
+  /^(dist\/((cmd|lib)\/.*\.c?js|lib\/(LICENSES\.txt|bom\.cdx\.json)|lib\/console\/[\w-]+\.(html|css|svg|woff2)|types\/.*\.d\.c?ts)|docs\/.*\.md|docs\/images\/[\w-]+\.png|examples\/README\.md|examples\/[\w-]+\/[\w.-]+|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
 for (const file of files) {
   if (!expected.test(file) || /\.test\./.test(file)) problems.push(`stray file: ${file}`);
 }

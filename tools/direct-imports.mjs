@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 
-const IMPORT = /^import \{([^}]*)\} from "(\.[^"]*\/index\.js)";$/gm;
+const IMPORT = /^(import|export) \{([^}]*)\} from "(\.[^"]*\/index\.js)";$/gm;
 const EXPORT = /^export \{([^}]*)\} from "([^"]*)";$/gm;
 
 const sourceOf = (from, target) => path.resolve(path.dirname(from), target.replace(/\.js$/, ".ts"));
@@ -40,10 +40,10 @@ function definitionOf(file, name) {
 
 /** Bypasses the re-exports of index files in the text of the file `importer`. */
 export function withDirectImports(text, importer) {
-  return text.replace(IMPORT, (whole, list, target) => {
+  return text.replace(IMPORT, (whole, keyword, list, target) => {
     const direct = namesIn(list).map(({ inside, outside }) => {
       const { file, name } = definitionOf(sourceOf(importer, target), inside);
-      return `import { ${name} as ${outside} } from ${JSON.stringify(file)};`;
+      return `${keyword} { ${name} as ${outside} } from ${JSON.stringify(file)};`;
     });
     // Preserves the line count, so that stack traces stay correct.
     return direct.join(" ") + "\n".repeat(whole.split("\n").length - 1);

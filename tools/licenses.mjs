@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 
-/** Terms of packages that publish only a link to them, as `NAME.txt`. */
+/** Terms that a package does not publish in a licence file, as `NAME.txt`. */
 const SUPPLIED = "tools/licenses";
 /** The shortest licences in use, such as 0BSD, have about 600 characters; a name or a link has fewer. */
 const TERMS_CHARACTERS_MIN = 400;
@@ -14,23 +14,27 @@ const TERMS_CHARACTERS_MIN = 400;
  * @throws when a package has no terms
  */
 export function licensesOf(root, sources) {
-  const folders = new Set(
-    sources.flatMap((file) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0] ?? []),
-  );
-  const texts = [...folders].sort().map((relative) => {
-    const folder = path.join(root, relative);
+  const texts = bundledFolders(root, sources).map((folder) => {
     const { name, version, license } = JSON.parse(read(folder, "package.json"));
     const supplied = `${SUPPLIED}/${name}.txt`;
-    const terms = [...publishedTerms(folder), read(root, supplied)].find(
-      (text) => text.length >= TERMS_CHARACTERS_MIN,
-    );
-    if (terms === undefined)
+    const isTerms = (text) => text.length >= TERMS_CHARACTERS_MIN;
+    const found = [publishedTerms(folder).find(isTerms) ?? "", read(root, supplied)];
+    const terms = found.filter(isTerms).join("\n\n");
+    if (terms === "")
       throw new Error(
         `${name} ${version} is bundled without licence terms: put them in ${supplied}`,
       );
     return `${name} ${version} (${license})\n\n${terms}\n`;
   });
   return texts.join(`\n${"-".repeat(80)}\n`);
+}
+
+/** The folders of the packages that the bundled files belong to. */
+export function bundledFolders(root, sources) {
+  const folders = sources.flatMap(
+    (file) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0] ?? [],
+  );
+  return [...new Set(folders)].sort().map((relative) => path.join(root, relative));
 }
 
 /** Licence files first, then the licence section of the README. */

@@ -38,6 +38,26 @@ describe("dependencies", () => {
   );
 });
 
+it("the CycloneDX list names every package in the published bundles", () => {
+  const lib = path.join(ROOT, "dist/lib");
+  const read = (file: string) => readFileSync(path.join(lib, file), "utf8");
+  const { components } = JSON.parse(read("bom.cdx.json"));
+  const bundled = readdirSync(lib)
+    .filter((file) => file.endsWith("js") && !file.startsWith("own-"))
+    .flatMap((file) => [...read(file).matchAll(/^\/\/ .*node_modules\/((?:@[^/]+\/)?[^/]+)\//gm)])
+    .map(([, name]) => name);
+  expect(bundled).toContain("fastify");
+  expect(components.map(({ name }) => name)).toEqual(expect.arrayContaining([...new Set(bundled)]));
+  expect(read("LICENSES.txt")).toContain("Jean-loup Gailly and Mark Adler");
+});
+
+it("the secrets of the deployment examples reach neither git nor the image", () => {
+  for (const file of [".gitignore", "examples/deploy/Dockerfile.dockerignore"]) {
+    const lines = readFileSync(path.join(ROOT, file), "utf8").split("\n");
+    expect(lines).toEqual(expect.arrayContaining(["**/.env", "**/secret"]));
+  }
+});
+
 describe("licence terms", () => {
   const TERMS = "Permission is hereby granted. ".repeat(20).trim();
   const collect = async (files: Readonly<Record<string, string>>) => {

@@ -13,6 +13,7 @@ import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { check } from "./check.mjs";
 import { npmCommand, toolScript } from "./programs.mjs";
+import { keepPublicDeclarations } from "./public-declarations.mjs";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const at = (...parts) => path.join(root, ...parts);
@@ -99,6 +100,12 @@ function buildTypes() {
     const own = readFileSync(`${declared}.d.ts`, "utf8").replaceAll('.js"', '.cjs"');
     writeFileSync(`${declared}.d.cts`, own);
   }
+  const { exports } = JSON.parse(readFileSync(at("package.json"), "utf8"));
+  const entries = Object.values(exports).flatMap((entry) => [entry.types, entry.require?.types]);
+  keepPublicDeclarations(
+    at("dist/types"),
+    entries.flatMap((file) => (file ? at(file) : [])),
+  );
 }
 
 /** Runs a built program in this process, so that it receives the signals and sets the exit code. */

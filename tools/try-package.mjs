@@ -192,7 +192,8 @@ class CompiledModules {
     const { version } = JSON.parse(readFileSync(path.join(from, "package.json"), "utf8"));
     const name = `better-sqlite3-v${version}-node-v${abi}-${process.platform}-${process.arch}.tar.gz`;
     const file = path.join(this.#folder, name);
-    if (existsSync(file)) return;
+    // Version 13 ships its binaries, so there is nothing to cache.
+    if (existsSync(file) || !version.startsWith("12.")) return;
     run("tar", ["-czf", file, "-C", from, "build/Release/better_sqlite3.node"], {});
   }
 }
