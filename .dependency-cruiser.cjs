@@ -132,7 +132,7 @@ module.exports = {
       name: "only-storage-opens-sqlite",
       severity: "error",
       comment: "Data goes through storage/sqlite; kernel-lock only locks an empty file.",
-      from: { pathNot: "^(pkg/storage/sqlite/|pkg/runtime/node/kernel-lock|test/)" },
+      from: { pathNot: "^(pkg/storage/sqlite/|pkg/runtime/node/(kernel-lock|sqlite)|test/)" },
       to: { path: "node_modules/better-sqlite3" },
     },
     {

@@ -58,6 +58,7 @@ export {
 export type { FailoverEvent } from "../replication/failover-log.js";
 export {
   type ApplyOptions,
+  type Bookmark,
   type Command,
   CommandType,
   type Durability,
@@ -65,6 +66,8 @@ export {
   type ErrorCode,
   type ErrorDetails,
   type Health,
+  type HistoryConflict,
+  type HistoryHealth,
   type Mode,
   type Outcome,
   type ReadLevel,

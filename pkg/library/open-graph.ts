@@ -3,8 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { closeAllInOrder } from "../base/index.js";
 import type { Config, LoadedConfig } from "../config/index.js";
-import { type Logger, type Network, silentLogger } from "../runtime/index.js";
-import { startServer } from "../server/index.js";
+import {
+  type Logger,
+  type Network,
+  silentLogger,
+  toLogger,
+  type WithAnyLogger,
+} from "../runtime/index.js";
 import { type ConfigSources, loadSources, warn } from "../wiring/index.js";
 import { Graph } from "./graph.js";
 
@@ -32,7 +37,8 @@ export interface OpenGraphOptions extends ConfigSources {
  * @throws ConfigError for invalid settings; ReplicationError or StateMachineError if the data
  * directory is in use or unreadable
  */
-export async function openGraph(options: OpenGraphOptions = {}): Promise<Graph> {
+export async function openGraph(given: WithAnyLogger<OpenGraphOptions> = {}): Promise<Graph> {
+  const options = { ...given, logger: toLogger(given.logger) };
   const { dataDir, env, settings } = options;
   if ((dataDir ?? env ?? settings?.data_dir) !== undefined) return open(options, []);
   const directory = mkdtempSync(join(tmpdir(), "nornic-"));
@@ -55,6 +61,8 @@ async function open(
     const text = "witness: has no effect on openGraph; run a witness with nornicd --witness";
     warn(logger, "configuration_doubtful", text);
   }
+  // Loaded on demand: an application with its own state machine does not need the database.
+  const { startServer } = await import("../server/server.js");
   const server = await startServer(withRequestedListeners(loaded), logger ?? silentLogger, {
     network,
     isEmbedded: true,

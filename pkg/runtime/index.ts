@@ -9,7 +9,14 @@
 
 export type { File, FileLock, FileSystem } from "./file-system.js";
 export type { HttpClient, HttpRequest, HttpResponse } from "./http-client.js";
-export { type LogFields, type Logger, type LogLevel, silentLogger } from "./logger.js";
+export {
+  type LogFields,
+  type Logger,
+  type LogLevel,
+  silentLogger,
+  toLogger,
+  type WithAnyLogger,
+} from "./logger.js";
 export {
   type Counter,
   type Gauge,

@@ -18,3 +18,32 @@ export interface Logger {
 }
 
 export const silentLogger: Logger = { log: () => {}, child: () => silentLogger };
+
+/** A logger with one method per level, such as pino's. The event name becomes the field `event`. */
+export type LevelLogger = Record<LogLevel, (fields: object, message: string) => void> & {
+  child(fields: LogFields): LevelLogger;
+};
+
+/** Options whose `logger` may be of either kind. */
+export type WithAnyLogger<Options> = Omit<Options, "logger"> & {
+  readonly logger?: Logger | LevelLogger | undefined;
+};
+
+/** @throws TypeError if the value is no logger, which would otherwise fail in an event handler */
+export function toLogger(given: Logger | LevelLogger | undefined): Logger | undefined {
+  if (given == null) return undefined;
+  if (typeof (given as Logger).log === "function") return given as Logger;
+  const methods = ["debug", "info", "warn", "error", "child"] as const;
+  if (methods.every((name) => typeof (given as LevelLogger)[name] === "function")) {
+    return fromLevelLogger(given as LevelLogger);
+  }
+  throw new TypeError("logger: pass a pino logger, or an object with log and child methods");
+}
+
+function fromLevelLogger(sink: LevelLogger): Logger {
+  return {
+    log: (level, event, message, { level: formatLevel, ...fields } = {}) =>
+      sink[level]({ ...fields, level_: formatLevel, event }, message),
+    child: (fields) => fromLevelLogger(sink.child(fields)),
+  };
+}

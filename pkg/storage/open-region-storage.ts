@@ -1,7 +1,7 @@
 import type { Awaitable } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { RegionLog } from "../replication/ports/index.js";
-import { type FileLock, silentLogger } from "../runtime/index.js";
+import { type FileLock, silentLogger, toLogger } from "../runtime/index.js";
 import type { RegionalOptions } from "./crdt/apply/open-session.js";
 import type { RegionalRules } from "./crdt/apply/regional-rules.js";
 import type { Region } from "./crdt/codec/region-record.js";
@@ -109,7 +109,7 @@ function settingsOf({
 
 function openThreads(options: RegionStorageOptions, lock: FileLock): Promise<WorkerRegion> {
   const { timers, onFailure } = options;
-  const logger = options.logger ?? silentLogger;
+  const logger = toLogger(options.logger) ?? silentLogger;
   return WorkerRegion.open({ settings: settingsOf(options), lock, logger, timers, onFailure });
 }
 
@@ -124,7 +124,7 @@ function openSingleThread(options: RegionStorageOptions, lock: FileLock): Single
       model: regionModel(regional),
       timers,
       clock,
-      logger: options.logger ?? silentLogger,
+      logger: toLogger(options.logger) ?? silentLogger,
       requestCheckpoint: undefined,
       newReader: (connection) => new RegionFileReader(connection, rememberedRequestsMax, regional),
     },

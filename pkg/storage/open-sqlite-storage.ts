@@ -1,4 +1,4 @@
-import { type FileLock, silentLogger } from "../runtime/index.js";
+import { type FileLock, silentLogger, toLogger } from "../runtime/index.js";
 import { STORAGE_LIMITS } from "./limits.js";
 import { graphModel } from "./sqlite/graph/graph-model.js";
 import { SqliteReader } from "./sqlite/graph/sqlite-reader.js";
@@ -22,7 +22,7 @@ export async function openSqliteStorage(options: SqliteStorageOptions): Promise<
 }
 
 async function openLocked(options: SqliteStorageOptions, lock: FileLock): Promise<SqliteStorage> {
-  const logger = options.logger ?? silentLogger;
+  const logger = toLogger(options.logger) ?? silentLogger;
   const settings = {
     path: options.path,
     identity: {

@@ -9,6 +9,7 @@ import type { MessagePort } from "node:worker_threads";
 import { InFlightMap } from "../base/index.js";
 import { type FromNode, toWriteResultData, type WriteResultData } from "../replication/index.js";
 import type { Entry, StateMachine } from "../replication/ports/index.js";
+import { isWatchMessage } from "../runtime/node/index.js";
 import { type CallPort, type LocalAcknowledgement, serveStateMachine } from "../storage/index.js";
 import type { Host } from "./open-host.js";
 
@@ -31,7 +32,11 @@ export function callsOver(port: Port): CallPort {
     on(event, listener) {
       const notify = listener as (message?: object) => void;
       if (event === "close") onClose = notify;
-      else port.on("message", (message) => isChannelMessage(message) || notify(message));
+      else
+        port.on(
+          "message",
+          (message) => isChannelMessage(message) || isWatchMessage(message) || notify(message),
+        );
     },
     postMessage(message, transfer) {
       if (!isClosed) port.postMessage(message, transfer);

@@ -27,13 +27,13 @@ import {
   type Network,
   noMetrics,
   silentLogger,
+  toLogger,
+  type WithAnyLogger,
 } from "../runtime/index.js";
 import { CheckedStateMachine, DefinedStateMachine } from "../state-machine/index.js";
-import { OfflineWrites } from "../storage/apply/offline-writes.js";
 import {
   type ConflictReads,
   connectStateMachine,
-  encodeRegionOperation,
   type WriterPortSource,
 } from "../storage/index.js";
 import { toHaSetup } from "./modes/ha-setup.js";
@@ -68,8 +68,9 @@ export interface CreateReplicatorOptions {
 export function createReplicator(
   config: Config,
   storage: StateMachine & Partial<WriterPortSource>,
-  options: CreateReplicatorOptions = {},
+  given: WithAnyLogger<CreateReplicatorOptions> = {},
 ): AnyReplicator {
+  const options = { ...given, logger: toLogger(given.logger) };
   const system = nodeSystem();
   const { network = system.network } = options;
   return createReplicatorOn({ ...system, network }, config, storage, options);
@@ -82,8 +83,8 @@ const loadHost = once(() => import("./open-host.js"));
  * import takes real time, during which simulated time would advance.
  */
 export async function preloadModes(): Promise<void> {
-  const { loadBackup, loadHaMode, loadRaftMode } = await loadHost();
-  await Promise.all([loadBackup(), loadHaMode(), loadRaftMode()]);
+  const { loadBackup, loadGraphRules, loadHaMode, loadRaftMode } = await loadHost();
+  await Promise.all([loadBackup(), loadGraphRules(), loadHaMode(), loadRaftMode()]);
 }
 
 /**
@@ -132,7 +133,8 @@ export function createReplicatorOn(
     ...options.limits,
   };
   checkLimits(limits);
-  if (!(storage instanceof DefinedStateMachine)) warnOfSnapshotSettings(config, options.logger);
+  const hasOwnCommands = storage instanceof DefinedStateMachine;
+  if (!hasOwnCommands) warnOfSnapshotSettings(config, options.logger);
   const { clock, timers, random } = system;
   const deps: ReplicatorDeps = {
     stateMachine,
@@ -145,7 +147,7 @@ export function createReplicatorOn(
     writePolicy: toWritePolicy(config),
     abandonStateMachine: checked && ((idleMs) => checked.abandon(idleMs)),
     open: openAfterIdentity(system, config, stateMachine, kindOf(storage), (identity) =>
-      openOn(system, config, stateMachine, options, limits, identity),
+      openOn(system, config, stateMachine, { ...options, hasOwnCommands }, limits, identity),
     ),
   };
   if (config.mode === "standalone") return new StandaloneReplicator(deps);
@@ -154,7 +156,12 @@ export function createReplicatorOn(
   return new MultiRegionReplicator({
     ...deps,
     conflictStore: listsConflicts(storage) ? storage : undefined,
-    encodeResolution: (id, choice) => encodeRegionOperation({ op: "resolve", id, choice }),
+    encodeResolution: async (id, choice) =>
+      (await import("../storage/crdt/codec/region-commands.js")).encodeRegionOperation({
+        op: "resolve",
+        id,
+        choice,
+      }),
   });
 }
 
@@ -196,7 +203,7 @@ function kindOf(storage: StateMachine): StateKind {
 }
 
 function isBuiltIn(storage: StateMachine & Partial<WriterPortSource>): boolean {
-  return storage instanceof OfflineWrites || storage.writerPort !== undefined;
+  return "writeOffline" in storage || storage.writerPort !== undefined;
 }
 
 /**
@@ -240,15 +247,16 @@ async function openOn(
   system: NodeSystem,
   config: Config,
   stateMachine: StateMachine & Partial<WriterPortSource>,
-  options: CreateReplicatorOptions,
+  options: CreateReplicatorOptions & { readonly hasOwnCommands: boolean },
   limits: ReplicationLimits,
   identity: StoredIdentity,
 ): Promise<OpenChannel> {
   const logger = options.logger ?? silentLogger;
-  const setup =
+  const ofMode =
     config.mode === "ha_standby"
       ? toHaSetup(config, identity)
       : toNodeSetup(config, identity, stateMachine.regions?.resolves);
+  const setup = { ...ofMode, hasOwnCommands: options.hasOwnCommands };
   // An application-supplied network object cannot be passed to another thread.
   const needsThisThread = options.network !== undefined && config.mode !== "standalone";
   if (config.cluster.isReplicationApart && !needsThisThread) {

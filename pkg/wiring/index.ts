@@ -32,14 +32,14 @@ export {
   readIdentity,
   type StoredIdentity,
 } from "./node-identity.js";
+export { openReplicator } from "./open-replicator.js";
+export { openStorage, setAside } from "./open-storage.js";
+export { openWitness, type RunningWitness } from "./open-witness.js";
 export {
-  openReplicator,
   type PreparedNode,
   prepareNode,
   type ReplicatorNode,
-} from "./open-replicator.js";
-export { openStorage, setAside } from "./open-storage.js";
-export { openWitness, type RunningWitness } from "./open-witness.js";
+} from "./prepare-node.js";
 export {
   cancelRejoin,
   clearRejoin,

@@ -15,8 +15,6 @@ import { SetAside } from "../replication/set-aside/index.js";
 import { FormatLevelCache } from "../replication/upgrade/index.js";
 import { ReplaceableState } from "../replication/verification/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
-import { onlyDeletes } from "../storage/index.js";
-import { LeaderGate, STORAGE_COMMAND_RULES } from "../txn/index.js";
 import { openSegmentedLog } from "../wal/index.js";
 import { databaseFile } from "./data-layout.js";
 import { ClusterTransports } from "./modes/cluster-transports.js";
@@ -45,6 +43,7 @@ export interface Host {
 }
 
 export const loadHaMode = once(() => import("./modes/open-ha-mode.js"));
+export const loadGraphRules = once(async () => (await import("./graph-rules.js")).GRAPH_RULES);
 export const loadBackup = once(() => import("./backup/prepare-archive.js"));
 export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));
 
@@ -74,7 +73,17 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     const level = await FormatLevelCache.of(stateMachine);
     const links = new ClusterTransports();
     const histories = openHistory(deps, log, level);
-    const levelled = { ...deps, ...histories, setup, setAside, stateMachine, level, links };
+    const graphRules = setup.hasOwnCommands ? undefined : await loadGraphRules();
+    const levelled = {
+      ...deps,
+      ...histories,
+      graphRules,
+      setup,
+      setAside,
+      stateMachine,
+      level,
+      links,
+    };
     const common = {
       ...levelled,
       log,
@@ -82,8 +91,8 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       fileSystem,
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
-      onlyDeletes,
-      openGate: (host: GateHost) => new LeaderGate(host, STORAGE_COMMAND_RULES, clock),
+      onlyDeletes: graphRules?.onlyDeletes,
+      openGate: graphRules && ((host: GateHost) => graphRules.openGate(host, clock)),
       openArchive: setup.backup && (await (await loadBackup()).prepareArchive(levelled, log)),
       renew: (proof: PeerCredentials) => links.renew(proof),
       clock,

@@ -1,28 +1,9 @@
-import { closeAllInOrder } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { ReplicationError } from "../replication/index.js";
-import { type Logger, silentLogger } from "../runtime/index.js";
-import { nodeFileSystem } from "../runtime/node/index.js";
-import type { SqliteStorage } from "../storage/index.js";
-import { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
-import { openDirectories } from "./data-layout.js";
-import { nodeSystem } from "./node-system.js";
-import { openStorage } from "./open-storage.js";
-import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.js";
-import { rejoinIfPending } from "./rejoin.js";
+import { toLogger, type WithAnyLogger } from "../runtime/index.js";
+import type { CreateReplicatorOptions } from "./create-replicator.js";
+import type { ReplicatorNode } from "./prepare-node.js";
 import { type ConfigSources, toConfig } from "./settings/config-sources.js";
-
-/** One node of the replicated graph, without front ends. */
-export interface ReplicatorNode extends AsyncDisposable {
-  /** Accepts writes and enforces the consistency level of reads. */
-  readonly replicator: ReturnType<typeof createReplicator>;
-  /** This node's replica. Read it at the position that `replicator.read` returns. */
-  readonly storage: SqliteStorage;
-  /** The effective configuration, including the node id. */
-  readonly config: Config;
-  /** Shuts the replicator down, closes the storage and unlocks the data directory. Idempotent. */
-  close(): Promise<void>;
-}
 
 /**
  * Opens the graph storage and the replicator of the configured mode, and starts them. It resolves
@@ -33,8 +14,9 @@ export interface ReplicatorNode extends AsyncDisposable {
  */
 export async function openReplicator(
   source: Config | ConfigSources,
-  options: CreateReplicatorOptions = {},
+  given: WithAnyLogger<CreateReplicatorOptions> = {},
 ): Promise<ReplicatorNode> {
+  const options = { ...given, logger: toLogger(given.logger) };
   const loaded = toConfig(source, options.logger);
   if (loaded.witness) {
     throw new ReplicationError("INVALID", "a witness stores no data and has no replicator", {
@@ -42,6 +24,8 @@ export async function openReplicator(
       hint: "run it with nornicd --witness",
     });
   }
+  // Loaded on demand: an application with its own state machine does not need the graph.
+  const { prepareNode } = await import("./prepare-node.js");
   const { replicator, storage, config, start, close } = await prepareNode(loaded, options);
   try {
     await start();
@@ -50,56 +34,4 @@ export async function openReplicator(
     throw error;
   }
   return { replicator, storage, config, close, [Symbol.asyncDispose]: close };
-}
-
-export interface PrepareNodeOptions extends CreateReplicatorOptions {
-  readonly listeners?: PreflightOptions["listeners"];
-  /** Adds the node id and the mode to every log line. */
-  readonly labelsLog?: boolean | undefined;
-}
-
-export interface PreparedNode extends Omit<ReplicatorNode, keyof AsyncDisposable> {
-  readonly logger: Logger;
-  start(): Promise<void>;
-}
-
-/**
- * Locks the data directory, runs the preflight check and opens the storage. The replicator is not
- * started, so that a server can answer health checks during recovery.
- */
-export async function prepareNode(
-  loaded: Config,
-  { listeners, labelsLog, logger: parent = silentLogger, ...options }: PrepareNodeOptions,
-): Promise<PreparedNode> {
-  checkThreadPrograms(loaded);
-  const directories = { dataDir: loaded.dataDir, replicationDir: loaded.cluster.dataDir };
-  const lock = await openDirectories(directories, nodeFileSystem(), parent);
-  let closeStorage = (): void | PromiseLike<void> => {};
-  let closing: Promise<void> | undefined;
-  const close = () => {
-    closing ??= closeAllInOrder([() => closeStorage(), () => lock.release()]);
-    return closing;
-  };
-  try {
-    await rejoinIfPending(directories, nodeSystem(), parent);
-    if (loaded.backup.restoreIfEmpty === true)
-      await (await import("./restore/restore-if-empty.js")).restoreIfEmpty(loaded, parent);
-    const bindsClusterPort = options.network === undefined;
-    const nodeId = await preflight(loaded, { listeners, bindsClusterPort });
-    const config = { ...loaded, nodeId };
-    const logger = labelsLog ? parent.child({ node: nodeId, mode: config.mode }) : parent;
-    const storage = await openStorage(config, logger);
-    closeStorage = () => storage.close();
-    const restored = { ...config, backup: { ...config.backup, restoreIfEmpty: false } };
-    const replicator = createReplicator(restored, storage, { ...options, logger });
-    const start = () => {
-      // Once started, the replicator owns the storage and closes it on shutdown.
-      closeStorage = () => replicator.shutdown();
-      return replicator.start();
-    };
-    return { replicator, storage, config, logger, start, close };
-  } catch (error) {
-    await close().catch(() => {});
-    throw error;
-  }
 }

@@ -1,7 +1,7 @@
 import path from "node:path";
 import type { Config } from "../config/index.js";
 import { ReplicationError } from "../replication/index.js";
-import type { Logger } from "../runtime/index.js";
+import { type Logger, toLogger, type WithAnyLogger } from "../runtime/index.js";
 import {
   DefinedStateMachine,
   defineStateMachine,
@@ -39,8 +39,9 @@ const errorsAsWarnings: Logger = {
 export async function openStateMachine<State extends object, Command, Result, Snapshot>(
   definition: StateMachineDefinition<State, Command, Result, Snapshot>,
   source: Config | ConfigSources,
-  options: CreateReplicatorOptions = {},
+  given: WithAnyLogger<CreateReplicatorOptions> = {},
 ): Promise<ReplicatedStateMachine<State, Command, Result>> {
+  const options = { ...given, logger: toLogger(given.logger) };
   const config = toConfig(source, options.logger);
   const system = nodeSystem();
   const { logger = errorsAsWarnings, network = system.network } = options;

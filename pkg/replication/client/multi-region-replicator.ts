@@ -86,7 +86,7 @@ export interface MultiRegionDeps extends ReplicatorDeps {
         endedConflicts(after: string, limit: number): StoredPage;
       }
     | undefined;
-  readonly encodeResolution: (id: string, choice: ConflictChoice) => Command;
+  readonly encodeResolution: (id: string, choice: ConflictChoice) => Command | Promise<Command>;
 }
 
 const PAGE_DEFAULT = 100;
@@ -202,7 +202,7 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     if (given !== undefined && requestId === undefined) {
       throw invalid("requestId", "must be 1 to 128 printable ASCII characters");
     }
-    const command = this.#deps.encodeResolution(id, checkChoice(choice));
+    const command = await this.#deps.encodeResolution(id, checkChoice(choice));
     return this.apply({ ...command, requestId }, options);
   }
 }

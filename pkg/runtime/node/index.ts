@@ -15,6 +15,7 @@ export {
 } from "./metrics.js";
 export { nodeNetwork } from "./network.js";
 export { systemRandom } from "./random.js";
+export { checkSqliteBinary } from "./sqlite.js";
 export { syncDirectoryNow, syncFileNow } from "./sync-path.js";
 export { connectionReason } from "./system-error.js";
 export {
@@ -24,6 +25,6 @@ export {
   tuneV8,
   WIDE_THREAD_LIMITS,
 } from "./thread-limits.js";
-export { startThread, threadProgram } from "./threads.js";
+export { isWatchMessage, startThread, threadProgram } from "./threads.js";
 export { nextTick, systemClock, systemTimers } from "./time.js";
 export { freeBytes, lockObstacle, volumeBytes } from "./volume.js";

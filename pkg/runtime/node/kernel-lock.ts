@@ -1,6 +1,7 @@
 import { accessSync, closeSync, constants, openSync } from "node:fs";
 import Database from "better-sqlite3";
 import type { FileLock } from "../file-system.js";
+import { checkSqliteBinary } from "./sqlite.js";
 import { codeOf, hasCode, systemError } from "./system-error.js";
 
 /**
@@ -13,6 +14,7 @@ import { codeOf, hasCode, systemError } from "./system-error.js";
  * @returns undefined if the lock is held, even by another thread of this process
  */
 export function takeKernelLock(path: string): FileLock | undefined {
+  checkSqliteBinary();
   makePrivate(path);
   const holder = open(path);
   try {

@@ -26,3 +26,8 @@ export function startThread(program: URL, options: WorkerOptions): Worker {
   const source = `import ${JSON.stringify(program.href)};`;
   return new Worker(new URL(`data:text/javascript,${encodeURIComponent(source)}`), options);
 }
+
+/** Under `node --watch`, Node.js posts the modules that a worker loads to the worker's parent. */
+export function isWatchMessage(message: object): boolean {
+  return "watch:import" in message || "watch:require" in message;
+}

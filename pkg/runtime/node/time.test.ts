@@ -13,9 +13,11 @@ describe("systemTimers", () => {
     await new Promise<void>((resolve) => void systemTimers.soon(resolve));
   });
 
-  test("a delay above 2^31-1 ms is chained, not truncated to 1 ms (FC-184)", () => {
+  test("a delay above 2^31-1 ms is chained, not truncated to 1 ms (FC-184)", async () => {
     vi.useFakeTimers();
     try {
+      // The module captures the timers when it is loaded, so load a second instance.
+      const { systemTimers } = await import("./time.js?fake");
       let fired = 0;
       systemTimers.after(2 ** 31 + 5000, () => {
         fired += 1;

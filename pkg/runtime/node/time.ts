@@ -3,9 +3,14 @@ import type { Cancel, Clock, Timers } from "../time.js";
 /** The maximum delay of `setTimeout`; a longer one fires after 1 ms (FC-184). */
 const NODE_DELAY_MS_MAX = 2 ** 31 - 1;
 
+// Captured at import, so that an application's test with fake timers does not stop replication.
+const { setTimeout, clearTimeout, setImmediate, clearImmediate } = globalThis;
+const { nextTick: onNextTick } = process;
+const now = performance.now.bind(performance);
+
 /** The system clocks. `monotonicMs` counts from the start of the calling thread. */
 export const systemClock: Clock = {
-  monotonicMs: () => performance.now(),
+  monotonicMs: () => now(),
   wallMs: () => Date.now(),
 };
 
@@ -13,11 +18,11 @@ export const systemClock: Clock = {
 export const systemTimers: Timers = {
   after(delayMs: number, run: () => void): Cancel {
     if (Number.isNaN(delayMs)) throw new RangeError("a timer's delay must be a number, not NaN");
-    const dueMs = performance.now() + delayMs;
+    const dueMs = now() + delayMs;
     // Node rounds a timer's start time down, so it may fire up to 1 ms early. Rechecking the clock
     // corrects that and also chains long delays.
     const onTimer = () => {
-      const leftMs = dueMs - performance.now();
+      const leftMs = dueMs - now();
       if (leftMs <= 0) run();
       else handle = arm(leftMs);
     };
@@ -34,5 +39,5 @@ export const systemTimers: Timers = {
 
 /** Runs `run` on the next tick, before the event loop handles new I/O. */
 export function nextTick(run: () => void): void {
-  process.nextTick(run);
+  onNextTick(run);
 }

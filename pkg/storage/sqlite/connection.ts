@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import Database from "better-sqlite3";
 import { StateMachineError } from "../../replication/ports/index.js";
+import { checkSqliteBinary } from "../../runtime/node/index.js";
 import { definePropertiesText } from "./graph/stored-properties.js";
 import { toStateMachineError } from "./sqlite-error.js";
 
@@ -55,6 +56,7 @@ const PRAGMAS: Readonly<Record<string, string | number>> = {
  * `STORAGE_DAMAGED` if the file is not a database
  */
 export function openConnection(path: string, mode: "write" | "read"): Connection {
+  checkSqliteBinary();
   let connection: Connection | undefined;
   try {
     connection = new Database(path, { readonly: mode === "read", timeout: BUSY_MS });
@@ -85,6 +87,7 @@ export function openConnection(path: string, mode: "write" | "read"): Connection
  * runs one itself.
  */
 export function closeWithoutCheckpoint(connection: Connection, path: string): void {
+  checkSqliteBinary();
   const reader = new Database(path, { readonly: true });
   try {
     reader.prepare("SELECT count(*) FROM sqlite_schema").get();
@@ -100,6 +103,7 @@ export function closeWithoutCheckpoint(connection: Connection, path: string): vo
  * read-only one would leave new -wal and -shm files behind.
  */
 export function readStore<T>(path: string, read: (connection: Connection) => T): T {
+  checkSqliteBinary();
   let connection: Connection | undefined;
   try {
     connection = new Database(path, { readonly: existsSync(`${path}-wal`), fileMustExist: true });
@@ -116,6 +120,7 @@ export function readStore<T>(path: string, read: (connection: Connection) => T):
  * exclusive lock, without checkpointing the -wal file.
  */
 export function isOpenElsewhere(path: string): boolean {
+  checkSqliteBinary();
   const hasWal = existsSync(`${path}-wal`);
   const connection = new Database(path, { timeout: 0 });
   const read = () => connection.prepare("SELECT count(*) FROM sqlite_schema").get();
@@ -140,6 +145,7 @@ export function isOpenElsewhere(path: string): boolean {
  * @throws StateMachineError `STORAGE_FAILED` if SQLite is too old; a loader error if it is missing
  */
 export function sqliteVersion(): string {
+  checkSqliteBinary();
   const connection = new Database(":memory:");
   try {
     const version = connection.prepare("SELECT sqlite_version()").pluck().get() as string;

@@ -18,6 +18,7 @@ import {
 } from "../../replication/ports/index.js";
 import type { Cancel, FileLock, Logger, Timers } from "../../runtime/index.js";
 import {
+  isWatchMessage,
   MERGE_THREAD_LIMITS,
   startThread,
   THREAD_LIMITS,
@@ -438,6 +439,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
       resourceLimits: isWide ? MERGE_THREAD_LIMITS : limits,
     });
     worker.on("message", (line: WorkerLogLine) => {
+      if (isWatchMessage(line)) return;
       this.#options.logger.log(line.level, line.event, line.message, line.fields);
       if (this.#cancelTimeout !== undefined) this.#startTimeout();
     });

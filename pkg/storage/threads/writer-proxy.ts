@@ -1,7 +1,12 @@
 import { MessageChannel, type Worker } from "node:worker_threads";
 import type { Position } from "../../base/index.js";
 import { type StateMachine, StateMachineError } from "../../replication/ports/index.js";
-import { startThread, threadProgram, WIDE_THREAD_LIMITS } from "../../runtime/node/index.js";
+import {
+  isWatchMessage,
+  startThread,
+  threadProgram,
+  WIDE_THREAD_LIMITS,
+} from "../../runtime/node/index.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
@@ -41,9 +46,9 @@ export class WorkerWriter implements StorageWriter {
       name: "storage-writer",
       resourceLimits: WIDE_THREAD_LIMITS,
     });
-    this.#worker.on("message", ({ level, event, message, fields }: WorkerLogLine) =>
-      logger.log(level, event, message, fields),
-    );
+    this.#worker.on("message", (line: WorkerLogLine) => {
+      if (!isWatchMessage(line)) logger.log(line.level, line.event, line.message, line.fields);
+    });
     this.#worker.on("error", (error) => this.#onDeath(error.message));
     this.#worker.on("exit", (code) => this.#onDeath(`exited with code ${code}`));
     this.#control.call("connect", [machine.port1], [machine.port1]).catch(() => {});

@@ -52,6 +52,8 @@ export interface NodeSetup {
   readonly ha?: HaSetup | undefined;
   /** Set only if continuous backup is configured. */
   readonly backup?: BackupSetup | undefined;
+  /** True if no command is one of the built-in store, so that its rules need not be loaded. */
+  readonly hasOwnCommands?: boolean | undefined;
 }
 
 /**

@@ -5,7 +5,7 @@ import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { HttpClient, HttpRequest, Logger, Metrics } from "../../runtime/index.js";
 import { nodeHttpClient } from "../../runtime/node/index.js";
-import { VERSION_GUARDS } from "../../storage/index.js";
+import type { GraphRules } from "../graph-rules.js";
 import type { NodeSystem } from "../node-system.js";
 import type { ClusterTransports } from "./cluster-transports.js";
 import type { HaSetup, NodeSetup } from "./node-setup.js";
@@ -23,6 +23,7 @@ export function openHaMode(
     readonly setAside: SetAside;
     readonly level: FormatLevelCache;
     readonly historyGate: PeerGate;
+    readonly graphRules: GraphRules | undefined;
     readonly links: ClusterTransports;
     readonly logger: Logger;
     readonly metrics: Metrics;
@@ -58,7 +59,7 @@ export function openHaMode(
     log,
     stateMachine,
     level,
-    guards: VERSION_GUARDS,
+    guards: deps.graphRules?.guards,
     transport,
     arbiter: openArbiter(arbiter, {
       transport,

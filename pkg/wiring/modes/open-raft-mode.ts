@@ -1,10 +1,11 @@
+import { invariant } from "../../base/index.js";
 import { type MultiRegionSettings, openMultiRegion } from "../../replication/multi-region/index.js";
 import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
 import { openRaft } from "../../replication/raft/index.js";
 import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { Logger, Metrics } from "../../runtime/index.js";
-import { encodeRegionOperation, keysOfCommand } from "../../storage/index.js";
+import type { GraphRules } from "../graph-rules.js";
 import { renewDiskId } from "../node-identity.js";
 import type { NodeSystem } from "../node-system.js";
 import type { ClusterTransports } from "./cluster-transports.js";
@@ -16,6 +17,7 @@ export interface OpenRaftModeDeps {
   readonly setAside: SetAside;
   readonly level: FormatLevelCache;
   readonly historyGate: PeerGate;
+  readonly graphRules: GraphRules | undefined;
   readonly links: ClusterTransports;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -37,6 +39,7 @@ export function openRegionMode(
   region: MultiRegionSettings,
   log: LogStore,
 ) {
+  invariant(deps.graphRules !== undefined, "only the built-in store runs in a region");
   const { nodeId, clusterId } = deps.setup.identity;
   const links = deps.links.open({
     ...portsOf(deps),
@@ -50,7 +53,7 @@ export function openRegionMode(
     ...memberDeps(deps, setup, log, REGION_ACCEPT_LIMITS),
     region,
     links,
-    encode: encodeRegionOperation,
+    encode: deps.graphRules.encodeRegionOperation,
   });
 }
 
@@ -87,7 +90,7 @@ function memberDeps(
     stateMachine: deps.stateMachine,
     level: deps.level,
     transport,
-    keysOf: keysOfCommand,
+    keysOf: deps.graphRules?.keysOf,
   };
 }
 

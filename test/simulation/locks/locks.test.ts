@@ -5,6 +5,7 @@ import { Coordinator } from "../../../pkg/txn/coordinator/coordinator.js";
 import { WriteHistory } from "../../../pkg/txn/coordinator/write-history.js";
 import { NO_SNAPSHOT, type Propose } from "../../../pkg/txn/index.js";
 import { LockOwner } from "../../../pkg/txn/locks/lock-owner.js";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { runsOf, someOf } from "../../support/lane-sampling.js";
 import { LOCK_MODES, LockCluster, type Running, running } from "./cluster.js";
 import { openSession, runSeed } from "./workload.js";
@@ -15,9 +16,7 @@ const COUNT = runsOf(8);
 /** A module that is imported during a run would make virtual time pass. */
 beforeAll(async () => {
   await import("../../../pkg/session/local-host.js");
-  await import("../../../pkg/wiring/open-host.js");
-  await import("../../../pkg/wiring/modes/open-ha-mode.js");
-  await import("../../../pkg/wiring/modes/open-raft-mode.js");
+  await preloadModes();
 });
 
 it.each(LOCK_MODES)(

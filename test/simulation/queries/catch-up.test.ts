@@ -1,5 +1,6 @@
 import { beforeAll, expect, it } from "vitest";
 import { encodeOperations } from "../../../pkg/storage/index.js";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import type { Machine } from "./machine.js";
 import { QueriesSimulation } from "./simulation.js";
 
@@ -11,9 +12,7 @@ const SEED = 1;
  */
 beforeAll(async () => {
   await import("../../../pkg/session/local-host.js");
-  await import("../../../pkg/wiring/open-host.js");
-  await import("../../../pkg/wiring/modes/open-ha-mode.js");
-  await import("../../../pkg/wiring/modes/open-raft-mode.js");
+  await preloadModes();
 });
 
 it.each(["ha_standby", "multi_region"] as const)(

@@ -1,5 +1,6 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import { MODES } from "../../../pkg/simulation/topology.js";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { runsOf, someOf } from "../../support/lane-sampling.js";
 import { PLANTED_BUGS } from "./planted-bugs.js";
 import { runSeed } from "./run.js";
@@ -14,9 +15,7 @@ const COUNT = runsOf(3);
  */
 beforeAll(async () => {
   await import("../../../pkg/session/local-host.js");
-  await import("../../../pkg/wiring/open-host.js");
-  await import("../../../pkg/wiring/modes/open-ha-mode.js");
-  await import("../../../pkg/wiring/modes/open-raft-mode.js");
+  await preloadModes();
 });
 
 describe("concurrent transactions under crashes and partitions", () => {

@@ -3,6 +3,7 @@ import { latestBookmark, parseBookmark } from "../../../pkg/service/index.js";
 import type { Queries } from "../../../pkg/session/index.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
 import type { RegionStorage } from "../../../pkg/storage/index.js";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { allRows } from "../../support/query-fixture.js";
 import type { Machine } from "./machine.js";
 import { QueriesSimulation } from "./simulation.js";
@@ -14,9 +15,7 @@ const CONVERGENCE_MS = 20_000;
 // Virtual time does not wait for the modules that a node imports at startup.
 beforeAll(async () => {
   await import("../../../pkg/session/local-host.js");
-  await import("../../../pkg/wiring/open-host.js");
-  await import("../../../pkg/wiring/modes/open-ha-mode.js");
-  await import("../../../pkg/wiring/modes/open-raft-mode.js");
+  await preloadModes();
 }, 120_000);
 
 async function rows({ process }: Machine, text: string): Promise<unknown[][]> {

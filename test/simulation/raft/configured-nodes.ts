@@ -10,9 +10,8 @@ import {
   type MemoryStorage,
 } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { createReplicatorOn } from "../../../pkg/wiring/create-replicator.js";
+import { createReplicatorOn, preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { resolveIdentity } from "../../../pkg/wiring/node-identity.js";
-import { loadRaftMode } from "../../../pkg/wiring/open-host.js";
 import {
   ProcessNetwork,
   type SeededRandom,
@@ -57,7 +56,7 @@ export class ConfiguredNodes {
 
   async start(hosts: readonly string[], settings: Settings): Promise<void> {
     // Virtual time does not wait for an import.
-    await loadRaftMode();
+    await preloadModes();
     for (const host of hosts) await this.run(this.#open(host, settings).start());
   }
 

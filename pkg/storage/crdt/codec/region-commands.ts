@@ -1,4 +1,5 @@
 import { isSafeCount, type JsonValue, type RegionId } from "../../../base/index.js";
+import { REGION_COMMAND } from "../../../replication/command.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import {
   type HistoryOperation,
@@ -17,10 +18,7 @@ import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
 import { parseChange, toVector } from "./change-codec.js";
 import { type RegionSettings, toRegion, toRegionSettings } from "./region-settings.js";
 
-/**
- * The type code of multi-region commands in the log. It lies outside the range of graph commands.
- */
-export const REGION_COMMAND = 140;
+export { REGION_COMMAND };
 
 /**
  * Internal commands that a region's leader appends to its Raft log, as opposed to client writes.

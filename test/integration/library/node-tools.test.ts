@@ -1,0 +1,118 @@
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { pino } from "pino";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import manifest from "../../../package.json" with { type: "json" };
+import { testDirectory } from "../../harness/access.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.js";
+import { openGraph, openReplicator, openStateMachine } from "../../harness/library.js";
+import { ROOT } from "../../harness/nornicd.js";
+import { runNode } from "../../harness/run-program.js";
+
+const counter = { initial: () => ({ n: 0 }), apply: (state, add) => (state.n += add) };
+
+/** Runs a counter on one node per environment, all in one new process. */
+async function runCounter(environments, { flags = [], root = ROOT } = {}) {
+  const program = `
+    const { openStateMachine } = await import(${JSON.stringify(path.join(root, "dist/lib/index.js"))});
+    const counter = { initial: ${counter.initial}, apply: ${counter.apply} };
+    const nodes = await Promise.all(${JSON.stringify(environments)}.map((env) => openStateMachine(counter, { env })));
+    await nodes[0].replicator.waitForLeader(60000);
+    const apply = () => nodes[0].apply(2, { requestId: "r" }).catch(apply);
+    console.log((await apply()).result + " counted");
+    await Promise.all(nodes.map((node) => node.close()));`;
+  return runNode([...flags, "--input-type=module", "-e", program]);
+}
+
+function preload(source) {
+  const file = path.join(testDirectory(), "preload.cjs");
+  writeFileSync(file, source);
+  return ["--require", file];
+}
+
+it.each(["standalone", "ha_standby", "raft"] as const)(
+  "a state machine in mode %s loads no part of the database, in any thread",
+  async (mode) => {
+    const list = path.join(testDirectory(), "loaded");
+    const flags = preload(`
+      const inspector = new (require("node:inspector").Session)();
+      inspector.connect();
+      inspector.on("Debugger.scriptParsed", ({ params: { url } }) => {
+        if (url.startsWith("file:") && url.includes("/dist/lib/")) require("node:fs").appendFileSync(${JSON.stringify(list)}, url + "\\n");
+      });
+      inspector.post("Debugger.enable");`);
+    expect((await runCounter(await clusterEnvironments(mode), { flags })).out).toBe("2 counted\n");
+    const sources = [...new Set(readFileSync(list, "utf8").trim().split("\n"))].flatMap(
+      (url) => readFileSync(new URL(url), "utf8").match(/(?<=^\/\/ )pkg\/.*\.ts$/gm) ?? [],
+    );
+    expect(sources).toContain("pkg/wal/format.ts");
+    const database =
+      /^pkg\/(cypher|sql|frontend|server|txn|workers|storage\/(graph|sqlite|crdt))\//;
+    expect(sources.filter((file) => database.test(file))).toEqual([]);
+  },
+);
+
+it("ignores the messages that node --watch posts from worker threads", async () => {
+  const flags = preload(
+    'require("node:worker_threads").parentPort?.postMessage({ "watch:import": ["a.js"] });',
+  );
+  const { out, err } = await runCounter([{ NORNICDB_DATA_DIR: testDirectory() }], { flags });
+  expect({ out, err }).toEqual({ out: "2 counted\n", err: "" });
+});
+
+describe.each([
+  ["openStateMachine", (dataDir, logger) => openStateMachine(counter, { dataDir }, { logger })],
+  ["openReplicator", (dataDir, logger) => openReplicator({ dataDir }, { logger })],
+  ["openGraph", (dataDir, logger) => openGraph({ dataDir, logger })],
+])("%s", (_, open) => {
+  it("writes to a pino logger", async () => {
+    const lines = [];
+    const logger = pino({}, { write: (line) => lines.push(JSON.parse(line)) });
+    await (await open(testDirectory(), logger)).close();
+    expect(lines).toContainEqual(
+      expect.objectContaining({ level: 30, event: "became_leader", msg: expect.any(String) }),
+    );
+  });
+
+  it("rejects a value that is no logger", async () => {
+    await expect(open(testDirectory(), {})).rejects.toThrow("logger: pass a pino logger");
+  });
+});
+
+it("keeps working under fake timers", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const node = await openStateMachine(counter, { dataDir: testDirectory() });
+  const results = await Promise.all([node.apply(1), node.apply(2)]);
+  await node.close();
+  expect(results.map(({ result }) => result)).toEqual([1, 3]);
+});
+
+describe("an unusable better-sqlite3", () => {
+  /** Installs the package beside a copy of better-sqlite3 that has no binary. */
+  async function startWith(version, flags = []) {
+    const root = testDirectory();
+    const copy = (part) =>
+      cpSync(path.join(ROOT, part), path.join(root, part), {
+        recursive: true,
+        filter: (file) => !file.endsWith(".map"),
+      });
+    for (const part of ["package.json", "dist/lib", "node_modules/better-sqlite3/lib"]) copy(part);
+    const own = JSON.stringify({ version, main: "lib/index.js" });
+    writeFileSync(path.join(root, "node_modules/better-sqlite3/package.json"), own);
+    for (const name of [...Object.keys(manifest.dependencies), "bindings"]) {
+      const part = `node_modules/${name}`;
+      if (name !== "better-sqlite3") symlinkSync(path.join(ROOT, part), path.join(root, part));
+    }
+    return (await runCounter([{ NORNICDB_DATA_DIR: testDirectory() }], { root, flags })).err;
+  }
+
+  it("names the blocked install script if its binary is missing", async () => {
+    expect(await startWith("12.11.1")).toMatch(/^Error: .*allowScripts.*npm rebuild/m);
+  });
+
+  it("is not loaded in version 13 under Node.js 20", async () => {
+    const flags = preload('Object.defineProperty(process.versions, "node", { value: "20.19.0" });');
+    expect(await startWith("13.2.0", flags)).toContain("13.2.0 needs Node.js 22 or later");
+  });
+});
