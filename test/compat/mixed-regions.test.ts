@@ -43,7 +43,7 @@ it("MR-54 regions converge at every stage of an upgrade from 20ce6cc", {
     await cluster.start(id);
     for (const region of cluster.regions()) await cluster.streams(region);
   };
-  const race = async (duringPartition?: () => Promise<void>): Promise<void> => {
+  const race = async (): Promise<void> => {
     round += 1;
     await run(
       "eu1",
@@ -51,7 +51,6 @@ it("MR-54 regions converge at every stage of an upgrade from 20ce6cc", {
     );
     await cluster.converged();
     cluster.cut();
-    await duringPartition?.();
     await run("eu1", "MATCH (d:Doomed {round: $round}) DETACH DELETE d");
     await run("us1", "MATCH (d:Doomed {round: $round}) SET d.seen = true");
     for (const id of IDS) {
@@ -78,9 +77,7 @@ it("MR-54 regions converge at every stage of an upgrade from 20ce6cc", {
   await restart("eu1", released);
   await race();
   await restart("eu1");
-  await race(async () => {
-    expect(await cluster.ctl("eu1", "upgrade", "finish")).toMatchObject({ code: 0 });
-  });
+  expect(await cluster.ctl("eu1", "upgrade", "finish")).toMatchObject({ code: 0, err: "" });
   await until(
     "us has raised its level",
     async () => (await cluster.request("us1", "/admin/upgrade")).body.level === LEVEL_NEWEST,

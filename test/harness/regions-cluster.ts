@@ -95,7 +95,10 @@ export class RegionsCluster extends LocalCluster {
     writeFileSync(this.#skewFile(id), String(ms));
   }
 
-  /** Partitions the regions from each other, in both directions. */
+  /**
+   * Partitions the regions from each other, in both directions. A link that a follower has redirected
+   * to its leader bypasses the proxies, so this is reliable only for regions of one node.
+   */
   cut(): void {
     for (const proxy of this.#proxies.values()) proxy.partition();
   }
@@ -196,7 +199,9 @@ export class RegionsCluster extends LocalCluster {
       cursor = body.cursor;
     } while (cursor !== undefined);
     const { edges } = (await this.request(id, "/counts?consistency=ONE")).body;
-    return JSON.stringify({ nodes, edges, conflicts: await this.conflicts(id) });
+    // An entity's conflicts are listed in the order in which its properties reached the region.
+    const conflicts = (await this.conflicts(id)).toSorted((a, b) => (a.id < b.id ? -1 : 1));
+    return JSON.stringify({ nodes, edges, conflicts });
   }
 
   /** Waits until all running nodes return the same graph and the same conflicts. */

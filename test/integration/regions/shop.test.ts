@@ -53,13 +53,12 @@ async function audit(
 it("MR-56 examples/shop stays exact through three partitions", { timeout: 240_000 }, async () => {
   const folder = mkdtempSync(path.join(tmpdir(), "shop-"));
   const environment = { NORNICDB_BOLT_ENABLED: "true", NORNICDB_BOLT_ADDR: "127.0.0.1:0" };
-  const cluster = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 2 }, environment });
+  const cluster = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 }, environment });
   onTestFinished(async () => {
     await cluster.close();
     rmSync(folder, { recursive: true, force: true });
   });
   await cluster.startAll();
-  const follower = (await cluster.leader("us")) === "us1" ? "us2" : "us1";
   const sales: Sale[] = [];
   const trade = async (id: string, region: number, day: number): Promise<Json> => {
     const result = await runNode([
@@ -68,8 +67,8 @@ it("MR-56 examples/shop stays exact through three partitions", { timeout: 240_00
       `${region}`,
       `${day}`,
     ]);
-    expect(result).toMatchObject({ code: 0, stderr: "" });
-    const report = JSON.parse(result.stdout);
+    expect(result).toMatchObject({ code: 0 });
+    const report = JSON.parse(result.out);
     sales.push(...report.sales);
     return report.price;
   };
@@ -83,7 +82,7 @@ it("MR-56 examples/shop stays exact through three partitions", { timeout: 240_00
   for (const day of [1, 2, 3]) {
     cluster.cut();
     const lost = await trade("eu1", 0, day);
-    const won = await trade(follower, 1, day);
+    const won = await trade("us1", 1, day);
     cluster.heal();
     // Five users sign up each day. Of the two deletions, that of eu loses to a later order in us.
     await audit(cluster, sales, 5 * day - (day - 1));

@@ -118,6 +118,9 @@ export class SerialOracle {
       const wrong = differences(facts, alone).filter((fact) => {
         if (!isAmong(fact, places) || isAmong(fact, alsoDeleted)) return false;
         if (isDeletion) return true;
+        // A fact names the endpoints of its edge, which the other side may have moved.
+        const value = (all: Facts): string | undefined => all.get(fact)?.split("=")[1];
+        if (!fact.endsWith("#") && value(facts) === value(alone)) return false;
         const isMerged =
           isAmong(fact, other.statement.increments ?? []) ||
           !isAmong(fact, kept.statement.assigns ?? []);
