@@ -74,7 +74,7 @@ export class Oracle {
     return this.#events.flatMap((event) => {
       const write = event.writes.find((candidate) => candidate.key === key);
       const by = write?.increments?.get(name);
-      return by === undefined ? [] : [[event, by] as const];
+      return by === undefined ? [] : [[event, typeof by === "number" ? by : by.by] as const];
     });
   }
 
