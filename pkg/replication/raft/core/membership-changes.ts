@@ -256,6 +256,8 @@ function promoteCaughtUpLearner(turn: Turn, membership: Membership): AutomaticCh
     const peer = peers.get(learner.id);
     if (!learner.promote || peer === undefined) return false;
     if (!isActive(s, peer, options.ticks.electionTicks)) return false;
+    // A few entries can be large, so it also needs everything that preceded its addition.
+    if (peer.progress.match < configIndexOf(s)) return false;
     return peer.progress.match + options.limits.promoteLagEntries >= s.log.last;
   });
   if (ready === undefined) return undefined;

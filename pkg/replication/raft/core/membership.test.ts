@@ -186,16 +186,26 @@ describe("raft core: membership", () => {
     expect(before?.learners.map((one) => one.id)).toEqual(["n4"]);
   });
 
+  it("a learner is not promoted before it has the newest membership, however few entries it lacks", () => {
+    const cluster = joined(false);
+    cluster.cut.add("n1>n4");
+    const change = { kind: "promote", id: name("n4") } as const;
+    cluster.input("n1", { kind: "change_members", ticket: 6, change });
+    cluster.deliver();
+    cluster.tick(["n1"]);
+    expect(voters(cluster, "n1")).toEqual(IDS);
+  });
+
   it("RA-3 a node that is unaware of its promotion still grants votes (FC-031)", () => {
     const cluster = joined(false);
     cluster.cut.add("n1>n3");
-    cluster.cut.add("n1>n4");
     cluster.input("n1", {
       kind: "change_members",
       ticket: 6,
       change: { kind: "promote", id: name("n4") },
     });
     cluster.deliver();
+    cluster.cut.add("n1>n4");
     cluster.tick(["n1"]);
     expect(membership(cluster, "n2")).toMatchObject({ learners: [], outgoing: [{}, {}, {}] });
     expect(membership(cluster, "n4")?.learners.map((one) => one.id)).toEqual(["n4"]);
