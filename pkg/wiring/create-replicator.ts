@@ -97,28 +97,7 @@ export function createReplicatorOn(
   storage: StateMachine & Partial<WriterPortSource>,
   options: CreateReplicatorOptions,
 ): AnyReplicator {
-  if (config.mode === "multi_region" && storage.regions === undefined) {
-    throw new ReplicationError(
-      "INVALID",
-      "this storage does not support multi-region replication",
-      {
-        field: "storage",
-        hint: "use openReplicator, or open the storage with openRegionStorage",
-      },
-    );
-  }
-  if (config.backup.url !== null && !("path" in storage && "committed" in storage)) {
-    throw new ReplicationError("INVALID", "continuous backup supports only the built-in store", {
-      field: "NORNICDB_BACKUP_URL",
-      hint: "unset it: nornicctl restore cannot replay the log of another state machine",
-    });
-  }
-  if (config.backup.restoreIfEmpty === true) {
-    throw new ReplicationError("INVALID", "a store that is already open cannot be restored", {
-      field: "NORNICDB_BACKUP_RESTORE_IF_EMPTY",
-      hint: "use openReplicator or openGraph, or unset it",
-    });
-  }
+  checkStorageSupports(config, storage);
   const checked = isBuiltIn(storage) ? undefined : new CheckedStateMachine(storage, system.clock);
   const stateMachine = checked ?? storage;
   const limits: ReplicationLimits = {
@@ -163,6 +142,31 @@ export function createReplicatorOn(
         choice,
       }),
   });
+}
+
+function checkStorageSupports(config: Config, storage: StateMachine): void {
+  if (config.mode === "multi_region" && storage.regions === undefined) {
+    throw new ReplicationError(
+      "INVALID",
+      "this storage does not support multi-region replication",
+      {
+        field: "storage",
+        hint: "use openReplicator, or open the storage with openRegionStorage",
+      },
+    );
+  }
+  if (config.backup.url !== null && !("path" in storage && "committed" in storage)) {
+    throw new ReplicationError("INVALID", "continuous backup supports only the built-in store", {
+      field: "NORNICDB_BACKUP_URL",
+      hint: "unset it: nornicctl restore cannot replay the log of another state machine",
+    });
+  }
+  if (config.backup.restoreIfEmpty === true) {
+    throw new ReplicationError("INVALID", "a store that is already open cannot be restored", {
+      field: "NORNICDB_BACKUP_RESTORE_IF_EMPTY",
+      hint: "use openReplicator or openGraph, or unset it",
+    });
+  }
 }
 
 function listsConflicts(storage: StateMachine): storage is StateMachine & ConflictReads {

@@ -52,17 +52,9 @@ export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));
  * to open.
  */
 export async function openHost(deps: OpenHostDeps): Promise<Host> {
-  const { logger, metrics } = deps;
+  const { logger } = deps;
   const { fileSystem, clock, timers } = deps.system;
-  const log = await openSegmentedLog({
-    directory: deps.setup.logDirectory,
-    fileSystem,
-    logger,
-    metrics,
-    clusterId: deps.setup.identity.clusterId,
-    segmentEntriesMax: deps.limits.segmentEntries,
-    clock,
-  });
+  const log = await openLog(deps);
   try {
     const setup = await toRejoiningSetup(deps.setup, log.last.index === 0, { fileSystem, logger });
     checkModeChange(setup, log, fileSystem);
@@ -125,6 +117,19 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     await log.close();
     throw error;
   }
+}
+
+function openLog({ setup, limits, system, logger, metrics }: OpenHostDeps): Promise<LogStore> {
+  const { fileSystem, clock } = system;
+  return openSegmentedLog({
+    directory: setup.logDirectory,
+    fileSystem,
+    logger,
+    metrics,
+    clusterId: setup.identity.clusterId,
+    segmentEntriesMax: limits.segmentEntries,
+    clock,
+  });
 }
 
 function openSetAside(

@@ -500,5 +500,5 @@ it.each([
 });
 
 it("message types keep their codes", () => {
-  expect(Object.values(MessageType)).toEqual(Array.from({ length: 53 }, (_, at) => at + 1));
+  expect(Object.values(MessageType)).toEqual(Array.from({ length: 54 }, (_, at) => at + 1));
 });

@@ -10,7 +10,6 @@ import { MEMBERS_MAX, type Membership } from "../core/membership.js";
 import type { RaftState } from "../core/state.js";
 import { isBootstrapLog } from "../core/turn.js";
 import type { RaftMessage } from "../messages.js";
-import type { RaftTiming } from "../mode-deps.js";
 import {
   BOOTSTRAP_REPORT_ACTION,
   type BootstrapReport,
@@ -42,7 +41,7 @@ export interface DiscoveryDeps {
   readonly transport: Transport;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly timing: RaftTiming;
+  readonly timing: { readonly callTimeoutMs: number; readonly electionMs: number };
 }
 
 export interface DiscoveryCallbacks {
