@@ -6,16 +6,9 @@ type Row = readonly [name: string, value: string];
 
 /** The history conflicts in `/health` or `/cluster/status` responses, and the next step; or "". */
 export function conflictsText(...reports: readonly Json[]): string {
-  const section = (conflicts: readonly string[], next: string): string =>
-    conflicts.length === 0
-      ? ""
-      : `${[...new Set(conflicts)].map((one) => `conflict: ${one}\n`).join("")}next: ${next}\n`;
-  return (
-    section(
-      reports.flatMap(peerConflicts),
-      "nornicctl rejoin, on either node, shows what each side would lose",
-    ) + section(reports.flatMap(regionConflicts), "nornicctl region status")
-  );
+  const lines = [...new Set(reports.flatMap(peerConflicts))].map((one) => `conflict: ${one}\n`);
+  if (lines.length === 0) return "";
+  return `${lines.join("")}next: nornicctl rejoin, on either node, shows what each side would lose\n`;
 }
 
 function peerConflicts({ node_id, as_seen_by, history }: Json): string[] {
@@ -25,15 +18,6 @@ function peerConflicts({ node_id, as_seen_by, history }: Json): string[] {
       ? `${nodes} have foreign histories`
       : `${nodes} forked after entry ${show(common_index)}`;
   });
-}
-
-function regionConflicts({ region: own, regions }: Json): string[] {
-  return list(regions)
-    .filter(({ history }) => history === "forked" || history === "foreign")
-    .map(
-      ({ region, history }) =>
-        `regions ${show(own)} and ${show(region)} have ${show(history)} histories`,
-    );
 }
 
 export function historyRows({ history }: Json): Row[] {
