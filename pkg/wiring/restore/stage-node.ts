@@ -60,6 +60,10 @@ export interface StagedNode {
   readonly position: Position;
 }
 
+interface ReplicationOptions extends Omit<StageOptions, "source"> {
+  readonly source: Pick<RestoreSource, "clusterId" | "history">;
+}
+
 type StageSystem = Pick<NodeSystem, "fileSystem" | "clock" | "random">;
 
 /** Builds the directories of a restored node in a staging location. */
@@ -68,10 +72,9 @@ export async function stageNode(
   model: Model,
   system: StageSystem = nodeSystem(),
 ): Promise<StagedNode> {
-  const { source, stage, wanted, joins, bootstrap } = options;
-  const { fileSystem, clock } = system;
+  const { source, stage, bootstrap } = options;
+  const { fileSystem } = system;
   await fileSystem.makeDirectory(stage.dataDir);
-  await fileSystem.makeDirectory(stage.replicationDir);
   const clusterId = bootstrap?.name ?? source.clusterId;
   const storage = await OPEN_STORAGE[model](databaseFile(stage), source.clusterId);
   let position: Position;
@@ -83,6 +86,19 @@ export async function stageNode(
   }
   if (clusterId !== source.clusterId) await renameCluster(databaseFile(stage), clusterId);
   await fileSystem.syncDirectory(stage.dataDir);
+  return stageReplication(options, position, system);
+}
+
+/** Builds the replication directory for a store that has been restored to `position`. */
+export async function stageReplication(
+  options: ReplicationOptions,
+  position: Position,
+  system: StageSystem,
+): Promise<StagedNode> {
+  const { source, stage, wanted, joins, bootstrap } = options;
+  const { fileSystem, clock } = system;
+  const clusterId = bootstrap?.name ?? source.clusterId;
+  await fileSystem.makeDirectory(stage.replicationDir);
   await seedHistory(options, position, system);
   const identity = await loadOrCreateIdentity(
     { nodeId: wanted, clusterId },
@@ -114,7 +130,7 @@ export async function stageNode(
 
 /** A new cluster inherits no history, so its first leader draws a new origin. */
 async function seedHistory(
-  { source, stage, bootstrap }: StageOptions,
+  { source, stage, bootstrap }: ReplicationOptions,
   { index, term }: Position,
   { fileSystem, random }: StageSystem,
 ): Promise<void> {

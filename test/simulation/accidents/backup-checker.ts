@@ -1,5 +1,6 @@
 import {
   BackupError,
+  type Catalog,
   chooseHistory,
   type History,
   planRecovery,
@@ -17,10 +18,14 @@ const REPORT_MS = 90_000;
 
 /** Checks the invariants of a backup by restoring it. No write of the workload deletes anything. */
 export class BackupChecker {
+  /** While two copies run, a restore may refuse to choose between them. */
+  hasRunningClone = false;
   readonly #world: World;
   readonly #bucket: MemoryBucket;
   /** What a restore without options returned at the last check. */
   #current: Writes = new Set();
+  /** What any such restore has returned. */
+  #archived: Writes = new Set();
   /** Writes that an operator's restore has rolled back. Retention may delete them. */
   #rolledBack: Writes = new Set();
 
@@ -41,18 +46,21 @@ export class BackupChecker {
     for (const [name, bytes] of this.#bucket.objects) frozen.objects.set(name, bytes);
     const repository = new Repository(frozen.connect(), undefined, world.random);
     const catalog = await repository.catalog();
-    const current = await this.#restore(repository, () => chooseHistory(catalog, "", {}));
-    const superseded = without(this.#current, union(current, this.#rolledBack));
-    if (superseded.length === 0) {
-      this.#current = current;
-      return;
-    }
+    const isAmbiguous = this.hasRunningClone && asksForTimeline(catalog);
+    if (isAmbiguous) world.tags.add("exception: a restore asks which running clone to use");
+    this.#current = await this.#restore(repository, () =>
+      isAmbiguous ? (catalog.histories[0] as History) : chooseHistory(catalog, "", {}),
+    );
+    this.#archived = union(this.#archived, this.#current);
+    const superseded = without(this.#archived, union(this.#current, this.#rolledBack));
+    if (superseded.length === 0) return;
     const all = await Promise.all(
       catalog.histories.map((one) => this.#restore(repository, () => one)),
     );
     const deleted = without(superseded, union(...all));
     if (deleted.length > 0) world.violate("destroyed", `the backup has lost ${deleted.join()}`);
-    else world.violate("unreported", `a restore no longer returns ${superseded.join()}`);
+    else if (!isAmbiguous)
+      world.violate("unreported", `a restore no longer returns ${superseded.join()}`);
   }
 
   /** A restore that fails returns no writes. */
@@ -99,5 +107,14 @@ export class BackupChecker {
       if (isDone(backup?.state, areEqual(content, this.#current))) return undefined;
       return `the node has ${content.size} writes and the backup ${this.#current.size}; it is ${backup?.state}: ${backup?.error}`;
     });
+  }
+}
+
+function asksForTimeline(catalog: Catalog): boolean {
+  try {
+    chooseHistory(catalog, "", {});
+    return false;
+  } catch (error) {
+    return error instanceof BackupError && error.message.includes("has forked");
   }
 }

@@ -38,6 +38,7 @@ export async function backupScenario(world: World): Promise<void> {
     const isCurrent = isClone && random.chance(1, 2);
     const other = await Deployment.create(world, isClone ? "clone" : "foreign", own.bucket);
     if (isClone) await nodeOf(other).mount(isCurrent ? await node.image() : earlier);
+    checker.hasRunningClone = isClone;
     await work([own, other], checker);
     await checker.requireTruthfulStatus(nodeOf(other));
     if (isCurrent) {
@@ -48,18 +49,14 @@ export async function backupScenario(world: World): Promise<void> {
     await node.stop(random.pick(STOPS));
     await restoreSnapshot(world, node, snapshot, "roll back");
     checker.recordRestore(await node.content());
-  } else if (fault !== "only crashes") {
-    await node.stop(random.pick(STOPS));
-    const original = await node.image();
-    const isRelated = fault === "earlier image" || fault === "diverged clone";
-    const image = isRelated ? earlier : EMPTY_IMAGE;
-    const ranElsewhere = fault === "foreign disk" || fault === "diverged clone";
-    await node.mount(ranElsewhere ? await runElsewhere(world, image) : image);
+    const restored = await node.image();
     await work([own], checker);
-    await checker.requireTruthfulStatus(node);
-    await node.stop(random.pick(STOPS));
-    node.trace("GETS its original disk");
-    await node.mount(original);
+    await checker.requireArchiving(node);
+    if (random.chance(1, 2)) await runOnWrongDisk(own, checker, restored);
+  } else if (fault !== "only crashes") {
+    const image = fault === "earlier image" || fault === "diverged clone" ? earlier : EMPTY_IMAGE;
+    const ranElsewhere = fault === "foreign disk" || fault === "diverged clone";
+    await runOnWrongDisk(own, checker, ranElsewhere ? await runElsewhere(world, image) : image);
   }
   world.tags.add("outcome: recovery required");
   await work([own], checker);
@@ -96,4 +93,24 @@ async function runElsewhere(world: World, image: Image): Promise<Image> {
   await work([other], new BackupChecker(world, other.bucket));
   await other.stop("kill");
   return nodeOf(other).image();
+}
+
+/** Runs the node on another disk, then gives it back its own. */
+async function runOnWrongDisk(
+  deployment: Deployment,
+  checker: BackupChecker,
+  image: Image,
+): Promise<void> {
+  const { random } = deployment.world;
+  const node = nodeOf(deployment);
+  await node.stop(random.pick(STOPS));
+  const original = await node.image();
+  // Within the clock skew, the backup would take the two disks for concurrent copies.
+  await deployment.world.sleep(200);
+  await node.mount(image);
+  await work([deployment], checker);
+  await checker.requireTruthfulStatus(node);
+  await node.stop(random.pick(STOPS));
+  node.trace("GETS its original disk");
+  await node.mount(original);
 }

@@ -1,6 +1,7 @@
 import type { Deployment } from "./deployment.js";
 import { union, type Writes, without } from "./ledger.js";
 import type { Machine } from "./machine.js";
+import { followStatus } from "./operator.js";
 import { findDisorder, findUnreported } from "./status.js";
 import type { World } from "./world.js";
 
@@ -36,6 +37,8 @@ export class Checker {
   /** Whether a node that lacked surviving writes was elected, and could not have known. */
   #hasForked = false;
   #hasElected = false;
+  /** Leaders that kept running. They exclude members that forgot entries from their quorums. */
+  #incumbents: readonly Machine[] = [];
 
   constructor(deployment: Deployment) {
     this.#deployment = deployment;
@@ -49,7 +52,11 @@ export class Checker {
   ): Promise<void> {
     const { machines } = this.#deployment;
     this.#accidents = accidents;
-    this.#absent = absent;
+    // A primary whose shutdown outlasts its standby's records that standby as out of sync.
+    const beforeMs = this.#world.time.monotonicMs() - CONTACT_MS / 2;
+    const early = machines.filter(({ process, stoppedAtMs }) => !process && stoppedAtMs < beforeMs);
+    this.#absent = this.#world.layout.mode === "ha_standby" ? [...absent, ...early] : absent;
+    this.#incumbents = this.#deployment.leaders;
     for (const [machine, accident] of accidents) {
       machine.trace(`GETS ${accident}`);
       this.#world.tags.add(`fault: ${accident}`);
@@ -60,6 +67,8 @@ export class Checker {
       without(this.#world.ledger.acknowledged.keys(), union(held, this.#setAside())),
     );
     this.#uncommitted = new Set(without(held, union(...disks.map((disk) => disk.committed))));
+    if (this.#world.layout.mode === "multi_region")
+      this.#deployment.onWrite = (one) => this.#judgeWrite(one);
     this.#deployment.onElected = (machine) => {
       this.#judgeElection(machine).catch((error: Error) =>
         this.#world.violate("error", `${error.stack}`),
@@ -70,6 +79,10 @@ export class Checker {
   #except(exception: string): void {
     this.#world.trace?.(`EXCEPTION ${exception}`);
     this.#world.tags.add(`exception: ${exception}`);
+  }
+
+  #has(accident: Accident): boolean {
+    return [...this.#accidents.values()].includes(accident);
   }
 
   #setAside(): Writes {
@@ -94,15 +107,30 @@ export class Checker {
       if (other !== leader && without((await other.holdings()).held, held).length > 0)
         ahead.push(other);
     }
+    const isSecond =
+      layout.bootstrap === "once" &&
+      this.#accidents.get(leader) === "empty disk" &&
+      held.size === 0;
+    if (isSecond && ahead.length > 0)
+      this.#world.violate("mixture", `${leader.name} has bootstrapped a second cluster`);
     if (ahead.length === 0 || this.#hasForked || this.#findObstacle() !== undefined) return;
     const wasReachable = ahead.some(({ process }) => process && process.startedAtMs < sinceMs);
-    if (wasReachable && layout.mode === "ha_standby") return;
+    if (wasReachable || !this.#has("earlier image")) return;
     this.#hasForked = true;
-    this.#except(
-      wasReachable
-        ? "an outdated majority elected a leader"
-        : "the newest disk was offline during an election",
-    );
+    this.#except("the newest disk was offline during an election");
+  }
+
+  /** A region that cannot reach the others takes writes, even if its disk is out of date. */
+  async #judgeWrite(leader: Machine): Promise<void> {
+    const { leaders, groups } = this.#deployment;
+    if (!this.#accidents.has(leader) || leaders.length === groups.length) return;
+    if (
+      this.#findObstacle() !== undefined ||
+      without(this.#survivors(), await leader.content()).length === 0
+    )
+      return;
+    this.#hasForked = true;
+    this.#except("an outdated region took writes while another was offline");
   }
 
   /** An intact standby can tell that its primary has lost the disk that held the newest writes. */
@@ -114,7 +142,12 @@ export class Checker {
     if (replicator === undefined || !("failovers" in replicator)) return;
     const what = `${primary.name} was promoted without ${missing.length} acknowledged writes`;
     const wasOutOfSync = missing.some((id) => ledger.acknowledged.get(id)?.durability === "local");
-    if (wasOutOfSync && !this.#isLossy && layout.arbiter !== "peer")
+    if (
+      wasOutOfSync &&
+      !this.#has("restored snapshot") &&
+      !this.#isLossy &&
+      layout.arbiter !== "peer"
+    )
       this.#world.violate("unreported", what);
     replicator.failovers().then(
       (events) => {
@@ -134,6 +167,9 @@ export class Checker {
       const count = (...kinds: Accident[]): number =>
         accidents.filter((one) => kinds.includes(one)).length;
       const { mode, bootstrap } = this.#world.layout;
+      const isOnlyRegion =
+        mode === "multi_region" && group.length === 1 && this.#accidents.size === 1;
+      if (isOnlyRegion && count("empty disk", "earlier image", "restored snapshot") === 1) continue;
       // This is the runbook for restoring a pair.
       if (mode === "ha_standby" && count("restored snapshot") === 1 && count("empty disk") === 1)
         continue;
@@ -141,9 +177,14 @@ export class Checker {
         return "no history contains the others";
       const isCurrent = (one: Machine): boolean =>
         !this.#accidents.has(one) && !this.#absent.includes(one);
-      if (!group.some(isCurrent)) return "no current disk is intact";
+      if (mode !== "raft" && !group.some(isCurrent)) return "no current disk is intact";
       if (mode === "ha_standby") continue;
-      if (2 * count("empty disk", "seeded snapshot") > group.length)
+      if (count("empty disk") === group.length && bootstrap !== "converted") continue;
+      const hasIncumbent = group.some((one) => this.#incumbents.includes(one));
+      if (
+        2 * (hasIncumbent ? accidents.length : count("empty disk", "seeded snapshot")) >
+        group.length
+      )
         return "a majority lost its votes";
       if (bootstrap === "converted" && this.#accidents.get(group[0] as Machine) === "empty disk")
         return "an empty node has bootstrap: true and no peers";
@@ -188,10 +229,33 @@ export class Checker {
         world.violate("error", `${machine.name} ${machine.failure}`);
     }
     if (this.#accidents.size > 0) return;
-    for (const event of ["history_conflict", "replica_differs", "log_lost", "region_is_ahead"]) {
+    for (const event of [
+      "history_conflict",
+      "log_lost",
+      "region_is_ahead",
+      "region_forked",
+      "region_differs",
+    ]) {
       if (world.tags.has(`event: ${event}`))
         world.violate("not recovered", `false alarm: ${event}`);
     }
+  }
+
+  /** Whether one kind of accident left a node intact, and all nodes run. */
+  get hasRemedy(): boolean {
+    const { machines } = this.#deployment;
+    const isSimple =
+      new Set(this.#accidents.values()).size === 1 && this.#accidents.size < machines.length;
+    return isSimple && machines.every(({ process }) => process !== undefined);
+  }
+
+  /** Requires that the commands which status names restore full working order. */
+  async requireRemedy(): Promise<void> {
+    this.#deployment.onElected = () => {};
+    this.#deployment.onWrite = async () => {};
+    this.#hasForked = false;
+    await followStatus(this.#deployment);
+    await this.requireRecovery();
   }
 
   #survivors(): readonly string[] {
@@ -201,7 +265,9 @@ export class Checker {
   async #requireSurvivors(): Promise<void> {
     const [leader] = this.#deployment.leaders;
     if (leader === undefined) return;
-    const missing = without(this.#survivors(), await leader.content());
+    const isPair = this.#world.layout.mode === "ha_standby";
+    const required = isPair ? this.#survivors() : without(this.#survivors(), this.#uncommitted);
+    const missing = without(required, await leader.content());
     if (missing.length === 0) return;
     if (this.#isLossy && this.#accidents.size === 0)
       this.#except("a lossy failover salvaged writes");
@@ -225,10 +291,20 @@ export class Checker {
     const replaced = without(this.#survivors(), union(...disks.map(({ held }) => held)));
     if (replaced.length === 0) return;
     const gone = without(replaced, this.#setAside());
-    if (gone.length < replaced.length) this.#world.tags.add("outcome: writes were set aside");
+    const displaced = without(replaced, union(new Set(gone), this.#uncommitted));
+    const isForeign = (id: string): boolean =>
+      this.#world.ledger.acknowledged.get(id)?.deployment === "foreign";
+    const hasForeignLeader = this.#deployment.leaders.some(
+      (one) => this.#accidents.get(one) === "foreign disk",
+    );
+    const isSalvage = this.#isLossy && displaced.every((id) => isForeign(id) === hasForeignLeader);
+    if (displaced.length > 0 && isSalvage) this.#except("a lossy failover salvaged writes");
+    else if (displaced.length > 0)
+      this.#world.violate("destroyed", `a repair has displaced ${displaced.join()}`);
     const destroyed =
       this.#world.layout.mode === "ha_standby" ? gone : without(gone, this.#uncommitted);
     if (destroyed.length > 0) this.#world.violate("destroyed", `no disk holds ${destroyed.join()}`);
-    else if (gone.length > 0) this.#except("no surviving disk knew that an entry was committed");
+    else if (displaced.length < replaced.length)
+      this.#except("no surviving disk knew that an entry was committed");
   }
 }

@@ -36,6 +36,7 @@ export async function clusterScenario(world: World): Promise<void> {
     await carryOn(deployment);
   }
   await checker.finish();
+  if (checker.hasRemedy && random.chance(1, 2)) await checker.requireRemedy();
 }
 
 /** Gives replication, verification and repair the opportunity to do damage. */
@@ -131,7 +132,7 @@ async function changeLeader(deployment: Deployment): Promise<void> {
 }
 
 /** Runs a second deployment, new or from copied disks, and returns its disks. */
-async function runElsewhere(world: World, images?: Images): Promise<Images> {
+export async function runElsewhere(world: World, images?: Images): Promise<Images> {
   const other = await Deployment.create(world, images ? "clone" : "foreign");
   for (const machine of other.machines)
     await machine.mount(images?.get(machine.name) ?? EMPTY_IMAGE);

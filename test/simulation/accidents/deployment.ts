@@ -24,6 +24,7 @@ export class Deployment {
   readonly groups: readonly (readonly Machine[])[];
   readonly machines: readonly Machine[];
   onElected: (machine: Machine) => void = () => {};
+  onWrite: (machine: Machine) => Promise<void> = async () => {};
   isolated: Machine | undefined;
   readonly #network: SimNetwork;
 
@@ -135,6 +136,7 @@ export class Deployment {
     const before = layout.mode === "multi_region" ? await machine.content() : undefined;
     const replicator = machine.process?.replicator;
     if (!replicator?.isLeader()) return false;
+    await this.onWrite(machine);
     const id = ledger.nextId();
     const command = encodeOperations([{ op: "put_node", id, labels: [], properties: {} }]);
     try {

@@ -28,7 +28,7 @@ export interface Layout {
   readonly compacts: boolean;
 }
 
-const BOOTSTRAPS = ["true", "true"] as const;
+const BOOTSTRAPS = ["once", "once", "true", "true"] as const;
 
 export function chooseLayout(configuration: Configuration, random: SeededRandom): Layout {
   const compacts = random.chance(1, 2);
@@ -61,7 +61,7 @@ export function chooseLayout(configuration: Configuration, random: SeededRandom)
   }
 }
 
-export const REPLICATION_DIRECTORY = "/data/replication";
+export const DIRECTORIES = { dataDir: "/data", replicationDir: "/data/replication" } as const;
 export const addressOf = (node: string): string => `${node}:7688`;
 const regionOf = (node: string): string => node.slice(0, 2);
 const listOf = (nodes: readonly string[]): string =>
@@ -79,7 +79,7 @@ export function limitsOf({ compacts }: Layout): Partial<ReplicationLimits> {
 }
 
 export const singleNodeSettings = (node: string): Settings => ({
-  NORNICDB_DATA_DIR: "/data",
+  NORNICDB_DATA_DIR: DIRECTORIES.dataDir,
   NORNICDB_CLUSTER_THREADS: "single",
   NORNICDB_CLUSTER_NODE_ID: node,
 });

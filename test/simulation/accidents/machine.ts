@@ -4,9 +4,10 @@ import type { AnyReplicator } from "../../../pkg/replication/client/index.js";
 import type { Logger } from "../../../pkg/runtime/index.js";
 import { readLog } from "../../../pkg/wal/index.js";
 import { createReplicatorOn } from "../../../pkg/wiring/create-replicator.js";
+import { walDirectory } from "../../../pkg/wiring/data-layout.js";
 import type { NodeSystem } from "../../../pkg/wiring/node-system.js";
 import { type NodeTime, ProcessNetwork, SimDisk, type SimNetwork } from "../../support/index.js";
-import { limitsOf, REPLICATION_DIRECTORY, type Settings, settingsOf } from "./layout.js";
+import { DIRECTORIES, limitsOf, type Settings, settingsOf } from "./layout.js";
 import { union, type Writes, writesInBytes, writesInGraph } from "./ledger.js";
 import { type Files, openMemoryStore, openRegionStore, type Store } from "./stores.js";
 import type { World } from "./world.js";
@@ -56,6 +57,7 @@ export class Machine {
   process: NodeProcess | undefined;
   /** The error with which the node refused to start, or failed. */
   failure: string | undefined;
+  stoppedAtMs = 0;
   readonly #deps: MachineDeps;
   #storeFiles: Files = new Map();
 
@@ -63,7 +65,12 @@ export class Machine {
     this.name = name;
     this.#deps = deps;
     this.settings = settingsOf(deps.world.layout, name);
-    this.disk = new SimDisk(deps.world);
+    this.disk = this.#newDisk();
+  }
+
+  #newDisk(): SimDisk {
+    const { time, random } = this.#deps.world;
+    return new SimDisk({ time, random: random.fork(`disk-${this.name}`) });
   }
 
   get config(): Config {
@@ -139,6 +146,8 @@ export class Machine {
       log: (level, event, message, fields) => {
         if (level === "debug") return;
         world.tags.add(`event: ${event}`);
+        // Nothing corrupts data here, so replicas differ only if they applied different entries.
+        if (event === "replica_differs") world.violate("mixture", `${this.name}: ${message}`);
         if (world.trace) this.trace(`${event}: ${message} ${JSON.stringify(fields ?? {})}`);
       },
       child: () => logger,
@@ -151,10 +160,8 @@ export class Machine {
     if (process === undefined) return;
     this.trace(`STOPS: ${how}`);
     this.process = undefined;
-    if (how === "shutdown") {
-      this.#storeFiles = await process.store.files(false);
-      await process.replicator.shutdown();
-    }
+    if (how === "shutdown") await process.replicator.shutdown();
+    this.stoppedAtMs = this.#deps.world.time.monotonicMs();
     process.clock.halt();
     process.network.end();
     if (how === "power failure") {
@@ -175,7 +182,7 @@ export class Machine {
 
   /** Replaces the disk of the stopped node. */
   async mount({ replication, store }: Image): Promise<void> {
-    this.disk = new SimDisk(this.#deps.world);
+    this.disk = this.#newDisk();
     this.#storeFiles = store;
     for (const [path, bytes] of replication) {
       await this.disk.makeDirectory(posix.dirname(path));
@@ -195,7 +202,7 @@ export class Machine {
 
   async holdings(): Promise<Holdings> {
     const { ledger } = this.#deps.world;
-    const log = readLog({ directory: `${REPLICATION_DIRECTORY}/wal`, fileSystem: this.disk });
+    const log = readLog({ directory: walDirectory(DIRECTORIES), fileSystem: this.disk });
     const entries = [...log.batchesAfter(0)].flat();
     const content = await this.content();
     const upTo = (last: number): Writes => {

@@ -1,7 +1,8 @@
-/** usage: npm run accidents -- [--seed N] [--count M] [--trace] [CONFIGURATION …] */
+/** usage: npm run accidents -- [--seed N] [--count M] [--trace] [--without RULE] [CONFIGURATION …] */
 
 import { parseArgs } from "node:util";
 import { CONFIGURATIONS, type Configuration } from "./layout.js";
+import { MUTATIONS } from "./mutations.js";
 import { runSeed } from "./run.js";
 
 const { values, positionals } = parseArgs({
@@ -9,11 +10,14 @@ const { values, positionals } = parseArgs({
   options: {
     seed: { type: "string", default: "1" },
     count: { type: "string", default: "100" },
+    without: { type: "string" },
     trace: { type: "boolean", default: false },
   },
 });
 const first = Number(values.seed);
 const count = values.trace ? 1 : Number(values.count);
+const mutation = MUTATIONS.find(({ rule }) => rule === values.without);
+mutation?.plant();
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 async function sweep(configuration: Configuration): Promise<void> {
@@ -31,6 +35,7 @@ async function sweep(configuration: Configuration): Promise<void> {
       tags.add(`violation: ${invariant}`);
     }
     if (violations.length > 0) failed += 1;
+    if (mutation !== undefined && violations.some(({ invariant }) => invariant !== "error")) return;
     for (const tag of tags)
       if (!tag.startsWith("event")) totals.set(tag, (totals.get(tag) ?? 0) + 1);
   }
@@ -41,10 +46,19 @@ async function sweep(configuration: Configuration): Promise<void> {
   if (failed > 0) process.exitCode = 1;
 }
 
-const chosen = CONFIGURATIONS.filter(
-  (name) => positionals.length === 0 || positionals.includes(name),
+const chosen = CONFIGURATIONS.filter((name) =>
+  positionals.length === 0
+    ? name === (mutation?.configuration ?? name)
+    : positionals.includes(name),
 );
-if (chosen.length < positionals.length || !Number.isInteger(first + count) || count < 1) {
-  print(`usage: accidents [--seed N] [--count M] [--trace] [${CONFIGURATIONS.join(" | ")}] …`);
+if (
+  mutation?.rule !== values.without ||
+  chosen.length < positionals.length ||
+  !Number.isInteger(first + count) ||
+  count < 1
+) {
+  print(
+    `usage: accidents [--seed N] [--count M] [--trace] [--without RULE] [${CONFIGURATIONS.join(" | ")}] …`,
+  );
   process.exitCode = 64;
 } else for (const configuration of chosen) await sweep(configuration);

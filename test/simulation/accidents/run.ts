@@ -1,13 +1,12 @@
 import { DEFAULT_HA_LIMITS } from "../../../pkg/replication/ha-standby/core/options.js";
+import { LOG_LIMITS } from "../../../pkg/wal/limits.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { seededRandom, settle } from "../../support/index.js";
 import { backupScenario } from "./backup-scenario.js";
 import { clusterScenario } from "./cluster-scenario.js";
 import { type Configuration, chooseLayout } from "./layout.js";
+import { override } from "./override.js";
 import { type Trace, World } from "./world.js";
-
-/** A pair skips 10,000 indexes after a lossy failover, which would dominate the CPU time. */
-const SKIPPED_ENTRIES = 20;
 
 /** Runs a scenario to its end, and returns the world with the findings. */
 export async function runScenario(
@@ -15,14 +14,17 @@ export async function runScenario(
   scenario: (world: World) => Promise<void>,
 ): Promise<World> {
   await preloadModes();
-  const { skippedEntries } = DEFAULT_HA_LIMITS;
-  Object.assign(DEFAULT_HA_LIMITS, { skippedEntries: SKIPPED_ENTRIES });
+  // The production values of these limits would dominate the CPU time.
+  const restorers = [
+    override(DEFAULT_HA_LIMITS, { skippedEntries: 20 }),
+    override<{ scanBytes: number }>(LOG_LIMITS, { scanBytes: 8_192 }),
+  ];
   try {
     await world.time.run(scenario(world), { ticksMax: 500_000 });
   } catch (error) {
     world.violate("error", `${(error as Error).stack}`);
   } finally {
-    Object.assign(DEFAULT_HA_LIMITS, { skippedEntries });
+    for (const restore of restorers) restore();
     for (const store of world.stores) await store.dispose();
     await settle();
   }

@@ -1,67 +1,72 @@
-import { termOfNewHistory, toLogIndex } from "../../../pkg/base/index.js";
+import { decodeHistory, type History } from "../../../pkg/replication/history/index.js";
 import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
 import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { loadOrCreateIdentity } from "../../../pkg/wiring/node-identity.js";
-import { addressOf, REPLICATION_DIRECTORY } from "./layout.js";
+import { walDirectory } from "../../../pkg/wiring/data-layout.js";
+import { resolveIdentity } from "../../../pkg/wiring/node-identity.js";
+import { stageReplication } from "../../../pkg/wiring/restore/stage-node.js";
+import { addressOf, DIRECTORIES } from "./layout.js";
 import type { Machine } from "./machine.js";
 import { bytesOf, streamOf } from "./stores.js";
 import type { World } from "./world.js";
 
+/** The content of a snapshot file. */
 export interface Snapshot {
   readonly bytes: Uint8Array;
+  readonly history: History;
 }
 
 export async function saveSnapshot({ process, name }: Machine): Promise<Snapshot> {
   if (process === undefined) throw new Error(`${name} is not running`);
-  return { bytes: await bytesOf(await process.store.storage.snapshot()) };
+  const bytes = await bytesOf(await process.store.storage.snapshot());
+  const identity = await process.replicator.order("history identity", {}, { timeoutMs: 1_000 });
+  return { bytes, history: decodeHistory(identity) };
 }
 
 /**
- * Builds the directory of `nornicctl snapshot restore` on a simulated disk.
+ * Runs `nornicctl snapshot restore` on a simulated disk.
  * @param purpose - `join` seeds a Raft member with `bootstrap: false`. `roll back` begins a new
  * history, and on a member of a larger group includes `nornicctl recover`.
  */
 export async function restoreSnapshot(
   world: World,
   machine: Machine,
-  snapshot: Snapshot,
+  { bytes, history }: Snapshot,
   purpose: "join" | "roll back",
 ): Promise<void> {
-  const { time, random } = world;
+  const { time, random, layout } = world;
   const clock = time.clock();
   const store = await machine.openStore(new Map(), clock);
-  const position = await store.storage.restore(streamOf(snapshot.bytes));
+  const position = await store.storage.restore(streamOf(bytes));
   await store.storage.close();
   clock.halt();
   await machine.mount({ replication: new Map(), store: await store.files(false) });
-  if (purpose === "join")
-    machine.settings = { ...machine.settings, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };
-  const { clusterId } = machine.config.cluster;
-  const ports = {
-    fileSystem: machine.disk,
-    random,
-    clock: time,
-    logger: silentLogger,
-    metrics: noMetrics,
-  };
-  const wanted = { nodeId: machine.name, clusterId };
-  const { nodeId, diskId } = await loadOrCreateIdentity(wanted, REPLICATION_DIRECTORY, ports);
-  const log = await openSegmentedLog({
-    ...ports,
-    directory: `${REPLICATION_DIRECTORY}/wal`,
-    clusterId,
-  });
-  const term = purpose === "join" ? position.term : termOfNewHistory(position.term, time.wallMs());
-  log.saveHardState({ term, votedFor: null, commit: toLogIndex(0), epoch: 0 });
-  await log.sync();
-  await log.reset(position);
-  const isMember = world.layout.groups.some((group) => group.length > 2 && group.includes(nodeId));
-  if (purpose === "roll back" && isMember)
-    await forceSingleVoter(
-      log,
-      { id: nodeId, address: addressOf(nodeId), disk: diskId },
-      time.wallMs(),
-    );
+  const joins = purpose === "join";
+  if (joins) machine.settings = { ...machine.settings, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };
+  const source = { clusterId: machine.config.cluster.clusterId, history };
+  const options = { source, stage: DIRECTORIES, wanted: machine.name, joins, bootstrap: undefined };
+  await stageReplication(options, position, { fileSystem: machine.disk, clock: time, random });
+  const isMember = layout.groups.some((group) => group.length > 2 && group.includes(machine.name));
+  if (!joins && isMember) await recover(world, machine);
+}
+
+/** Runs `nornicctl recover --yes` on a simulated disk. */
+export async function recover(
+  { time, random }: World,
+  { disk, config, name }: Machine,
+): Promise<void> {
+  const { clusterId } = config.cluster;
+  const ports = { fileSystem: disk, random, clock: time, logger: silentLogger, metrics: noMetrics };
+  const { nodeId, diskId } = resolveIdentity(
+    { nodeId: name, clusterId },
+    DIRECTORIES.replicationDir,
+    ports,
+  );
+  const log = await openSegmentedLog({ ...ports, directory: walDirectory(DIRECTORIES), clusterId });
+  await forceSingleVoter(
+    log,
+    { id: nodeId, address: addressOf(name), disk: diskId },
+    time.wallMs(),
+  );
   await log.close();
 }

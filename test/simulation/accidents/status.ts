@@ -14,6 +14,8 @@ interface Observation {
 function alarmOf(health: Health): string | undefined {
   if (!health.healthy)
     return `is ${health.state}: ${health.reason ?? health.catchingUp ?? "no leader"}`;
+  const [conflict] = health.history?.conflicts ?? [];
+  if (conflict !== undefined) return `reports ${conflict.peer} as ${conflict.relation}`;
   const peer = health.peers.find(({ healthy }) => !healthy);
   if (peer !== undefined && health.isLeader) return `reports ${peer.id} as ${peer.state}`;
   const region = health.regions?.find(({ state }) => state !== "streaming" && state !== "unknown");

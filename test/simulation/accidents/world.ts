@@ -36,6 +36,8 @@ export class World {
     this.time = new VirtualTime(
       layout.mode === "multi_region" ? { settle: settleDiskAndRemovals } : {},
     );
+    // Nothing reads the hash of the events, which costs CPU time for every byte.
+    Object.assign(this.time.trace, { note: () => {}, noteBytes: () => {} });
     this.trace = trace && ((line) => trace(`${this.time.monotonicMs().toFixed(0)} ${line}`));
   }
 

@@ -1,5 +1,5 @@
-import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { requestReplacement } from "../../../pkg/backup/index.js";
+import { beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
+import { BACKUP_RULES, requestReplacement } from "../../../pkg/backup/index.js";
 import { MODES, type ModeName } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { someOf } from "../../support/lane-sampling.js";
@@ -154,31 +154,32 @@ describe.each(RUNS)(
       expect([await shared.restored(), moved.alarms]).toEqual([["a", "b", "c", "d"], []]);
     });
 
-    it("BK-5 BK-8 a command replaces the history, which keeps its own retention", async () => {
-      const { shared, original } = await open(mode, seed);
-      const timeline = (await original.write()).timeline ?? "";
-      const other = shared.add(SHORT);
-      const id = (await other.write("x")).error?.split(" ").at(-1) ?? "";
-      await shared.time.run(requestReplacement(shared.repository(), id, shared.time), LIMIT);
-      expect(await other.write("y")).toMatchObject(ARCHIVING);
-      expect(await original.write()).toMatchObject(REFUSED);
-      expect(await shared.restored()).toEqual(["x", "y"]);
-      const writeAfter = async (ms: number) => {
-        for (const one of [original, other]) one.kill();
-        await shared.time.advance(ms);
-        await other.write("z");
-      };
-      await writeAfter(600_000);
-      expect(await shared.restored({ timeline })).toEqual(["a", "b"]);
-      // The timers of a witness make a week too slow.
-      if (mode === "ha_standby") return;
-      await writeAfter(7 * DAY_MS);
-      expect([...shared.bucket.objects.keys()].filter((name) => name.startsWith(timeline))).toEqual(
-        [],
-      );
-    });
+    it("BK-5 BK-8 a command replaces the history, which keeps its own retention", () =>
+      replaceByCommand(mode, seed));
   },
 );
+
+async function replaceByCommand(mode: ModeName, seed: number): Promise<void> {
+  const { shared, original } = await open(mode, seed);
+  const timeline = (await original.write()).timeline ?? "";
+  const other = shared.add(SHORT);
+  const id = (await other.write("x")).error?.split(" ").at(-1) ?? "";
+  await shared.time.run(requestReplacement(shared.repository(), id, shared.time), LIMIT);
+  expect(await other.write("y")).toMatchObject(ARCHIVING);
+  expect(await original.write()).toMatchObject(REFUSED);
+  expect(await shared.restored()).toEqual(["x", "y"]);
+  const writeAfter = async (ms: number) => {
+    for (const one of [original, other]) one.kill();
+    await shared.time.advance(ms);
+    await other.write("z");
+  };
+  await writeAfter(600_000);
+  expect(await shared.restored({ timeline })).toEqual(["a", "b"]);
+  // The timers of a witness make a week too slow.
+  if (mode === "ha_standby") return;
+  await writeAfter(7 * DAY_MS);
+  expect([...shared.bucket.objects.keys()].filter((name) => name.startsWith(timeline))).toEqual([]);
+}
 
 it.each(["ha_standby", "raft"] as const)(
   "BK-8 a change to mode %s keeps the owner",
@@ -210,7 +211,9 @@ it("BK-8 a forced promotion that loses archived writes keeps the owner", async (
   expect(await shared.restored({ timeline })).toEqual(["a", "b", "lost"]);
 });
 
-it("BK-2 BK-11 a restore detects the fork of two copies that died before they met", async () => {
+it("BK-2 BK-11 a restore detects the fork of two copies that died before they met", forkUnseen);
+
+async function forkUnseen(): Promise<void> {
   const { shared, original } = await open("standalone", FIRST);
   original.kill();
   const copy = await shared.add().copy(original);
@@ -225,4 +228,16 @@ it("BK-2 BK-11 a restore detects the fork of two copies that died before they me
   for (const [name, bytes] of unseen) objects.set(name, bytes);
   await expect(shared.restored()).rejects.toThrow("the history has forked");
   expect(await shared.restored({ timeline })).toEqual(["a", "b", "c"]);
+}
+
+it.each([
+  ["mayReclaim", true, replaceByCommand],
+  ["retentionOfSuperseded", 0, replaceByCommand],
+  ["isUnresolvedFork", false, forkUnseen],
+] as const)("removing the rule %s is detected", async (rule, result, scenario) => {
+  const spy = vi.spyOn(BACKUP_RULES, rule).mockReturnValue(result);
+  onTestFinished(() => spy.mockRestore());
+  await expect(scenario("standalone", FIRST)).rejects.toThrow(
+    /^expected|instead of rejecting|has no timeline/,
+  );
 });

@@ -36,6 +36,12 @@ export type DiscoveryPlan =
   /** `found` draws up the first membership, and `adopt` copies it from another initial member. */
   | { readonly kind: "found" | "adopt"; readonly membership: Membership };
 
+/** RA-44: the conditions of a bootstrap, one function each, which mutation tests replace. */
+export const BOOTSTRAP_RULES = {
+  haveAllResponded: (failures: readonly SeedFailure[]): boolean => failures.length === 0,
+  holdsData: ({ state }: BootstrapReport): boolean => state === "data",
+};
+
 /** RA-44, RA-45: decides the next step of a node that has no membership. */
 export function planDiscovery(survey: Survey): DiscoveryPlan {
   const { health, report, responses, failures } = survey;
@@ -53,7 +59,7 @@ export function planDiscovery(survey: Survey): DiscoveryPlan {
       ? wait(`cannot join: no member responds (${errors})`)
       : wait(`waiting to join: no cluster exists yet on ${namesOf(responses)}`);
   }
-  if (failures.length === 0) return planBootstrap(survey);
+  if (BOOTSTRAP_RULES.haveAllResponded(failures)) return planBootstrap(survey);
   const silent = formatList(failures.map(({ seed }) => seed.id ?? seed.address));
   return wait(
     `waiting for ${silent}: the cluster is bootstrapped when every initial member reports that it is empty (${errors})`,
@@ -95,7 +101,9 @@ function planAdoption({ self, report, responses }: Survey): DiscoveryPlan | unde
 
 function waitForData({ report, responses, failures }: Survey): DiscoveryPlan | undefined {
   const [newest] = responses
-    .filter((one) => (one.report ? one.report.state === "data" : one.health.lastIndex > 1))
+    .filter((one) =>
+      one.report ? BOOTSTRAP_RULES.holdsData(one.report) : one.health.lastIndex > 1,
+    )
     .sort((a, b) => b.health.commitIndex - a.health.commitIndex);
   if (newest !== undefined) {
     const { nodeId, lastIndex } = newest.health;
@@ -149,7 +157,7 @@ function objectionOf(
     return `${seed.address} is ${nodeId}, not ${seed.id}; correct cluster.raft.peers`;
   }
   if (report === undefined) return `${nodeId} does not report whether it is empty; upgrade it`;
-  if (report.state !== "empty") return `${nodeId} waits to rejoin an existing cluster`;
+  if (report.state === "rejoining") return `${nodeId} waits to rejoin an existing cluster`;
   const listed = report.initialVoters?.join(", ");
   const expected = own.initialVoters?.join(", ");
   if (listed === undefined || listed === expected) return undefined;

@@ -1,0 +1,43 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import { runsOf, someOf } from "../../support/lane-sampling.js";
+import { CONFIGURATIONS } from "./layout.js";
+import { MUTATIONS } from "./mutations.js";
+import { runSeed } from "./run.js";
+
+const FIRST = Number(process.env.SIM_SEED ?? 1);
+const COUNT = runsOf(16);
+const SEARCH_SEEDS = 500;
+
+describe.each(CONFIGURATIONS)("disk accidents in %s", (configuration) => {
+  it(`keep the four invariants in ${COUNT} runs`, async () => {
+    for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+      const { violations, ledger } = await runSeed(configuration, seed);
+      expect(violations, `npm run accidents -- --trace --seed ${seed} ${configuration}`).toEqual(
+        [],
+      );
+      expect(ledger.acknowledged.size).toBeGreaterThan(0);
+    }
+  });
+
+  it("are reproduced by their seed", async () => {
+    const traces: string[][] = [[], []];
+    for (const lines of traces)
+      await runSeed(configuration, FIRST, (line) => void lines.push(line));
+    expect(traces[1]).toEqual(traces[0]);
+  });
+});
+
+describe("identity checks", () => {
+  it.each(someOf(MUTATIONS))("removing $rule violates an invariant", async (mutation) => {
+    const restore = mutation.plant();
+    onTestFinished(restore);
+    for (let seed = mutation.seed; seed < mutation.seed + SEARCH_SEEDS; seed += 1) {
+      const { violations } = await runSeed(mutation.configuration, seed);
+      if (violations.every(({ invariant }) => invariant === "error")) continue;
+      restore();
+      expect((await runSeed(mutation.configuration, seed)).violations).toEqual([]);
+      return;
+    }
+    expect.fail(`no violation in ${SEARCH_SEEDS} seeds`);
+  });
+});
