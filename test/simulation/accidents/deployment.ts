@@ -36,6 +36,7 @@ export class Deployment {
     const defaults = { delayMsMin: 0, delayMsMax: random.pick([1, 5]) };
     this.#network = new SimNetwork({ time, random: random.fork(`network-${name}`), defaults });
     const etcd = new EtcdModel(time);
+    world.etcdModels.push(etcd);
     const create = (node: string): Machine =>
       new Machine(node, {
         world,

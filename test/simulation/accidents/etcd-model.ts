@@ -28,6 +28,7 @@ export class EtcdModel {
   readonly #keys = new Map<string, KeyValue>();
   readonly #leases = new Map<string, { readonly seconds: number; readonly cancel: Cancel }>();
   readonly #watchers = new Set<() => void>();
+  readonly #listeners: Cancel[] = [];
   #revision = 1;
   #granted = 0;
 
@@ -51,14 +52,21 @@ export class EtcdModel {
             if (isReachable()) timers.after(LATENCY_MS, () => onLine('{"result":{"events":[{}]}}'));
           };
           this.#watchers.add(notify);
-          signal?.addEventListener("abort", () => {
+          const onAbort = (): void => {
             this.#watchers.delete(notify);
-            reject(signal.reason);
-          });
+            reject(signal?.reason);
+          };
+          signal?.addEventListener("abort", onAbort);
+          this.#listeners.push(() => signal?.removeEventListener("abort", onAbort));
           if (Number(JSON.parse(body).create_request.start_revision) <= this.#revision) notify();
         }),
       close: () => {},
     };
+  }
+
+  /** Node.js keeps a composite signal with a listener alive, and with it the whole run. */
+  async dispose(): Promise<void> {
+    for (const remove of this.#listeners) remove();
   }
 
   #handle(path: string, body: RequestBody): object {

@@ -25,7 +25,7 @@ export async function runScenario(
     world.violate("error", `${(error as Error).stack}`);
   } finally {
     for (const restore of restorers) restore();
-    for (const store of world.stores) await store.dispose();
+    for (const part of [...world.stores, ...world.etcdModels]) await part.dispose();
     await settle();
   }
   return world;

@@ -1,6 +1,7 @@
 import { delay } from "../../../pkg/runtime/index.js";
 import { type SeededRandom, VirtualTime } from "../../support/index.js";
 import { settleDiskAndRemovals } from "../support/settle-disk.js";
+import type { EtcdModel } from "./etcd-model.js";
 import type { Layout } from "./layout.js";
 import { Ledger } from "./ledger.js";
 import type { Store } from "./stores.js";
@@ -29,6 +30,7 @@ export class World {
   readonly tags = new Set<string>();
   /** To dispose of after the run. */
   readonly stores: Store[] = [];
+  readonly etcdModels: EtcdModel[] = [];
 
   constructor(layout: Layout, random: SeededRandom, trace?: Trace) {
     this.layout = layout;
