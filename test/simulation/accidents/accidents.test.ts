@@ -27,6 +27,12 @@ describe.each(CONFIGURATIONS)("disk accidents in %s", (configuration) => {
   });
 });
 
+it("HA-34 a node promoted beside a restored primary says that writes may be missing", async () => {
+  const { violations, tags } = await runSeed("pair-witness", 386);
+  expect([...tags]).toContain("fault: restored snapshot");
+  expect(violations).toEqual([]);
+});
+
 describe("identity checks", () => {
   it.each(someOf(MUTATIONS))("removing $rule violates an invariant", async (mutation) => {
     const restore = mutation.plant();

@@ -1,4 +1,4 @@
-import { beginsHistory, type NodeId } from "../../../../base/index.js";
+import { beginsHistory, type NodeId, type Term } from "../../../../base/index.js";
 import type { LeaseRecord } from "../../../ports/index.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { PromotionAttempt } from "../state.js";
@@ -42,12 +42,15 @@ export function rolledBackPrimary(turn: Turn, attempt: PromotionAttempt): NodeId
   const { record, answers } = attempt;
   const superseded = [...answers].find(([, answer]) => answer.superseded)?.[0];
   if (superseded !== undefined) return superseded;
-  if (record === null) {
-    const { term: epoch } = lastPosition(s.log);
-    return options.peers.find((id) => isRolledBack(turn, attempt, { epoch, holder: id }, id));
-  }
+  const hasLost = (id: NodeId, epoch: Term): boolean => {
+    // A restore raises the epoch, so the restored disk does not look older.
+    const term = answers.get(id)?.epoch ?? s.hard.term;
+    if (beginsHistory({ term }, { index: s.log.last, term: epoch })) return true;
+    return isRolledBack(turn, attempt, { epoch, holder: id }, id);
+  };
+  if (record === null) return options.peers.find((id) => hasLost(id, lastPosition(s.log).term));
   const { holder, inSync } = record;
-  if (holder === null || !isRolledBack(turn, attempt, record, holder)) return undefined;
+  if (holder === null || !hasLost(holder, record.epoch)) return undefined;
   const isComplete = inSync.includes(options.id) && holder !== options.id;
   return options.syncMode === "sync" && isComplete ? undefined : holder;
 }
