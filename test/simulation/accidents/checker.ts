@@ -280,7 +280,9 @@ export class Checker {
     const intact = deployment.machines.filter((machine) => !this.#accidents.has(machine));
     if (this.#world.layout.mode !== "raft" || intact.length < 2 || this.#absent.length > 0) return;
     const problem = await this.#world.waitOut(REPORT_MS, async () => {
-      for (const machine of intact) if (await deployment.writeTo(machine)) return undefined;
+      const leaderId = intact[0]?.process?.replicator.leaderId();
+      const leader = deployment.machines.find(({ name }) => name === leaderId);
+      if (leader !== undefined && (await deployment.writeTo(leader))) return undefined;
       return "the intact majority accepts no writes";
     });
     if (problem !== undefined) this.#world.violate("not recovered", problem);
