@@ -43,9 +43,10 @@ export async function findContinuation(
     const proof = history.segments.findLast((one) => one.commands > 0 && one.index <= last.index);
     // A segment that is corrupt or has another key cannot be part of a restore.
     if (!proof || (await compareLastCommand(proof, source, repository)) !== "same") continue;
-    const parent = history.timelines.find(({ segments }) => segments.includes(last)) as {
-      id: string;
-    };
+    // The snapshot may be in a later timeline without segments, and be the only one that is left.
+    const parent = history.timelines.findLast(
+      ({ segments, snapshots }) => segments.includes(last) || snapshots.includes(snapshot),
+    ) as { id: string };
     return { parent: parent.id, fork: last, snapshot, proofFrom: proof.first };
   }
   return undefined;
