@@ -33,6 +33,15 @@ it("HA-34 a node promoted beside a restored primary says that writes may be miss
   expect(violations).toEqual([]);
 });
 
+it.each([
+  ["pair-witness", 1970, "an emptied primary's response proves nothing about lost writes"],
+  ["pair-peer", 1538, "a rolled-back primary's response proves nothing about lost writes"],
+  ["regions", 292, "a region among foreign ones names the region to rejoin"],
+  ["standalone", 1267, "a backup continues from the timeline that has its only snapshot"],
+] as const)("%s, seed %i: %s", async (configuration, seed, _) => {
+  expect((await runSeed(configuration, seed)).violations).toEqual([]);
+});
+
 describe("identity checks", () => {
   it.each(someOf(MUTATIONS))("removing $rule violates an invariant", async (mutation) => {
     const restore = mutation.plant();

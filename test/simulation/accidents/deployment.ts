@@ -146,7 +146,12 @@ export class Deployment {
       });
       const predecessors = new Set(before ?? (await machine.content()));
       predecessors.delete(id);
-      ledger.acknowledged.set(id, { durability, predecessors, deployment: this.name });
+      ledger.acknowledged.set(id, {
+        region: machine.config.region.id,
+        durability,
+        predecessors,
+        deployment: this.name,
+      });
       machine.trace(`ACKNOWLEDGES ${id} as ${durability} at ${index}, term ${term}`);
       return true;
     } catch (error) {

@@ -9,6 +9,7 @@ export interface Acknowledgement {
   readonly durability: Durability;
   /** The deployment that the client wrote to. */
   readonly deployment: string;
+  readonly region: string | null;
   /** The writes that the acknowledging node had applied before this one. */
   readonly predecessors: Writes;
 }
@@ -68,11 +69,24 @@ export class Ledger {
         deployment,
         ...[...predecessors].map((one) => this.acknowledged.get(one)?.deployment),
       ].includes("foreign");
+      if (merges && !isForeign && this.#beginsRegionOfForeign(id, content)) continue;
       const mayMerge = merges && previous?.isForeign === isForeign;
       if (previous !== undefined && !predecessors.has(previous.id) && !mayMerge)
         return `${previous.id} and ${id}, which belong to different histories`;
       previous = { id, isForeign };
     }
     return undefined;
+  }
+
+  /**
+   * Whether the write was made on an empty disk, which belongs to no database, in a region of which
+   * the foreign content has no write. That is a region's first contact with its database.
+   */
+  #beginsRegionOfForeign(id: string, content: Writes): boolean {
+    const { predecessors, region } = this.acknowledged.get(id) as Acknowledgement;
+    const foreign = [...this.acknowledgedBy("foreign")].filter((one) => content.has(one));
+    const [first] = foreign;
+    if (first === undefined || [id, ...predecessors].some((one) => one < first)) return false;
+    return foreign.every((one) => this.acknowledged.get(one)?.region !== region);
   }
 }

@@ -124,9 +124,7 @@ export class Recovery {
     // After a rejoin, a third region may still hold the branch that was discarded.
     const ally = contacts.find((contact) => hasSameStream(info, contact));
     if (forked?.verdict.own === "forked" && ally !== undefined)
-      throw new Error(
-        `region "${forked.region}" holds another history; one of the two needs nornicctl region rejoin`,
-      );
+      throw new Error(conflictText(forked));
     if (forked !== undefined) return this.#mark(info, forked);
     if (contacts.some(({ verdict }) => verdict.own !== "intact")) return this.#copy(info, contacts);
     await access.write({ op: "recovery", recovery: null, unmark: false });
@@ -138,6 +136,8 @@ export class Recovery {
     const from = info.history?.recovery?.from ?? null;
     const source =
       from === null ? chooseSource(info, contacts) : contacts.find(({ region }) => region === from);
+    const rival = contacts.find(({ verdict }) => verdict.conflict !== undefined);
+    if (source === undefined && rival !== undefined) throw new Error(conflictText(rival));
     if (source === undefined)
       throw new Error(
         "no region has all its changes yet; if that persists, run nornicctl region rejoin",
@@ -176,6 +176,10 @@ export class Recovery {
       await this.#deps.access.pause(recoveryRetryMs);
     }
   }
+}
+
+function conflictText({ region }: Contact): string {
+  return `region "${region}" holds another history; to see what each side would lose, run nornicctl region rejoin --from ${region}`;
 }
 
 function hasSameStream({ self, have }: RegionInfo, { verdict, report }: Contact): boolean {

@@ -26,7 +26,8 @@ export async function rejoin(
     // That the other region is behind is no reason to copy it.
     return problem?.history === "behind" ? info.history?.recovery : problem;
   });
-  const wanted = from ?? forkedFrom(info)[0] ?? candidates[0]?.region;
+  const rival = candidates.find(({ verdict }) => verdict.conflict !== undefined) ?? candidates[0];
+  const wanted = from ?? forkedFrom(info)[0] ?? rival?.region;
   const source = candidates.find(({ region }) => region === wanted);
   if (source === undefined) {
     const other = from === undefined ? "another region" : `region "${from}"`;

@@ -101,9 +101,12 @@ function describeDataLoss(turn: Turn, attempt: PromotionAttempt): string {
   if (promotionReason === "own" || promotionReason === "founding" || follow?.yielded === true)
     return "";
   if (promotionReason === "order") return "; writes that only other nodes had may be missing";
-  if (promotionReason === "follow" && follow !== null && !fenced.has(follow.primary)) {
+  if (promotionReason === "follow" && follow !== null) {
+    // An old primary with less than it has sent responded from an empty or older disk.
+    const sent = Math.max(turn.s.log.last, follow.commit);
+    const isConfirmed = (fenced.get(follow.primary)?.last.index ?? -1) >= sent;
     const maySplit = arbiter === "peer" && policy === "availability";
-    if (syncMode === "async" || maySplit) {
+    if (!isConfirmed && (syncMode === "async" || maySplit)) {
       return `; writes that only ${follow.primary} had may be missing`;
     }
   }
