@@ -102,6 +102,7 @@ function read(name: SettingName, options: LoadOptions): unknown {
   if (files.length > 0) others[`${section}.enabled`] = "true";
   for (const file of files) if (file !== name) others[file] = "f";
   if (name.startsWith("cluster.previous_secret")) others["cluster.secret"] = "x".repeat(16);
+  if (name === "backup.restore_if_empty") others["backup.url"] = "file:///backup";
   return loadConfig({ ...options, overrides: { ...others, ...options.overrides } }).values[name];
 }
 

@@ -122,7 +122,7 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
     await until("the failure is reported", state("failing"));
     const status = await run(["status", "--endpoint", node.url]);
     expect([status.exit, status.out]).toEqual([
-      0,
+      2,
       expect.stringMatching(/^backup .*failing: s3:/m),
     ]);
     const metrics = (await httpRequest(`${node.url}/metrics`)).text;

@@ -211,7 +211,11 @@ it("VF-20 a standby keeps its replaced state, and its repair waits at the bound"
   expect(await nodes.items("b")).toEqual([]);
   expect(await nodes.remote("a", "reseed", "b")).toMatchObject({ exit: 0 });
   await nodes.write("a", "new");
-  expect(await nodes.remote("a", "reseed", "b")).toMatchObject({ exit: 1 });
+  // A reseed can also fail before it reaches the bound, and then asks to be run again.
+  await until("a reseed reaches the bound", async () => {
+    expect(await nodes.remote("a", "reseed", "b")).toMatchObject({ exit: 1 });
+    return (await nodes.remote("b", "status")).out.includes("NORNICDB_SET_ASIDE_MAX_BYTES");
+  });
   await nodes.expectConflict("b", "NORNICDB_SET_ASIDE_MAX_BYTES");
   expect((await httpRequest(`${nodes.url("b")}/metrics`)).text).toContain(
     "nornicdb_repair_blocked 1",
