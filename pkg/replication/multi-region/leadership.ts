@@ -11,6 +11,7 @@ import { type Contact, HistoryGate } from "./history/gate.js";
 import { Recovery } from "./history/recovery.js";
 import { rejoin } from "./history/rejoin.js";
 import { conditionOf, peersOf } from "./history/report.js";
+import { SecondLeaders } from "./history/second-leaders.js";
 import type { RegionLinks } from "./links.js";
 import type { RegionMetrics } from "./metrics.js";
 import type { RegionEvent } from "./notes.js";
@@ -41,12 +42,14 @@ export class Leadership {
   readonly #deps: LeadershipDeps;
   readonly #access: RegionAccess;
   readonly #recovery: Recovery;
+  readonly #secondLeaders: SecondLeaders;
 
   constructor(deps: LeadershipDeps) {
     const { info, note, links, streamer } = deps;
     const access = new RegionAccess(deps);
     this.#deps = deps;
     this.#access = access;
+    this.#secondLeaders = new SecondLeaders(deps.clock);
     this.gate = new HistoryGate({
       session: access.nonce(),
       info,
@@ -79,7 +82,8 @@ export class Leadership {
   }
 
   problemWith(region: RegionId): HistoryProblem | undefined {
-    return problemWith(this.#deps.info(), region, this.#contactOf(region));
+    const contact = this.#secondLeaders.of(region) ?? this.#contactOf(region);
+    return problemWith(this.#deps.info(), region, contact);
   }
 
   advance(): void {
@@ -121,7 +125,9 @@ export class Leadership {
     return this.#access.remote(region, { kind: "holds", change: texts[0] as string });
   }
 
-  #onChanged({ region, report, verdict }: Contact, before: Contact | undefined): void {
+  #onChanged(contact: Contact, before: Contact | undefined): void {
+    const { region, report, verdict } = contact;
+    if (before !== undefined) this.#secondLeaders.replaced(before, contact);
     const isRecovering = report.condition !== "open";
     if (before !== undefined || isRecovering || verdict.conflict !== undefined)
       this.#deps.streamer.input({ kind: "peer_changed", region, isRecovering });

@@ -37,6 +37,7 @@ it.each([
   ["pair-witness", 1970, "an emptied primary's response proves nothing about lost writes"],
   ["pair-peer", 1538, "a rolled-back primary's response proves nothing about lost writes"],
   ["regions", 292, "a region among foreign ones names the region to rejoin"],
+  ["regions", 1065, "a region reports the forked one of another region's two leaders"],
   ["standalone", 1267, "a backup continues from the timeline that has its only snapshot"],
 ] as const)("%s, seed %i: %s", async (configuration, seed, _) => {
   expect((await runSeed(configuration, seed)).violations).toEqual([]);
