@@ -38,7 +38,7 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
       ...person(at),
       labels: ["Q"],
     });
-    return ["POST", "/commands", { ops: Array.from({ length: 10 }, put) }];
+    return ["POST", "/commands", { commands: Array.from({ length: 10 }, put) }];
   },
   "SET and increment": (at) =>
     cypher("MATCH (p:P {k: $k}) SET p.at = $at, p.city = 'Turin', p.n = coalesce(p.n, 0) + 1", at),
