@@ -30,12 +30,15 @@ const url = process.argv[2];
 const region = Number(process.argv[3]);
 const day = Number(process.argv[4]);
 if (CURRENCIES[region] === undefined || !Number.isInteger(day)) {
-  process.stderr.write("usage: node shop.mjs BOLT_URL REGION_NUMBER DAY (regions are 0, 1 and 2)\n");
+  process.stderr.write(
+    "usage: node shop.mjs BOLT_URL REGION_NUMBER DAY (regions are 0, 1 and 2)\n",
+  );
   process.exit(64);
 }
 
 /** Three customers of a day visit every region, and one only this region. */
-const customersOf = (date) => ["ada", "alan", "grace", `local${region}`].map((name) => `${name}-${date}`);
+const customersOf = (date) =>
+  ["ada", "alan", "grace", `local${region}`].map((name) => `${name}-${date}`);
 
 const driver = neo4j.driver(url);
 try {
