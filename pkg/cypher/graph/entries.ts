@@ -1,7 +1,20 @@
 import type { SourceEdge, SourceNode } from "../../storage/graph-source.js";
 import type { Key } from "../../storage/keyed-graph.js";
 import type { EdgeValue, NodeValue, ValueMap } from "../../values/index.js";
-import type { MergeOrigin } from "./write-roles.js";
+
+/** How MERGE created an entity that another region may create too. */
+export interface MergeOrigin {
+  /** The properties that it looked for. */
+  readonly pattern: ValueMap;
+  readonly isUndirected: boolean;
+  /** The values from ON CREATE that have not been assigned again. */
+  readonly initial: ValueMap;
+  /** The properties whose latest write was an increment or `computed`. */
+  readonly computed: ReadonlySet<string>;
+  /** See `WriteIntent`. */
+  readonly onCreate?: readonly string[] | undefined;
+  readonly once?: true | undefined;
+}
 
 /** What regions need to know about a write besides its values. */
 export interface Annotations {

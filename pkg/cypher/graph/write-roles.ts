@@ -1,5 +1,5 @@
 import type { ValueMap } from "../../values/index.js";
-import type { EdgeEntry, NodeEntry } from "./entries.js";
+import type { EdgeEntry, MergeOrigin, NodeEntry } from "./entries.js";
 
 /**
  * How an assigned value relates to the entity, which decides how regions merge it.
@@ -9,20 +9,6 @@ import type { EdgeEntry, NodeEntry } from "./entries.js";
  * - `computed`: may depend on anything
  */
 export type WriteRole = "increment" | "initial" | "independent" | "computed";
-
-/** How MERGE created an entity that another region may create too. */
-export interface MergeOrigin {
-  /** The properties that it looked for. */
-  readonly pattern: ValueMap;
-  readonly isUndirected: boolean;
-  /** The values from ON CREATE that have not been assigned again. */
-  readonly initial: ValueMap;
-  /** The properties whose latest write was an increment or `computed`. */
-  readonly computed: ReadonlySet<string>;
-  /** See `WriteIntent`. */
-  readonly onCreate?: readonly string[] | undefined;
-  readonly once?: true | undefined;
-}
 
 /** The written properties that have only been incremented, apart from an initial value. */
 export function incrementedAfter(

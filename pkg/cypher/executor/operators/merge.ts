@@ -1,7 +1,6 @@
 import type { Key } from "../../../storage/keyed-graph.js";
 import { runtimeError } from "../../errors.js";
-import type { EdgeEntry, NodeEntry } from "../../graph/entries.js";
-import type { MergeOrigin } from "../../graph/write-roles.js";
+import type { EdgeEntry, MergeOrigin, NodeEntry } from "../../graph/entries.js";
 import type { Creation, StepOf } from "../../planner/plan.js";
 import type { Compiler, Live } from "../compiler.js";
 import { drain, type Operator, ROW } from "../cursor.js";
