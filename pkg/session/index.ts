@@ -28,25 +28,26 @@ export {
   type TIMEOUTS,
   UTF8,
 } from "../sql/index.js";
-export { createStatementOf } from "./catalog.js";
-export { type DatabaseName, databaseNamed } from "./databases.js";
-export { QueryError } from "./error.js";
-export { QUERY_LIMITS } from "./limits.js";
-export { createSharedBudgets } from "./memory-budgets.js";
-export { type Failure, toFailure } from "./neo4j-failures.js";
-export { NEO4J_VERSION } from "./neo4j-version.js";
-export { type Notification, toNotification } from "./notifications.js";
-export { openQueries } from "./open-queries.js";
-export type { Batch, RowFormat, Summary } from "./protocol.js";
-export { Queries } from "./queries.js";
-export { createQueryPool, type QueryPool } from "./query-pool.js";
+export { createStatementOf } from "./cypher/catalog.js";
+export { type DatabaseName, databaseNamed } from "./cypher/databases.js";
+export { QueryError } from "./cypher/error.js";
+export { type Failure, toFailure } from "./cypher/neo4j-failures.js";
+export { NEO4J_VERSION } from "./cypher/neo4j-version.js";
+export { type Notification, toNotification } from "./cypher/notifications.js";
+export { openQueries } from "./cypher/open-queries.js";
+export type { Batch, RowFormat, Summary } from "./cypher/protocol.js";
+export { Queries } from "./cypher/queries.js";
 export type {
   CommittedResult,
   PlaceOptions,
   QueryResult,
   QueryTransaction,
   TransactionOptions,
-} from "./query-transaction.js";
+} from "./cypher/query-transaction.js";
+export type { QueriesParts } from "./cypher/transaction.js";
+export { QUERY_LIMITS } from "./limits.js";
+export { createSharedBudgets } from "./memory-budgets.js";
+export { createQueryPool, type QueryPool } from "./query-pool.js";
 export { SQL_LIMITS } from "./sql/limits.js";
 export type { NoticeListener, SqlNotice } from "./sql/notice-feed.js";
 export type { Rows as SqlRows } from "./sql/open-results.js";
@@ -59,7 +60,5 @@ export type {
   SqlColumn,
   SqlStatement,
 } from "./sql/protocol.js";
-
 export type { ParsedText, SqlWarning, StatementSettings } from "./sql/session-context.js";
 export type { SqlSession } from "./sql/sql-session.js";
-export type { QueriesParts } from "./transaction.js";

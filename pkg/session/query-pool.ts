@@ -1,7 +1,7 @@
 import type { Clock, Logger, Timers } from "../runtime/index.js";
 import { threadProgram } from "../runtime/node/index.js";
 import { WorkerPool } from "../workers/index.js";
-import type { LocalHost } from "./local-host.js";
+import type { LocalHost } from "./cypher/local-host.js";
 import { releaseBudgets, type SharedBudgets } from "./memory-budgets.js";
 import type { SqlHost } from "./sql/sql-host.js";
 

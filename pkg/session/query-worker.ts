@@ -18,7 +18,7 @@ serveEngines<QueryEngines, QueryWorkerSettings>({
     const { settings, ...scheduling } = context;
     const { path, importDir } = settings;
     const { memory, readCache } = budgetsOf(context);
-    const { LocalHost } = await import("./local-host.js");
+    const { LocalHost } = await import("./cypher/local-host.js");
     const snapshots = new GraphSnapshots(path, readCache);
     const host = new LocalHost({ snapshots, memory, importDir, clock: systemClock, ...scheduling });
     return Object.assign(host, { release: () => snapshots.release() });

@@ -8,13 +8,13 @@ import { ReplicationError } from "../../pkg/replication/index.js";
 import { noMetrics, silentLogger, type Timers } from "../../pkg/runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";
 import { createService } from "../../pkg/service/index.js";
+import { LocalHost } from "../../pkg/session/cypher/local-host.js";
 import {
   Queries,
   type QueriesParts,
   type RowFormat,
   type TransactionOptions,
 } from "../../pkg/session/index.js";
-import { LocalHost } from "../../pkg/session/local-host.js";
 import { CALLER_SLOT, createSharedBudgets, openBudgets } from "../../pkg/session/memory-budgets.js";
 import { GraphSnapshots, type Operation, openSqliteStorage } from "../../pkg/storage/index.js";
 import { TransactionManager } from "../../pkg/txn/index.js";

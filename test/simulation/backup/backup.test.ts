@@ -11,7 +11,7 @@ const SEEDS = { standalone: 6, ha_standby: 5, raft: 2, multi_region: 2 };
 const ROUNDS = 5;
 
 beforeAll(async () => {
-  await import("../../../pkg/session/local-host.js");
+  await import("../../../pkg/session/cypher/local-host.js");
   await preloadModes();
 });
 

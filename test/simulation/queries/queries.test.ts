@@ -14,7 +14,7 @@ const COUNT = runsOf(3);
  * later ones.
  */
 beforeAll(async () => {
-  await import("../../../pkg/session/local-host.js");
+  await import("../../../pkg/session/cypher/local-host.js");
   await preloadModes();
 });
 

@@ -14,7 +14,7 @@ const CONVERGENCE_MS = 20_000;
 
 // Virtual time does not wait for the modules that a node imports at startup.
 beforeAll(async () => {
-  await import("../../../pkg/session/local-host.js");
+  await import("../../../pkg/session/cypher/local-host.js");
   await preloadModes();
 }, 120_000);
 

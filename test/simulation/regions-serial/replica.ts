@@ -6,9 +6,9 @@ import {
   type QueryContext,
   WriteSet,
 } from "../../../pkg/cypher/index.js";
-import { derivedIds, mergeIdentityOf } from "../../../pkg/session/entity-ids.js";
-import type { WriteMode } from "../../../pkg/session/protocol.js";
-import { toOperations } from "../../../pkg/session/write-set-operations.js";
+import { derivedIds, mergeIdentityOf } from "../../../pkg/session/cypher/entity-ids.js";
+import type { WriteMode } from "../../../pkg/session/cypher/protocol.js";
+import { toOperations } from "../../../pkg/session/cypher/write-set-operations.js";
 import {
   type Prepared,
   type StateRules,

@@ -1,0 +1,87 @@
+import { TransactionError } from "../../txn/index.js";
+import { QUERY_LIMITS } from "../limits.js";
+import { QueryError, transient } from "./error.js";
+
+export const TERMINATED = "Neo.ClientError.Transaction.TransactionTerminated";
+/** Running it again would do its first parts twice. */
+export const PARTLY = "Neo.ClientError.Transaction.TransactionMarkedAsFailed";
+
+export function outdated(refusal: Error | undefined): QueryError {
+  const why = refusal === undefined ? "" : `: ${refusal.message}`;
+  const message = `A concurrent transaction changed what this one has read${why}; run it again`;
+  return transient("Neo.TransientError.Transaction.Outdated", message);
+}
+
+/** Maps a failure of concurrency control to Neo4j's status code. Other errors are unchanged. */
+export function toQueryError(error: unknown): unknown {
+  if (!(error instanceof TransactionError)) return error;
+  if (error.kind === "canceled") return terminated();
+  if (error.kind === "deadlock") return deadlock();
+  if (error.kind === "lock_timeout") return lockTimeout();
+  if (error.kind !== "lock_lost") return outdated(error.cause);
+  const message = `The transaction was rolled back: ${error.message}; run it again`;
+  return transient("Neo.TransientError.Transaction.Outdated", message);
+}
+
+export function terminated(): QueryError {
+  return new QueryError(TERMINATED, "The transaction was terminated before its commit");
+}
+
+export function terminatedByUser(): QueryError {
+  const message = "The transaction was terminated by a user or an administrator, and rolled back";
+  return new QueryError(TERMINATED, message);
+}
+
+export function tookTooLong(ms: number): QueryError {
+  const code = "Neo.ClientError.Transaction.TransactionTimedOutClientConfiguration";
+  const message = `The transaction took longer than its limit of ${ms / 1_000} s and was rolled back`;
+  return new QueryError(code, message);
+}
+
+export function statementTimedOut(): QueryError {
+  const message =
+    "The statement exceeded the server's statement timeout, and its transaction was rolled back";
+  return new QueryError("Neo.ClientError.Transaction.TransactionTimedOut", message);
+}
+
+export function wasIdle(ms: number, hasOpenResult: boolean): QueryError {
+  const message = `The transaction was rolled back, since no request came for ${ms / 1_000} s`;
+  const hint =
+    ". A result was still open: lower the driver's fetchSize, so that it fetches more often";
+  return new QueryError(NOT_FOUND, hasOpenResult ? message + hint : message);
+}
+
+export function hasEnded(): QueryError {
+  return new QueryError(NOT_FOUND, "The transaction has ended: begin another one");
+}
+
+const NOT_FOUND = "Neo.ClientError.Transaction.TransactionNotFound";
+
+function deadlock(): QueryError {
+  const message = "Deadlock: two transactions wait for each other; run it again";
+  return transient("Neo.TransientError.Transaction.DeadlockDetected", message);
+}
+
+function lockTimeout(): QueryError {
+  const message = `Another transaction has held what this one writes for ${QUERY_LIMITS.lockWaitMs / 1_000} s; run it again`;
+  return transient("Neo.TransientError.Transaction.LockAcquisitionTimeout", message);
+}
+
+/** For a transaction that is asked for again, and took effect the first time. */
+export function tookEffect(): QueryError {
+  const message =
+    "The transaction took effect before its answer was lost; run it again to hear what it found";
+  return new QueryError("Neo.TransientError.Transaction.Outdated", message, undefined, "applied");
+}
+
+export function resultNotCached(): QueryError {
+  const message =
+    "The transaction took effect before its answer was lost, and what it returned is not kept: read it";
+  return new QueryError(PARTLY, message, undefined, "applied");
+}
+
+export function batchesWithRequestId(): QueryError {
+  const message =
+    "A statement that commits in parts cannot take effect once under a request id: leave the id out, and make the parts repeatable, with MERGE for example";
+  return new QueryError("Neo.ClientError.Statement.ArgumentError", message);
+}

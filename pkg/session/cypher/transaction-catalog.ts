@@ -1,0 +1,54 @@
+import type { Catalog, CatalogRow } from "../../cypher/index.js";
+import type { ListedActivity } from "../../txn/index.js";
+import { fromStored, parseStoredMap, type Value } from "../../values/index.js";
+
+/**
+ * SHOW TRANSACTIONS and TERMINATE TRANSACTIONS over a listing of the registry.
+ * @param terminated - receives the ids of the sessions to terminate
+ */
+export function transactionCatalog(
+  activities: readonly ListedActivity[],
+  nowMs: number,
+  terminated: string[],
+): Pick<Catalog, "transactions" | "terminate"> {
+  const open = activities.filter(({ state }) => state !== "idle");
+  return {
+    transactions: () => open.map((activity) => transactionRow(activity, nowMs)),
+    terminate: (transactionId) => {
+      const found = open.find(({ id }) => id === transactionId);
+      if (found !== undefined) terminated.push(transactionId);
+      const message = found === undefined ? "Transaction not found." : "Transaction terminated.";
+      return { transactionId, username: found?.user ?? null, message };
+    },
+  };
+}
+
+function transactionRow(activity: ListedActivity, nowMs: number): CatalogRow {
+  const { id, isWaiting, blockedBy, attributes } = activity;
+  const isActive = activity.state === "active";
+  const queryStartedMs = isActive ? activity.statementStartedMs : null;
+  const startedMs = activity.transactionStartedMs ?? queryStartedMs ?? activity.startedMs;
+  const since = (ms: number): Value =>
+    fromStored({ $duration: `PT${(Math.max(0, nowMs - ms) / 1_000).toFixed(3)}S` });
+  const blockers = new Map(isWaiting ? [["blockedBy", blockedBy]] : []);
+  return {
+    database: attributes.database ?? "neo4j",
+    transactionId: id,
+    currentQueryId: queryStartedMs === null ? "" : `${id}-query-${Math.trunc(queryStartedMs)}`,
+    connectionId: attributes.connectionId ?? "",
+    clientAddress: activity.address ?? "",
+    username: activity.user,
+    currentQuery: isActive ? activity.statement : "",
+    startTime: new Date(startedMs).toISOString(),
+    status: isWaiting ? `Blocked by: [${blockedBy.join(", ")}]` : "Running",
+    elapsedTime: since(startedMs),
+    protocol: activity.protocol,
+    metaData: parseStoredMap(attributes.metadata ?? "{}"),
+    currentQueryStartTime: queryStartedMs === null ? "" : new Date(queryStartedMs).toISOString(),
+    currentQueryStatus: isActive ? (isWaiting ? "waiting" : "running") : "",
+    currentQueryElapsedTime: queryStartedMs === null ? null : since(queryStartedMs),
+    statusDetails: isActive ? "" : activity.state,
+    resourceInformation: blockers,
+    idleTime: since(isActive ? nowMs : activity.stateChangedMs),
+  };
+}
