@@ -17,6 +17,7 @@ const txn = "^pkg/txn/";
 const values = "^pkg/values/";
 const fulltext = "^pkg/fulltext/";
 const sql = "^pkg/sql/";
+const library = ["^pkg/threads/", "^pkg/state-machine/"];
 const graphSource = "^pkg/storage/(graph-source|keyed-graph)";
 
 module.exports = {
@@ -69,12 +70,12 @@ module.exports = {
       storage,
       service,
       txn,
-      "^pkg/workers/",
+      "^pkg/threads/",
     ]),
     layer("transfer", "^pkg/transfer/", [base, runtime, values, "^pkg/csv/", ports, storage]),
-    layer("workers", "^pkg/workers/", [base, "^pkg/runtime/", replication, storage, txn]),
+    layer("threads", "^pkg/threads/", [base, "^pkg/runtime/", replication, storage, txn]),
     layer("txn", txn, [base, runtime, replication, storage]),
-    layer("storage", "^pkg/storage/", [base, runtime, ports, values, fulltext], {
+    layer("storage", "^pkg/storage/", [base, runtime, ports, values, fulltext, ...library], {
       except: ["^pkg/storage/(sqlite|threads)/"],
     }),
     layer("storage-threads", "^pkg/storage/(sqlite|threads)/", [
@@ -84,6 +85,7 @@ module.exports = {
       values,
       fulltext,
       storage,
+      ...library,
     ]),
     {
       name: "sqlite-does-not-import-crdt",

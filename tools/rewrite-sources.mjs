@@ -5,7 +5,7 @@ import { withStableSpreads } from "./stable-spreads.mjs";
 const SOURCES = /[\\/](pkg|cmd|test|examples)[\\/].*\.ts$/;
 
 /** The spreads of the replication core mostly replace existing properties, which is fast as it is. */
-const QUERY_LAYER = /[\\/]pkg[\\/](cypher|frontend|service|session|sql|txn|values|workers)[\\/]/;
+const QUERY_LAYER = /[\\/]pkg[\\/](cypher|frontend|service|session|sql|txn|values|threads)[\\/]/;
 
 /** Most files are part of several bundles. */
 const rewritten = new Map();

@@ -2,7 +2,7 @@
 
 import type { StateMachine } from "../replication/ports/index.js";
 import * as proxy from "../storage/threads/state-machine-port.js";
-import type { CallPort } from "../storage/threads/thread-calls.js";
+import type { CallPort } from "../threads/thread-calls.js";
 
 /** Serves a state machine of this thread to `connectStateMachine` at the other end of `port`. */
 export function serveStateMachine(port: CallPort, stateMachine: StateMachine): void {

@@ -161,6 +161,6 @@ export {
   optionalMembersOf,
   type WriterPortSource,
 } from "../storage/threads/state-machine-port.js";
-export { CallClient, serveCalls } from "../storage/threads/thread-calls.js";
 export type { WriterWorkerData } from "../storage/threads/worker-messages.js";
+export { CallClient, serveCalls } from "../threads/thread-calls.js";
 export { connectStateMachine, serveStateMachine } from "./remote-state-machine.js";

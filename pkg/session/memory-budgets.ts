@@ -7,7 +7,7 @@ import {
   sharedByteBudget,
 } from "../base/index.js";
 import { heapLimitBytes } from "../runtime/node/index.js";
-import { POOL_LIMITS } from "../workers/index.js";
+import { POOL_LIMITS } from "../threads/index.js";
 
 const MIB = 1024 * 1024;
 

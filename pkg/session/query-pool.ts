@@ -1,6 +1,6 @@
 import type { Clock, Logger, Timers } from "../runtime/index.js";
 import { threadProgram } from "../runtime/node/index.js";
-import { WorkerPool } from "../workers/index.js";
+import { WorkerPool } from "../threads/index.js";
 import type { LocalHost } from "./cypher/local-host.js";
 import { releaseBudgets, type SharedBudgets } from "./memory-budgets.js";
 import type { SqlHost } from "./sql/sql-host.js";

@@ -1,6 +1,6 @@
 import { systemClock, systemRandom } from "../runtime/node/index.js";
 import { GraphSnapshots } from "../storage/index.js";
-import { type EngineContext, serveEngines } from "../workers/index.js";
+import { type EngineContext, serveEngines } from "../threads/index.js";
 import { type MemoryBudgets, openBudgets } from "./memory-budgets.js";
 import type { QueryEngines, QueryWorkerSettings } from "./query-pool.js";
 

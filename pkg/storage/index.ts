@@ -13,6 +13,13 @@
  * - Every record has a hash. Reads verify it, and replicas compare the sums (integrity/).
  */
 
+export type { CallPort, SerializedError } from "../threads/thread-calls.js";
+export {
+  CallClient,
+  deserializeError,
+  serializeError,
+  serveCalls,
+} from "../threads/thread-calls.js";
 export { decodeEnvelope } from "./apply/envelope.js";
 export {
   FEATURE_LEVELS,
@@ -173,13 +180,6 @@ export {
   serveStateMachine,
   type WriterPortSource,
 } from "./threads/state-machine-port.js";
-export type { CallPort, SerializedError } from "./threads/thread-calls.js";
-export {
-  CallClient,
-  deserializeError,
-  serializeError,
-  serveCalls,
-} from "./threads/thread-calls.js";
 export type { WriterWorkerData } from "./threads/worker-messages.js";
 export { USER_ROLES, type User, type UserRole } from "./users/user.js";
 export {

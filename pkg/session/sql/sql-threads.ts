@@ -1,4 +1,4 @@
-import type { Lease } from "../../workers/index.js";
+import type { Lease } from "../../threads/index.js";
 import type { QueryPool } from "../query-pool.js";
 import type { SqlHost } from "./sql-host.js";
 

@@ -10,6 +10,7 @@ import type {
 } from "../../replication/ports/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemTimers } from "../../runtime/node/index.js";
+import type { CallClient } from "../../threads/thread-calls.js";
 import { toOperationResult } from "../apply/offline-writes.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import { RegionalRules } from "../crdt/apply/regional-rules.js";
@@ -27,7 +28,6 @@ import {
   snapshotPath,
 } from "../sqlite/snapshot-file.js";
 import { openWriter, type SqliteWriter } from "../sqlite/sqlite-writer.js";
-import type { CallClient } from "./thread-calls.js";
 import { threadModel } from "./thread-models.js";
 import type { StoreSettings } from "./worker-messages.js";
 

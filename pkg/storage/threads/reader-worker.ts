@@ -2,6 +2,7 @@ import { workerData } from "node:worker_threads";
 import type { LogIndex, Position } from "../../base/index.js";
 import type { ContentQuery } from "../../replication/ports/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/index.js";
+import { serveCalls } from "../../threads/thread-calls.js";
 import type { EdgeQuery, NodeQuery } from "../graph/graph.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";
 import type { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
@@ -10,7 +11,6 @@ import { isWalNearLimit, scrubPace } from "../sqlite/integrity/scrub-pace.js";
 import { readState } from "../sqlite/schema.js";
 import { copyDatabase } from "../sqlite/snapshot-file.js";
 import { toStateMachineError } from "../sqlite/sqlite-error.js";
-import { serveCalls } from "./thread-calls.js";
 import { threadModel, threadReader, threadRegionReader } from "./thread-models.js";
 import type { ReaderWorkerData } from "./worker-messages.js";
 

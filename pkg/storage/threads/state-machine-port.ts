@@ -25,15 +25,15 @@ import {
   StateMachineError,
 } from "../../replication/ports/index.js";
 import { systemClock } from "../../runtime/node/index.js";
-import { type PackedEntries, packEntries, unpackEntries } from "./packed-entries.js";
-import { packResults, unpackResults } from "./packed-results.js";
 import {
   CallClient,
   type CallPort,
   ReplyWithFollowUp,
   sendProgress,
   serveCalls,
-} from "./thread-calls.js";
+} from "../../threads/thread-calls.js";
+import { type PackedEntries, packEntries, unpackEntries } from "./packed-entries.js";
+import { packResults, unpackResults } from "./packed-results.js";
 
 /**
  * Maximum batches of log entries in flight to the writer thread. With two, the next batch is queued

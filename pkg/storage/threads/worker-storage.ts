@@ -25,6 +25,7 @@ import {
   threadProgram,
   WIDE_THREAD_LIMITS,
 } from "../../runtime/node/index.js";
+import { CallClient, serveCalls } from "../../threads/thread-calls.js";
 import { OfflineWrites } from "../apply/offline-writes.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
@@ -46,7 +47,6 @@ import {
   connectStateMachine,
   type WriterPortSource,
 } from "./state-machine-port.js";
-import { CallClient, serveCalls } from "./thread-calls.js";
 import { threadModel } from "./thread-models.js";
 import type {
   ReaderWorkerData,

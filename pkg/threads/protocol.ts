@@ -1,6 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
-import type { SerializedError } from "../storage/index.js";
 import type { PoolLimits } from "./limits.js";
+import type { SerializedError } from "./thread-calls.js";
 
 type AnyFunction = (...args: never[]) => unknown;
 

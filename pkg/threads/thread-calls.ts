@@ -1,12 +1,12 @@
 import type { Transferable } from "node:worker_threads";
-import { type Deferred, deferred } from "../../base/index.js";
+import { type Deferred, deferred } from "../base/index.js";
 import {
   type ErrorData,
   fromErrorData,
   ReplicationError,
   toErrorData,
-} from "../../replication/errors.js";
-import { StateMachineError } from "../../replication/ports/index.js";
+} from "../replication/errors.js";
+import { StateMachineError } from "../replication/ports/index.js";
 
 interface Call {
   /**

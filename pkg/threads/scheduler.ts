@@ -2,7 +2,6 @@ import { receiveMessageOnPort } from "node:worker_threads";
 import { type Deferred, deferred } from "../base/index.js";
 import type { Cancel } from "../runtime/index.js";
 import { systemClock, systemTimers } from "../runtime/node/index.js";
-import { serializeError } from "../storage/index.js";
 import {
   CALL,
   type Call,
@@ -12,6 +11,7 @@ import {
   type Reply,
   type WorkerData,
 } from "./protocol.js";
+import { serializeError } from "./thread-calls.js";
 
 type Engine = Readonly<Record<string, (...args: readonly unknown[]) => unknown>>;
 

@@ -3,7 +3,6 @@ import { TransientMap } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Clock, Logger, Timers } from "../runtime/index.js";
 import { startThread, WIDE_THREAD_LIMITS } from "../runtime/node/index.js";
-import { deserializeError } from "../storage/index.js";
 import { TransactionError } from "../txn/index.js";
 import type { PoolLimits } from "./limits.js";
 import {
@@ -16,6 +15,7 @@ import {
   type SharedState,
   type WorkerData,
 } from "./protocol.js";
+import { deserializeError } from "./thread-calls.js";
 
 /** The lease of a request. */
 export interface Caller {
