@@ -1,7 +1,7 @@
 /** The published signatures of the state machine proxy. They omit its internal parameters. */
 
 import type { StateMachine } from "../replication/ports/index.js";
-import * as proxy from "../storage/threads/state-machine-port.js";
+import * as proxy from "../state-machine/state-machine-port.js";
 import type { CallPort } from "../threads/thread-calls.js";
 
 /** Serves a state machine of this thread to `connectStateMachine` at the other end of `port`. */

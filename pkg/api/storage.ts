@@ -3,6 +3,12 @@
  * aliases.
  */
 
+export { KEY_REUSED } from "../state-machine/idempotency-cache.js";
+export {
+  type OptionalMembers,
+  optionalMembersOf,
+  type WriterPortSource,
+} from "../state-machine/state-machine-port.js";
 export {
   FEATURE_LEVELS,
   /** @deprecated Use `FEATURE_LEVELS`. */
@@ -14,7 +20,6 @@ export {
   LEVEL_NEWEST,
   type LevelFeature,
 } from "../storage/apply/format-level.js";
-export { KEY_REUSED } from "../storage/apply/idempotency-cache.js";
 export { VERSION_GUARDS } from "../storage/apply/version-guards.js";
 export {
   encodeRegionOperation,
@@ -156,11 +161,6 @@ export {
   NOTIFICATION_KEYSPACE as NOTICE_SPACE,
 } from "../storage/tables/row-store.js";
 export { serveSharedWriter } from "../storage/threads/serve-shared-writer.js";
-export {
-  type OptionalMembers,
-  optionalMembersOf,
-  type WriterPortSource,
-} from "../storage/threads/state-machine-port.js";
 export type { WriterWorkerData } from "../storage/threads/worker-messages.js";
 export { CallClient, serveCalls } from "../threads/thread-calls.js";
 export { connectStateMachine, serveStateMachine } from "./remote-state-machine.js";

@@ -4,10 +4,10 @@ import { type LogIndex, NO_POSITION, type Position } from "../base/index.js";
 import type { ErrorCode } from "../replication/errors.js";
 import type { ApplyResult, Digest, Entry } from "../replication/ports/index.js";
 import { VERIFY_LIMITS } from "../replication/verification/core/limits.js";
-import { KEY_REUSED } from "../storage/apply/idempotency-cache.js";
 import { type AnyDefinition, ApplicationState } from "./application-state.js";
 import { malformedCommand, resultUnavailable } from "./check-results.js";
 import { type DecodedEntry, decodeEntry } from "./decode-entry.js";
+import { KEY_REUSED } from "./idempotency-cache.js";
 import {
   type Outcome,
   OutcomeKind,

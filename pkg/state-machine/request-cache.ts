@@ -1,4 +1,4 @@
-import { IdempotencyCache } from "../storage/apply/idempotency-cache.js";
+import { IdempotencyCache } from "./idempotency-cache.js";
 import { MACHINE_LIMITS } from "./limits.js";
 
 const WINDOW = MACHINE_LIMITS.rememberedRequestsMax;

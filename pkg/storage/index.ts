@@ -13,6 +13,16 @@
  * - Every record has a hash. Reads verify it, and replicas compare the sums (integrity/).
  */
 
+export { decodeEnvelope } from "../state-machine/envelope.js";
+export { KEY_REUSED } from "../state-machine/idempotency-cache.js";
+export {
+  connectStateMachine,
+  type LocalAcknowledgement,
+  type OptionalMembers,
+  optionalMembersOf,
+  serveStateMachine,
+  type WriterPortSource,
+} from "../state-machine/state-machine-port.js";
 export type { CallPort, SerializedError } from "../threads/thread-calls.js";
 export {
   CallClient,
@@ -20,7 +30,6 @@ export {
   serializeError,
   serveCalls,
 } from "../threads/thread-calls.js";
-export { decodeEnvelope } from "./apply/envelope.js";
 export {
   FEATURE_LEVELS,
   isFeatureEnabled,
@@ -28,7 +37,6 @@ export {
   LEVEL_NEWEST,
   type LevelFeature,
 } from "./apply/format-level.js";
-export { KEY_REUSED } from "./apply/idempotency-cache.js";
 export { onlyDeletes } from "./apply/only-deletes.js";
 export type { CachedRequest } from "./apply/state-engine.js";
 export { VERSION_GUARDS } from "./apply/version-guards.js";
@@ -172,14 +180,6 @@ export { keepingLayout, revertLayout } from "./store-layout.js";
 export { decodeRows, encodeRows, type RowCommand, type RowStep } from "./tables/row-command.js";
 export { NOTIFICATION_KEYSPACE } from "./tables/row-store.js";
 export { serveSharedWriter } from "./threads/serve-shared-writer.js";
-export {
-  connectStateMachine,
-  type LocalAcknowledgement,
-  type OptionalMembers,
-  optionalMembersOf,
-  serveStateMachine,
-  type WriterPortSource,
-} from "./threads/state-machine-port.js";
 export type { WriterWorkerData } from "./threads/worker-messages.js";
 export { USER_ROLES, type User, type UserRole } from "./users/user.js";
 export {

@@ -2,6 +2,7 @@ import type { Awaitable } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { RegionLog } from "../replication/ports/index.js";
 import { type FileLock, silentLogger, toLogger } from "../runtime/index.js";
+import type { WriterPortSource } from "../state-machine/state-machine-port.js";
 import type { RegionalOptions } from "./crdt/apply/open-session.js";
 import type { RegionalRules } from "./crdt/apply/regional-rules.js";
 import type { Region } from "./crdt/codec/region-record.js";
@@ -21,7 +22,6 @@ import { openFile } from "./sqlite/open-file.js";
 import { latestRegionLog } from "./sqlite/region-log.js";
 import { SingleThreadStorage } from "./sqlite/single-storage.js";
 import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
-import type { WriterPortSource } from "./threads/state-machine-port.js";
 import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.js";
 
 /** Reads of cross-region write conflicts. They reflect all applied entries. */

@@ -1,11 +1,11 @@
 import { type FileLock, silentLogger, toLogger } from "../runtime/index.js";
+import type { WriterPortSource } from "../state-machine/state-machine-port.js";
 import { STORAGE_LIMITS } from "./limits.js";
 import { graphModel } from "./sqlite/graph/graph-model.js";
 import { SqliteReader } from "./sqlite/graph/sqlite-reader.js";
 import { openFile } from "./sqlite/open-file.js";
 import { SingleThreadStorage } from "./sqlite/single-storage.js";
 import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
-import type { WriterPortSource } from "./threads/state-machine-port.js";
 import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.js";
 
 /**

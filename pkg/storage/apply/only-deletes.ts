@@ -1,12 +1,12 @@
 import { CommandType } from "../../replication/command.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { decodeEnvelope } from "../../state-machine/envelope.js";
 import { readCommand } from "../graph/commands.js";
 import type { Operation } from "../graph/graph.js";
 import { ObjectCommandType, readOperation } from "../objects/commands.js";
 import { decodeRows, type RowCommand } from "../tables/row-command.js";
 import { INDEX_KEYSPACE, NOTIFICATION_KEYSPACE } from "../tables/row-store.js";
 import { decodeUserCommand } from "../users/user-command.js";
-import { decodeEnvelope } from "./envelope.js";
 import { LEVEL_NEWEST } from "./format-level.js";
 
 const DELETES: ReadonlySet<Operation["op"]> = new Set([

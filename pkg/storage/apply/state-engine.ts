@@ -17,6 +17,12 @@ import {
   type FormatInfo,
   StateMachineError,
 } from "../../replication/ports/index.js";
+import { decodeEnvelope, type Envelope, type Refusal } from "../../state-machine/envelope.js";
+import {
+  IdempotencyCache,
+  KEY_REUSED,
+  requestChecksum,
+} from "../../state-machine/idempotency-cache.js";
 import { quoted } from "../canonical.js";
 import { DigestSums } from "../integrity/digest-sums.js";
 import {
@@ -25,9 +31,7 @@ import {
   SLICED_BYTES_MAX,
   SLICED_COST_MAX,
 } from "./command-cost.js";
-import { decodeEnvelope, type Envelope, type Refusal } from "./envelope.js";
 import { isFeatureEnabled, LEVEL_FIRST, LEVEL_NEWEST } from "./format-level.js";
-import { IdempotencyCache, KEY_REUSED, requestChecksum } from "./idempotency-cache.js";
 import { expandedBytes } from "./packed-command.js";
 import type { Slices } from "./slices.js";
 

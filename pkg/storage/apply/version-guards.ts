@@ -1,8 +1,8 @@
 import { CommandType } from "../../replication/command.js";
 import type { VersionGuard, VersionGuards } from "../../replication/ports/index.js";
+import { decodeEnvelope } from "../../state-machine/envelope.js";
 import type { OperationResult } from "../graph/graph.js";
 import { withUserGuards } from "../users/user-guards.js";
-import { decodeEnvelope } from "./envelope.js";
 import { joinPacked, splitPacked } from "./packed-command.js";
 
 /** The fields that carry a version precondition in a graph operation or an SQL row write. */

@@ -10,9 +10,9 @@ import {
   invalid,
   type Refusal,
   toObject,
-} from "../apply/envelope.js";
+} from "../../state-machine/envelope.js";
+import { NON_REPEATABLE_SUFFIX } from "../../state-machine/idempotency-cache.js";
 import { isFeatureEnabled, LEVEL_FIRST } from "../apply/format-level.js";
-import { NON_REPEATABLE_SUFFIX } from "../apply/idempotency-cache.js";
 import { joinPacked, splitPacked } from "../apply/packed-command.js";
 import { canonicalText } from "../canonical.js";
 import { STORAGE_LIMITS } from "../limits.js";

@@ -1,6 +1,6 @@
 import { ReplicationError } from "../../replication/errors.js";
+import type { Refusal } from "../../state-machine/envelope.js";
 import { estimateRowsCost } from "../apply/command-cost.js";
-import type { Refusal } from "../apply/envelope.js";
 import { type ParsedCommand, type Prepared, refusedCommand } from "../apply/state-engine.js";
 import type { DigestSums } from "../integrity/digest-sums.js";
 import { rowId, rowRecord } from "./row.js";

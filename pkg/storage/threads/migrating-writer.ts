@@ -6,12 +6,12 @@ import {
   StateMachineError,
 } from "../../replication/ports/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
+import { APPLY_AHEAD_MAX } from "../../state-machine/state-machine-port.js";
 import type { Slices } from "../apply/slices.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import type { BackgroundReader, StorageWriter } from "./local-writer.js";
-import { APPLY_AHEAD_MAX } from "./state-machine-port.js";
 
 /**
  * Initial delay before the store's writer, having moved to a dedicated worker thread for a long

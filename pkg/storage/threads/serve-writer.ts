@@ -1,10 +1,10 @@
 import { type MessagePort, parentPort } from "node:worker_threads";
 import type { Position } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
+import { serveStateMachine } from "../../state-machine/state-machine-port.js";
 import { CallClient, type Handlers, serveCalls } from "../../threads/thread-calls.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { StorageWriter, WriterDeps } from "./local-writer.js";
-import { serveStateMachine } from "./state-machine-port.js";
 import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
 
 /** Forwards log lines to the parent thread. */

@@ -25,6 +25,11 @@ import {
   threadProgram,
   WIDE_THREAD_LIMITS,
 } from "../../runtime/node/index.js";
+import {
+  APPLY_AHEAD_MAX,
+  connectStateMachine,
+  type WriterPortSource,
+} from "../../state-machine/state-machine-port.js";
 import { CallClient, serveCalls } from "../../threads/thread-calls.js";
 import { OfflineWrites } from "../apply/offline-writes.js";
 import type { CachedRequest } from "../apply/state-engine.js";
@@ -42,11 +47,6 @@ import { checkApplied, toLaggingError } from "../graph/queries.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";
 import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
 import type { SqliteStorage } from "../sqlite/sqlite-storage.js";
-import {
-  APPLY_AHEAD_MAX,
-  connectStateMachine,
-  type WriterPortSource,
-} from "./state-machine-port.js";
 import { threadModel } from "./thread-models.js";
 import type {
   ReaderWorkerData,

@@ -7,12 +7,12 @@ import {
   threadProgram,
   WIDE_THREAD_LIMITS,
 } from "../../runtime/node/index.js";
+import { APPLY_AHEAD_MAX, connectStateMachine } from "../../state-machine/state-machine-port.js";
 import { CallClient, relayCalls } from "../../threads/thread-calls.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import type { StorageWriter, WriterDeps } from "./local-writer.js";
-import { APPLY_AHEAD_MAX, connectStateMachine } from "./state-machine-port.js";
 import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
 
 /**

@@ -6,7 +6,13 @@ import {
   type StreamIdentity,
   toStreams,
 } from "../../../replication/ports/index.js";
-import { asText, type Envelope, type Fields, invalid, toObject } from "../../apply/envelope.js";
+import {
+  asText,
+  type Envelope,
+  type Fields,
+  invalid,
+  toObject,
+} from "../../../state-machine/envelope.js";
 import { isFeatureEnabled } from "../../apply/format-level.js";
 import { validateOperations } from "../../graph/validate.js";
 import { STORAGE_LIMITS } from "../../limits.js";

@@ -8,7 +8,7 @@ import {
   type RegionRecovery,
   toStreams,
 } from "../../../replication/ports/index.js";
-import { type Fields, invalid } from "../../apply/envelope.js";
+import { type Fields, invalid } from "../../../state-machine/envelope.js";
 import { isSchemaKey, isShapeOf } from "../apply/schema-replication.js";
 import { decodeEntity, encodeEntity } from "../codec/entity-codec.js";
 import { toRegion } from "../codec/region-settings.js";

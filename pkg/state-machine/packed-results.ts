@@ -1,5 +1,5 @@
-import type { JsonValue, LogIndex } from "../../base/index.js";
-import type { ApplyResult } from "../../replication/ports/index.js";
+import type { JsonValue, LogIndex } from "../base/index.js";
+import type { ApplyResult } from "../replication/ports/index.js";
 
 /**
  * Encodes apply results for another thread, as one JSON array. A successful first execution, the

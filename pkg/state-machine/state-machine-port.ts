@@ -6,7 +6,7 @@ import {
   invariant,
   type Position,
   type RegionId,
-} from "../../base/index.js";
+} from "../base/index.js";
 import {
   type ApplyResult,
   type ChangeLimits,
@@ -23,15 +23,15 @@ import {
   type SnapshotReader,
   type StateMachine,
   StateMachineError,
-} from "../../replication/ports/index.js";
-import { systemClock } from "../../runtime/node/index.js";
+} from "../replication/ports/index.js";
+import { systemClock } from "../runtime/node/index.js";
 import {
   CallClient,
   type CallPort,
   ReplyWithFollowUp,
   sendProgress,
   serveCalls,
-} from "../../threads/thread-calls.js";
+} from "../threads/thread-calls.js";
 import { type PackedEntries, packEntries, unpackEntries } from "./packed-entries.js";
 import { packResults, unpackResults } from "./packed-results.js";
 

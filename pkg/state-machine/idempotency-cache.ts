@@ -1,9 +1,9 @@
 import { crc32 } from "node:zlib";
-import { invariant } from "../../base/index.js";
-import { CommandType } from "../../replication/command.js";
-import { STORAGE_LIMITS } from "../limits.js";
+import { invariant } from "../base/index.js";
+import { CommandType } from "../replication/command.js";
+import { splitPacked } from "../storage/apply/packed-command.js";
+import { STORAGE_LIMITS } from "../storage/limits.js";
 import type { Envelope, Refusal } from "./envelope.js";
-import { splitPacked } from "./packed-command.js";
 
 /**
  * Suffix that marks a command whose data may differ between retries, such as a query's write set.

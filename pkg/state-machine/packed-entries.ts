@@ -1,5 +1,5 @@
-import { toLogIndex, toTerm } from "../../base/index.js";
-import type { Entry, EntryKind } from "../../replication/ports/index.js";
+import { toLogIndex, toTerm } from "../base/index.js";
+import type { Entry, EntryKind } from "../replication/ports/index.js";
 
 const KINDS: readonly EntryKind[] = ["command", "noop", "config", "marker", "level"];
 const HEADER_FIELDS = 3;

@@ -1,9 +1,9 @@
 import { MessageChannel } from "node:worker_threads";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { NO_POSITION } from "../../base/index.js";
-import type { StateMachine } from "../../replication/ports/index.js";
-import { createMemoryStorage, type MemoryStorage } from "../memory/memory-storage.js";
+import { Entries } from "../../test/contract/entries.js";
+import { NO_POSITION } from "../base/index.js";
+import type { StateMachine } from "../replication/ports/index.js";
+import { createMemoryStorage, type MemoryStorage } from "../storage/memory/memory-storage.js";
 import { packEntries, unpackEntries } from "./packed-entries.js";
 import { connectStateMachine, serveStateMachine } from "./state-machine-port.js";
 

@@ -1,6 +1,6 @@
-import { parseRequestId } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { STORAGE_LIMITS } from "../limits.js";
+import { parseRequestId } from "../base/index.js";
+import { ReplicationError } from "../replication/errors.js";
+import { STORAGE_LIMITS } from "../storage/limits.js";
 
 /** The header common to all commands, decoded from an entry's payload. `data` is not parsed. */
 export interface Envelope {

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { toLogIndex } from "../../base/index.js";
-import type { ApplyResult } from "../../replication/ports/index.js";
+import { toLogIndex } from "../base/index.js";
+import type { ApplyResult } from "../replication/ports/index.js";
 import { packResults, unpackResults } from "./packed-results.js";
 
 it("restores every kind of result, including values that look like indexes or results", () => {
