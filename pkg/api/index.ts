@@ -24,7 +24,7 @@ export {
   type QueryAnswer,
   type QueryOptions,
   type Transaction,
-} from "../library/index.js";
+} from "../embedded/index.js";
 export {
   type AnyReplicator,
   type CompactionResult,
