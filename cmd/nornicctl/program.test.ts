@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generate } from "selfsigned";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
+import { run } from "../../test/support/nornicctl.js";
 import { Client, textOf } from "./client.js";
-import { run } from "./testing.js";
 
 const folder = mkdtempSync(join(tmpdir(), "nornicctl-"));
 const servers: Server[] = [];

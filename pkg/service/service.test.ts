@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { settle, VirtualTime } from "../../test/support/index.js";
+import { createTestService } from "../../test/support/service.js";
 import { deferred, type NodeId, toLogIndex, toTerm } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import { prometheusMetrics, systemRandom } from "../runtime/node/index.js";
@@ -7,7 +8,6 @@ import { parseTokens, SecretDigest } from "./auth/authentication.js";
 import type { Principal } from "./auth/principal.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
 import { SERVICE_LIMITS } from "./limits.js";
-import { createTestService } from "./testing.js";
 import { parseTimeoutMs } from "./timeout.js";
 
 const time = new VirtualTime();

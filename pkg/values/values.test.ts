@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { anyFloat, anyInteger, anyStorable } from "../../test/support/values.js";
 import type { JsonValue } from "../base/index.js";
 import { canonicalText } from "../storage/canonical.js";
 import {
@@ -20,7 +21,6 @@ import {
   toStored,
   type Value,
 } from "./index.js";
-import { anyFloat, anyInteger, anyStorable } from "./testing.js";
 
 const anyNumber = fc.oneof(anyInteger, anyFloat);
 /** Generates pairs of values that are often nearly equal. */

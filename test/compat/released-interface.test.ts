@@ -3,7 +3,6 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
-import { run } from "../../cmd/nornicctl/testing.js";
 import { loadConfig } from "../../pkg/config/index.js";
 import { environmentName, SETTING_NAMES } from "../../pkg/config/settings.js";
 import { httpRequest } from "../harness/http-request.js";
@@ -15,6 +14,7 @@ import {
   listenersOf,
   runRecordedQueries,
 } from "../harness/workloads/recorded-queries.js";
+import { run } from "../support/nornicctl.js";
 
 /** The public interface of the releases, one name per line. None may be removed. */
 const LINES = [

@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect } from "vitest";
-import { run } from "../../cmd/nornicctl/testing.js";
 import {
   LocalCluster,
   loopbackAddresses,
@@ -12,6 +11,7 @@ import type { Mode } from "../../pkg/replication/index.js";
 import { openRegionStorage, openSqliteStorage } from "../../pkg/storage/index.js";
 import { BackupModel, readGraph } from "../support/backup/model.js";
 import { type SeededRandom, seededRandom } from "../support/index.js";
+import { run } from "../support/nornicctl.js";
 import { httpRequest } from "./http-request.js";
 import { NORNICD, type Nornicd } from "./nornicd.js";
 import { BUCKET, type SeaweedProcess } from "./peers/seaweed-process.js";

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import pg from "pg";
 import { afterAll, beforeAll, beforeEach } from "vitest";
-import { run } from "../../cmd/nornicctl/testing.js";
 import type { Graph } from "../../pkg/api/index.js";
+import { run } from "../support/nornicctl.js";
 import { openGraph } from "./library.js";
 
 const ANY_PORT = "127.0.0.1:0";

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { openSqliteStorage } from "../../../pkg/storage/index.js";
 import { openConnection } from "../../../pkg/storage/sqlite/connection.js";
 import { Entries } from "../../../test/contract/entries.js";
-import { run } from "../testing.js";
+import { run } from "../../../test/support/nornicctl.js";
 
 /** The name of a WAL segment that starts at index 1. */
 const FIRST_SEGMENT = `${"1".padStart(10, "0")}-${"1".padStart(20, "0")}.log`;

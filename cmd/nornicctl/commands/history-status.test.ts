@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { stubNode } from "../testing.js";
+import { stubNode } from "../../../test/support/nornicctl.js";
 
 it.each(["status", "upgrade status"])("%s names the inactive protections", async (command) => {
   const replication = { history: { conflicts: [], inactive: ["history check of bookmarks"] } };

@@ -21,8 +21,8 @@ import { type Operation, openSqliteStorage } from "../../../pkg/storage/index.js
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { loadOrCreateIdentity, RestoreTarget } from "../../../pkg/wiring/index.js";
 import { Entries } from "../../../test/contract/entries.js";
+import { run } from "../../../test/support/nornicctl.js";
 import { checkClock, checkNodeVersion, checkOpenFiles } from "../doctor/machine.js";
-import { run } from "../testing.js";
 
 const root = mkdtempSync(join(tmpdir(), "nornicctl-offline-"));
 const fileSystem = nodeFileSystem();

@@ -5,11 +5,11 @@ import { connect as connectTls, type TLSSocket } from "node:tls";
 import { generate } from "selfsigned";
 import { afterEach, expect, it } from "vitest";
 import { WebSocket } from "ws";
+import { createTestService, type DirectReplicator } from "../../../test/support/service.js";
 import { deferred } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../runtime/node/index.js";
 import type { Service } from "../../service/index.js";
-import { createTestService, type DirectReplicator } from "../../service/testing.js";
 import { createHttpServer, type HttpServer, type HttpServerDeps } from "./server.js";
 
 let server: HttpServer;

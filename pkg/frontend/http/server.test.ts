@@ -3,10 +3,10 @@ import { connect } from "node:net";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { WebSocket } from "ws";
+import { createTestService, type DirectReplicator } from "../../../test/support/service.js";
 import { silentLogger } from "../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../runtime/node/index.js";
 import { parsePasswordPolicy, ReplicationError, type Service } from "../../service/index.js";
-import { createTestService, type DirectReplicator } from "../../service/testing.js";
 import { createHttpServer, type HttpServer, type HttpServerDeps } from "./server.js";
 
 let server: HttpServer;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { US } from "../../../test/support/cores/multi-region.js";
 import { VirtualTime } from "../../../test/support/index.js";
 import { ClockAlarms } from "./clock-alarms.js";
-import { US } from "./core/testing.js";
 import type { RegionOperation } from "./operations.js";
 import type { OperationOutcome } from "./region-proposals.js";
 import { TombstoneGc } from "./tombstone-gc.js";

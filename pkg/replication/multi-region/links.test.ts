@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { AP, EU, US } from "../../../test/support/cores/multi-region.js";
 import { settle, VirtualTime } from "../../../test/support/index.js";
 import type { FormatInfo, PeerConnection, PeerMessage } from "../ports/index.js";
-import { AP, EU, US } from "./core/testing.js";
 import { RegionLinks } from "./links.js";
 import { RegionFormats } from "./region-formats.js";
 import { toResponseFrame } from "./wire/index.js";

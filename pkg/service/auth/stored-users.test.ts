@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
+import { createTestService } from "../../../test/support/service.js";
 import { NO_POSITION } from "../../base/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import { systemRandom } from "../../runtime/node/index.js";
 import { createMemoryStorage, encodeUserCommand } from "../../storage/index.js";
-import { createTestService } from "../testing.js";
 import type { UserRequest } from "../users/user-request.js";
 import { parsePasswordPolicy } from "./authentication.js";
 import type { Principal } from "./principal.js";

@@ -5,18 +5,6 @@ import { MessageChannel } from "node:worker_threads";
 import fc from "fast-check";
 import { afterEach, expect, test } from "vitest";
 import { Entries, type PlainCommand } from "../../../test/contract/index.js";
-import { VirtualTime } from "../../../test/support/index.js";
-import { type JsonValue, NO_POSITION, type RegionId } from "../../base/index.js";
-import type { ApplyResult, RegionLog } from "../../replication/ports/index.js";
-import { connectStateMachine, serveStateMachine } from "../../state-machine/state-machine-port.js";
-import { encodeOperations } from "../graph/commands.js";
-import type { Operation } from "../graph/graph.js";
-import { createMemoryStorage } from "../memory/memory-storage.js";
-import { openRegionStorage } from "../open-region-storage.js";
-import { openSqliteStorage } from "../open-sqlite-storage.js";
-import { encodeRegionOperation } from "./codec/region-commands.js";
-import type { Resolver } from "./conflicts/conflict-resolver.js";
-import { REGION_LIMITS } from "./limits.js";
 import {
   AP,
   closeAll,
@@ -29,7 +17,19 @@ import {
   put,
   settingsOf,
   US,
-} from "./testing.js";
+} from "../../../test/support/crdt.js";
+import { VirtualTime } from "../../../test/support/index.js";
+import { type JsonValue, NO_POSITION, type RegionId } from "../../base/index.js";
+import type { ApplyResult, RegionLog } from "../../replication/ports/index.js";
+import { connectStateMachine, serveStateMachine } from "../../state-machine/state-machine-port.js";
+import { encodeOperations } from "../graph/commands.js";
+import type { Operation } from "../graph/graph.js";
+import { createMemoryStorage } from "../memory/memory-storage.js";
+import { openRegionStorage } from "../open-region-storage.js";
+import { openSqliteStorage } from "../open-sqlite-storage.js";
+import { encodeRegionOperation } from "./codec/region-commands.js";
+import type { Resolver } from "./conflicts/conflict-resolver.js";
+import { REGION_LIMITS } from "./limits.js";
 
 afterEach(closeAll);
 

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { VECTORS } from "../../../test/support/codec-vectors.js";
 import { FRAME_HEADER_BYTES, writeFrameHeader } from "../frame/frame-parser.js";
 import { CodecError } from "./codec-error.js";
 import { MessageType } from "./codes.js";
 import { decodeCommand, encodeCommand } from "./command.js";
 import { decodeEnvelope, type Envelope, encodeFrame } from "./envelope.js";
 import type { AppendEntries, Heartbeat, WALBatch } from "./messages.js";
-import { VECTORS } from "./vectors.js";
 
 const json = (text: string) => Buffer.from(text);
 const decode = (text: string) => decodeEnvelope(json(text));

@@ -1,6 +1,7 @@
 import { createRequire } from "node:module";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { anyStorable } from "../../../test/support/values.js";
 import {
   EdgeValue,
   NodeValue,
@@ -13,7 +14,6 @@ import {
   type Value,
   ValueError,
 } from "../index.js";
-import { anyStorable } from "../testing.js";
 
 /** The official driver's codec, used to cross-check our encoder and decoder. */
 interface DriverBuffer {

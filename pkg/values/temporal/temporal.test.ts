@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { anyDuration, anyInstant, anyLocalDateTime } from "../../../test/support/values.js";
 import {
   add,
   type BetweenUnit,
@@ -19,7 +20,6 @@ import {
   truncateTemporal,
   type Value,
 } from "../index.js";
-import { anyDuration, anyInstant, anyLocalDateTime } from "../testing.js";
 import { civilOf, daysOf, weekOf, weekYearStart } from "./calendar.js";
 import { zoneOffsetAt } from "./zone.js";
 

@@ -15,7 +15,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { run } from "../../../cmd/nornicctl/testing.js";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import { openSqliteStorage } from "../../../pkg/storage/index.js";
 import { backupStatus, untilArchived } from "../../harness/backup-rounds.js";
@@ -23,6 +22,7 @@ import { directoryHashes } from "../../harness/directory-hashes.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { until } from "../../harness/until.js";
+import { run } from "../../support/nornicctl.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "backup-commands-"));
 const at = (name: string) => path.join(folder, name);

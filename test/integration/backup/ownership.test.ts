@@ -3,7 +3,6 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, expect, it, onTestFinished } from "vitest";
-import { run } from "../../../cmd/nornicctl/testing.js";
 import { NO_POSITION } from "../../../pkg/base/index.js";
 import { loadConfig } from "../../../pkg/config/index.js";
 import { type FileSystem, silentLogger } from "../../../pkg/runtime/index.js";
@@ -19,6 +18,7 @@ import { requires } from "../../harness/prerequisites.js";
 import { buildReleased } from "../../harness/released.js";
 import { runNode } from "../../harness/run-program.js";
 import { until } from "../../harness/until.js";
+import { run } from "../../support/nornicctl.js";
 
 type Settings = Record<string, string>;
 const folder = mkdtempSync(path.join(tmpdir(), "backup-ownership-"));

@@ -2,7 +2,6 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:f
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { run } from "../../../cmd/nornicctl/testing.js";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { loadConfig } from "../../../pkg/config/index.js";
 import { untilArchived } from "../../harness/backup-rounds.js";
@@ -11,6 +10,7 @@ import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { installPrograms, Runbook } from "../../harness/runbooks/runbook.js";
 import { until } from "../../harness/until.js";
+import { run } from "../../support/nornicctl.js";
 
 const PAGE = "docs/operations/backup-restore.md";
 const IDS = ["a", "b", "c"];

@@ -3,7 +3,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { run } from "../../../cmd/nornicctl/testing.js";
 import { S3Store } from "../../../pkg/backup/stores/s3-store.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
 import { backupStatus, runProcessRounds } from "../../harness/backup-rounds.js";
@@ -13,6 +12,7 @@ import { startNornicd } from "../../harness/nornicd.js";
 import { BUCKET, SeaweedProcess } from "../../harness/peers/seaweed-process.js";
 import { requires } from "../../harness/prerequisites.js";
 import { until } from "../../harness/until.js";
+import { run } from "../../support/nornicctl.js";
 
 const MIB = 1024 * 1024;
 const SNAPSHOT = "000001-00000000-at-0/snapshot-0000000000000000-0-20260101T000000000Z";

@@ -3,7 +3,6 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { deserialize } from "node:v8";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { run } from "../../../cmd/nornicctl/testing.js";
 import type { LocalCluster } from "../../../cmd/testing/launcher/index.js";
 import { keyValue } from "../../../examples/key-value/key-value.js";
 import { ConsoleBrowser, sees } from "../../harness/browser.js";
@@ -15,6 +14,7 @@ import { startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { until } from "../../harness/until.js";
+import { run } from "../../support/nornicctl.js";
 
 const IDS = ["n1", "n2", "n3"];
 const WAIT = { timeout: 60_000, interval: 100 };

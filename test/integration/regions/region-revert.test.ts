@@ -2,7 +2,6 @@ import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, expect, it, onTestFinished } from "vitest";
-import { run } from "../../../cmd/nornicctl/testing.js";
 import { openGraph, type ReplicationError } from "../../../pkg/api/index.js";
 import { inspectStore, openRegionStorage } from "../../../pkg/storage/index.js";
 import { directoryHashes } from "../../harness/directory-hashes.js";
@@ -10,6 +9,7 @@ import { NORNICCTL, ROOT, startNornicd } from "../../harness/nornicd.js";
 import { unpackReleased } from "../../harness/released-files.js";
 import { runNode, runNornicd } from "../../harness/run-program.js";
 import { until } from "../../harness/until.js";
+import { run } from "../../support/nornicctl.js";
 
 /*
  * Fixtures written by 12f5ee3. `converted` is a standalone directory with a uniqueness constraint and

@@ -2,7 +2,6 @@ import { mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { run } from "../../../cmd/nornicctl/testing.js";
 import { logged, testDirectory } from "../../harness/access.js";
 import { HaPair } from "../../harness/ha-pair.js";
 import { httpRequest } from "../../harness/http-request.js";
@@ -19,6 +18,7 @@ import {
   signIn,
   sqlClient,
 } from "../../harness/users.js";
+import { run } from "../../support/nornicctl.js";
 
 const IDS = ["n1", "n2", "n3"];
 const ROOT_TOKEN = "token-of-root-0123456789";

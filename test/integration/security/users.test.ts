@@ -2,7 +2,6 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { run } from "../../../cmd/nornicctl/testing.js";
 import { startServingNode, testDirectory } from "../../harness/access.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { openGraph } from "../../harness/library.js";
@@ -16,6 +15,7 @@ import {
   signIn,
   sqlClient,
 } from "../../harness/users.js";
+import { run } from "../../support/nornicctl.js";
 
 const ROOT = ["root", "password-of-root"] as const;
 const SECRET = "s3cr3t-Pa55";

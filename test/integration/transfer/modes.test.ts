@@ -2,7 +2,6 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { run } from "../../../cmd/nornicctl/testing.js";
 import {
   LocalCluster,
   loopbackAddresses,
@@ -11,6 +10,7 @@ import {
 import { httpRequest } from "../../harness/http-request.js";
 import { NORNICD } from "../../harness/nornicd.js";
 import { until } from "../../harness/until.js";
+import { run } from "../../support/nornicctl.js";
 
 const PEOPLE = 1_500;
 const lines = (line: (at: number) => string) =>

@@ -18,7 +18,7 @@ import { ProcessNetwork } from "../../../pkg/simulation/process-network.js";
 import { keysOfCommand } from "../../../pkg/storage/index.js";
 import { type ClusterTransport, createTransport } from "../../../pkg/transport/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { openDirectChannel } from "../../../pkg/wiring/direct-channel.js";
+import { openDirectChannel } from "../../support/direct-channel.js";
 import {
   type NodeTime,
   type SeededRandom,

@@ -8,11 +8,11 @@ import {
   resolveConflict,
 } from "../../../pkg/storage/crdt/conflicts/resolve-conflict.js";
 import type { Change } from "../../../pkg/storage/crdt/merge/change.js";
-import { MemoryEntityStore } from "../../../pkg/storage/crdt/merge/memory-entity-store.js";
 import { RegionState } from "../../../pkg/storage/crdt/merge/region-state.js";
 import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
 import { diffImages, type EntityWrite } from "../../../pkg/storage/crdt/merge/write-change.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
+import { MemoryEntityStore } from "../../support/memory-entity-store.js";
 
 export interface CrdtSimulationOptions {
   readonly seed: string;

@@ -2,10 +2,10 @@ import { parseRegionId, type RegionId } from "../../../pkg/base/index.js";
 import { parseChange } from "../../../pkg/storage/crdt/codec/change-codec.js";
 import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.js";
 import type { Strategy } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.js";
-import { MemoryEntityStore } from "../../../pkg/storage/crdt/merge/memory-entity-store.js";
 import { RegionState } from "../../../pkg/storage/crdt/merge/region-state.js";
 import { REGION_RULES } from "../../../pkg/storage/crdt/merge/rules.js";
 import type { SeededRandom } from "../../support/index.js";
+import { MemoryEntityStore } from "../../support/memory-entity-store.js";
 import { EDGE_IDS, NODE_IDS } from "./random-operations.js";
 import { type Definition, definitionLine, SCHEMA_KEYS } from "./schema-model.js";
 

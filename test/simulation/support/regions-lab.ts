@@ -42,7 +42,7 @@ import {
 } from "../../../pkg/storage/index.js";
 import { createTransport } from "../../../pkg/transport/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { openDirectChannel } from "../../../pkg/wiring/direct-channel.js";
+import { openDirectChannel } from "../../support/direct-channel.js";
 import {
   type NodeTime,
   SimDisk,

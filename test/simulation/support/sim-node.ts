@@ -14,7 +14,7 @@ import {
   onlyDeletes,
 } from "../../../pkg/storage/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { openDirectChannel } from "../../../pkg/wiring/direct-channel.js";
+import { openDirectChannel } from "../../support/direct-channel.js";
 import type { NodeTime, SimDisk, VirtualTime } from "../../support/index.js";
 
 export interface SimNodeOptions {

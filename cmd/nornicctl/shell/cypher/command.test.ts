@@ -6,8 +6,8 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { loadConfig } from "../../../../pkg/config/index.js";
 import { silentLogger } from "../../../../pkg/runtime/index.js";
 import { startServer } from "../../../../pkg/server/index.js";
+import { run } from "../../../../test/support/nornicctl.js";
 import { startTestServer, type TestServer } from "../../../testing/index.js";
-import { run } from "../../testing.js";
 
 let server: TestServer;
 beforeAll(async () => {

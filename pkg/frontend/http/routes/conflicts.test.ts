@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
+import { createTestService, type DirectReplicator } from "../../../../test/support/service.js";
 import { parseRegionId, type RegionId } from "../../../base/index.js";
 import { silentLogger } from "../../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
-import { createTestService, type DirectReplicator } from "../../../service/testing.js";
 import { encodeRegionOperation, openRegionStorage } from "../../../storage/index.js";
 import { createHttpServer, type HttpServer } from "../index.js";
 

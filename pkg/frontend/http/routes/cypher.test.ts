@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
+import { createTestService } from "../../../../test/support/service.js";
 import { silentLogger } from "../../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
 import { parseTokens } from "../../../service/index.js";
-import { createTestService } from "../../../service/testing.js";
 import { createHttpServer, type HttpServer } from "../server.js";
 
 let fixture: QueryFixture;

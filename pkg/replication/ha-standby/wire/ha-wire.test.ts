@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { VECTORS } from "../../../../test/support/codec-vectors.js";
 import { type NodeId, toLogIndex, toTerm } from "../../../base/index.js";
-import { VECTORS } from "../../../transport/codec/vectors.js";
 import { decodeEnvelope, encodeCommand, encodeFrame } from "../../../transport/index.js";
 import { ReplicationError } from "../../errors.js";
 import { type Entry, MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.js";

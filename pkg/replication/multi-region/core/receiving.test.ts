@@ -1,5 +1,12 @@
 import { expect, test } from "vitest";
-import { AP, CoreDriver, kinds, runOf, US, vector } from "./testing.js";
+import {
+  AP,
+  CoreDriver,
+  kinds,
+  runOf,
+  US,
+  vector,
+} from "../../../../test/support/cores/multi-region.js";
 
 /** A leader with the given version vector. */
 function leader(have: Readonly<Record<string, number>> = {}): CoreDriver {

@@ -1,6 +1,16 @@
 import { expect, test } from "vitest";
+import {
+  AP,
+  CoreDriver,
+  EU,
+  kinds,
+  OPTIONS,
+  runOf,
+  sent,
+  US,
+  vector,
+} from "../../../../test/support/cores/multi-region.js";
 import type { RequestId } from "../../../base/index.js";
-import { AP, CoreDriver, EU, kinds, OPTIONS, runOf, sent, US, vector } from "./testing.js";
 
 test("MR-30 a follower sends nothing", () => {
   const node = new CoreDriver();

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { EU, runOf, US, vector } from "../../../../test/support/cores/multi-region.js";
 import type { RegionInfo } from "../../ports/index.js";
 import type { ChangesMessage, ChangesResponse } from "../core/index.js";
-import { EU, runOf, US, vector } from "../core/testing.js";
 import { HistoryGate } from "./gate.js";
 import { reportOf } from "./report.js";
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { at, ELECTION, inTerm, name, TestCluster } from "../../../../test/support/cores/raft.js";
 import type { MemberChange } from "./effects.js";
 import {
   bootstrapMembership,
@@ -6,7 +7,6 @@ import {
   encodeMembership,
   type Membership,
 } from "./membership.js";
-import { at, ELECTION, inTerm, name, TestCluster } from "./testing.js";
 
 const IDS = ["n1", "n2", "n3"];
 

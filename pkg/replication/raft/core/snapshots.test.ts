@@ -1,6 +1,12 @@
 import { describe, expect, it } from "vitest";
+import {
+  at,
+  inTerm,
+  name,
+  TestCluster,
+  type TestNode,
+} from "../../../../test/support/cores/raft.js";
 import { encodeMembership } from "./membership.js";
-import { at, inTerm, name, TestCluster, type TestNode } from "./testing.js";
 
 const IDS = ["n1", "n2", "n3"];
 

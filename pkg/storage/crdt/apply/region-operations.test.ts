@@ -1,7 +1,4 @@
 import { afterEach, expect, test } from "vitest";
-import { NO_POSITION, type RegionId } from "../../../base/index.js";
-import { encodeRegionOperation } from "../codec/region-commands.js";
-import { REGION_LIMITS } from "../limits.js";
 import {
   AP,
   closeAll,
@@ -14,7 +11,10 @@ import {
   put,
   settingsOf,
   US,
-} from "../testing.js";
+} from "../../../../test/support/crdt.js";
+import { NO_POSITION, type RegionId } from "../../../base/index.js";
+import { encodeRegionOperation } from "../codec/region-commands.js";
+import { REGION_LIMITS } from "../limits.js";
 
 afterEach(closeAll);
 

@@ -1,9 +1,19 @@
 import { afterEach, expect, test } from "vitest";
+import {
+  closeAll,
+  EU,
+  exchange,
+  MANY,
+  Node,
+  pair,
+  put,
+  settingsOf,
+  US,
+} from "../../../../test/support/crdt.js";
 import { NO_POSITION } from "../../../base/index.js";
 import type { Operation } from "../../graph/graph.js";
 import type { SchemaDefinition } from "../../index/schema-definition.js";
 import { encodeRegionOperation } from "../codec/region-commands.js";
-import { closeAll, EU, exchange, MANY, Node, pair, put, settingsOf, US } from "../testing.js";
 
 afterEach(closeAll);
 

@@ -1,4 +1,15 @@
 import { afterEach, expect, it } from "vitest";
+import {
+  AP,
+  closeAll,
+  EU,
+  exchange,
+  MANY,
+  Node,
+  pair,
+  settingsOf,
+  US,
+} from "../../../../test/support/crdt.js";
 import { createUser } from "../../../../test/support/user-operations.js";
 import { NO_POSITION } from "../../../base/index.js";
 import { type SeededRandom, seededRandom } from "../../../simulation/index.js";
@@ -7,7 +18,6 @@ import { encodeUserCommand, type UserOperation } from "../../users/user-command.
 import { parseChange } from "../codec/change-codec.js";
 import { encodeRegionOperation } from "../codec/region-commands.js";
 import type { StrategyName } from "../codec/region-settings.js";
-import { AP, closeAll, EU, exchange, MANY, Node, pair, settingsOf, US } from "../testing.js";
 
 afterEach(closeAll);
 

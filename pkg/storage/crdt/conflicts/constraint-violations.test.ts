@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "vitest";
+import { closeAll, exchange, link, type Node, pair, put } from "../../../../test/support/crdt.js";
 import { seededRandom } from "../../../../test/support/index.js";
 import {
   naiveViolations,
@@ -10,7 +11,6 @@ import { NO_POSITION } from "../../../base/index.js";
 import type { Operation } from "../../graph/graph.js";
 import { GraphSnapshots, type SchemaDefinition } from "../../index.js";
 import { encodeRegionOperation } from "../codec/region-commands.js";
-import { closeAll, exchange, link, type Node, pair, put } from "../testing.js";
 import { isViolation } from "./constraint-violations.js";
 
 afterEach(closeAll);

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
+import { MemoryEntityStore } from "../../../../test/support/memory-entity-store.js";
 import { type JsonValue, parseRegionId, type RegionId } from "../../../base/index.js";
 import { encodeChange, parseChange } from "../codec/change-codec.js";
 import type { Image, Strategy } from "../conflicts/conflict-resolver.js";
 import { type Choice, resolveConflict } from "../conflicts/resolve-conflict.js";
 import type { Change } from "./change.js";
-import { MemoryEntityStore } from "./memory-entity-store.js";
 import { RegionState } from "./region-state.js";
 import { REGION_RULES } from "./rules.js";
 import { diffImages, type EntityWrite } from "./write-change.js";

@@ -1,11 +1,22 @@
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
+import {
+  closeAll,
+  EU,
+  exchange,
+  link,
+  MANY,
+  Node,
+  pair,
+  put,
+  settingsOf,
+  US,
+} from "../../../../test/support/crdt.js";
 import type { ComparableContent, ContentRecord } from "../../../replication/ports/index.js";
 import { encodeOperations } from "../../graph/commands.js";
 import type { Operation } from "../../graph/graph.js";
 import { openConnection } from "../../sqlite/connection.js";
 import { encodeRegionOperation } from "../codec/region-commands.js";
-import { closeAll, EU, exchange, link, MANY, Node, pair, put, settingsOf, US } from "../testing.js";
 
 afterEach(closeAll);
 

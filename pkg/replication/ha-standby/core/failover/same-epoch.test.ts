@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { TestCluster, TICKS } from "../testing.js";
-import type { RequestOutcome } from "../testing-arbiter.js";
+import type { RequestOutcome } from "../../../../../test/support/cores/arbiter.js";
+import { TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.js";
 
 /** One tick starts the promotion attempt; the others are heartbeats that align the standby. */
 const RECOVERY_TICKS_MAX = 2 * TICKS.heartbeatTicks;

@@ -1,7 +1,13 @@
 import { describe, expect, it } from "vitest";
+import {
+  at,
+  inEpoch,
+  name,
+  TestCluster,
+  TICKS,
+} from "../../../../../test/support/cores/ha-standby.js";
 import type { HaMessage } from "../../messages.js";
 import type { HaInput } from "../effects.js";
-import { at, inEpoch, name, TestCluster, TICKS } from "../testing.js";
 import { STAGES, type Stage } from "./stage.js";
 
 /** For each stage, builds a pair whose node `b` is in that stage. */

@@ -1,7 +1,14 @@
 import { describe, expect, it } from "vitest";
+import {
+  at,
+  type Disk,
+  inEpoch,
+  name,
+  TestCluster,
+  TICKS,
+} from "../../../../../test/support/cores/ha-standby.js";
 import type { HaEffect } from "../effects.js";
 import { DEFAULT_HA_LIMITS } from "../options.js";
-import { at, type Disk, inEpoch, name, TestCluster, TICKS } from "../testing.js";
 
 /** `b` leads epoch 3 on top of entries of epoch 1; `a` restarts with its old disk. */
 function comesBack(primary: Disk, returning: Disk, completesEffects = true): TestCluster {

@@ -1,8 +1,14 @@
 import { describe, expect, it } from "vitest";
+import {
+  at,
+  inEpoch,
+  name,
+  TestCluster,
+  TICKS,
+} from "../../../../../test/support/cores/ha-standby.js";
 import type { Entry } from "../../../ports/index.js";
 import type { HaMessage } from "../../messages.js";
 import type { Rules } from "../rules.js";
-import { at, inEpoch, name, TestCluster, TICKS } from "../testing.js";
 
 /** A standby that is caught up with its primary. The primary sends nothing further on its own. */
 function follower(rules: Partial<Rules> = {}): TestCluster {

@@ -1,8 +1,8 @@
-import type { LogIndex, NodeId, Term } from "../../../base/index.js";
-import type { LeaseRecord } from "../../ports/index.js";
-import type { ArbiterRequest, HaInput } from "./effects.js";
-import { isSameSet } from "./failover/lease.js";
-import type { HaTicks } from "./options.js";
+import type { LogIndex, NodeId, Term } from "../../../pkg/base/index.js";
+import type { ArbiterRequest, HaInput } from "../../../pkg/replication/ha-standby/core/effects.js";
+import { isSameSet } from "../../../pkg/replication/ha-standby/core/failover/lease.js";
+import type { HaTicks } from "../../../pkg/replication/ha-standby/core/options.js";
+import type { LeaseRecord } from "../../../pkg/replication/ports/index.js";
 
 export const at = (index: number) => index as LogIndex;
 export const inEpoch = (epoch: number) => epoch as Term;

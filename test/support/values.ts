@@ -1,17 +1,17 @@
 import fc from "fast-check";
-import { Float, float, integer } from "./numbers.js";
-import { PointValue } from "./point.js";
-import { DAYS_MAX, DAYS_MIN, NANOS_PER_DAY } from "./temporal/calendar.js";
-import { durationOf } from "./temporal/duration.js";
+import { Float, float, integer } from "../../pkg/values/numbers.js";
+import { PointValue } from "../../pkg/values/point.js";
+import { DAYS_MAX, DAYS_MIN, NANOS_PER_DAY } from "../../pkg/values/temporal/calendar.js";
+import { durationOf } from "../../pkg/values/temporal/duration.js";
 import {
   DateTimeValue,
   DateValue,
   LocalDateTimeValue,
   LocalTimeValue,
   TimeValue,
-} from "./temporal/instants.js";
-import { atZone } from "./temporal/zoned.js";
-import type { Value } from "./value.js";
+} from "../../pkg/values/temporal/instants.js";
+import { atZone } from "../../pkg/values/temporal/zoned.js";
+import type { Value } from "../../pkg/values/value.js";
 
 /** Generates 64-bit integers, including those at the boundary between `number` and `bigint`. */
 export const anyInteger = fc.oneof(

@@ -1,9 +1,16 @@
-import { parseRegionId, type RegionId } from "../../../base/index.js";
-import type { RegionEffect, RegionInput } from "./effects.js";
-import type { ChangesMessage, ChangesRun, Vector } from "./messages.js";
-import type { RegionCoreOptions } from "./options.js";
-import type { RegionState, RegionView } from "./state.js";
-import { createRegionCore } from "./step.js";
+import { parseRegionId, type RegionId } from "../../../pkg/base/index.js";
+import type {
+  RegionEffect,
+  RegionInput,
+} from "../../../pkg/replication/multi-region/core/effects.js";
+import type {
+  ChangesMessage,
+  ChangesRun,
+  Vector,
+} from "../../../pkg/replication/multi-region/core/messages.js";
+import type { RegionCoreOptions } from "../../../pkg/replication/multi-region/core/options.js";
+import type { RegionState, RegionView } from "../../../pkg/replication/multi-region/core/state.js";
+import { createRegionCore } from "../../../pkg/replication/multi-region/core/step.js";
 
 export const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name) as RegionId) as [
   RegionId,

@@ -1,14 +1,17 @@
-import type { NodeId, Position } from "../../../base/index.js";
-import type { Entry, HardState } from "../../ports/index.js";
-import type { TermRun } from "../../progress/index.js";
-import { type HaMessage, toWalBatch } from "../messages.js";
-import type { HaEffect, HaInput } from "./effects.js";
-import { DEFAULT_HA_LIMITS, type HaOptions } from "./options.js";
-import { RULES, type Rules } from "./rules.js";
-import type { Stage } from "./standby/stage.js";
-import type { HaState } from "./state.js";
-import { createHaCore, type HaCore } from "./step.js";
-import { at, inEpoch, name, TestArbiter, TICKS } from "./testing-arbiter.js";
+import type { NodeId, Position } from "../../../pkg/base/index.js";
+import type { HaEffect, HaInput } from "../../../pkg/replication/ha-standby/core/effects.js";
+import {
+  DEFAULT_HA_LIMITS,
+  type HaOptions,
+} from "../../../pkg/replication/ha-standby/core/options.js";
+import { RULES, type Rules } from "../../../pkg/replication/ha-standby/core/rules.js";
+import type { Stage } from "../../../pkg/replication/ha-standby/core/standby/stage.js";
+import type { HaState } from "../../../pkg/replication/ha-standby/core/state.js";
+import { createHaCore, type HaCore } from "../../../pkg/replication/ha-standby/core/step.js";
+import { type HaMessage, toWalBatch } from "../../../pkg/replication/ha-standby/messages.js";
+import type { Entry, HardState } from "../../../pkg/replication/ports/index.js";
+import type { TermRun } from "../../../pkg/replication/progress/index.js";
+import { at, inEpoch, name, TestArbiter, TICKS } from "./arbiter.js";
 
 export { at, inEpoch, name, TICKS };
 

@@ -1,12 +1,19 @@
-import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
-import type { Entry } from "../../ports/index.js";
-import type { TermRun } from "../../progress/index.js";
-import { type RaftMessage, toAppend } from "../messages.js";
-import type { RaftEffect, RaftInput } from "./effects.js";
-import { decodeMembership, encodeMembership, type Member } from "./membership.js";
-import { DEFAULT_RAFT_LIMITS, type RaftOptions } from "./options.js";
-import type { RaftState } from "./state.js";
-import { createRaftCore, type RaftCore } from "./step.js";
+import type { LogIndex, NodeId, Position, Term } from "../../../pkg/base/index.js";
+import type { Entry } from "../../../pkg/replication/ports/index.js";
+import type { TermRun } from "../../../pkg/replication/progress/index.js";
+import type { RaftEffect, RaftInput } from "../../../pkg/replication/raft/core/effects.js";
+import {
+  decodeMembership,
+  encodeMembership,
+  type Member,
+} from "../../../pkg/replication/raft/core/membership.js";
+import {
+  DEFAULT_RAFT_LIMITS,
+  type RaftOptions,
+} from "../../../pkg/replication/raft/core/options.js";
+import type { RaftState } from "../../../pkg/replication/raft/core/state.js";
+import { createRaftCore, type RaftCore } from "../../../pkg/replication/raft/core/step.js";
+import { type RaftMessage, toAppend } from "../../../pkg/replication/raft/messages.js";
 
 export const ELECTION = 10;
 export const at = (index: number) => index as LogIndex;

@@ -1,4 +1,4 @@
-import { type HostDeps, NodeHost, type OpenChannel } from "../replication/index.js";
+import { type HostDeps, NodeHost, type OpenChannel } from "../../pkg/replication/index.js";
 
 type Kind = { readonly kind: string };
 

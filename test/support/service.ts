@@ -1,4 +1,10 @@
-import { type LogIndex, type NodeId, type Position, toLogIndex, toTerm } from "../base/index.js";
+import {
+  type LogIndex,
+  type NodeId,
+  type Position,
+  toLogIndex,
+  toTerm,
+} from "../../pkg/base/index.js";
 import {
   type ApplyOptions,
   type Command,
@@ -9,17 +15,17 @@ import {
   type Replicator,
   type ReplicatorEvent,
   unpackPayloads,
-} from "../replication/index.js";
-import { type Entry, encodeLevel, type StateMachine } from "../replication/ports/index.js";
-import { noMetrics, silentLogger } from "../runtime/index.js";
+} from "../../pkg/replication/index.js";
+import { type Entry, encodeLevel, type StateMachine } from "../../pkg/replication/ports/index.js";
+import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
+import { createService, type ServiceDeps } from "../../pkg/service/create-service.js";
+import type { Service } from "../../pkg/service/service.js";
+import type { ServiceStorage } from "../../pkg/service/service-storage.js";
 import {
   createMemoryStorage,
   type MemoryStorage,
   type MemoryStorageOptions,
-} from "../storage/index.js";
-import { createService, type ServiceDeps } from "./create-service.js";
-import type { Service } from "./service.js";
-import type { ServiceStorage } from "./service-storage.js";
+} from "../../pkg/storage/index.js";
 
 const TIMESTAMP = "2026-01-01T00:00:00Z";
 

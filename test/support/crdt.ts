@@ -9,14 +9,17 @@ import {
   type RegionId,
   toLogIndex,
   toTerm,
-} from "../../base/index.js";
-import { type ApplyResult, encodeLevel } from "../../replication/ports/index.js";
-import type { Timers } from "../../runtime/index.js";
-import { encodeOperations } from "../graph/commands.js";
-import type { Operation } from "../graph/graph.js";
-import { openRegionStorage, type SingleThreadRegion } from "../open-region-storage.js";
-import { encodeRegionOperation } from "./codec/region-commands.js";
-import type { RegionSettings, StrategyName } from "./codec/region-settings.js";
+} from "../../pkg/base/index.js";
+import { type ApplyResult, encodeLevel } from "../../pkg/replication/ports/index.js";
+import type { Timers } from "../../pkg/runtime/index.js";
+import { encodeRegionOperation } from "../../pkg/storage/crdt/codec/region-commands.js";
+import type { RegionSettings, StrategyName } from "../../pkg/storage/crdt/codec/region-settings.js";
+import { encodeOperations } from "../../pkg/storage/graph/commands.js";
+import type { Operation } from "../../pkg/storage/graph/graph.js";
+import {
+  openRegionStorage,
+  type SingleThreadRegion,
+} from "../../pkg/storage/open-region-storage.js";
 
 export const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name) as RegionId) as [
   RegionId,
