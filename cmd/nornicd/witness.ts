@@ -10,14 +10,11 @@ import type { Logger } from "../../pkg/runtime/index.js";
 import { prometheusMetrics, systemClock } from "../../pkg/runtime/node/index.js";
 import type { RunningServer } from "../../pkg/server/index.js";
 import { ProcessGauges } from "../../pkg/server/index.js";
+import { authenticationOf } from "../../pkg/server/listeners/authentication.js";
+import { clientTlsOf } from "../../pkg/server/listeners/client-tls.js";
+import { originPolicyOf } from "../../pkg/server/listeners/origin-policy.js";
 import { Authenticator } from "../../pkg/service/index.js";
-import {
-  authenticationOf,
-  clientTlsOf,
-  openWitness,
-  originPolicyOf,
-  type RunningWitness,
-} from "../../pkg/wiring/index.js";
+import { openWitness, type RunningWitness } from "../../pkg/wiring/index.js";
 
 const REQUEST_TIMEOUT_MS = 5_000;
 const CONNECTIONS_MAX = 64;

@@ -1,3 +1,4 @@
+import { createSecureContext } from "node:tls";
 import { closeAllInOrder, type NodeId } from "../base/index.js";
 import { type Config, type EndpointConfig, formatHostPort, isWildcard } from "../config/index.js";
 import type { HttpServer, HttpTls } from "../frontend/http/index.js";
@@ -15,10 +16,6 @@ import {
 } from "../session/index.js";
 import { TransactionManager } from "../txn/index.js";
 import {
-  authenticationOf,
-  clientTlsOf,
-  listenSql,
-  originPolicyOf,
   type PreparedNode,
   prepareNode,
   runningHistoryAt,
@@ -27,6 +24,10 @@ import {
 import { clusterActions, nodeActions, pairActions, regionActions } from "./admin-actions.js";
 import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
+import { authenticationOf } from "./listeners/authentication.js";
+import { clientTlsOf } from "./listeners/client-tls.js";
+import { listenSql } from "./listeners/listen-sql.js";
+import { originPolicyOf } from "./listeners/origin-policy.js";
 import { LocalSql } from "./local-sql.js";
 import type { Monitoring } from "./monitoring.js";
 
@@ -72,6 +73,12 @@ export async function startServer(
     metrics: monitoring?.metrics,
     network: options.network,
     listeners: servesClients(loaded) ? requiredListeners(loaded, options) : undefined,
+    checkCredentials() {
+      if (!servesClients(loaded)) return;
+      authenticationOf(loaded);
+      const tls = clientTlsOf(loaded);
+      if (tls !== undefined) createSecureContext(tls);
+    },
   });
   const { config, logger, replicator } = node;
   const opened: Closer[] = [() => node.close()];

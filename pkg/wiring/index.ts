@@ -17,11 +17,6 @@ export {
   openDirectories,
   walDirectory,
 } from "./data-layout.js";
-export { authenticationOf } from "./listeners/authentication.js";
-export { clientTlsOf } from "./listeners/client-tls.js";
-export { type BoltDeps, type ListeningBolt, listenBolt } from "./listeners/listen-bolt.js";
-export { type ListeningSql, listenSql, type SqlListenerDeps } from "./listeners/listen-sql.js";
-export { originPolicyOf } from "./listeners/origin-policy.js";
 export { arbiterSettings } from "./modes/arbiter-settings.js";
 export { hasRegionHistory } from "./modes/check-store-mode.js";
 export { hasRunInPair } from "./modes/mode-change.js";

@@ -1,4 +1,3 @@
-import { createSecureContext } from "node:tls";
 import { closeAllInOrder, type NodeId } from "../base/index.js";
 import type { Config, HostPort } from "../config/index.js";
 import { describeFailure, fromErrorData, ReplicationError } from "../replication/index.js";
@@ -6,8 +5,6 @@ import { StateMachineError } from "../replication/ports/index.js";
 import type { Listener, TlsOptions } from "../runtime/index.js";
 import { threadProgram } from "../runtime/node/index.js";
 import { readLog } from "../wal/index.js";
-import { authenticationOf } from "./listeners/authentication.js";
-import { clientTlsOf } from "./listeners/client-tls.js";
 import { checkStoreMode } from "./modes/check-store-mode.js";
 import { toHaSetup } from "./modes/ha-setup.js";
 import { checkModeChange } from "./modes/mode-change.js";
@@ -22,6 +19,8 @@ const ADDRESS_ERRORS: readonly unknown[] = ["EADDRINUSE", "EACCES", "EADDRNOTAVA
 export interface PreflightOptions {
   /** The client listeners that startup requires; undefined if no clients are served. */
   readonly listeners: readonly (keyof typeof PROTOCOLS)[] | undefined;
+  /** Throws if the tokens or certificates of the client listeners are unusable. */
+  readonly checkCredentials?: (() => void) | undefined;
   /**
    * Whether to check that the cluster port can be bound. False if the application supplies its own
    * network.
@@ -52,11 +51,7 @@ export async function preflight(config: Config, options: PreflightOptions): Prom
   const setup =
     config.mode === "ha_standby" ? toHaSetup(config, identity) : toNodeSetup(config, identity);
   if (setup.raft?.region !== undefined) crossRegionNodeId(setup.raft.region, identity.nodeId);
-  if (options.listeners !== undefined) {
-    authenticationOf(config);
-    const tls = clientTlsOf(config);
-    if (tls !== undefined) createSecureContext(tls);
-  }
+  options.checkCredentials?.();
   try {
     const { fileSystem } = system;
     const log = readLog({ directory: setup.logDirectory, fileSystem }, identity.clusterId);

@@ -24,6 +24,7 @@ export interface ReplicatorNode extends AsyncDisposable {
 
 export interface PrepareNodeOptions extends CreateReplicatorOptions {
   readonly listeners?: PreflightOptions["listeners"];
+  readonly checkCredentials?: PreflightOptions["checkCredentials"];
   /** Adds the node id and the mode to every log line. */
   readonly labelsLog?: boolean | undefined;
 }
@@ -39,7 +40,13 @@ export interface PreparedNode extends Omit<ReplicatorNode, keyof AsyncDisposable
  */
 export async function prepareNode(
   loaded: Config,
-  { listeners, labelsLog, logger: parent = silentLogger, ...options }: PrepareNodeOptions,
+  {
+    listeners,
+    checkCredentials,
+    labelsLog,
+    logger: parent = silentLogger,
+    ...options
+  }: PrepareNodeOptions,
 ): Promise<PreparedNode> {
   checkThreadPrograms(loaded);
   const directories = { dataDir: loaded.dataDir, replicationDir: loaded.cluster.dataDir };
@@ -55,7 +62,7 @@ export async function prepareNode(
     if (loaded.backup.restoreIfEmpty === true)
       await (await import("./restore/restore-if-empty.js")).restoreIfEmpty(loaded, parent);
     const bindsClusterPort = options.network === undefined;
-    const nodeId = await preflight(loaded, { listeners, bindsClusterPort });
+    const nodeId = await preflight(loaded, { listeners, checkCredentials, bindsClusterPort });
     const config = { ...loaded, nodeId };
     const logger = labelsLog ? parent.child({ node: nodeId, mode: config.mode }) : parent;
     const storage = await openStorage(config, logger);

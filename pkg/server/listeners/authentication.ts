@@ -6,7 +6,7 @@ import {
   parseTokens,
   ScramSalts,
 } from "../../service/index.js";
-import { readText } from "../settings/read-text.js";
+import { readText } from "../../wiring/settings/read-text.js";
 
 const SALT_KEY_BYTES = 32;
 
