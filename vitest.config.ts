@@ -1,4 +1,9 @@
 import { defineConfig } from "vitest/config";
+import { nativeSources } from "./tools/native-sources.mjs";
+
+/** Coverage and watch mode need the sources in Vite's module graph. */
+const isPlainRun = process.argv.includes("run") && !process.argv.includes("--coverage");
+const plugins = isPlainRun ? [await nativeSources(import.meta.dirname)] : [];
 
 /** Detects hangs only: on a loaded machine a test can take many times longer than usual. */
 const TIMEOUTS = { testTimeout: 300_000, hookTimeout: 300_000 };
@@ -13,7 +18,15 @@ const BUILT = { server: { deps: { external: [/\/dist\//] } } };
 const SHARED_WORKERS = { isolate: false, restoreMocks: true, unstubEnvs: true };
 
 const lane = (name: string, include: string[], extra: Record<string, unknown> = {}) => ({
-  test: { name, include, environment: "node", ...TIMEOUTS, ...BUILT, ...extra },
+  plugins,
+  test: {
+    name,
+    include,
+    setupFiles: ["test/harness/file-setup.ts"],
+    ...TIMEOUTS,
+    ...BUILT,
+    ...extra,
+  },
 });
 
 const units = lane(
@@ -64,6 +77,7 @@ export default defineConfig({
   test: {
     // By default vitest leaves one core unused, which halves the throughput on two cores.
     maxWorkers: "100%",
+    globalSetup: "test/harness/global-setup.ts",
     reporters: ["default", "./tools/summary-reporter.mjs"],
     projects: LANES[(process.env.LANE ?? "all") as keyof typeof LANES],
     coverage: {

@@ -39,7 +39,8 @@ function countCalls(scripts: readonly Profiler.ScriptCoverage[]): ReadonlyMap<st
   const calls = new Map<string, number>();
   const root = fileURLToPath(new URL("../../", import.meta.url));
   for (const { url, functions } of scripts) {
-    const file = url.replace("file://", "").replace(root, "");
+    const loaded = url.replace("file://", "").replace(root, "");
+    const file = loaded.replace(/^dist\/modules\/(.*)\.js$/, "$1.ts");
     for (const { functionName, ranges } of functions) {
       const key = `${file} ${functionName}`;
       calls.set(key, (calls.get(key) ?? 0) + (ranges[0]?.count ?? 0));

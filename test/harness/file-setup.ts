@@ -1,0 +1,32 @@
+/** Runs before each test file: seeds the property tests, and measures the file's CPU time. */
+
+import { readFileSync } from "node:fs";
+import fc from "fast-check";
+import { afterAll } from "vitest";
+
+declare module "vitest" {
+  interface TaskMeta {
+    /** Recorded by tools/summary-reporter.mjs. */
+    cpuSeconds?: number;
+  }
+}
+
+const CLOCK_TICKS_PER_SECOND = 100;
+
+/** On Linux, this includes the child processes that have exited. */
+function cpuSeconds(): number {
+  const { user, system } = process.cpuUsage();
+  const own = (user + system) / 1e6;
+  if (process.platform !== "linux") return own;
+  const stat = readFileSync("/proc/self/stat", "utf8");
+  const [cutime, cstime] = stat.slice(stat.lastIndexOf(")")).split(" ").slice(14);
+  return own + (Number(cutime) + Number(cstime)) / CLOCK_TICKS_PER_SECOND;
+}
+
+fc.configureGlobal({ seed: Number(process.env.SIM_SEED ?? 1) });
+
+const before = cpuSeconds();
+// biome-ignore lint/correctness/noEmptyPattern: vitest requires a pattern, in which it looks for fixtures
+afterAll(({}, file) => {
+  file.meta.cpuSeconds = cpuSeconds() - before;
+});
