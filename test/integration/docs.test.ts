@@ -2,30 +2,11 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { BACKUP_LIMITS } from "../../pkg/backup/limits.js";
-import { CYPHER_LIMITS } from "../../pkg/cypher/limits.js";
-import { BOLT_LIMITS } from "../../pkg/frontend/bolt/limits.js";
-import { HTTP_LIMITS } from "../../pkg/frontend/http/limits.js";
-import { POSTGRES_LIMITS } from "../../pkg/frontend/postgres/limits.js";
-import { ARBITER_LIMITS } from "../../pkg/replication/arbiter/limits.js";
-import { DEFAULT_LIMITS } from "../../pkg/replication/limits.js";
-import { REGION_STREAM_LIMITS } from "../../pkg/replication/multi-region/limits.js";
-import { REGION_WIRE_LIMITS } from "../../pkg/replication/multi-region/wire/limits.js";
-import { DEFAULT_RAFT_LIMITS } from "../../pkg/replication/raft/core/options.js";
-import { WIRE_LIMITS } from "../../pkg/replication/raft/wire/limits.js";
 import { MODES } from "../../pkg/replication/replicator.js";
-import { SNAPSHOT_LIMITS } from "../../pkg/replication/snapshot/core/limits.js";
-import { VERIFY_LIMITS } from "../../pkg/replication/verification/core/limits.js";
-import { SERVICE_LIMITS } from "../../pkg/service/limits.js";
-import { QUERY_LIMITS } from "../../pkg/session/limits.js";
-import { SQL_LIMITS } from "../../pkg/session/sql/limits.js";
 import { MACHINE_LIMITS } from "../../pkg/state-machine/limits.js";
 import { REGION_LIMITS } from "../../pkg/storage/crdt/limits.js";
 import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
 import { OBJECT_LIMITS } from "../../pkg/storage/objects/limits.js";
-import { POOL_LIMITS } from "../../pkg/threads/limits.js";
-import { DEFAULT_LIMITS as TRANSPORT_LIMITS } from "../../pkg/transport/tcp/options.js";
-import { TXN_LIMITS } from "../../pkg/txn/limits.js";
-import { LOG_LIMITS } from "../../pkg/wal/limits.js";
 import { NORNICCTL, NORNICD, ROOT } from "../harness/nornicd.js";
 import { runNode } from "../harness/run-program.js";
 import { anchors, commandTexts } from "../harness/runbooks/markdown.js";
@@ -42,6 +23,7 @@ function files(folder: string, pattern: RegExp): string[] {
 const pages = [
   "README.md",
   "CHANGELOG.md",
+  "test/failure-cases.md",
   ...files("docs", /\.md$/),
   ...files("examples", /\.md$/),
 ];
@@ -138,54 +120,24 @@ describe("docs/operations/monitoring.md", () => {
   });
 });
 
-describe("internal limits in docs/architecture/overview.md", () => {
-  const page = "docs/architecture/overview.md";
-
-  it.each([
-    ["HTTP front end", HTTP_LIMITS],
-    ["Bolt front end", BOLT_LIMITS],
-    ["PostgreSQL front end", POSTGRES_LIMITS],
-    ["Service", SERVICE_LIMITS],
-    ["openCypher engine", CYPHER_LIMITS],
-    ["Queries", QUERY_LIMITS],
-    ["SQL", SQL_LIMITS],
-    ["Query workers", POOL_LIMITS],
-    ["Transactions", TXN_LIMITS],
-    ["Replication", DEFAULT_LIMITS],
-    ["Raft", { ...DEFAULT_RAFT_LIMITS, ...WIRE_LIMITS }],
-    ["Snapshot transfer", SNAPSHOT_LIMITS],
-    ["Replica verification", VERIFY_LIMITS],
-    ["Connections between nodes", TRANSPORT_LIMITS],
-    ["Arbiters", ARBITER_LIMITS],
-    ["Stored graph (part of the format)", STORAGE_LIMITS],
-    ["Stored regions (part of the format)", REGION_LIMITS],
-    ["Streams between regions", { ...REGION_STREAM_LIMITS, ...REGION_WIRE_LIMITS }],
-    ["Object catalogue (part of the format)", OBJECT_LIMITS],
-    ["Log", LOG_LIMITS],
-    ["Continuous backup", BACKUP_LIMITS],
-    ["State machines of applications", MACHINE_LIMITS],
-  ])("%s: lists exactly the limits in the code", (title, limits) => {
-    const [, section = ""] = read(page).split(`\n### ${title}\n`);
-    const [own = ""] = section.split("\n### ");
-    const shown = [...own.matchAll(/^\| `([a-z]\w+)` \| ([\d,]+) \|/gm)];
-    const numbers = shown.map(([, name, value]) => [name, Number(value?.replaceAll(",", ""))]);
-    expect(Object.fromEntries(numbers)).toEqual({ ...limits });
-  });
-
-  it("lists constants with the values in their source files", () => {
-    const fixed = rows(page).filter(([name]) => /^`[A-Z_]+`$/.test(name as string));
-    expect(fixed.length).toBeGreaterThan(3);
-    for (const [name, value = "", , , file = ""] of fixed) {
-      const line = `const ${name?.slice(1, -1)} = ${value.replaceAll(",", "_")};`;
-      const bare = line.replace(/_(?=\d)/g, "");
-      const source = read(file.slice(1, -1));
-      expect(source.includes(line) || source.includes(bare), line).toBe(true);
-    }
-  });
+it.each([
+  ["storage", STORAGE_LIMITS],
+  ["storage/crdt", REGION_LIMITS],
+  ["storage/objects", OBJECT_LIMITS],
+  ["state-machine", MACHINE_LIMITS],
+  ["backup", BACKUP_LIMITS],
+])("the limits of pkg/%s have the values that the format specifies", (folder, limits) => {
+  const row = rows("docs/architecture/formats.md").find(
+    ([file]) => file === `\`${folder}/limits.ts\``,
+  );
+  const shown = [...(row?.[1] ?? "").matchAll(/`(\w+)` ([\d,]+)/g)];
+  const numbers = shown.map(([, name, value]) => [name, Number(value?.replaceAll(",", ""))]);
+  expect(numbers).not.toEqual([]);
+  expect(limits).toMatchObject(Object.fromEntries(numbers));
 });
 
-describe("failure cases in docs/architecture/testing.md", () => {
-  const page = "docs/architecture/testing.md";
+describe("test/failure-cases.md", () => {
+  const page = "test/failure-cases.md";
   const CASES = 193;
   const tested = new Map<string, Set<string>>();
   for (const folder of ["pkg", "cmd", "test"]) {

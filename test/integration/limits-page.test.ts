@@ -43,6 +43,8 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
   ],
   Writes: [
     ["size of a batch or write set", bytes(storage.commandBytesMax), "`TOO_LARGE`"],
+    ["command of any state machine", bytes(replication.commandBytesMax), "`TOO_LARGE`"],
+    ["writes in flight per replicator", count(replication.pendingProposalsMax), "`OVERLOADED`"],
     ["operations per batch", count(storage.operationsMax), "`TOO_LARGE`"],
     ["edges removed with one node", count(storage.detachEdgesMax), "`TOO_LARGE`"],
     [
@@ -108,6 +110,11 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
       "`53000`",
     ],
     // These three are fixed in SQLite.
+    [
+      "notifications buffered during a transaction",
+      bytes(sql.noticeBytesMax),
+      "the connection is closed",
+    ],
     ["tables in one join", count(64), "`54001`"],
     ["columns of a result", count(2_000), "`54011`"],
     ["parameters of a statement; 65,535 in `INSERT … VALUES`", count(32_766), "`54001`"],
@@ -122,6 +129,16 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ["requests in flight per node", count(service.requestsInFlightMax), "`OVERLOADED`"],
     ["bytes in flight per node", bytes(service.bytesInFlightMax), "`OVERLOADED`"],
     ["change streams per node", count(service.changeStreamsMax), "`OVERLOADED`"],
+    ["listeners on `/events`", count(service.eventListenersMax), "closed with 1013"],
+    ["time to send an HTTP request", seconds(http.requestTimeoutMs), "408"],
+    ["unread HTTP stream", seconds(http.streamStallMs), "it is closed"],
+    ["unread Bolt response", seconds(bolt.stallTimeoutMs), "the connection is closed"],
+    ["unread SQL response", seconds(postgres.stallTimeoutMs), "the connection is closed"],
+    [
+      "open results per Bolt transaction",
+      count(bolt.openResultsMax),
+      "`Neo.ClientError.Request.Invalid`",
+    ],
     ["HTTP connections", count(http.connectionsMax), "the new one is closed"],
     ["Bolt connections", count(bolt.connectionsMax), "the new one is closed"],
     ["SQL connections", count(postgres.connectionsMax), "`53300`"],
