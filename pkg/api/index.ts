@@ -115,10 +115,13 @@ export {
   type DecodedEntry,
   decodeEntry,
   defineStateMachine,
+  type LeaderContext,
   type RejectionCode,
   type ReplicatedStateMachine,
   type StateMachineDefinition,
   type StateReadOptions,
+  type WatchEvent,
+  type WatchOptions,
 } from "../state-machine/index.js";
 export {
   type BadRow,

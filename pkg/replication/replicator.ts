@@ -33,6 +33,11 @@ export interface WriteOptions extends ApplyOptions {
    * with `INVALID`, and one that needs an absent standby fails with `NO_STANDBY`.
    */
   readonly durability?: Durability | undefined;
+  /**
+   * Fences the write: it fails with `NOT_LEADER` unless this node is the leader of this term. It is
+   * never forwarded, so it cannot follow a write of a later leader.
+   */
+  readonly term?: number | undefined;
   /** Internal: the transaction layer's locks and read set, which the leader checks. It is not logged. */
   readonly claim?: JsonValue | undefined;
 }
@@ -223,6 +228,11 @@ export interface Health {
    * not paused.
    */
   readonly failoverPausedUntilMs?: number | null | undefined;
+  /**
+   * For a state machine whose time the leader assigns: how far the log's time, or the clock of a
+   * node that forwards writes here, is ahead of this node's clock. 0 below one second.
+   */
+  readonly clockSkewMs?: number | undefined;
   /** Absent unless continuous backup is configured. */
   readonly backup?: BackupHealth | undefined;
   readonly setAside?: SetAsideHealth | undefined;

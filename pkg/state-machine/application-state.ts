@@ -1,5 +1,9 @@
-import { deserialize, serialize } from "node:v8";
+import { serialize } from "node:v8";
 import { isPromiseLike } from "../base/index.js";
+import { compare } from "./capture/compare.js";
+import { inspect } from "./capture/inspect.js";
+import { copyAsDecoded, decodeState, encodeTable } from "./capture/state-codec.js";
+import type { Steps } from "./capture/steps.js";
 import {
   type ApplyContext,
   REJECTION_CODES,
@@ -7,8 +11,9 @@ import {
   type StateMachineDefinition,
 } from "./definition.js";
 import { findNonJson } from "./json-check.js";
+import { MACHINE_LIMITS } from "./limits.js";
 import { type Outcome, OutcomeKind } from "./request-cache.js";
-import { findDifference, hashState, mix } from "./state-hash.js";
+import { hashState, mix } from "./state-hash.js";
 import { contractError, userCodeError } from "./user-error.js";
 
 export type AnyDefinition<State extends object> = StateMachineDefinition<State, unknown, unknown>;
@@ -26,6 +31,8 @@ function reject(code: RejectionCode, message: string): never {
 export class ApplicationState<State extends object> {
   readonly value: State;
   readonly #definition: AnyDefinition<State>;
+  /** The hash of `value`; undefined after a command. */
+  #hash: number | undefined;
 
   private constructor(definition: AnyDefinition<State>, method: string, create: () => State) {
     this.#definition = definition;
@@ -43,11 +50,15 @@ export class ApplicationState<State extends object> {
     definition: AnyDefinition<State>,
     bytes: Uint8Array,
   ): ApplicationState<State> {
-    // Copy the bytes before deserializing: typed arrays in the restored state share the buffer's
-    // memory, so `apply` would otherwise modify the snapshot.
-    const snapshot = deserialize(Buffer.from(bytes));
+    return ApplicationState.#restore(definition, decodeState(bytes));
+  }
+
+  static #restore<State extends object>(
+    definition: AnyDefinition<State>,
+    snapshot: unknown,
+  ): ApplicationState<State> {
     return new ApplicationState(definition, "restore", () =>
-      definition.restore ? definition.restore(snapshot) : snapshot,
+      definition.restore ? definition.restore(snapshot) : (snapshot as State),
     );
   }
 
@@ -57,10 +68,11 @@ export class ApplicationState<State extends object> {
    * the command may then be partly applied
    */
   apply(command: unknown, info: Omit<ApplyContext, "reject">): Outcome {
-    const { index, timestampMs, requestId, reportProgress } = info;
+    const { index, term, timestampMs, requestId, reportProgress } = info;
     let result: unknown;
+    this.#hash = undefined;
     try {
-      const context = { index, timestampMs, requestId, reportProgress, reject };
+      const context = { index, term, timestampMs, requestId, reportProgress, reject };
       result = this.#definition.apply(this.value, command, context);
     } catch (error) {
       if (error instanceof Rejection) return { kind: OutcomeKind.rejected, text: error.message };
@@ -80,33 +92,59 @@ export class ApplicationState<State extends object> {
   }
 
   hash(): number {
-    return hashApplication(this.#definition, this.value);
+    this.#hash ??= hashApplication(this.#definition, this.value);
+    return this.#hash;
   }
 
   /**
    * Serializes the state and verifies that it can be restored. The log is truncated up to a
    * snapshot, so a field that the snapshot omits would be lost on every replica.
-   * @param reportProgress - called between the passes over the state
+   * The state must not change before the last step.
+   * @param allowsTable - whether every member can read an object table
    * @throws ReplicationError `STORAGE_FAILED` naming the field that differs after the restore
    */
-  serialize(reportProgress = () => {}): Buffer {
+  *serialize(allowsTable: boolean): Steps<Buffer> {
     const definition = this.#definition;
     const snapshot = snapshotOf(definition, this.value);
+    const { depth, hasNullPrototype, isData } = yield* inspect(snapshot);
+    const isDeep = depth > MACHINE_LIMITS.recursionDepthMax;
+    const usesTable = allowsTable && (isDeep || hasNullPrototype);
     let bytes: Buffer;
+    yield;
     try {
-      bytes = serialize(snapshot);
+      bytes = usesTable ? yield* encodeTable(snapshot as object) : serialize(snapshot);
+      // V8 can write a value that is too deep for it to read.
+      if (isDeep && !usesTable) decodeState(bytes);
     } catch (error) {
-      throw userCodeError("snapshot cannot be serialized", error);
+      const until = isDeep && !usesTable ? " before nornicctl upgrade finish" : "";
+      throw userCodeError(`snapshot cannot be serialized${until}`, error);
     }
-    reportProgress();
-    const restored = ApplicationState.deserialize(definition, bytes);
-    reportProgress();
-    const restoredHash = restored.hash();
-    reportProgress();
-    if (restoredHash === this.hash()) return bytes;
-    const [ours, theirs] = [this, restored].map(({ value }) => comparedPart(definition, value));
-    const path = findDifference(ours, theirs, "state");
-    throw contractError(`snapshot is incomplete: ${path} differs after snapshot() and restore()`);
+    yield;
+    if (!isData || definition.restore) yield* this.#verify(snapshot);
+    return bytes;
+  }
+
+  *#verify(snapshot: unknown): Steps<void> {
+    const definition = this.#definition;
+    const copy = yield* copyAsDecoded(snapshot);
+    yield;
+    const restored = ApplicationState.#restore(definition, copy).value;
+    yield;
+    // `initial` and `restore` may list the fields of the state in different orders.
+    const isRecord = (keys: readonly PropertyKey[]): boolean => {
+      const initial = Object(comparedPart(definition, ApplicationState.initial(definition).value));
+      return keys.every((key) => Object.hasOwn(initial, key));
+    };
+    const ours = comparedPart(definition, this.value);
+    let found = yield* compare(ours, comparedPart(definition, restored), isRecord);
+    if (!found.difference && found.hasInstances && definition.snapshot && !definition.digest) {
+      // Private fields are visible only in the snapshot.
+      found = yield* compare(snapshot, snapshotOf(definition, restored), () => true);
+    }
+    if (found.difference === undefined) return;
+    throw contractError(
+      `snapshot is incomplete: ${found.difference} after snapshot() and restore()`,
+    );
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Position } from "../base/index.js";
+import type { Awaitable, Position } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type {
   ApplyResult,
@@ -9,10 +9,19 @@ import type {
 } from "../replication/ports/index.js";
 import type { Cancel, Clock, Logger, Timers } from "../runtime/index.js";
 import type { AnyDefinition } from "./application-state.js";
+import { ApplyBarrier } from "./capture/apply-barrier.js";
+import { hasMoreValues } from "./capture/inspect.js";
+import { runAtOnce, runInSteps } from "./capture/steps.js";
+import { CommandFeed } from "./command-feed.js";
 import { MACHINE_LIMITS } from "./limits.js";
 import { type MachineImage, MachineState } from "./machine-state.js";
 import { decodeImage, encodeImage, toStream, totalBytes } from "./snapshot-codec.js";
-import { isSnapshotDue, type SnapshotSettings } from "./snapshot-schedule.js";
+import {
+  isSnapshotDue,
+  isSnapshotTurn,
+  type MemberRank,
+  type SnapshotSettings,
+} from "./snapshot-schedule.js";
 import type { SnapshotStore } from "./snapshot-store.js";
 
 export interface DefinedStateMachineDeps {
@@ -23,6 +32,7 @@ export interface DefinedStateMachineDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
+  readonly memberRank?: (() => Promise<MemberRank>) | undefined;
   readonly onClosed?: (() => void) | undefined;
 }
 
@@ -37,6 +47,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
    * thread.
    */
   readonly applyAheadMax = 4;
+  readonly feed: CommandFeed;
+  readonly #barrier = new ApplyBarrier();
   readonly #definition: AnyDefinition<State>;
   readonly #deps: DefinedStateMachineDeps;
   #state: MachineState<State>;
@@ -49,7 +61,12 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
    * The log index and time of the last attempt to save a snapshot, and the bytes of commands
    * applied since then.
    */
-  #backlog: { readonly index: number; readonly sinceMs: number; commandBytes: number };
+  #backlog: {
+    readonly index: number;
+    readonly sinceMs: number;
+    commandBytes: number;
+    dueSinceMs?: number;
+  };
   /**
    * True if commands were applied since the state was last verified by a round trip through
    * `snapshot` and `restore`.
@@ -82,6 +99,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       : MachineState.initial(definition);
     this.#saved = this.#state.position;
     this.#durable = this.#saved;
+    this.feed = new CommandFeed(this.#saved, this.#state.lastCommand.index);
     this.#stateBytes = image?.stateBytes ?? 0;
     this.#backlog = this.#emptyBacklog();
     this.#scheduleCheck();
@@ -105,10 +123,17 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     return this.#snapshotDefect;
   }
 
-  applyBatch(entries: readonly Entry[], reportProgress = () => {}): readonly ApplyResult[] {
+  applyBatch(
+    entries: readonly Entry[],
+    reportProgress = () => {},
+  ): Awaitable<readonly ApplyResult[]> {
+    this.#reportProgress = reportProgress;
+    return this.#barrier.run(() => this.#applyBatch(entries, reportProgress));
+  }
+
+  #applyBatch(entries: readonly Entry[], reportProgress: () => void): readonly ApplyResult[] {
     const state = this.#validState();
     const results: ApplyResult[] = [];
-    this.#reportProgress = reportProgress;
     try {
       for (const entry of entries) {
         const result = state.apply(entry, reportProgress);
@@ -122,7 +147,12 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       this.#failure = error as Error;
       throw error;
     }
+    this.feed.publish(entries, results);
     return results;
+  }
+
+  lastTimestampMs(): number {
+    return this.#state.lastCommand.timestampMs;
   }
 
   getWALPosition(): Position {
@@ -143,19 +173,19 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
 
   digest(): Digest {
     const state = this.#validState();
-    if (this.#isUnchecked && this.#stateBytes <= MACHINE_LIMITS.smallStateBytes) {
+    if (this.#isUnchecked && !this.#isLarge()) {
       try {
-        this.#checkRoundTrip(() => ({ stateBytes: state.application.serialize().length }));
-      } catch {
-        // Ignore a failed snapshot round trip: the failure is already logged, and the state's hash
-        // can still be compared between replicas.
+        this.#onSerialized(runAtOnce(state.serializeApplication()).length);
+      } catch (error) {
+        // The state's hash can still be compared between replicas.
+        this.#reportDefect(error as Partial<ReplicationError>);
       }
     }
     return state.digest();
   }
 
   async snapshot(): Promise<SnapshotReader> {
-    const image = this.#capture();
+    const image = await this.#capture();
     const parts = await this.#encode(image);
     return {
       position: image.position,
@@ -174,6 +204,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       // effects of discarded log entries.
       await this.#deps.store.save(image.position.index, await this.#encode(image), 1);
       this.#state = state;
+      this.feed.reset(image.position);
       this.#saved = image.position;
       this.#durable = image.position;
       this.#stateBytes = image.stateBytes;
@@ -184,6 +215,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
 
   close(): Promise<void> {
     this.#timer?.();
+    this.feed.close();
     this.#closing ??= this.#enqueue(async () => this.#deps.onClosed?.());
     return this.#closing;
   }
@@ -217,7 +249,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     };
     if (!isSnapshotDue(backlog, settings)) return;
     try {
-      await this.#save();
+      if (!this.#isLarge() || (await this.#isOwnTurn())) await this.#save();
     } catch (error) {
       // No warning is needed: a failure of the application's `snapshot` or `restore` is already
       // logged, and a closed state machine needs no snapshot.
@@ -227,11 +259,26 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     }
   }
 
+  #isLarge(): boolean {
+    const { smallStateBytes, smallStateValues } = MACHINE_LIMITS;
+    if (this.#stateBytes > smallStateBytes) return true;
+    return hasMoreValues(this.#state.application.value, smallStateValues);
+  }
+
+  async #isOwnTurn(): Promise<boolean> {
+    const { clock, memberRank } = this.#deps;
+    if (memberRank === undefined) return true;
+    this.#backlog.dueSinceMs ??= clock.monotonicMs();
+    const waitedMs = clock.monotonicMs() - this.#backlog.dueSinceMs;
+    const stateBytes = this.#stateBytes;
+    return isSnapshotTurn(await memberRank(), { wallMs: clock.wallMs(), waitedMs, stateBytes });
+  }
+
   async #save(): Promise<void> {
     const { store, settings, clock, logger } = this.#deps;
     const startMs = clock.monotonicMs();
     this.#backlog = this.#emptyBacklog();
-    const image = this.#capture();
+    const image = await this.#capture();
     const { index } = image.position;
     const parts = await this.#encode(image);
     await store.save(index, parts, settings.snapshotsRetained);
@@ -247,35 +294,42 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   }
 
   /**
-   * Serializes the state. This is synchronous, so that the snapshot reflects exactly one log
-   * position.
+   * Serializes the state at one log position. For a large state this takes several turns of the
+   * event loop, during which reads are served and commands wait.
    */
-  #capture(): MachineImage {
-    const state = this.#validState();
-    return this.#checkRoundTrip(() => state.toImage(this.#reportProgress));
+  #capture(): Awaitable<MachineImage> {
+    const pause = (): Promise<void> => {
+      this.#reportProgress();
+      return new Promise((resolve) => this.#deps.timers.soon(resolve));
+    };
+    return this.#barrier.run(async () => {
+      const steps = this.#validState().toImage();
+      try {
+        const image = this.#isLarge() ? await runInSteps(steps, pause) : runAtOnce(steps);
+        this.#onSerialized(image.stateBytes);
+        return image;
+      } catch (error) {
+        this.#reportDefect(error as Partial<ReplicationError>);
+        throw error;
+      }
+    });
   }
 
-  #checkRoundTrip<T extends { readonly stateBytes: number }>(serialize: () => T): T {
+  #onSerialized(stateBytes: number): void {
     this.#isUnchecked = false;
-    try {
-      const image = serialize();
-      this.#stateBytes = image.stateBytes;
-      this.#snapshotDefect = undefined;
-      return image;
-    } catch (error) {
-      this.#reportDefect(error as Partial<ReplicationError>);
-      throw error;
-    }
+    this.#stateBytes = stateBytes;
+    this.#snapshotDefect = undefined;
   }
 
   #reportDefect({ message, details }: Partial<ReplicationError>): void {
+    this.#isUnchecked = false;
     if (message === this.#snapshotDefect) return;
     this.#snapshotDefect = message;
     const text = `[snapshot] No snapshot is saved and the log grows: ${message}`;
     this.#deps.logger.log("error", "snapshot_incomplete", text, {
       index: this.#state.position.index,
       stack: details?.stack,
-      hint: "snapshot() and restore() must cover the whole state, or digest() must exclude the rest; fix them and restart",
+      hint: "snapshot() and restore() must preserve the whole state, with its order and shared objects, or digest() must exclude the rest; fix them and restart",
     });
   }
 

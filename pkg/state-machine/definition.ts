@@ -17,10 +17,9 @@ export type RejectionCode = (typeof REJECTION_CODES)[number];
 export interface ApplyContext {
   /** The command's position in the log: unique and increasing, so usable as a version or an id. */
   readonly index: number;
-  /**
-   * Wall clock of the node that accepted the command, in milliseconds. Use it instead of the local
-   * clock. It can decrease from one command to the next.
-   */
+  /** The term of the leader that logged the command. Optional only for contexts built in tests. */
+  readonly term?: number | undefined;
+  /** The leader's time, in milliseconds. It never decreases. Use it instead of the local clock. */
   readonly timestampMs: number;
   readonly requestId: string;
   /**

@@ -19,8 +19,10 @@ export {
 export {
   type CommandOptions,
   type CommandReceipt,
+  type LeaderContext,
   type ReplicatedStateMachine,
   StateMachineNode,
   type StateReadOptions,
 } from "./replicated-state-machine.js";
 export { SnapshotStore } from "./snapshot-store.js";
+export type { WatchEvent, WatchOptions } from "./watchers.js";

@@ -19,6 +19,10 @@ export const MACHINE_LIMITS = {
    * state is unchanged by serializing and restoring it.
    */
   smallStateBytes: 1024 * 1024,
+  /** A state with more values than this is large, whatever its last serialized size. */
+  smallStateValues: 50_000,
+  /** Maximum nesting of a snapshot that is left to V8's recursive serializer. */
+  recursionDepthMax: 500,
   /** A larger state is saved once the log has grown by this multiple of the state's size. */
   snapshotExpansionFactor: 2,
 } as const;

@@ -5,6 +5,7 @@ import type { ErrorCode } from "../replication/errors.js";
 import type { ApplyResult, Digest, Entry } from "../replication/ports/index.js";
 import { VERIFY_LIMITS } from "../replication/verification/core/limits.js";
 import { type AnyDefinition, ApplicationState } from "./application-state.js";
+import type { Steps } from "./capture/steps.js";
 import { malformedCommand, resultUnavailable } from "./check-results.js";
 import { type DecodedEntry, decodeEntry } from "./decode-entry.js";
 import { KEY_REUSED } from "./idempotency-cache.js";
@@ -91,9 +92,18 @@ export class MachineState<State extends object> {
     return this.#position;
   }
 
-  toImage(reportProgress: () => void): MachineImage {
-    const state = this.application.serialize(reportProgress);
-    reportProgress();
+  /** The index and timestamp of the last command, or upper bounds if it is very old. */
+  get lastCommand(): { readonly index: number; readonly timestampMs: number } {
+    return this.#requests.lastCommand;
+  }
+
+  serializeApplication(): Steps<Buffer> {
+    return this.application.serialize(false);
+  }
+
+  /** The state must not change before the last step. */
+  *toImage(): Steps<MachineImage> {
+    const state = yield* this.serializeApplication();
     const requests = this.#requests.toImage(this.#position.index);
     const header = serialize({ requests, outcomesHash: this.#outcomesHash } satisfies Header);
     const length = Buffer.alloc(4);
@@ -114,13 +124,17 @@ export class MachineState<State extends object> {
     const command = decodeEntry(entry);
     this.#requests.advance(index, command?.timestampMs ?? 0);
     let result: ApplyResult | undefined;
-    if (command !== undefined) result = this.#applyOnce(index, command, reportProgress);
+    if (command !== undefined) result = this.#applyOnce(entry, command, reportProgress);
     else if (kind === "command") result = malformedCommand(entry);
     this.#position = { index, term };
     return result;
   }
 
-  #applyOnce(index: LogIndex, command: DecodedEntry, reportProgress: () => void): ApplyResult {
+  #applyOnce(
+    { index, term }: Entry,
+    command: DecodedEntry,
+    reportProgress: () => void,
+  ): ApplyResult {
     const { requestId, timestampMs, data } = command;
     const checksum = crc32(data);
     const first = this.#requests.find(requestId, index);
@@ -136,7 +150,7 @@ export class MachineState<State extends object> {
     const outcome =
       parsed === undefined
         ? NOT_A_COMMAND
-        : this.application.apply(parsed, { index, timestampMs, requestId, reportProgress });
+        : this.application.apply(parsed, { index, term, timestampMs, requestId, reportProgress });
     if (requestId !== "") this.#requests.add(requestId, index, checksum, outcome);
     // Hash the text of successful results only: the wording of an error may change between
     // versions.
@@ -172,8 +186,8 @@ function parseCommand({ type, data }: DecodedEntry): unknown {
  */
 function toResult(index: LogIndex, { kind, text }: Outcome, replayed: boolean): ApplyResult {
   if (kind === OutcomeKind.applied) return { index, replayed, ok: true, value: text };
-  if (kind === OutcomeKind.unavailable) return resultUnavailable(index, text);
-  if (kind === OutcomeKind.evicted) return resultUnavailable(index, "it is no longer cached");
+  if (kind === OutcomeKind.unavailable) return resultUnavailable(index, text, replayed);
+  if (kind === OutcomeKind.evicted) return resultUnavailable(index, "it is no longer cached", true);
   const colon = text.indexOf(":");
   const code = text.slice(0, colon) as ErrorCode;
   return { index, replayed, ok: false, code, message: text.slice(colon + 1) };

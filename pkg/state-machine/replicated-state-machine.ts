@@ -8,10 +8,12 @@ import {
   ReplicationError,
   type WriteOptions,
 } from "../replication/index.js";
-import { READ_LEVELS } from "../replication/replicator.js";
 import type { DefinedStateMachine } from "./defined-state-machine.js";
 import { findNonJson } from "./json-check.js";
+import { type Leadership, LeaderTasks, type LeaderTasksDeps } from "./leader-tasks.js";
 import { JSON_COMMAND } from "./machine-state.js";
+import { OwnWrites } from "./own-writes.js";
+import { type WatchEvent, Watchers, type WatchOptions } from "./watchers.js";
 
 export interface CommandOptions extends WriteOptions {
   /**
@@ -23,7 +25,10 @@ export interface CommandOptions extends WriteOptions {
 
 export interface StateReadOptions
   extends Pick<ReadOptions, "after" | "maxLagEntries" | "timeoutMs"> {
-  /** The read consistency level. Default: the setting `NORNICDB_CLUSTER_READ_CONSISTENCY`. */
+  /**
+   * The read consistency level. Without it, `NORNICDB_CLUSTER_READ_CONSISTENCY` applies, and the
+   * read also sees every write that this node has acknowledged.
+   */
   readonly level?: ReadLevel | undefined;
 }
 
@@ -34,6 +39,12 @@ export interface StateReadOptions
 export interface CommandReceipt<Result> extends Omit<Receipt, "result"> {
   /** What `apply` returned. */
   readonly result: Result;
+}
+
+/** What a leader-only task receives; see `whileLeader`. */
+export interface LeaderContext<Command, Result> extends Leadership {
+  /** As the node's `apply`, but fails with `NOT_LEADER` unless this node still leads in `term`. */
+  readonly apply: ReplicatedStateMachine<unknown, Command, Result>["apply"];
 }
 
 /** One running node of a state machine; see `openStateMachine`. */
@@ -52,6 +63,19 @@ export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDis
    * the state, later commands change that object, so copy what you keep.
    */
   read<T>(query: (state: Readonly<State>) => T, options?: StateReadOptions): Promise<T>;
+  /**
+   * Streams the commands that this node applies, with their results. Pass the last event as `after`
+   * to resume, on any node. The stream ends when `signal` aborts or the node closes.
+   */
+  watch<View = undefined>(
+    options?: WatchOptions<Readonly<State>, View>,
+  ): AsyncIterableIterator<WatchEvent<Command, Result, View>>;
+  /**
+   * Starts `task` each time this node becomes the leader, and aborts its signal when that ends. A
+   * task that throws is logged and started again after a second.
+   * @returns a function that aborts and removes the task
+   */
+  whileLeader(task: (leader: LeaderContext<Command, Result>) => unknown): () => void;
   /** As `Replicator.health`; `reason` also reports a snapshot that cannot be taken. */
   health(): Promise<Health>;
   /** Finishes the commands in flight, saves a snapshot and stops the node. Idempotent. */
@@ -63,16 +87,21 @@ export class StateMachineNode<State extends object, Command, Result>
 {
   readonly replicator: AnyReplicator;
   readonly #machine: DefinedStateMachine<State>;
-  readonly #readLevel: ReadLevel;
+  readonly #ownWrites: OwnWrites;
+  readonly #tasks: LeaderTasks;
+  readonly #watchers: Watchers;
 
   constructor(
     replicator: AnyReplicator,
     machine: DefinedStateMachine<State>,
     readLevel: ReadLevel,
+    deps: LeaderTasksDeps,
   ) {
     this.replicator = replicator;
     this.#machine = machine;
-    this.#readLevel = readLevel;
+    this.#ownWrites = new OwnWrites(replicator, readLevel, () => machine.getWALPosition());
+    this.#tasks = new LeaderTasks(replicator, deps);
+    this.#watchers = new Watchers(replicator, machine.feed);
   }
 
   async apply(command: Command, options: CommandOptions = {}): Promise<CommandReceipt<Result>> {
@@ -85,18 +114,37 @@ export class StateMachineNode<State extends object, Command, Result>
     }
     const data = Buffer.from(JSON.stringify(command));
     const receipt = await this.replicator.apply({ type: JSON_COMMAND, data, requestId }, options);
+    this.#ownWrites.record(receipt);
     const { index, term, durability, replayed } = receipt;
     const result = receipt.result === "" ? undefined : JSON.parse(receipt.result as string);
     return { index, term, durability, replayed, result };
   }
 
   async read<T>(query: (state: Readonly<State>) => T, options: StateReadOptions = {}): Promise<T> {
-    const { level = this.#readLevel } = options;
-    if (!READ_LEVELS.includes(level)) {
-      throw invalid("level", `level must be one of ${READ_LEVELS.join(", ")}`);
-    }
-    await this.replicator.read(level, options);
+    await this.#ownWrites.barrier(options);
     return query(this.#machine.state);
+  }
+
+  watch<View = undefined>(
+    options: WatchOptions<Readonly<State>, View> = {},
+  ): AsyncIterableIterator<WatchEvent<Command, Result, View>> {
+    return this.#watchers.open(options, {
+      state: () => this.#machine.state,
+      command: ({ type, data }) =>
+        type === JSON_COMMAND ? JSON.parse(data.toString()) : undefined,
+      result: (text) => (text === "" ? undefined : JSON.parse(text as string)),
+    });
+  }
+
+  whileLeader(task: (leader: LeaderContext<Command, Result>) => unknown): () => void {
+    if (typeof task !== "function") throw invalid("task", "task must be a function");
+    return this.#tasks.add(({ term, signal }) =>
+      task({
+        term,
+        signal,
+        apply: (command, options) => this.apply(command, { ...options, term }),
+      }),
+    );
   }
 
   async health(): Promise<Health> {
@@ -105,6 +153,7 @@ export class StateMachineNode<State extends object, Command, Result>
   }
 
   close(): Promise<void> {
+    this.#tasks.close();
     return this.replicator.shutdown();
   }
 

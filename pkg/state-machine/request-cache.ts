@@ -50,6 +50,7 @@ export interface RequestCacheImage {
  * the replicated state, so its content depends only on the log.
  */
 export class RequestCache {
+  readonly lastCommand = { index: 0, timestampMs: 0 };
   // The cached fields are held in ring buffers, indexed by log index modulo the cache's capacity.
   readonly #ids = new Array<string>(WINDOW).fill("");
   readonly #texts = new Array<string>(WINDOW).fill("");
@@ -77,6 +78,9 @@ export class RequestCache {
     this.#texts[slot] = "";
     this.#timestamps[slot] = timestampMs;
     this.#lookup.advance(index, timestampMs);
+    if (timestampMs === 0) return;
+    this.lastCommand.index = index;
+    this.lastCommand.timestampMs = timestampMs;
   }
 
   find(requestId: string, index: number): CachedRequest | undefined {
@@ -147,6 +151,8 @@ export class RequestCache {
   static fromImage(image: RequestCacheImage, lastIndex: number): RequestCache {
     const cache = new RequestCache();
     cache.#lookup.reload(image.horizonMs, []);
+    cache.lastCommand.index = lastIndex - image.ids.length;
+    cache.lastCommand.timestampMs = image.horizonMs;
     for (const [at, requestId] of image.ids.entries()) {
       const index = lastIndex - image.ids.length + 1 + at;
       cache.advance(index, image.timestamps[at] as number);

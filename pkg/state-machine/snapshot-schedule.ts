@@ -30,3 +30,29 @@ export function isSnapshotDue(backlog: SnapshotBacklog, settings: SnapshotSettin
     stateBytes <= smallStateBytes || commandBytes >= snapshotExpansionFactor * stateBytes;
   return isOverThreshold && isCheap;
 }
+
+/** This node's place among the members, which are ordered by id. */
+export interface MemberRank {
+  readonly rank: number;
+  readonly count: number;
+}
+
+const SLOT_MS = 4_000;
+/** Each multiple of this state size lengthens the slots by `SLOT_MS`. */
+const SLOT_BYTES = 64 * 1024 * 1024;
+/** A snapshot begins within this first part of a slot, so that it ends within the slot. */
+const SLOT_START_MS = 1_500;
+
+/**
+ * Whether this node may begin the snapshot of a large state now (SM-5). Members take turns by the
+ * wall clock, so that they do not all pause at once. A node that misses two turns waits no longer.
+ */
+export function isSnapshotTurn(
+  { rank, count }: MemberRank,
+  now: { readonly wallMs: number; readonly waitedMs: number; readonly stateBytes: number },
+): boolean {
+  const slotMs = SLOT_MS * (1 + Math.floor(now.stateBytes / SLOT_BYTES));
+  if (count === 1 || now.waitedMs >= 2 * count * slotMs) return true;
+  const offsetMs = (now.wallMs % (count * slotMs)) - rank * slotMs;
+  return offsetMs >= 0 && offsetMs < SLOT_START_MS;
+}

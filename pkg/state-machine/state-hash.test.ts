@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { findDifference, hashState } from "./state-hash.js";
+import { hashState } from "./state-hash.js";
 
 const hash = (value: unknown) => hashState(value).hash;
 const anything = fc.anything({
@@ -66,8 +66,23 @@ describe("hashState", () => {
     expect(hash(state)).toMatchInlineSnapshot(`4124374876`);
   });
 
-  it("locates a difference", () => {
-    const [one, other] = [3, 4].map((next) => ({ same: [1], ids: { next } }));
-    expect(findDifference(one, other, "state")).toBe("state.ids.next");
+  it("SM-6 visits shared objects a linear number of times, and hashes them like copies", () => {
+    let reads = 0;
+    const ladder = (length: number) => {
+      const jobs: object[] = [];
+      for (let id = 0; id < length; id += 1) {
+        const needs = jobs.slice(-2);
+        jobs.push(
+          Object.defineProperty({ needs }, "id", { enumerable: true, get: () => ++reads && id }),
+        );
+      }
+      return jobs;
+    };
+    for (const length of [50, 99, 101, 2_000]) {
+      reads = 0;
+      hash(ladder(length));
+      expect(reads).toBeLessThan(10 * length);
+    }
+    expect(hash(ladder(15))).toBe(hash(JSON.parse(JSON.stringify(ladder(15)))));
   });
 });

@@ -1,12 +1,12 @@
 import { types } from "node:util";
 import { crc32 } from "node:zlib";
+import { isObject } from "./capture/containers.js";
 import { isPlainObject } from "./json-check.js";
 
 /**
- * A 32-bit structural hash of an application's state. It ignores what a correct snapshot may
- * change: the order of properties, Map entries and Set members, object identity, and properties
- * that are undefined. Replicas of different versions compare these hashes, so the algorithm must
- * not change.
+ * A 32-bit structural hash of an application's state. It ignores the order of properties, Map
+ * entries and Set members, object identity, and properties that are undefined. Replicas of
+ * different releases compare these hashes, so the values must not change.
  */
 
 /**
@@ -16,7 +16,8 @@ import { isPlainObject } from "./json-check.js";
 const TREE_DEPTH_MAX = 200;
 /** Strings longer than this are hashed with the native CRC32. */
 const SHORT_STRING_CHARS = 48;
-const PATH_DEPTH_MAX = 12;
+/** A subtree's hash is cached if it took more work than this, so that shared objects cost O(1). */
+const UNCACHED_WORK_MAX = 32;
 
 const TAG = {
   string: 1,
@@ -47,7 +48,7 @@ export function hashState(value: unknown): StateHash {
   const hasher = new Hasher();
   let hash: number;
   try {
-    hash = hasher.tree(value, 0);
+    hash = hasher.tree(value);
   } catch (error) {
     if (error !== TOO_DEEP) throw error;
     hash = hasher.graph(value as object);
@@ -88,15 +89,38 @@ function hashPrimitive(value: unknown): number {
   }
 }
 
-const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
-
 class Hasher {
   hasInstances = false;
+  readonly #subtrees = new Map<object, { readonly hash: number; readonly height: number }>();
+  readonly #ancestors: object[] = [];
+  /** The greatest depth reached below the object that is being hashed. */
+  #deepest = 0;
+  #work = 0;
 
-  tree(value: unknown, depth: number): number {
+  readonly tree = (value: unknown): number => {
+    this.#work += typeof value === "string" ? 1 + (value.length >> 6) : 1;
     if (!isObject(value)) return hashPrimitive(value);
-    if (depth > TREE_DEPTH_MAX) throw TOO_DEEP;
-    return this.#object(value, (child) => this.tree(child, depth + 1));
+    const depth = this.#ancestors.length;
+    const cached = this.#subtrees.get(value);
+    const reached = depth + (cached?.height ?? 0);
+    // Comparing with the ancestor at half the depth finds a cycle early (Floyd's algorithm).
+    if (reached > TREE_DEPTH_MAX || this.#ancestors[depth >> 1] === value) throw TOO_DEEP;
+    const deepest = Math.max(this.#deepest, reached);
+    const hash = cached?.hash ?? this.#subtree(value, depth);
+    this.#deepest = Math.max(this.#deepest, deepest);
+    return hash;
+  };
+
+  #subtree(value: object, depth: number): number {
+    const workBefore = this.#work;
+    this.#deepest = depth;
+    this.#ancestors.push(value);
+    const hash = this.#object(value, this.tree);
+    this.#ancestors.pop();
+    if (this.#work - workBefore >= UNCACHED_WORK_MAX) {
+      this.#subtrees.set(value, { hash, height: this.#deepest - depth });
+    }
+    return hash;
   }
 
   /**
@@ -135,6 +159,7 @@ class Hasher {
     }
     if (types.isDate(value)) return mix(TAG.date, hashPrimitive(value.getTime()));
     if (types.isRegExp(value)) return hashString(String(value));
+    this.#work += UNCACHED_WORK_MAX * Number("byteLength" in value);
     if (types.isAnyArrayBuffer(value)) return mix(TAG.bytes, crc32(new Uint8Array(value)));
     if (ArrayBuffer.isView(value)) {
       const bytes = new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
@@ -169,20 +194,4 @@ function childrenOf(value: object): ReadonlyMap<unknown, unknown> {
   if (types.isMap(value)) return value;
   if (Array.isArray(value)) return new Map(value.entries());
   return new Map(ArrayBuffer.isView(value) ? [] : Object.entries(value));
-}
-
-/**
- * Locates a difference between two values whose hashes differ.
- * @returns a path such as `state.users`. It stops at a Map, whose keys are user data.
- */
-export function findDifference(one: unknown, other: unknown, path: string, depth = 0): string {
-  if (!isObject(one) || !isObject(other) || depth > PATH_DEPTH_MAX) return path;
-  if (types.isMap(one) || Array.isArray(one)) return path;
-  const [ours, theirs] = [childrenOf(one), childrenOf(other)];
-  for (const key of new Set([...ours.keys(), ...theirs.keys()])) {
-    const [mine, yours] = [ours.get(key), theirs.get(key)];
-    if (hashState(mine).hash === hashState(yours).hash) continue;
-    return findDifference(mine, yours, `${path}.${String(key)}`, depth + 1);
-  }
-  return path;
 }

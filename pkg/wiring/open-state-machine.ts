@@ -23,7 +23,7 @@ import { checkStateKind } from "./state-kind.js";
  */
 const errorsAsWarnings: Logger = {
   log: (level, event, message, fields = {}) => {
-    if (level !== "error") return;
+    if (level !== "error" && event !== "clock_skew") return;
     process.emitWarning(message, { code: event, detail: JSON.stringify(fields) });
   },
   child: () => errorsAsWarnings,
@@ -83,6 +83,7 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     // lets a node that is low on space compact its log.
     reserveBytes: config.diskReserveBytes / 2,
   });
+  let replicator: ReturnType<typeof createReplicatorOn> | undefined;
   const machine = await DefinedStateMachine.open<State>(definition, {
     ...system,
     store,
@@ -90,6 +91,10 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     clusterId: config.cluster.clusterId,
     nodeId: config.nodeId ?? "",
     logger,
+    memberRank: async () => {
+      const { nodeId = "", peers = [] } = (await replicator?.health()) ?? {};
+      return { rank: peers.filter(({ id }) => id < nodeId).length, count: peers.length + 1 };
+    },
     onClosed,
   });
   const limits = {
@@ -98,11 +103,13 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     segmentEntries: config.logKeeping.snapshotThresholdEntries,
     ...options.limits,
   };
-  let replicator: ReturnType<typeof createReplicatorOn> | undefined;
   try {
     replicator = createReplicatorOn(system, config, machine, { ...options, limits });
     await replicator.start();
-    return new StateMachineNode(replicator, machine, config.cluster.readConsistency);
+    return new StateMachineNode(replicator, machine, config.cluster.readConsistency, {
+      timers: system.timers,
+      logger,
+    });
   } catch (error) {
     await replicator?.shutdown().catch(() => {});
     await machine.close();

@@ -5,6 +5,7 @@ import type { Sandbox } from "./simulated-globals.js";
 /** One command that the application's state machine applied. */
 export interface Step {
   readonly index: number;
+  readonly term?: number | undefined;
   readonly timestampMs: number;
   readonly requestId: string;
   /** The command, serialized as JSON because `apply` may keep and mutate the original object. */
@@ -49,8 +50,8 @@ export class Recording {
     return {
       initial: () => sandbox(() => machine.initial()),
       apply: (state, command, context) => {
-        const { index, timestampMs, requestId } = context;
-        const step = { index, timestampMs, requestId, command: JSON.stringify(command) };
+        const { index, term, timestampMs, requestId } = context;
+        const step = { index, term, timestampMs, requestId, command: JSON.stringify(command) };
         const history = this.historyOf(state);
         history.push(step);
         this.#histories.set(state, history);

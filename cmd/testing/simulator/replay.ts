@@ -1,4 +1,5 @@
 import { ApplicationState } from "../../../pkg/state-machine/application-state.js";
+import { runAtOnce } from "../../../pkg/state-machine/capture/steps.js";
 import type { Outcome } from "../../../pkg/state-machine/request-cache.js";
 import { describeStep, type Step } from "./recording.js";
 import type { Failure, RunContext } from "./run-context.js";
@@ -98,7 +99,7 @@ class Instance {
   restart(): void {
     const { machine } = this.#context.options;
     this.#state = this.#sandbox(() =>
-      ApplicationState.deserialize(machine, this.#state.serialize()),
+      ApplicationState.deserialize(machine, runAtOnce(this.#state.serialize(true))),
     );
   }
 }

@@ -13,6 +13,7 @@ import {
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
 import type { AdminCommand } from "../driver/mode.js";
+import { toTermClaim } from "../driver/term-fence.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
 import { checkTimeline, NO_TIMELINES, timelineOf } from "../history/index.js";
 import type { ReplicationLimits } from "../limits.js";
@@ -222,7 +223,7 @@ export class ReplicatorClient implements Replicator {
     { type, data }: Command,
     requestId: RequestId,
     timeoutMs: number,
-    { durability, signal, claim }: WriteOptions,
+    { durability, signal, term, claim = toTermClaim(term) }: WriteOptions,
   ): Promise<Receipt> {
     const call = this.#nextCall;
     this.#nextCall += 1;

@@ -32,6 +32,7 @@ import { NodeReads } from "./node-reads.js";
 import { toReplicationError } from "./peers/admin-rpc.js";
 import { checkLogMatchesState } from "./recovery-check.js";
 import { Scrubber } from "./scrubber.js";
+import { admitByTerm, isFenced } from "./term-fence.js";
 import { TicketBook, type Write, type WriteResult } from "./tickets.js";
 import type { ReadRequest } from "./waiting-reads.js";
 import { COORDINATE_ACTION, type GateHost, type WriteGate } from "./write-gate.js";
@@ -443,7 +444,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    * Proposes writes to the replication protocol. All writes pass through here: client, forwarded
    * and internal ones.
    */
-  #append(writes: readonly Write[]): void {
+  #append(offered: readonly Write[]): void {
+    const writes = offered.some(isFenced) ? admitByTerm(offered, this.#driver.view()) : offered;
     if (this.#gate === undefined) this.#appendAdmitted(writes);
     else this.#gate.admit(writes, (admitted) => this.#appendAdmitted(admitted));
   }
@@ -738,6 +740,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       ...(failed !== undefined && { reason: failed.message }),
       setAside: this.#deps.setAside?.health(),
       ...(failed === undefined && this.#history?.health(ofMode.peers)),
+      ...this.#gate?.health?.(),
       ...(this.#archive && { backup: this.#archive.health() }),
       ...(damage === undefined || failed !== undefined ? {} : { healthy: false, reason: damage }),
       ...(outage === undefined ? {} : { state: "unavailable", healthy: false, reason: outage }),

@@ -32,6 +32,7 @@ export interface WriteGate {
   stepped(): void;
   /** Called at the node's housekeeping interval. */
   tick(): void;
+  health?(): { readonly clockSkewMs: number };
 }
 
 /** The admin command that carries a request to the leader's write gate. */

@@ -1,5 +1,6 @@
 import type { NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
+import { isFenced } from "../driver/term-fence.js";
 import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { toLeaderCallError } from "../leader-call-error.js";
@@ -92,7 +93,7 @@ export class Forwarder {
   }
 
   #shouldRetry(write: PendingWrite, error: ReplicationError): boolean {
-    if (error.details.committed !== undefined) return false;
+    if (error.details.committed !== undefined || isFenced(write)) return false;
     const unknown = error.code === "COMMIT_UNKNOWN";
     if (unknown) write.isRetry = true;
     // `KEY_BLOCKED` means that an uncommitted write holds the key. That may be this write's own
@@ -109,8 +110,11 @@ export class Forwarder {
 
   #send(writes: readonly PendingWrite[]): void {
     const leader = this.#deps.leader();
-    if (leader === null) this.#parked.push(...writes);
-    else if (leader === this.#deps.self) this.#deps.append(writes);
+    if (leader === this.#deps.self) this.#deps.append(writes);
+    else if (writes.some(isFenced)) {
+      this.#deps.append(writes.filter(isFenced));
+      if (!writes.every(isFenced)) this.#send(writes.filter((write) => !isFenced(write)));
+    } else if (leader === null) this.#parked.push(...writes);
     else void this.#forward(leader, writes);
   }
 

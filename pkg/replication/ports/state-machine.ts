@@ -21,6 +21,8 @@ export type ApplyResult = {
        * its result is unavailable.
        */
       readonly applied?: true;
+      /** With `applied`: an earlier entry applied it. `replayed` would make clients resubmit it. */
+      readonly cached?: true;
     }
 );
 

@@ -1,0 +1,115 @@
+import { ReplicationError } from "../replication/errors.js";
+import type { Replicator, ReplicatorEvent } from "../replication/replicator.js";
+import { delay, type Logger, type Timers } from "../runtime/index.js";
+
+/** One period in which this node leads. */
+export interface Leadership {
+  /** Aborts when this node learns that it no longer leads, or closes. */
+  readonly signal: AbortSignal;
+  /** A fencing token: every later leader has a greater term. */
+  readonly term: number;
+}
+
+export interface LeaderTasksDeps {
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+interface Task {
+  readonly run: (leadership: Leadership) => unknown;
+  current?: { readonly term: number; readonly controller: AbortController } | undefined;
+}
+
+const RESTART_DELAY_MS = 1_000;
+
+/** SM-21: runs an application's tasks while this node is the leader. */
+export class LeaderTasks {
+  readonly #replicator: Replicator;
+  readonly #deps: LeaderTasksDeps;
+  readonly #tasks = new Set<Task>();
+  /** Counts events, so that a health report which one of them has outdated is ignored. */
+  #events = 0;
+  #isClosed = false;
+
+  constructor(replicator: Replicator, deps: LeaderTasksDeps) {
+    this.#replicator = replicator;
+    this.#deps = deps;
+    replicator.onEvent((event) => this.#onEvent(event));
+  }
+
+  /** @returns a function that aborts and removes the task */
+  add(run: Task["run"]): () => void {
+    if (this.#isClosed) throw new ReplicationError("CLOSED", "the node has stopped");
+    const task: Task = { run };
+    this.#tasks.add(task);
+    void this.#refresh();
+    return () => {
+      this.#tasks.delete(task);
+      abort(task);
+    };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#tasks.forEach(abort);
+    this.#tasks.clear();
+  }
+
+  #onEvent(event: ReplicatorEvent): void {
+    this.#events += 1;
+    if (event.kind === "state" && ["stopping", "failed"].includes(event.state)) this.close();
+    if (!this.#replicator.isLeader()) this.#tasks.forEach(abort);
+    void this.#refresh();
+  }
+
+  /** Events name a new leader early. Its health does so once it has applied all earlier entries. */
+  async #refresh(): Promise<void> {
+    if (this.#tasks.size === 0) return;
+    const events = this.#events;
+    const health = await this.#replicator.health().catch(() => undefined);
+    if (events !== this.#events) return;
+    if (health === undefined) {
+      this.#deps.timers.after(RESTART_DELAY_MS, () => void this.#refresh());
+      return;
+    }
+    const term = health.isLeader ? health.term : undefined;
+    for (const task of this.#tasks) {
+      if (task.current?.term === term) continue;
+      abort(task);
+      if (term !== undefined) void this.#run(task, term);
+    }
+  }
+
+  async #run(task: Task, term: number): Promise<void> {
+    const controller = new AbortController();
+    const { signal } = controller;
+    task.current = { term, controller };
+    while (!signal.aborted) {
+      try {
+        await task.run({ term, signal });
+        return;
+      } catch (error) {
+        if (!signal.aborted) this.#report(error, term);
+        await delay(this.#deps.timers, RESTART_DELAY_MS, signal).catch(() => {});
+      }
+    }
+  }
+
+  #report(error: unknown, term: number): void {
+    const isFailover =
+      error instanceof ReplicationError &&
+      ["NOT_LEADER", "NO_LEADER", "COMMIT_UNKNOWN"].includes(error.code);
+    const text = `A leader task failed, and restarts in 1 s if this node still leads: ${error}`;
+    const stack = error instanceof Error ? error.stack : undefined;
+    this.#deps.logger.log(isFailover ? "warn" : "error", "leader_task_failed", text, {
+      term,
+      stack,
+    });
+  }
+}
+
+function abort(task: Task): void {
+  const { current } = task;
+  task.current = undefined;
+  current?.controller.abort();
+}

@@ -1,0 +1,214 @@
+import { isSafeCount, type JsonValue, type Position } from "../base/index.js";
+import { ReplicationError } from "../replication/errors.js";
+import type { Replicator } from "../replication/replicator.js";
+import type { CommandFeed } from "./command-feed.js";
+import { type DecodedEntry, decodeEntry } from "./decode-entry.js";
+
+/** A place in the log. Receipts and watch events have these fields. */
+interface Cursor {
+  readonly index: number;
+  readonly term: number;
+  readonly timeline?: string | undefined;
+}
+
+export interface WatchOptions<State, View> {
+  /** Resumes after this event or receipt. Default: the stream begins at the current state. */
+  readonly after?: Cursor | undefined;
+  /**
+   * Computes the `state` of reset events, at exactly their position. With it, a stream without
+   * `after` begins with a reset. It must be synchronous, and must copy what it returns.
+   */
+  readonly read?: ((state: State) => View) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * `start`: the stream begins. `snapshot`: a snapshot replaced the state. `behind`: the commands
+ * after the last event are no longer retained. `history`: that event was lost in a failover or
+ * restore.
+ */
+type ResetReason = "start" | "snapshot" | "behind" | "history";
+
+export type WatchEvent<Command, Result, View = undefined> = Cursor &
+  (
+    | {
+        readonly kind: "command";
+        readonly timestampMs: number;
+        readonly requestId: string;
+        readonly command: Command;
+        readonly result: Result;
+      }
+    /** Commands were missed: discard what was derived from earlier events. */
+    | { readonly kind: "reset"; readonly reason: ResetReason; readonly state: View }
+  );
+
+/** Converts a state machine's entries and results to what its users see. */
+export interface WatchCodec<State, Command, Result> {
+  state(): State;
+  /** @returns undefined for a command that watchers do not see */
+  command(entry: DecodedEntry): Command | undefined;
+  result(value: JsonValue): Result;
+}
+
+/** SM-22: the `watch` streams of one node. */
+export class Watchers {
+  readonly replicator: Replicator;
+  readonly feed: CommandFeed;
+  failure: ReplicationError | undefined;
+
+  constructor(replicator: Replicator, feed: CommandFeed) {
+    this.replicator = replicator;
+    this.feed = feed;
+    replicator.onEvent((event) => {
+      if (event.kind !== "state" || event.state !== "failed") return;
+      this.failure = new ReplicationError("STORAGE_FAILED", `the node stopped: ${event.reason}`);
+      feed.close();
+    });
+  }
+
+  open<State, Command, Result, View>(
+    options: WatchOptions<State, View>,
+    codec: WatchCodec<State, Command, Result>,
+  ): AsyncIterableIterator<WatchEvent<Command, Result, View>> {
+    const { after, read: _read, signal: _signal, ...others } = options;
+    const [field] = Object.keys(others);
+    if (field !== undefined) {
+      throw new ReplicationError("INVALID", `unknown option ${field}; use after, read, signal`, {
+        field,
+      });
+    }
+    if (after !== undefined && !(isSafeCount(after?.index) && isSafeCount(after.term))) {
+      const message = "after must be an event or a receipt, with an index and a term";
+      throw new ReplicationError("INVALID", message, { field: "after" });
+    }
+    return new Watcher(this, options, codec);
+  }
+}
+
+class Watcher<State, Command, Result, View>
+  implements AsyncIterableIterator<WatchEvent<Command, Result, View>>
+{
+  readonly #node: Watchers;
+  readonly #options: WatchOptions<State, View>;
+  readonly #codec: WatchCodec<State, Command, Result>;
+  #cursor: Cursor;
+  /** The feed's generation at the last event; undefined until the stream has found its start. */
+  #generation: number | undefined;
+  #isEnded = false;
+
+  constructor(
+    node: Watchers,
+    options: WatchOptions<State, View>,
+    codec: WatchCodec<State, Command, Result>,
+  ) {
+    this.#node = node;
+    this.#options = options;
+    this.#codec = codec;
+    this.#cursor = options.after ?? node.feed.position;
+    if (!options.after && !options.read) this.#generation = node.feed.generation;
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  async next(): Promise<IteratorResult<WatchEvent<Command, Result, View>>> {
+    const { feed } = this.#node;
+    while (!this.#isEnded && !this.#options.signal?.aborted) {
+      if (this.#node.failure !== undefined) throw this.#node.failure;
+      const reason = this.#resetReason();
+      if (reason !== undefined && feed.isClosed) break;
+      const value = reason === undefined ? this.#nextCommand() : this.#reset(reason);
+      if (value !== undefined) return { done: false, value };
+      if (feed.isClosed) break;
+      await this.#changed();
+    }
+    return { done: true, value: undefined };
+  }
+
+  async return(): Promise<IteratorReturnResult<undefined>> {
+    this.#isEnded = true;
+    for (const wake of this.#node.feed.listeners) wake();
+    return { done: true, value: undefined };
+  }
+
+  #resetReason(): ResetReason | undefined {
+    const { generation, completeAfter, position } = this.#node.feed;
+    if (this.#generation === undefined && this.#options.after === undefined) return "start";
+    if ((this.#generation ?? generation) !== generation) return "snapshot";
+    if (this.#cursor.index < completeAfter) return "behind";
+    if (this.#generation !== undefined) return undefined;
+    if (this.#isOtherHistory()) return "history";
+    if (this.#cursor.index <= position.index) this.#generation = generation;
+    return undefined;
+  }
+
+  #isOtherHistory(): boolean {
+    const { feed, replicator } = this.#node;
+    const { index, term, timeline } = this.#cursor;
+    if (index > feed.position.index) {
+      // A follower may be lagging. A leader has every committed entry.
+      return term < feed.position.term || replicator.isLeader();
+    }
+    const own = replicator.timelineOf?.({ index, term: 0 } as Position);
+    if (timeline !== undefined && own !== undefined) return own !== timeline;
+    if (index < feed.base.index) return term > feed.base.term;
+    return term !== (index === feed.base.index ? feed.base : feed.at(index).entry).term;
+  }
+
+  #reset(reason: ResetReason): WatchEvent<Command, Result, View> {
+    const { position, generation } = this.#node.feed;
+    const state = this.#options.read?.(this.#codec.state()) as View;
+    this.#cursor = position;
+    this.#generation = generation;
+    return { kind: "reset", ...this.#toCursor(position), reason, state };
+  }
+
+  #nextCommand(): WatchEvent<Command, Result, View> | undefined {
+    const { feed } = this.#node;
+    if (this.#cursor.index < feed.base.index) this.#cursor = feed.base;
+    while (this.#cursor.index < feed.position.index) {
+      const { entry, result } = feed.at(this.#cursor.index + 1);
+      this.#cursor = entry;
+      if (
+        result === undefined ||
+        result.replayed ||
+        (!result.ok && (!result.applied || result.cached))
+      )
+        continue;
+      const decoded = decodeEntry(entry) as DecodedEntry;
+      const command = this.#codec.command(decoded);
+      if (command === undefined) continue;
+      const { timestampMs, requestId } = decoded;
+      const value = result.ok ? this.#codec.result(result.value) : (undefined as Result);
+      return {
+        kind: "command",
+        ...this.#toCursor(entry),
+        timestampMs,
+        requestId,
+        command,
+        result: value,
+      };
+    }
+    return undefined;
+  }
+
+  #toCursor({ index, term }: Position): Cursor {
+    const timeline = this.#node.replicator.timelineOf?.({ index, term });
+    return timeline === undefined ? { index, term } : { index, term, timeline };
+  }
+
+  #changed(): Promise<void> {
+    const { listeners } = this.#node.feed;
+    const { signal } = this.#options;
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        listeners.delete(wake);
+        signal?.removeEventListener("abort", wake);
+        resolve();
+      };
+      listeners.add(wake);
+      signal?.addEventListener("abort", wake);
+    });
+  }
+}
