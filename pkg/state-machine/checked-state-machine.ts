@@ -46,7 +46,7 @@ export class CheckedStateMachine extends ForwardingStateMachine {
     this.#clock = clock;
   }
 
-  applyBatch(
+  override applyBatch(
     entries: readonly Entry[],
     reportProgress?: () => void,
   ): Awaitable<readonly ApplyResult[]> {

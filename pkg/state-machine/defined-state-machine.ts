@@ -41,6 +41,7 @@ export interface DefinedStateMachineDeps {
  * persists it in snapshots.
  */
 export class DefinedStateMachine<State extends object> implements StateMachine {
+  readonly commandRules = "none";
   /**
    * Maximum number of batches in flight to this state machine. It applies them synchronously, so
    * queueing several hides the message latency between the replication thread and the application's

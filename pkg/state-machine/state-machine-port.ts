@@ -7,6 +7,7 @@ import {
   type Position,
   type RegionId,
 } from "../base/index.js";
+import { callMethod, forwardMethods } from "../replication/ports/forwarding-state-machine.js";
 import {
   type ApplyResult,
   type ChangeLimits,
@@ -15,19 +16,19 @@ import {
   type ContentQuery,
   type ContentRecord,
   type ContentResults,
-  type Digest,
   type Entry,
-  type FormatInfo,
   type RegionLog,
   type RegionQuery,
-  type SnapshotReader,
   type StateMachine,
   StateMachineError,
 } from "../replication/ports/index.js";
+import type { StateMachineMethod } from "../replication/ports/state-machine.js";
 import { systemClock } from "../runtime/node/index.js";
+import { openRemoteSnapshot, snapshotHandlers } from "../threads/remote-snapshots.js";
 import {
-  CallClient,
   type CallPort,
+  connectCalls,
+  type Remote,
   ReplyWithFollowUp,
   sendProgress,
   serveCalls,
@@ -104,15 +105,20 @@ export function serveStateMachine(
   stateMachine: StateMachine,
   acknowledge?: AcknowledgeCalls,
 ): void {
-  const snapshots = new Map<
-    number,
-    { reader: SnapshotReader; chunks: AsyncIterator<Uint8Array> }
-  >();
-  let lastSnapshot = 0;
+  serveCalls(port, handlersOf(port, stateMachine, acknowledge));
+}
+
+type StateMachineCalls = ReturnType<typeof handlersOf>;
+
+function handlersOf(port: CallPort, stateMachine: StateMachine, acknowledge?: AcknowledgeCalls) {
   let incoming: IncomingChunks | undefined;
   let restoring: Promise<Position> | undefined;
   const reportProgress = throttled(() => sendProgress(port));
-  serveCalls(port, {
+  return {
+    ...snapshotHandlers(port, stateMachine),
+    /** Any method whose arguments and result can be cloned. */
+    forward: (method: StateMachineMethod, args: readonly unknown[]) =>
+      callMethod(stateMachine, method, args),
     applyBatch: async (packed: PackedEntries, calls: readonly number[] | undefined) => {
       const entries = unpackEntries(packed);
       const results = packResults(await stateMachine.applyBatch(entries, reportProgress));
@@ -121,37 +127,17 @@ export function serveStateMachine(
         acknowledge?.(entries, calls, unpackResults(results)),
       );
     },
-    getWALPosition: () => stateMachine.getWALPosition(),
-    format: () => stateMachine.format?.(),
-    durablePosition: () => stateMachine.durablePosition(),
-    flush: () => stateMachine.flush(),
-    reusableBytes: () => stateMachine.reusableBytes?.() ?? 0,
-    digest: () => stateMachine.digest(),
     contentFix: () => contentOf(stateMachine).fix(),
     contentInspect: (query: ContentQuery) => contentOf(stateMachine).inspect(query),
     contentRelease: () => contentOf(stateMachine).release(),
     contentRepair: (records: readonly ContentRecord[], proof?: readonly number[]) =>
       contentOf(stateMachine).repair(records, proof),
-    contentCheck: () => contentOf(stateMachine).check?.(),
+    contentCheck: () => contentOf(stateMachine).check?.() as Promise<ContentCheck>,
     contentMend: (found: ContentCheck) => contentOf(stateMachine).mend?.(found) ?? [],
     regionFacts: () => regionsOf(stateMachine).facts(),
     regionChanges: (origin: RegionId, after: number, limits: ChangeLimits) =>
       regionsOf(stateMachine).changes(origin, after, limits),
     regionInspect: (query: RegionQuery) => regionsOf(stateMachine).inspect?.(query),
-    close: () => stateMachine.close(),
-    snapshot: async () => {
-      const reader = await stateMachine.snapshot();
-      lastSnapshot += 1;
-      snapshots.set(lastSnapshot, { reader, chunks: reader.chunks()[Symbol.asyncIterator]() });
-      return { id: lastSnapshot, position: reader.position, sizeBytes: reader.sizeBytes };
-    },
-    snapshotChunk: async (id: number) => (await snapshots.get(id)?.chunks.next())?.value,
-    snapshotClose: async (id: number) => {
-      const open = snapshots.get(id);
-      snapshots.delete(id);
-      await open?.chunks.return?.();
-      await open?.reader.close();
-    },
     restoreBegin: (expected: Position | undefined) => {
       const chunks = new IncomingChunks();
       incoming = chunks;
@@ -164,9 +150,10 @@ export function serveStateMachine(
     restoreChunk: (chunk: Uint8Array) => incoming?.push(chunk),
     restoreEnd: async (problem: string | undefined) => {
       incoming?.end(problem);
+      invariant(restoring !== undefined, "a restore has begun");
       return await restoring;
     },
-  });
+  };
 }
 
 /**
@@ -205,125 +192,61 @@ export function connectStateMachine(
   members: OptionalMembers = ALL_MEMBERS,
   local?: LocalAcknowledgement,
 ): StateMachine {
-  return new RemoteStateMachine(new CallClient(port), applyAheadMax, members, local);
+  const remote = connectCalls<StateMachineCalls>(port);
+  let closing: Promise<void> | undefined;
+  const regions: RegionLog = {
+    facts: () => remote.call("regionFacts", []),
+    changes: (...args) => remote.call("regionChanges", args),
+    inspect: (query) => remote.call("regionInspect", [query]),
+  };
+  const proxy = {
+    applyAheadMax,
+    content: members.content ? remoteContent(remote, members) : undefined,
+    regions: members.regions ? regions : undefined,
+    async applyBatch(entries, reportProgress) {
+      remote.onProgress = reportProgress;
+      const packed = packEntries(entries);
+      const calls = local?.callsAcknowledgedBy(entries);
+      const transfer = [packed.bytes.buffer as ArrayBuffer];
+      const response = await remote.call("applyBatch", [packed, calls], transfer);
+      if (calls !== undefined) local?.onAcknowledged(calls);
+      return unpackResults(response);
+    },
+    snapshot: () => openRemoteSnapshot(remote),
+    async restore(chunks, expected) {
+      await remote.call("restoreBegin", [expected]);
+      try {
+        for await (const chunk of chunks) await remote.call("restoreChunk", [chunk]);
+      } catch (error) {
+        await remote
+          .call("restoreEnd", [error instanceof Error ? error.message : String(error)])
+          .catch(() => {});
+        throw error;
+      }
+      return remote.call("restoreEnd", [undefined]);
+    },
+    close() {
+      const closePort = (): void => remote.close();
+      closing ??= remote.call("forward", ["close", []]).then(closePort, closePort);
+      return closing;
+    },
+  } satisfies Partial<StateMachine>;
+  return forwardMethods(proxy, (method, args) => remote.call("forward", [method, args]));
 }
 
-class RemoteStateMachine implements StateMachine {
-  readonly applyAheadMax: number;
-  readonly content: ComparableContent | undefined;
-  readonly regions: RegionLog | undefined;
-  readonly #client: CallClient;
-  readonly #local: LocalAcknowledgement | undefined;
-  #closing: Promise<void> | undefined;
-
-  constructor(
-    client: CallClient,
-    applyAheadMax: number,
-    members: OptionalMembers,
-    local: LocalAcknowledgement | undefined,
-  ) {
-    this.#client = client;
-    this.#local = local;
-    this.applyAheadMax = applyAheadMax;
-    const content: ComparableContent = {
-      fix: () => client.call("contentFix", []),
-      inspect: <Kind extends keyof ContentResults>(query: ContentQuery & { kind: Kind }) =>
-        client.call<ContentResults[Kind]>("contentInspect", [query]),
-      release: () => client.call("contentRelease", []),
-      repair: (records, proof) => client.call("contentRepair", [records, proof]),
-      ...(members.check && { check: () => client.call("contentCheck", []) }),
-      ...(members.mend && { mend: (found) => client.call("contentMend", [found]) }),
-    };
-    const regions: RegionLog = {
-      facts: () => client.call("regionFacts", []),
-      changes: (...args) => client.call("regionChanges", args),
-      inspect: (query) => client.call("regionInspect", [query]),
-    };
-    this.content = members.content ? content : undefined;
-    this.regions = members.regions ? regions : undefined;
-  }
-
-  async applyBatch(
-    entries: readonly Entry[],
-    reportProgress?: () => void,
-  ): Promise<readonly ApplyResult[]> {
-    this.#client.onProgress = reportProgress;
-    const packed = packEntries(entries);
-    const calls = this.#local?.callsAcknowledgedBy(entries);
-    const response = await this.#client.call<string>(
-      "applyBatch",
-      [packed, calls],
-      [packed.bytes.buffer as ArrayBuffer],
-    );
-    if (calls !== undefined) this.#local?.onAcknowledged(calls);
-    return unpackResults(response);
-  }
-
-  getWALPosition(): Promise<Position> {
-    return this.#client.call("getWALPosition", []);
-  }
-
-  format(): Promise<FormatInfo | undefined> {
-    return this.#client.call("format", []);
-  }
-
-  durablePosition(): Promise<Position> {
-    return this.#client.call("durablePosition", []);
-  }
-
-  flush(): Promise<Position> {
-    return this.#client.call("flush", []);
-  }
-
-  reusableBytes(): Promise<number> {
-    return this.#client.call("reusableBytes", []);
-  }
-
-  digest(): Promise<Digest> {
-    return this.#client.call("digest", []);
-  }
-
-  async snapshot(): Promise<SnapshotReader> {
-    const client = this.#client;
-    const { id, ...info } = await client.call<RemoteSnapshot>("snapshot", []);
-    return {
-      ...info,
-      chunks: async function* () {
-        for (;;) {
-          const chunk = await client.call<Uint8Array | undefined>("snapshotChunk", [id]);
-          if (chunk === undefined) return;
-          yield chunk;
-        }
-      },
-      close: () => client.call("snapshotClose", [id]),
-    };
-  }
-
-  async restore(chunks: AsyncIterable<Uint8Array>, expected?: Position): Promise<Position> {
-    await this.#client.call("restoreBegin", [expected]);
-    try {
-      for await (const chunk of chunks) await this.#client.call("restoreChunk", [chunk]);
-    } catch (error) {
-      const problem = error instanceof Error ? error.message : String(error);
-      await this.#client.call("restoreEnd", [problem]).catch(() => {});
-      throw error;
-    }
-    return this.#client.call("restoreEnd", [undefined]);
-  }
-
-  close(): Promise<void> {
-    this.#closing ??= this.#client
-      .call<void>("close", [])
-      .catch(() => {})
-      .finally(() => this.#client.close());
-    return this.#closing;
-  }
-}
-
-interface RemoteSnapshot {
-  readonly id: number;
-  readonly position: Position;
-  readonly sizeBytes: number;
+function remoteContent(
+  remote: Remote<StateMachineCalls>,
+  members: OptionalMembers,
+): ComparableContent {
+  return {
+    fix: () => remote.call("contentFix", []),
+    inspect: <Kind extends keyof ContentResults>(query: ContentQuery & { kind: Kind }) =>
+      remote.call("contentInspect", [query]) as Promise<ContentResults[Kind]>,
+    release: () => remote.call("contentRelease", []),
+    repair: (...args) => remote.call("contentRepair", args),
+    ...(members.check && { check: () => remote.call("contentCheck", []) }),
+    ...(members.mend && { mend: (found) => remote.call("contentMend", [found]) }),
+  };
 }
 
 /** A rendezvous channel of snapshot chunks: `push` resolves when the chunk has been consumed. */

@@ -18,8 +18,8 @@
  * the engine's method and posts the reply.
  */
 
+export type { Arguments, Method, Result } from "../base/methods.js";
 export type { Lease } from "./lease.js";
 export { POOL_LIMITS, type PoolLimits } from "./limits.js";
 export { WorkerPool } from "./pool.js";
-export type { Arguments, Method, Result } from "./protocol.js";
 export { type EngineContext, serveEngines } from "./serve-engines.js";

@@ -1,9 +1,9 @@
+import type { Method } from "../base/methods.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Cancel, Clock, Logger, Timers } from "../runtime/index.js";
 import { type Lease, PoolLease } from "./lease.js";
 import { POOL_LIMITS, type PoolLimits } from "./limits.js";
 import { type PendingCall, PoolThread } from "./pool-thread.js";
-import type { Method } from "./protocol.js";
 
 export interface WorkerPoolDeps<Settings> {
   /** Locates the script that calls `serveEngines`. Not called before the first worker starts. */

@@ -2,26 +2,6 @@ import type { MessagePort } from "node:worker_threads";
 import type { PoolLimits } from "./limits.js";
 import type { SerializedError } from "./thread-calls.js";
 
-type AnyFunction = (...args: never[]) => unknown;
-
-/** The names of an engine's public methods. */
-export type Method<Engine> = {
-  [Name in keyof Engine]: Engine[Name] extends AnyFunction ? Name : never;
-}[keyof Engine] &
-  string;
-
-export type Arguments<Engine, Name extends keyof Engine> = Engine[Name] extends (
-  ...args: infer Given
-) => unknown
-  ? Given
-  : never;
-
-export type Result<Engine, Name extends keyof Engine> = Engine[Name] extends (
-  ...args: never[]
-) => infer Returned
-  ? Awaited<Returned>
-  : never;
-
 /** The id of a call that gets no reply. */
 export const ONE_WAY = 0;
 

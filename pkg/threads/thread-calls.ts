@@ -1,5 +1,6 @@
 import type { Transferable } from "node:worker_threads";
 import { type Deferred, deferred } from "../base/index.js";
+import type { Arguments, Method, Result } from "../base/methods.js";
 import {
   type ErrorData,
   fromErrorData,
@@ -37,11 +38,11 @@ export interface CallPort {
 }
 
 /** A handler's return value, with an action that runs right after the reply has been sent. */
-export class ReplyWithFollowUp {
-  readonly value: unknown;
+export class ReplyWithFollowUp<Value> {
+  readonly value: Value;
   readonly followUp: () => void;
 
-  constructor(value: unknown, followUp: () => void) {
+  constructor(value: Value, followUp: () => void) {
     this.value = value;
     this.followUp = followUp;
   }
@@ -75,12 +76,29 @@ export function sendProgress(port: CallPort): void {
 }
 
 /** Proxies every call that arrives on `port` to another thread, and relays the replies. */
-export function relayCalls(port: CallPort, to: CallClient): void {
+export function relayCalls<Api>(port: CallPort, to: Remote<Api>): void {
   port.on("message", (call: Call) => {
     const { method } = call;
-    const forward = (...args: readonly unknown[]) => to.call(method, args);
+    const forward = (...args: readonly unknown[]) => (to as CallClient).call(method, args);
     void dispatch(port, { [method]: forward }, call);
   });
+}
+
+type Replied<Returned> = Returned extends ReplyWithFollowUp<infer Value> ? Value : Returned;
+
+/** A `CallClient` whose calls the compiler checks against `Api`, the type of the handlers. */
+export interface Remote<Api> extends Omit<CallClient, "call" | "tell"> {
+  call<Name extends Method<Api>>(
+    method: Name,
+    args: Arguments<Api, Name>,
+    transfer?: Transferable[],
+  ): Promise<Replied<Result<Api, Name>>>;
+  tell<Name extends Method<Api>>(method: Name, args: Arguments<Api, Name>): void;
+}
+
+/** Connects to the handlers that `serveCalls` serves at the other end of `port`. */
+export function connectCalls<Api>(port: CallPort): Remote<Api> {
+  return new CallClient(port);
 }
 
 /** RPC client for another thread. Every call settles, at the latest when that thread exits. */

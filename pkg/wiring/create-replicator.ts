@@ -112,8 +112,7 @@ export function createReplicatorOn(
     ...options.limits,
   };
   checkLimits(limits);
-  const hasOwnCommands = storage instanceof DefinedStateMachine;
-  if (!hasOwnCommands) warnOfSnapshotSettings(config, options.logger);
+  if (kindOf(storage) !== "defined") warnOfSnapshotSettings(config, options.logger);
   const { clock, timers, random } = system;
   const deps: ReplicatorDeps = {
     stateMachine,
@@ -126,7 +125,7 @@ export function createReplicatorOn(
     writePolicy: toWritePolicy(config),
     abandonStateMachine: checked && ((idleMs) => checked.abandon(idleMs)),
     open: openAfterIdentity(system, config, stateMachine, kindOf(storage), (identity) =>
-      openOn(system, config, stateMachine, { ...options, hasOwnCommands }, limits, identity),
+      openOn(system, config, stateMachine, options, limits, identity),
     ),
   };
   if (config.mode === "standalone") return new StandaloneReplicator(deps);
@@ -251,7 +250,7 @@ async function openOn(
   system: NodeSystem,
   config: Config,
   stateMachine: StateMachine & Partial<WriterPortSource>,
-  options: CreateReplicatorOptions & { readonly hasOwnCommands: boolean },
+  options: CreateReplicatorOptions,
   limits: ReplicationLimits,
   identity: StoredIdentity,
 ): Promise<OpenChannel> {
@@ -260,7 +259,7 @@ async function openOn(
     config.mode === "ha_standby"
       ? toHaSetup(config, identity)
       : toNodeSetup(config, identity, stateMachine.regions?.resolves);
-  const setup = { ...ofMode, hasOwnCommands: options.hasOwnCommands };
+  const setup = { ...ofMode, hasOwnCommands: stateMachine.commandRules === "none" };
   // An application-supplied network object cannot be passed to another thread.
   const needsThisThread = options.network !== undefined && config.mode !== "standalone";
   if (config.cluster.isReplicationApart && !needsThisThread) {

@@ -50,7 +50,7 @@ export class ApplyWatchdog extends ForwardingStateMachine {
     return this.#stall;
   }
 
-  applyBatch(entries: readonly Entry[]): Awaitable<readonly ApplyResult[]> {
+  override applyBatch(entries: readonly Entry[]): Awaitable<readonly ApplyResult[]> {
     return this.#watch(this.inner.applyBatch(entries, this.#onProgress), {
       description: `applyBatch() of ${describeRange(entries)}`,
       index: entries[0]?.index,

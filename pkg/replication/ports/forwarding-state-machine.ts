@@ -1,19 +1,77 @@
 import type { Awaitable, Position } from "../../base/index.js";
 import type { ComparableContent } from "./content.js";
-import type { Entry } from "./entry.js";
-import type { FormatInfo } from "./format-level.js";
 import type { RegionLog } from "./regions.js";
-import type { ApplyResult, Digest, SnapshotReader, StateMachine } from "./state-machine.js";
+import {
+  OPTIONAL_METHODS,
+  type SnapshotReader,
+  type StateMachine,
+  type StateMachineMethod,
+} from "./state-machine.js";
+
+/** Every method of `StateMachine`, including the optional ones. */
+export type StateMachineMethods = Required<Pick<StateMachine, StateMachineMethod>>;
+
+const DEFAULT_RESULTS: Readonly<Record<StateMachineMethod, unknown>> = {
+  applyBatch: undefined,
+  getWALPosition: undefined,
+  durablePosition: undefined,
+  flush: undefined,
+  digest: undefined,
+  snapshot: undefined,
+  restore: undefined,
+  close: undefined,
+  ...OPTIONAL_METHODS,
+};
+
+/** Calls a method. An optional method that the state machine lacks returns its default result. */
+export function callMethod(
+  machine: StateMachine,
+  method: StateMachineMethod,
+  args: readonly unknown[],
+): unknown {
+  const implementation = machine[method];
+  if (implementation) return Reflect.apply(implementation, machine, args);
+  if (method in OPTIONAL_METHODS) return DEFAULT_RESULTS[method];
+  throw new TypeError(`${method} is not a function`);
+}
+
+/**
+ * Adds each `StateMachine` method that `target` does not define, as a call of `forward`. All
+ * decorators and proxies are built with it, so none of them can omit a method.
+ * @param target - an object, or the prototype of a class
+ */
+export function forwardMethods<Target extends object>(
+  target: Target,
+  forward: (method: StateMachineMethod, args: readonly unknown[], self: Target) => unknown,
+): Target & Omit<StateMachineMethods, keyof Target> {
+  for (const method of Object.keys(DEFAULT_RESULTS) as StateMachineMethod[]) {
+    if (method in target) continue;
+    Reflect.set(target, method, function (this: Target, ...args: unknown[]): unknown {
+      return forward(method, args, this);
+    });
+  }
+  return target as Target & StateMachineMethods;
+}
+
+export interface ForwardingStateMachine extends StateMachine {}
 
 /**
  * Base class for state machine decorators. It forwards calls to the wrapped state machine through
  * `invoke`, which subclasses implement. Optional properties that the wrapped one lacks stay
  * undefined, because replication enables features according to their presence.
  */
-export abstract class ForwardingStateMachine implements StateMachine {
+// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: forwardMethods defines the methods
+export abstract class ForwardingStateMachine {
+  static {
+    forwardMethods(ForwardingStateMachine.prototype, (method, args, self) =>
+      self.invoke(method, () => callMethod(self.inner, method, args)),
+    );
+  }
+
   readonly applyAheadMax: number;
   readonly content: ComparableContent | undefined;
   readonly regions: RegionLog | undefined;
+  readonly commandRules: StateMachine["commandRules"];
   protected readonly inner: StateMachine;
 
   constructor(inner: StateMachine) {
@@ -21,41 +79,13 @@ export abstract class ForwardingStateMachine implements StateMachine {
     this.applyAheadMax = inner.applyAheadMax ?? 1;
     this.content = inner.content;
     this.regions = inner.regions;
+    this.commandRules = inner.commandRules;
   }
 
-  protected abstract invoke<T>(method: keyof StateMachine, call: () => Awaitable<T>): Awaitable<T>;
-
-  abstract applyBatch(
-    entries: readonly Entry[],
-    reportProgress?: () => void,
-  ): Awaitable<readonly ApplyResult[]>;
+  protected abstract invoke<T>(method: StateMachineMethod, call: () => Awaitable<T>): Awaitable<T>;
 
   get lost(): string | undefined {
     return this.inner.lost;
-  }
-
-  format(): Awaitable<FormatInfo | undefined> {
-    return this.invoke("format", () => this.inner.format?.());
-  }
-
-  getWALPosition(): Awaitable<Position> {
-    return this.invoke("getWALPosition", () => this.inner.getWALPosition());
-  }
-
-  durablePosition(): Awaitable<Position> {
-    return this.invoke("durablePosition", () => this.inner.durablePosition());
-  }
-
-  flush(): Awaitable<Position> {
-    return this.invoke("flush", () => this.inner.flush());
-  }
-
-  reusableBytes(): Awaitable<number> {
-    return this.invoke("reusableBytes", () => this.inner.reusableBytes?.() ?? 0);
-  }
-
-  digest(): Awaitable<Digest> {
-    return this.invoke("digest", () => this.inner.digest());
   }
 
   async snapshot(): Promise<SnapshotReader> {
@@ -64,9 +94,5 @@ export abstract class ForwardingStateMachine implements StateMachine {
 
   async restore(chunks: AsyncIterable<Uint8Array>, expected?: Position): Promise<Position> {
     return this.invoke("restore", () => this.inner.restore(chunks, expected));
-  }
-
-  close(): Awaitable<void> {
-    return this.invoke("close", () => this.inner.close());
   }
 }

@@ -1,4 +1,5 @@
 import type { Awaitable, JsonValue, LogIndex, Position } from "../../base/index.js";
+import type { Method, Result } from "../../base/methods.js";
 import type { ErrorCode } from "../errors.js";
 import type { ComparableContent } from "./content.js";
 import type { Entry } from "./entry.js";
@@ -59,6 +60,12 @@ export interface StateMachine {
    */
   readonly applyAheadMax?: number;
   /**
+   * How replication interprets commands. `graph`, the default, loads the rules of the built-in
+   * stores: locks, deletes on a full disk, and version checks of replayed writes. With `none`,
+   * commands are opaque and no database code is loaded.
+   */
+  readonly commandRules?: "graph" | "none" | undefined;
+  /**
    * Record-level access for comparing and repairing replicas. If undefined, replicas are compared
    * only by their shard checksums (`digest`).
    */
@@ -114,6 +121,22 @@ export interface StateMachine {
   /** Closes the state machine. Idempotent. */
   close(): Awaitable<void>;
 }
+
+export type StateMachineMethod = Method<Required<StateMachine>>;
+
+/**
+ * The result of each optional method for a state machine that lacks it. Decorators and proxies have
+ * every method, so a caller tests the result, not the presence of the method.
+ */
+export const OPTIONAL_METHODS: {
+  readonly [Name in Exclude<StateMachineMethod, Method<StateMachine>>]: Result<
+    Required<StateMachine>,
+    Name
+  >;
+} = {
+  format: undefined,
+  reusableBytes: 0,
+};
 
 export class StateMachineError extends Error {
   override readonly name = "StateMachineError";

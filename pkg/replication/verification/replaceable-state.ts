@@ -1,16 +1,17 @@
 import type { Awaitable, Position } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
+import { ForwardingStateMachine } from "../ports/forwarding-state-machine.js";
 import {
   type ApplyResult,
   type ComparableContent,
   type Digest,
   type Entry,
   type FormatInfo,
-  type RegionLog,
   type SnapshotReader,
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
+import { OPTIONAL_METHODS, type StateMachineMethod } from "../ports/state-machine.js";
 import type { SetAside } from "../set-aside/index.js";
 
 interface Lost {
@@ -29,22 +30,17 @@ interface Lost {
  * After an apply fails on corrupt data, the node keeps replicating its log, skips all applies and
  * refuses reads, until replica verification installs a snapshot.
  */
-export class ReplaceableState implements Required<StateMachine> {
-  readonly applyAheadMax: number;
-  readonly content: ComparableContent | undefined;
-  readonly regions: RegionLog | undefined;
-  readonly #inner: StateMachine;
+export class ReplaceableState extends ForwardingStateMachine {
+  override readonly content: ComparableContent | undefined;
   readonly #logger: Logger;
   readonly #setAside: SetAside;
   #lost: Lost | undefined;
   #format: FormatInfo | undefined;
 
   private constructor(inner: StateMachine, logger: Logger, setAside: SetAside) {
+    super(inner);
     this.#setAside = setAside;
-    this.#inner = inner;
     this.#logger = logger;
-    this.applyAheadMax = inner.applyAheadMax ?? 1;
-    this.regions = inner.regions;
     this.content = inner.content && this.#guarded(inner.content);
   }
 
@@ -67,7 +63,7 @@ export class ReplaceableState implements Required<StateMachine> {
     return state;
   }
 
-  get lost(): string | undefined {
+  override get lost(): string | undefined {
     return this.#lost?.reason;
   }
 
@@ -75,15 +71,18 @@ export class ReplaceableState implements Required<StateMachine> {
    * Returns the state machine's current and newest supported format level (the version of the rules
    * by which entries are applied), or the last known values while its data is lost.
    */
-  async format(): Promise<FormatInfo | undefined> {
-    if (this.#lost === undefined) this.#format = await this.#inner.format?.();
+  override async format(): Promise<FormatInfo | undefined> {
+    if (this.#lost === undefined) this.#format = await this.inner.format?.();
     return this.#format;
   }
 
-  async applyBatch(entries: readonly Entry[]): Promise<readonly ApplyResult[]> {
+  override async applyBatch(
+    entries: readonly Entry[],
+    reportProgress?: () => void,
+  ): Promise<readonly ApplyResult[]> {
     if (this.#lost === undefined) {
       try {
-        return await this.#inner.applyBatch(entries);
+        return await this.inner.applyBatch(entries, reportProgress);
       } catch (error) {
         // Pipelined batches behind the failed one fail too. Only the first error is handled.
         if (this.#lost === undefined) await this.#onError(error, entries[0] as Entry);
@@ -94,7 +93,7 @@ export class ReplaceableState implements Required<StateMachine> {
 
   async #onError(error: unknown, { index, term }: Entry): Promise<void> {
     if (!isCorruption(error)) throw error;
-    const durable = await this.#inner.durablePosition();
+    const durable = await this.inner.durablePosition();
     this.#markLost(error.message, { index, term }, durable);
   }
 
@@ -115,40 +114,44 @@ export class ReplaceableState implements Required<StateMachine> {
       .map(({ index }) => ({ index, replayed: false, ok: false, ...SKIPPED }));
   }
 
-  getWALPosition() {
-    return this.#lost?.position ?? this.#inner.getWALPosition();
+  override getWALPosition() {
+    return this.#lost?.position ?? this.inner.getWALPosition();
   }
 
-  durablePosition() {
-    return this.#lost?.durable ?? this.#inner.durablePosition();
+  override durablePosition() {
+    return this.#lost?.durable ?? this.inner.durablePosition();
   }
 
-  flush() {
-    return this.#lost?.durable ?? this.#inner.flush();
+  override flush() {
+    return this.#lost?.durable ?? this.inner.flush();
   }
 
-  reusableBytes(): Awaitable<number> {
-    return this.#lost === undefined ? (this.#inner.reusableBytes?.() ?? 0) : 0;
+  /** While the data is lost, optional methods return their default results. */
+  protected invoke<T>(method: StateMachineMethod, call: () => Awaitable<T>): Awaitable<T> {
+    return this.#lost === undefined ? call() : Reflect.get(OPTIONAL_METHODS, method);
   }
 
-  digest(): Digest | PromiseLike<Digest> {
-    if (this.#lost === undefined) return this.#inner.digest();
+  override digest(): Digest | PromiseLike<Digest> {
+    if (this.#lost === undefined) return this.inner.digest();
     return { position: this.#lost.position, shards: [] };
   }
 
-  async snapshot(): Promise<SnapshotReader> {
+  override async snapshot(): Promise<SnapshotReader> {
     this.#assertNotLost();
-    return this.#inner.snapshot();
+    return this.inner.snapshot();
   }
 
   /**
    * If a snapshot restores to a position other than the one its sender declared, entries would be
    * applied twice or skipped. The old state is already gone, so the data is marked as lost.
    */
-  async restore(chunks: AsyncIterable<Uint8Array>, expected?: Position): Promise<Position> {
+  override async restore(
+    chunks: AsyncIterable<Uint8Array>,
+    expected?: Position,
+  ): Promise<Position> {
     // A lost state is also replaced by the snapshot of an ordinary catch-up.
     if (this.#lost !== undefined) await this.#setAside.keepState(true);
-    const position = await this.#inner.restore(chunks, expected);
+    const position = await this.inner.restore(chunks, expected);
     this.#setAside.onRestored();
     if (expected === undefined || position.index === expected.index) {
       this.#lost = undefined;
@@ -159,9 +162,9 @@ export class ReplaceableState implements Required<StateMachine> {
     return expected;
   }
 
-  async close(): Promise<void> {
+  override async close(): Promise<void> {
     try {
-      await this.#inner.close();
+      await this.inner.close();
     } catch (error) {
       if (this.#lost === undefined) throw error;
     }

@@ -1,5 +1,7 @@
 import type { Awaitable, LogIndex, Position } from "../../base/index.js";
-import type { ComparableContent, Digest, Entry, RegionLog } from "../../replication/ports/index.js";
+import { callMethod, forwardMethods } from "../../replication/ports/forwarding-state-machine.js";
+import type { ComparableContent, Digest, RegionLog } from "../../replication/ports/index.js";
+import type { StateMachineMethod } from "../../replication/ports/state-machine.js";
 import type { FileLock } from "../../runtime/index.js";
 import { OfflineWrites, toOperationResult } from "../apply/offline-writes.js";
 import type { CachedRequest, Counts, Prepared, StateRules } from "../apply/state-engine.js";
@@ -23,9 +25,16 @@ export type SingleThreadOptions<
   Reader extends SqliteReader,
 > = Omit<MachineOptions<Rules, Reader>, "lock">;
 
+export interface SingleThreadStorage<Rules, Reader>
+  extends Pick<
+    SqliteMachine<Rules, Reader>,
+    StateMachineMethod & keyof SqliteMachine<never, never>
+  > {}
+
 /**
  * Graph storage that runs entirely in the calling thread, for simulation, tests and small machines.
  */
+// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: forwardMethods defines the methods
 export class SingleThreadStorage<
     Rules extends GraphCommandRules = GraphCommandRules,
     Reader extends SqliteReader = SqliteReader,
@@ -33,6 +42,12 @@ export class SingleThreadStorage<
   extends OfflineWrites
   implements SqliteStorage
 {
+  static {
+    forwardMethods(SingleThreadStorage.prototype, (method, args, self) =>
+      callMethod(self.#machine, method, args),
+    );
+  }
+
   readonly path: string;
   readonly content: ComparableContent;
   readonly regions: RegionLog | undefined;
@@ -46,49 +61,13 @@ export class SingleThreadStorage<
     this.regions = this.#machine.regions;
   }
 
-  applyBatch(entries: readonly Entry[]) {
-    return this.#machine.applyBatch(entries);
-  }
-
-  getWALPosition(): Position {
-    return this.#machine.getWALPosition();
-  }
-
-  format() {
-    return this.#machine.format();
-  }
-
-  durablePosition(): Position {
-    return this.#machine.durablePosition();
-  }
-
-  flush(): Promise<Position> {
-    return this.#machine.flush();
-  }
-
-  reusableBytes(): number {
-    return this.#machine.reusableBytes();
-  }
-
   setWALPosition(position: Position): void {
     this.#machine.setWALPosition(position);
-  }
-
-  digest(): Digest {
-    return this.#machine.digest();
   }
 
   async recomputeDigest(read?: Int32Array): Promise<Digest> {
     const { reader, position } = this.#machine.latest();
     return { position, shards: reader.recomputeShards(read) };
-  }
-
-  snapshot() {
-    return this.#machine.snapshot();
-  }
-
-  restore(chunks: AsyncIterable<Uint8Array>): Promise<Position> {
-    return this.#machine.restore(chunks);
   }
 
   async getNode(id: string, atLeast: Position) {
@@ -145,10 +124,6 @@ export class SingleThreadStorage<
 
   changes(after: LogIndex | Position, limit: number): Promise<readonly Change[]> {
     return this.#machine.readChanges(after, limit);
-  }
-
-  close(): Promise<void> {
-    return this.#machine.close();
   }
 
   protected get rules(): Rules {

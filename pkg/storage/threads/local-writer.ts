@@ -2,7 +2,9 @@ import { rmSync } from "node:fs";
 import { type Awaitable, invariant, type Position } from "../../base/index.js";
 import type {
   ComparableContent,
+  ContentQuery,
   ContentRecord,
+  ContentResults,
   Digest,
   Entry,
   SnapshotReader,
@@ -10,10 +12,11 @@ import type {
 } from "../../replication/ports/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemTimers } from "../../runtime/node/index.js";
-import type { CallClient } from "../../threads/thread-calls.js";
+import type { Remote } from "../../threads/thread-calls.js";
 import { toOperationResult } from "../apply/offline-writes.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import { RegionalRules } from "../crdt/apply/regional-rules.js";
+import type { ConflictNotifications } from "../crdt/conflicts/notifications.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import { ignoreCorruption } from "../integrity/corruption.js";
@@ -28,6 +31,7 @@ import {
   snapshotPath,
 } from "../sqlite/snapshot-file.js";
 import { openWriter, type SqliteWriter } from "../sqlite/sqlite-writer.js";
+import type { ReaderCalls } from "./reader-worker.js";
 import { threadModel } from "./thread-models.js";
 import type { StoreSettings } from "./worker-messages.js";
 
@@ -44,11 +48,13 @@ export interface StorageWriter {
   open(): Awaitable<void>;
   commit(): Awaitable<Position>;
   write(command: DecodedCommand): Awaitable<OperationResult>;
-  conflictNews(after: number): Awaitable<unknown>;
+  conflictNews(after: number): Awaitable<ConflictNotifications>;
   findRequest(requestId: string): Awaitable<CachedRequest | undefined>;
   setPosition(position: Position): Awaitable<void>;
   close(): Awaitable<void>;
 }
+
+export type OwnerCalls = { suspend(): Promise<void>; resume(position: Position): void };
 
 export interface WriterDeps {
   readonly settings: StoreSettings;
@@ -56,9 +62,9 @@ export interface WriterDeps {
    * The thread that opened the storage. It closes all other connections while a snapshot is
    * installed.
    */
-  readonly owner: CallClient;
+  readonly owner: Remote<OwnerCalls>;
   /** The maintenance thread, which runs snapshots, scrubs and checkpoints. */
-  readonly maintenance: CallClient;
+  readonly maintenance: Remote<ReaderCalls>;
   readonly logger: Logger;
 }
 
@@ -85,9 +91,10 @@ export class BackgroundReader {
     return {
       fix: async () => {
         await this.#commit();
-        return maintenance.call<Position>("fix", []);
+        return maintenance.call("fix", []);
       },
-      inspect: (query) => maintenance.call("inspect", [query]),
+      inspect: <Kind extends keyof ContentResults>(query: ContentQuery & { kind: Kind }) =>
+        maintenance.call("inspect", [query]) as Promise<ContentResults[Kind]>,
       release: () => maintenance.call("unfix", []),
       check: async () => {
         await this.#commit();
@@ -100,7 +107,7 @@ export class BackgroundReader {
     await this.#commit();
     this.#snapshots += 1;
     const file = snapshotPath(this.#deps.settings.path, this.#snapshots);
-    return openSnapshot(file, await this.#deps.maintenance.call<Position>("copy", [file]));
+    return openSnapshot(file, await this.#deps.maintenance.call("copy", [file]));
   }
 }
 
@@ -202,7 +209,7 @@ export class LocalWriter implements StorageWriter {
   #requestCheckpoint(): void {
     const { maintenance, logger } = this.#deps;
     this.#checkpointing ??= maintenance
-      .call<void>("checkpoint", [])
+      .call("checkpoint", [])
       .catch((error: unknown) => {
         logger.log("warn", "checkpoint_failed", "[storage] A checkpoint failed", {
           reason: String(error),

@@ -83,7 +83,7 @@ function writerIn(thread: string) {
     write: async () => {
       throw new Error("not in these tests");
     },
-    conflictNews: () => undefined,
+    conflictNews: () => expect.unreachable(),
     findRequest: () => undefined,
     setPosition: () => {},
     close: () => {},

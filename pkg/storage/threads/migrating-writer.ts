@@ -1,4 +1,5 @@
 import { type Awaitable, type Deferred, deferred, type Position } from "../../base/index.js";
+import { callMethod, forwardMethods } from "../../replication/ports/forwarding-state-machine.js";
 import {
   type ApplyResult,
   type Entry,
@@ -9,6 +10,7 @@ import type { Cancel, Timers } from "../../runtime/index.js";
 import { APPLY_AHEAD_MAX } from "../../state-machine/state-machine-port.js";
 import type { Slices } from "../apply/slices.js";
 import type { CachedRequest } from "../apply/state-engine.js";
+import type { ConflictNotifications } from "../crdt/conflicts/notifications.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import type { BackgroundReader, StorageWriter } from "./local-writer.js";
@@ -102,7 +104,7 @@ export class MigratingWriter implements StorageWriter {
     return this.#run((writer) => writer.write(command));
   }
 
-  conflictNews(after: number): Awaitable<unknown> {
+  conflictNews(after: number): Awaitable<ConflictNotifications> {
     return this.#run((writer) => writer.conflictNews(after));
   }
 
@@ -122,11 +124,9 @@ export class MigratingWriter implements StorageWriter {
 
   #toMachine(): StateMachine {
     const reader = this.#factory.reader(() => this.commit());
-    const run = <T>(call: (machine: StateMachine) => Awaitable<T>) =>
-      this.#run((writer) => call(writer.machine));
     const runLong = <T>(call: (machine: StateMachine) => Awaitable<T>) =>
       this.#runLong((writer) => call(writer.machine));
-    return {
+    const overrides = {
       applyAheadMax: APPLY_AHEAD_MAX,
       content: {
         ...reader.content,
@@ -135,16 +135,12 @@ export class MigratingWriter implements StorageWriter {
         mend: (found) => runLong(async ({ content }) => (await content?.mend?.(found)) ?? []),
       },
       applyBatch: (entries) => this.#applySoon(entries),
-      getWALPosition: () => run((machine) => machine.getWALPosition()),
-      format: () => run((machine) => machine.format?.()),
-      durablePosition: () => run((machine) => machine.durablePosition()),
-      flush: () => run((machine) => machine.flush()),
-      reusableBytes: () => run((machine) => machine.reusableBytes?.() ?? 0),
-      digest: () => run((machine) => machine.digest()),
       snapshot: () => reader.snapshot(),
       restore: (chunks) => runLong((machine) => machine.restore(chunks)),
-      close: () => run((machine) => machine.close()),
-    };
+    } satisfies Partial<StateMachine>;
+    return forwardMethods(overrides, (method, args) =>
+      this.#run(({ machine }) => callMethod(machine, method, args)),
+    );
   }
 
   /**

@@ -58,7 +58,7 @@ const handlers = {
   endedConflicts: (after: string, limit: number) => regionReader().endedConflicts(after, limit),
   recompute: (read?: Int32Array) =>
     opened().transaction(() => ({
-      position: readState(opened())?.position,
+      position: readState(opened())?.position as Position,
       shards: reader().recomputeShards(read),
     }))(),
   copy: async (target: string): Promise<Position> => {
@@ -84,5 +84,7 @@ const handlers = {
     connection = undefined;
   },
 };
+
+export type ReaderCalls = typeof handlers;
 
 for (const port of ports) serveCalls(port, handlers);

@@ -1,11 +1,19 @@
 import { type MessagePort, parentPort } from "node:worker_threads";
-import type { Position } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { serveStateMachine } from "../../state-machine/state-machine-port.js";
-import { CallClient, type Handlers, serveCalls } from "../../threads/thread-calls.js";
-import type { DecodedCommand } from "../graph/commands.js";
+import { connectCalls, serveCalls } from "../../threads/thread-calls.js";
 import type { StorageWriter, WriterDeps } from "./local-writer.js";
 import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
+
+/** A dedicated writer thread serves `detach`, and a shared one serves `lodge`. */
+interface PlacementCalls {
+  detach(): Promise<void>;
+  lodge(setup: unknown, port: MessagePort): void;
+}
+
+export interface WriterCalls extends Omit<StorageWriter, "machine">, PlacementCalls {
+  connect(port: MessagePort): void;
+}
 
 /** Forwards log lines to the parent thread. */
 const logger: Logger = {
@@ -15,7 +23,7 @@ const logger: Logger = {
 };
 
 export function toWriterDeps({ settings, owner, keeper }: WriterWorkerData): WriterDeps {
-  return { settings, owner: new CallClient(owner), maintenance: new CallClient(keeper), logger };
+  return { settings, owner: connectCalls(owner), maintenance: connectCalls(keeper), logger };
 }
 
 /**
@@ -26,17 +34,17 @@ export function toWriterDeps({ settings, owner, keeper }: WriterWorkerData): Wri
 export function serveWriter(
   control: MessagePort,
   writer: StorageWriter,
-  extraHandlers: Handlers,
+  extraHandlers: Partial<PlacementCalls>,
 ): void {
   serveCalls(control, {
     open: () => writer.open(),
-    connect: (port: MessagePort) => serveStateMachine(port, writer.machine),
+    connect: (port) => serveStateMachine(port, writer.machine),
     commit: () => writer.commit(),
-    write: (command: DecodedCommand) => writer.write(command),
-    conflictNews: (after: number) => writer.conflictNews(after),
-    findRequest: (requestId: string) => writer.findRequest(requestId),
-    setPosition: (position: Position) => writer.setPosition(position),
+    write: (command) => writer.write(command),
+    conflictNews: (after) => writer.conflictNews(after),
+    findRequest: (requestId) => writer.findRequest(requestId),
+    setPosition: (position) => writer.setPosition(position),
     close: () => writer.close(),
     ...extraHandlers,
-  });
+  } satisfies Omit<WriterCalls, keyof PlacementCalls>);
 }

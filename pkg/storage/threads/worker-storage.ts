@@ -8,11 +8,16 @@ import {
   NO_POSITION,
   type Position,
 } from "../../base/index.js";
+import type { Arguments, Method } from "../../base/methods.js";
 import { ReplicationError } from "../../replication/errors.js";
+import {
+  callMethod,
+  forwardMethods,
+  type StateMachineMethods,
+} from "../../replication/ports/forwarding-state-machine.js";
 import {
   type ComparableContent,
   type Digest,
-  type Entry,
   type StateMachine,
   StateMachineError,
 } from "../../replication/ports/index.js";
@@ -30,7 +35,7 @@ import {
   connectStateMachine,
   type WriterPortSource,
 } from "../../state-machine/state-machine-port.js";
-import { CallClient, serveCalls } from "../../threads/thread-calls.js";
+import { connectCalls, type Remote, serveCalls } from "../../threads/thread-calls.js";
 import { OfflineWrites } from "../apply/offline-writes.js";
 import type { CachedRequest } from "../apply/state-engine.js";
 import type { DecodedCommand } from "../graph/commands.js";
@@ -47,6 +52,9 @@ import { checkApplied, toLaggingError } from "../graph/queries.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";
 import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
 import type { SqliteStorage } from "../sqlite/sqlite-storage.js";
+import type { OwnerCalls } from "./local-writer.js";
+import type { ReaderCalls } from "./reader-worker.js";
+import type { WriterCalls } from "./serve-writer.js";
 import { threadModel } from "./thread-models.js";
 import type {
   ReaderWorkerData,
@@ -83,21 +91,30 @@ export interface WorkerStorageOptions {
   readonly onFailure: ((error: Error) => void) | undefined;
 }
 
+export interface WorkerStorage extends StateMachineMethods {}
+
 /**
  * SQLite storage with three worker threads: the writer, a maintenance thread for snapshots and
  * checkpoints, and a lazily started one for scans. Point reads run in the calling thread on a
  * read-only connection.
  */
+// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: forwardMethods defines the methods
 export class WorkerStorage extends OfflineWrites implements SqliteStorage, WriterPortSource {
+  static {
+    forwardMethods(WorkerStorage.prototype, async (method, args, self) =>
+      callMethod(self.live(), method, args),
+    );
+  }
+
   readonly path: string;
   readonly applyAheadMax = APPLY_AHEAD_MAX;
   readonly #options: WorkerStorageOptions;
   readonly #workers: Worker[];
-  readonly #control: CallClient;
-  readonly #maintenance: CallClient;
+  readonly #control: Remote<WriterCalls>;
+  readonly #maintenance: Remote<ReaderCalls>;
   readonly #ownerPort: MessagePort;
   readonly #machine: StateMachine;
-  #scans: CallClient | undefined;
+  #scans: Remote<ReaderCalls> | undefined;
   #readConnection: Connection | undefined;
   #reader: SqliteReader | undefined;
   #committed: Position = NO_POSITION;
@@ -141,8 +158,8 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
         ports: [maintenance.port2, snapshots.port2],
       } satisfies ReaderWorkerData),
     ];
-    this.#control = new CallClient(control.port1);
-    this.#maintenance = new CallClient(maintenance.port1);
+    this.#control = connectCalls(control.port1);
+    this.#maintenance = connectCalls(maintenance.port1);
     this.#ownerPort = owner.port1;
     serveCalls(owner.port1, {
       suspend: () => this.#suspend(),
@@ -151,7 +168,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
         this.#suspension?.resolve();
         this.#suspension = undefined;
       },
-    });
+    } satisfies OwnerCalls);
     this.#machine = connectStateMachine(this.writerPort(), APPLY_AHEAD_MAX);
   }
 
@@ -194,48 +211,12 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
     return port2;
   }
 
-  applyBatch(entries: readonly Entry[]) {
-    return this.live().applyBatch(entries);
-  }
-
-  getWALPosition() {
-    return this.live().getWALPosition();
-  }
-
-  async format() {
-    return this.live().format?.();
-  }
-
   findRequest(requestId: string): Promise<CachedRequest | undefined> {
     return this.callWriter("findRequest", requestId);
   }
 
-  durablePosition() {
-    return this.live().durablePosition();
-  }
-
-  flush() {
-    return this.live().flush();
-  }
-
-  async reusableBytes(): Promise<number> {
-    return this.live().reusableBytes?.() ?? 0;
-  }
-
-  digest() {
-    return this.live().digest();
-  }
-
   get content(): ComparableContent | undefined {
     return this.#machine.content;
-  }
-
-  async snapshot() {
-    return this.live().snapshot();
-  }
-
-  async restore(chunks: AsyncIterable<Uint8Array>) {
-    return this.live().restore(chunks);
   }
 
   async setWALPosition(position: Position): Promise<void> {
@@ -308,25 +289,31 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
   }
 
   /** Calls the writer thread, which responds between batches. */
-  protected async callWriter<T>(method: string, ...args: readonly unknown[]): Promise<T> {
+  protected async callWriter<Name extends Method<WriterCalls>>(
+    method: Name,
+    ...args: Arguments<WriterCalls, Name>
+  ) {
     this.live();
     return this.#control.call(method, args);
   }
 
   /** Commits all applied entries, then calls the scan thread. */
-  protected async scan<T>(method: string, ...args: readonly unknown[]): Promise<T> {
+  protected async scan<Name extends Method<ReaderCalls>>(
+    method: Name,
+    ...args: Arguments<ReaderCalls, Name>
+  ) {
     await this.#commit();
     return this.#scanner().call(method, args);
   }
 
-  #scanner(): CallClient {
+  #scanner(): Remote<ReaderCalls> {
     if (this.#scans === undefined) {
       this.live(); // Do not start a thread if the storage was closed meanwhile.
       const { port1, port2 } = new MessageChannel();
       this.#workers.push(
         this.#start("reader", { settings: this.#options.settings, ports: [port2] }),
       );
-      this.#scans = new CallClient(port1);
+      this.#scans = connectCalls(port1);
     }
     return this.#scans;
   }
@@ -367,7 +354,7 @@ export class WorkerStorage extends OfflineWrites implements SqliteStorage, Write
         await this.#suspension?.promise;
         this.#nextCommit = undefined;
         this.#dirty = false;
-        const committing = this.#control.call<Position>("commit", []);
+        const committing = this.#control.call("commit", []);
         this.#lastCommit = committing;
         const committed = await committing;
         this.#committed = committed;

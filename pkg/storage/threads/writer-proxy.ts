@@ -8,11 +8,13 @@ import {
   WIDE_THREAD_LIMITS,
 } from "../../runtime/node/index.js";
 import { APPLY_AHEAD_MAX, connectStateMachine } from "../../state-machine/state-machine-port.js";
-import { CallClient, relayCalls } from "../../threads/thread-calls.js";
+import { connectCalls, type Remote, relayCalls } from "../../threads/thread-calls.js";
 import type { CachedRequest } from "../apply/state-engine.js";
+import type { ConflictNotifications } from "../crdt/conflicts/notifications.js";
 import type { DecodedCommand } from "../graph/commands.js";
 import type { OperationResult } from "../graph/graph.js";
 import type { StorageWriter, WriterDeps } from "./local-writer.js";
+import type { WriterCalls } from "./serve-writer.js";
 import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
 
 /**
@@ -23,7 +25,7 @@ import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
 export class WorkerWriter implements StorageWriter {
   readonly machine: StateMachine;
   readonly #worker: Worker;
-  readonly #control: CallClient;
+  readonly #control: Remote<WriterCalls>;
   #isStopped = false;
 
   constructor({ settings, owner, maintenance, logger }: WriterDeps) {
@@ -33,7 +35,7 @@ export class WorkerWriter implements StorageWriter {
     ) as [MessageChannel, MessageChannel, MessageChannel, MessageChannel];
     relayCalls(toOwner.port1, owner);
     relayCalls(toMaintenance.port1, maintenance);
-    this.#control = new CallClient(control.port1);
+    this.#control = connectCalls(control.port1);
     const workerData: WriterWorkerData = {
       settings,
       control: control.port2,
@@ -67,7 +69,7 @@ export class WorkerWriter implements StorageWriter {
     return this.#control.call("write", [command]);
   }
 
-  conflictNews(after: number): Promise<unknown> {
+  conflictNews(after: number): Promise<ConflictNotifications> {
     return this.#control.call("conflictNews", [after]);
   }
 

@@ -5,10 +5,10 @@ import type {
   RestoredFrom,
   RunningArchiver,
 } from "../../backup/index.js";
-import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
 import { startThread, THREAD_LIMITS, threadProgram } from "../../runtime/node/index.js";
-import { CallClient, serveCalls } from "../../storage/index.js";
+import { type SnapshotCalls, snapshotHandlers } from "../../threads/remote-snapshots.js";
+import { connectCalls, type Remote, serveCalls } from "../../threads/thread-calls.js";
 import type { BackupSetup } from "./backup-setup.js";
 
 export interface ArchiverSetup {
@@ -22,6 +22,9 @@ export interface ArchiverWorkerData extends ArchiverSetup {
   /** Serves the `ArchiveSource` and the logger. */
   readonly source: MessagePort;
 }
+
+export type SourceCalls = Omit<ArchiveSource, "snapshot"> & SnapshotCalls & Pick<Logger, "log">;
+export type ArchiverCalls = { stop(): Promise<ArchiveProgress | undefined> };
 
 interface ThreadDeps {
   readonly logger: Logger;
@@ -38,7 +41,7 @@ export class ArchiverThread implements RunningArchiver {
   readonly #setup: ArchiverSetup;
   readonly #source: ArchiveSource;
   readonly #deps: ThreadDeps;
-  #thread: { readonly worker: Worker; readonly control: CallClient } | undefined;
+  #thread: { readonly worker: Worker; readonly control: Remote<ArchiverCalls> } | undefined;
   #restart: Cancel | undefined;
   #isClosed = false;
 
@@ -58,7 +61,7 @@ export class ArchiverThread implements RunningArchiver {
       name: "backup",
       resourceLimits: THREAD_LIMITS,
     });
-    const control = new CallClient({
+    const control = connectCalls<ArchiverCalls>({
       on: (event, listener) => worker.on(event === "close" ? "exit" : event, listener),
       postMessage: (message) => worker.postMessage(message),
       close: () => {},
@@ -82,7 +85,7 @@ export class ArchiverThread implements RunningArchiver {
 
   async stop(): Promise<void> {
     // The last report travels on another port than this reply, and could arrive after it.
-    const progress = await this.#thread?.control.call<ArchiveProgress | undefined>("stop", []);
+    const progress = await this.#thread?.control.call("stop", []);
     if (progress !== undefined) this.#source.report(progress);
   }
 
@@ -94,18 +97,6 @@ export class ArchiverThread implements RunningArchiver {
 }
 
 function serveSource(port: MessagePort, source: ArchiveSource, logger: Logger): void {
-  const snapshots = new Map<
-    number,
-    { reader: SnapshotReader; chunks: AsyncIterator<Uint8Array> }
-  >();
-  let lastId = 0;
-  let isClosed = false;
-  const closeSnapshot = async (id: number) => {
-    const open = snapshots.get(id);
-    snapshots.delete(id);
-    await open?.chunks.return?.();
-    await open?.reader.close();
-  };
   serveCalls(port, {
     status: () => source.status(),
     history: () => source.history(),
@@ -114,18 +105,6 @@ function serveSource(port: MessagePort, source: ArchiveSource, logger: Logger): 
     read: source.read.bind(source),
     report: source.report.bind(source),
     log: logger.log.bind(logger),
-    snapshot: async () => {
-      const reader = await source.snapshot();
-      const id = ++lastId;
-      snapshots.set(id, { reader, chunks: reader.chunks()[Symbol.asyncIterator]() });
-      if (isClosed) await closeSnapshot(id);
-      return { id, position: reader.position, sizeBytes: reader.sizeBytes };
-    },
-    snapshotChunk: async (id: number) => (await snapshots.get(id)?.chunks.next())?.value,
-    snapshotClose: closeSnapshot,
-  });
-  port.on("close", () => {
-    isClosed = true;
-    for (const id of [...snapshots.keys()]) closeSnapshot(id).catch(() => {});
-  });
+    ...snapshotHandlers(port, source),
+  } satisfies SourceCalls);
 }

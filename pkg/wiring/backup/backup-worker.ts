@@ -6,16 +6,17 @@ import {
   openStore,
   Repository,
 } from "../../backup/index.js";
-import { invariant, type Position } from "../../base/index.js";
+import { invariant } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../runtime/node/index.js";
-import { CallClient, serveCalls } from "../../storage/index.js";
-import type { ArchiverWorkerData } from "./archiver-thread.js";
+import { openRemoteSnapshot } from "../../threads/remote-snapshots.js";
+import { connectCalls, serveCalls } from "../../threads/thread-calls.js";
+import type { ArchiverCalls, ArchiverWorkerData, SourceCalls } from "./archiver-thread.js";
 
 /** Entry point of the thread that uploads the continuous backup. */
 invariant(parentPort !== null, "this file runs as a worker thread");
 const { backup, modifiedAt, restoredFrom, source: port } = workerData as ArchiverWorkerData;
-const node = new CallClient(port);
+const node = connectCalls<SourceCalls>(port);
 let lastProgress: ArchiveProgress | undefined;
 
 const source: ArchiveSource = {
@@ -28,15 +29,7 @@ const source: ArchiveSource = {
     lastProgress = progress;
     node.tell("report", [progress]);
   },
-  snapshot: async () => {
-    type Opened = { id: number; position: Position; sizeBytes: number };
-    const { id, ...info } = await node.call<Opened>("snapshot", []);
-    async function* chunks() {
-      const next = () => node.call<Uint8Array | undefined>("snapshotChunk", [id]);
-      for (let chunk = await next(); chunk !== undefined; chunk = await next()) yield chunk;
-    }
-    return { ...info, chunks, close: () => node.call("snapshotClose", [id]) };
-  },
+  snapshot: () => openRemoteSnapshot(node),
 };
 
 const logger: Logger = { log: (...line) => node.tell("log", line), child: () => logger };
@@ -58,4 +51,4 @@ serveCalls(parentPort, {
     await archiver.stop();
     return lastProgress;
   },
-});
+} satisfies ArchiverCalls);
