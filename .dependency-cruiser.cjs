@@ -73,7 +73,7 @@ module.exports = {
       "^pkg/threads/",
     ]),
     layer("transfer", "^pkg/transfer/", [base, runtime, values, "^pkg/csv/", ports, storage]),
-    layer("threads", "^pkg/threads/", [base, "^pkg/runtime/", replication, storage, txn]),
+    layer("threads", "^pkg/threads/", [base, "^pkg/runtime/", replication]),
     layer("txn", txn, [base, runtime, replication, storage]),
     layer("storage", "^pkg/storage/", [base, runtime, ports, values, fulltext, ...library], {
       except: ["^pkg/storage/(sqlite|threads)/"],
@@ -99,7 +99,7 @@ module.exports = {
       base,
       "^pkg/runtime/",
       replication,
-      storage,
+
       "^pkg/threads/",
     ]),
     layer("simulation", "^pkg/simulation/", [base, runtime, replication, "^pkg/transport/"]),

@@ -1,5 +1,6 @@
 import type { JsonValue, RequestId } from "../base/index.js";
 import type { CommandTypeCode } from "./command.js";
+import { asBuffer, envelopeHead, envelopeTail } from "./command-envelope.js";
 import type { Durability } from "./replicator.js";
 
 /**
@@ -42,9 +43,8 @@ export interface PackedPayloads {
 }
 
 /**
- * Encodes commands in their log and wire format: `{"Type":7,"Data":"<base64>","Timestamp":"<RFC
- * 3339>","RequestID":"<id>"}`. A command is encoded once, on the node that receives it, and the
- * same bytes go into every log and frame.
+ * Encodes commands into one buffer. A command is encoded once, on the node that receives it, and
+ * the same bytes go into every log and frame.
  */
 export class PayloadPacker {
   #buffer = Buffer.allocUnsafeSlow(64 * 1024);
@@ -73,12 +73,10 @@ export class PayloadPacker {
     const id = NEEDS_ESCAPE.test(requestId)
       ? requestId.replace(/["\\<>&]/g, (character) => ESCAPES[character] as string)
       : requestId;
-    const bytes = Buffer.isBuffer(data)
-      ? data
-      : Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+    const bytes = asBuffer(data);
     const start = this.#used;
-    const before = `{"Type":${type},"Data":"`;
-    const after = `","Timestamp":"${timestamp}","RequestID":"${id}"}`;
+    const before = `${envelopeHead(type)}"`;
+    const after = `"${envelopeTail(timestamp, `"${id}"`)}`;
     this.#reserve(before.length + Math.ceil(bytes.length / 3) * 4 + after.length);
     if (bytes.length <= CHUNK_BYTES) this.#write(`${before}${bytes.toString("base64")}${after}`);
     else {

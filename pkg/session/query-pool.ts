@@ -1,6 +1,7 @@
 import type { Clock, Logger, Timers } from "../runtime/index.js";
 import { threadProgram } from "../runtime/node/index.js";
 import { WorkerPool } from "../threads/index.js";
+import { TransactionError } from "../txn/errors.js";
 import type { LocalHost } from "./cypher/local-host.js";
 import { releaseBudgets, type SharedBudgets } from "./memory-budgets.js";
 import type { SqlHost } from "./sql/sql-host.js";
@@ -28,5 +29,6 @@ export function createQueryPool(
 ): QueryPool {
   const program = () => threadProgram("query-worker", import.meta.url);
   const onWorkerExit = (slot: number): void => releaseBudgets(settings.budgets, slot);
-  return new WorkerPool({ ...deps, program, settings, onWorkerExit });
+  const canceledError = (): Error => new TransactionError("canceled");
+  return new WorkerPool({ ...deps, canceledError, program, settings, onWorkerExit });
 }

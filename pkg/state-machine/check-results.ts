@@ -1,8 +1,8 @@
 import type { LogIndex } from "../base/index.js";
+import { decodeEnvelope } from "../replication/command-envelope.js";
 import { ERROR_CODES } from "../replication/errors.js";
 import type { ApplyResult, Entry } from "../replication/ports/index.js";
 import { decodeEntry } from "./decode-entry.js";
-import { decodeEnvelope } from "./envelope.js";
 import { findNonJson } from "./json-check.js";
 
 /**

@@ -1,5 +1,5 @@
+import { decodeEnvelope } from "../replication/command-envelope.js";
 import type { Entry } from "../replication/ports/index.js";
-import { decodeEnvelope } from "./envelope.js";
 
 /** The command of a log entry, as it was passed to `Replicator.apply`. */
 export interface DecodedEntry {

@@ -1,32 +1,5 @@
-import { crc32 } from "node:zlib";
 import { invariant } from "../base/index.js";
-import { CommandType } from "../replication/command.js";
-import { splitPacked } from "../storage/apply/packed-command.js";
-import { STORAGE_LIMITS } from "../storage/limits.js";
-import type { Envelope, Refusal } from "./envelope.js";
-
-/**
- * Suffix that marks a command whose data may differ between retries, such as a query's write set.
- * Such a command is exempt from the check that rejects a request id reused with different data.
- */
-export const NON_REPEATABLE_SUFFIX = ',"anew":true}';
-const NON_REPEATABLE_BYTES = [...Buffer.from(NON_REPEATABLE_SUFFIX)];
-
-/**
- * Returns the checksum of a batch of graph writes, used to detect a different request under a
- * reused id.
- * @returns undefined for other command types, and for commands marked with `NON_REPEATABLE_SUFFIX`
- */
-export function requestChecksum({
-  type,
-  data,
-}: Pick<Envelope, "type" | "data">): number | undefined {
-  if (type !== CommandType.batchWrite) return undefined;
-  const start = data.length - NON_REPEATABLE_BYTES.length;
-  return NON_REPEATABLE_BYTES.every((byte, at) => data[start + at] === byte)
-    ? undefined
-    : (splitPacked(data)?.checksum ?? crc32(data));
-}
+import type { Refusal } from "../replication/command-envelope.js";
 
 /** The error result for a request whose id was already used by a different request. */
 export const KEY_REUSED: Refusal = {
@@ -34,6 +7,13 @@ export const KEY_REUSED: Refusal = {
   message:
     "this request id (Idempotency-Key) was used for another request, which was applied; send this one under an id of its own",
 };
+
+/**
+ * Grace period for request ids, in milliseconds. A request whose id (a UUIDv7, which contains its
+ * creation time) predates the idempotency window may be an undetectable duplicate, so it is
+ * refused. Ids created within this period before the leader received the command are exempt.
+ */
+export const EXPIRY_GRACE_MS = 2_000;
 
 const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i;
 
@@ -106,13 +86,13 @@ export class IdempotencyCache {
   /**
    * Whether the request id is too old to deduplicate: it is a UUIDv7 whose creation time precedes
    * an entry that has left the window, so it may have been applied and evicted from the cache. An
-   * id that is at most `expiryGraceMs` older than the leader's `timestampMs` never counts as
+   * id that is at most `EXPIRY_GRACE_MS` older than the leader's `timestampMs` never counts as
    * expired.
    */
   isExpired(requestId: string, timestampMs: number): boolean {
     if (this.#horizonMs === 0 || !UUID_V7.test(requestId)) return false;
     const createdMs = Number.parseInt(requestId.slice(0, 8) + requestId.slice(9, 13), 16);
-    return createdMs < this.#horizonMs && createdMs < timestampMs - STORAGE_LIMITS.expiryGraceMs;
+    return createdMs < this.#horizonMs && createdMs < timestampMs - EXPIRY_GRACE_MS;
   }
 
   /** Moves the window to `index`. Must be called for every index, in order. */

@@ -13,7 +13,7 @@
  * - Every record has a hash. Reads verify it, and replicas compare the sums (integrity/).
  */
 
-export { decodeEnvelope } from "../state-machine/envelope.js";
+export { decodeEnvelope } from "../replication/command-envelope.js";
 export { KEY_REUSED } from "../state-machine/idempotency-cache.js";
 export {
   connectStateMachine,

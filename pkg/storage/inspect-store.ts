@@ -1,7 +1,7 @@
 import { existsSync, statSync } from "node:fs";
 import { NO_POSITION, type Position } from "../base/index.js";
+import { decodeEnvelope } from "../replication/command-envelope.js";
 import { decodeLevel, type Entry } from "../replication/ports/index.js";
-import { decodeEnvelope } from "../state-machine/envelope.js";
 import { REGION_NOTE } from "./crdt/codec/region-record.js";
 import { STORAGE_LIMITS } from "./limits.js";
 import { readStore } from "./sqlite/connection.js";

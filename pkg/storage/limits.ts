@@ -1,3 +1,6 @@
+import { COMMAND_DATA_BYTES_MAX } from "../replication/command-envelope.js";
+import { EXPIRY_GRACE_MS } from "../state-machine/idempotency-cache.js";
+
 /**
  * Limits on commands and state. They are enforced when a log entry is applied, so they must be
  * identical on every replica, and changing one changes the result of replaying the log.
@@ -12,7 +15,7 @@ export const STORAGE_LIMITS = {
   valueDepthMax: 32,
   operationsMax: 100_000,
   /** Bytes of one command's data, and of the properties of one node or edge. */
-  commandBytesMax: 16 * 1024 * 1024,
+  commandBytesMax: COMMAND_DATA_BYTES_MAX,
   /** Edges that one `delete_node` with `detach` may delete. */
   detachEdgesMax: 100_000,
   /**
@@ -44,10 +47,5 @@ export const STORAGE_LIMITS = {
   pageMax: 10_000,
   /** Characters of properties in one page of results or changes. A page has at least one item. */
   pageCharsMax: 8 * 1024 * 1024,
-  /**
-   * Grace period for request ids, in milliseconds. A request whose id (a UUIDv7, which contains its
-   * creation time) predates the idempotency window may be an undetectable duplicate, so it is
-   * refused. Ids created within this period before the leader received the command are exempt.
-   */
-  expiryGraceMs: 2_000,
+  expiryGraceMs: EXPIRY_GRACE_MS,
 } as const;

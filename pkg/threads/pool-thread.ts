@@ -3,7 +3,6 @@ import { TransientMap } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Clock, Logger, Timers } from "../runtime/index.js";
 import { startThread, WIDE_THREAD_LIMITS } from "../runtime/node/index.js";
-import { TransactionError } from "../txn/index.js";
 import type { PoolLimits } from "./limits.js";
 import {
   CALL,
@@ -58,6 +57,7 @@ export interface PoolThreadDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
+  readonly canceledError: () => Error;
   readonly onCall: () => void;
   readonly onExit: (thread: PoolThread) => void;
 }
@@ -261,7 +261,7 @@ export class PoolThread {
       call.isAbandoned = true;
       request.lease.isAbandoned = true;
     }
-    request.reject(new TransactionError("canceled"));
+    request.reject(this.#deps.canceledError());
   }
 
   #allocateId(): number | undefined {

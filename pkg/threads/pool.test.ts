@@ -38,6 +38,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 /** By default no worker is terminated, so that a slow machine cannot change the outcome. */
 function openPool(limits: Partial<PoolLimits> = {}, onWorkerExit?: (slot: number) => void) {
   const pool = new WorkerPool<TestEngines, null>({
+    canceledError: () => new Error("canceled by the pool"),
     program: () => program,
     settings: null,
     clock: systemClock,
@@ -281,7 +282,7 @@ describe("long calls", () => {
 });
 
 describe("cancellation", () => {
-  const CANCELED = { name: "TransactionError", kind: "canceled" };
+  const CANCELED = { message: "canceled by the pool" };
 
   it("answers a call below a nested one, and does not resume it", async () => {
     const pool = openPool({ workersMax: 1 });

@@ -12,6 +12,8 @@ export interface WorkerPoolDeps<Settings> {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
+  /** Creates the error of a canceled call that the pool withdraws or abandons. */
+  readonly canceledError: () => Error;
   readonly limits?: Partial<PoolLimits> | undefined;
   /** Called when a worker has exited, before its `EngineContext.slot` is reused. */
   readonly onWorkerExit?: ((slot: number) => void) | undefined;

@@ -1,6 +1,6 @@
 import { CommandType } from "../../replication/command.js";
+import { decodeEnvelope } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { decodeEnvelope } from "../../state-machine/envelope.js";
 import { readCommand } from "../graph/commands.js";
 import type { Operation } from "../graph/graph.js";
 import { ObjectCommandType, readOperation } from "../objects/commands.js";

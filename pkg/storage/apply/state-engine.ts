@@ -10,6 +10,7 @@ import {
   toLogIndex,
   toTerm,
 } from "../../base/index.js";
+import { decodeEnvelope, type Envelope, type Refusal } from "../../replication/command-envelope.js";
 import {
   type ApplyResult,
   decodeLevel,
@@ -17,12 +18,7 @@ import {
   type FormatInfo,
   StateMachineError,
 } from "../../replication/ports/index.js";
-import { decodeEnvelope, type Envelope, type Refusal } from "../../state-machine/envelope.js";
-import {
-  IdempotencyCache,
-  KEY_REUSED,
-  requestChecksum,
-} from "../../state-machine/idempotency-cache.js";
+import { IdempotencyCache, KEY_REUSED } from "../../state-machine/idempotency-cache.js";
 import { quoted } from "../canonical.js";
 import { DigestSums } from "../integrity/digest-sums.js";
 import {
@@ -33,6 +29,7 @@ import {
 } from "./command-cost.js";
 import { isFeatureEnabled, LEVEL_FIRST, LEVEL_NEWEST } from "./format-level.js";
 import { expandedBytes } from "./packed-command.js";
+import { requestChecksum } from "./request-checksum.js";
 import type { Slices } from "./slices.js";
 
 /**

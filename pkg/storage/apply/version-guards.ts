@@ -1,6 +1,6 @@
 import { CommandType } from "../../replication/command.js";
+import { decodeEnvelope, replaceCommand } from "../../replication/command-envelope.js";
 import type { VersionGuard, VersionGuards } from "../../replication/ports/index.js";
-import { decodeEnvelope } from "../../state-machine/envelope.js";
 import type { OperationResult } from "../graph/graph.js";
 import { withUserGuards } from "../users/user-guards.js";
 import { joinPacked, splitPacked } from "./packed-command.js";
@@ -24,21 +24,23 @@ interface GuardedStep {
 export const VERSION_GUARDS: VersionGuards = {
   rewrite(payload, versionOf) {
     const { type, data, refusal } = decodeEnvelope(payload);
-    const isGuarded = type === CommandType.batchWrite || type === CommandType.rows;
+    if (type !== CommandType.batchWrite && type !== CommandType.rows) return payload;
     const packed = type === CommandType.batchWrite ? splitPacked(data) : undefined;
-    const command = isGuarded && refusal === undefined ? parse(packed?.json ?? data) : undefined;
+    const command = refusal === undefined ? parse(packed?.json ?? data) : undefined;
     const steps = command?.ops ?? command?.rows;
     if (!Array.isArray(steps)) return payload;
     const changed = steps.filter((step) => rewriteStep(step ?? {}, versionOf));
     if (changed.length === 0) return payload;
     const json = Buffer.from(JSON.stringify(command));
-    return withData(payload, packed ? joinPacked({ ...packed, json }) : json);
+    return replaceCommand(payload, { type, data: packed ? joinPacked({ ...packed, json }) : json });
   },
 
   guard(payload, versionMaxOf) {
     const { type, data } = decodeEnvelope(payload);
     const guarded = type === CommandType.users ? withUserGuards(data, versionMaxOf) : undefined;
-    return guarded === undefined ? payload : withData(payload, guarded);
+    return guarded === undefined
+      ? payload
+      : replaceCommand(payload, { type: CommandType.users, data: guarded });
   },
 
   unchanged(result) {
@@ -49,14 +51,6 @@ export const VERSION_GUARDS: VersionGuards = {
     return Object.fromEntries(kept.map(([key, { version }]) => [key, version as number]));
   },
 };
-
-/** Replaces the `Data` field as text, so that the other fields keep their exact wire encoding. */
-function withData(payload: Uint8Array, data: Buffer): Uint8Array {
-  const text = Buffer.from(payload).toString("utf8");
-  return Buffer.from(
-    text.replace(`"${JSON.parse(text).Data}"`, () => `"${data.toString("base64")}"`),
-  );
-}
 
 /**
  * Parses a command's data. Returns undefined for invalid JSON, which needs no rewriting because the

@@ -1,5 +1,5 @@
 import { type JsonValue, unreachable } from "../../base/index.js";
-import type { Refusal } from "../../state-machine/envelope.js";
+import type { Refusal } from "../../replication/command-envelope.js";
 import { isFeatureEnabled } from "../apply/format-level.js";
 import { SLICE_STEPS, type Slices } from "../apply/slices.js";
 import { canonicalText, labelsText } from "../canonical.js";

@@ -1,7 +1,6 @@
 import { crc32 } from "node:zlib";
 import type { JsonValue } from "../../base/index.js";
 import { CommandType } from "../../replication/command.js";
-import { ReplicationError } from "../../replication/errors.js";
 import {
   asText,
   decodeEnvelope,
@@ -10,10 +9,11 @@ import {
   invalid,
   type Refusal,
   toObject,
-} from "../../state-machine/envelope.js";
-import { NON_REPEATABLE_SUFFIX } from "../../state-machine/idempotency-cache.js";
+} from "../../replication/command-envelope.js";
+import { ReplicationError } from "../../replication/errors.js";
 import { isFeatureEnabled, LEVEL_FIRST } from "../apply/format-level.js";
 import { joinPacked, splitPacked } from "../apply/packed-command.js";
+import { NON_REPEATABLE_SUFFIX } from "../apply/request-checksum.js";
 import { canonicalText } from "../canonical.js";
 import { STORAGE_LIMITS } from "../limits.js";
 import type { Operation } from "./graph.js";

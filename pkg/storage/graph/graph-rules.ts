@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
 import { CommandType } from "../../replication/command.js";
-import type { Envelope, Refusal } from "../../state-machine/envelope.js";
+import type { Envelope, Refusal } from "../../replication/command-envelope.js";
 import { estimateCost, isSliceable } from "../apply/command-cost.js";
 import { isFeatureEnabled, LEVEL_FIRST } from "../apply/format-level.js";
 import { inSlices, runToCompletion, type Slices } from "../apply/slices.js";

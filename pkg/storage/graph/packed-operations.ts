@@ -3,7 +3,7 @@
  * item in the command's `floats`: the operation's position, the property, the form and the bytes.
  */
 
-import { invalid, toObject } from "../../state-machine/envelope.js";
+import { invalid, toObject } from "../../replication/command-envelope.js";
 import type { PackedCommand } from "../apply/packed-command.js";
 import { mayBeFloats, packFloats, unpackFloats } from "../packed-floats.js";
 import type { Operation, Properties } from "./graph.js";

@@ -1,4 +1,4 @@
-import type { Refusal } from "../../state-machine/envelope.js";
+import type { Refusal } from "../../replication/command-envelope.js";
 import { isFeatureEnabled } from "../apply/format-level.js";
 import { SLICE_STEPS, type Slices } from "../apply/slices.js";
 import { type IndexRecord, indexId } from "../graph/records.js";

@@ -1,5 +1,10 @@
+import {
+  type Envelope,
+  type Fields,
+  invalid,
+  toObject,
+} from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { type Envelope, type Fields, invalid, toObject } from "../../state-machine/envelope.js";
 import { checkIdentifier } from "../graph/validate.js";
 import type { ObjectOperation } from "./catalogue.js";
 import { OBJECT_LIMITS } from "./limits.js";

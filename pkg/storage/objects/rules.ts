@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
+import type { Envelope } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { Envelope } from "../../state-machine/envelope.js";
 import {
   type Counts,
   type Prepared,

@@ -1,6 +1,6 @@
 import { CommandType } from "../../replication/command.js";
+import { invalid, toObject } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { invalid, toObject } from "../../state-machine/envelope.js";
 import { isFeatureEnabled, LEVEL_NEWEST } from "../apply/format-level.js";
 import type { Precondition } from "../graph/graph.js";
 import { STORAGE_LIMITS } from "../limits.js";

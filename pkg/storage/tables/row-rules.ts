@@ -1,5 +1,5 @@
+import type { Refusal } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { Refusal } from "../../state-machine/envelope.js";
 import { estimateRowsCost } from "../apply/command-cost.js";
 import { type ParsedCommand, type Prepared, refusedCommand } from "../apply/state-engine.js";
 import type { DigestSums } from "../integrity/digest-sums.js";

@@ -1,5 +1,5 @@
 import { CommandType } from "../../replication/command.js";
-import { type Fields, invalid, toObject } from "../../state-machine/envelope.js";
+import { type Fields, invalid, toObject } from "../../replication/command-envelope.js";
 import { USER_ROLES, type User, type UserRole } from "./user.js";
 
 /** One step of a user command. The field names are the stored format. */

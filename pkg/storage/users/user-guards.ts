@@ -1,5 +1,5 @@
+import { invalid, toObject } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { invalid, toObject } from "../../state-machine/envelope.js";
 import type { RowStore } from "../tables/row-store.js";
 import { USER_KEYSPACE } from "./user.js";
 import { decodeUserCommand, isUserText } from "./user-command.js";

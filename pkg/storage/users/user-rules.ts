@@ -1,7 +1,7 @@
 import type { JsonValue } from "../../base/index.js";
 import { CommandType } from "../../replication/command.js";
+import type { Envelope } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { Envelope } from "../../state-machine/envelope.js";
 import { isFeatureEnabled } from "../apply/format-level.js";
 import { type ParsedCommand, type Prepared, refusedCommand } from "../apply/state-engine.js";
 import type { DigestSums } from "../integrity/digest-sums.js";

@@ -1,3 +1,4 @@
+import { envelopeHead, envelopeTail } from "../../replication/command-envelope.js";
 import { ascii, type ByteCursor } from "./byte-cursor.js";
 import { quote } from "./byte-writer.js";
 import { CodecError } from "./codec-error.js";
@@ -43,9 +44,8 @@ export function encodeCommand(command: WireCommand): Uint8Array {
     throw new CodecError("UNENCODABLE", "Command.Timestamp must be RFC 3339", "Command.Timestamp");
   }
   const data = command.data === null ? "null" : `"${Buffer.from(command.data).toString("base64")}"`;
-  const id = quote(command.requestId);
   return Buffer.from(
-    `{"Type":${command.type},"Data":${data},"Timestamp":"${time}","RequestID":${id}}`,
+    envelopeHead(command.type) + data + envelopeTail(time, quote(command.requestId)),
   );
 }
 

@@ -1,7 +1,7 @@
+import { decodeEnvelope, replaceCommand } from "../../replication/command-envelope.js";
 import { CommandType, ReplicationError } from "../../replication/index.js";
 import {
   decodeCommand,
-  decodeEnvelope,
   decodeRows,
   encodeQueryWrites,
   LEVEL_NEWEST,
@@ -18,7 +18,6 @@ import { rowFootprint } from "./row-footprint.js";
 const PROBE = encodeQueryWrites([
   { op: "touch_node", id: "probe", if: { version: Number.MAX_SAFE_INTEGER } },
 ]);
-const PROBE_HEAD = `{"Type":${PROBE.type},"Data":"${Buffer.from(PROBE.data).toString("base64")}`;
 
 /** Whether a write failed because the leader had replaced it with a probe. It can be proposed again. */
 export const isProbeRefusal = ({ code, message }: ReplicationError): boolean =>
@@ -29,11 +28,7 @@ export const isProbeRefusal = ({ code, message }: ReplicationError): boolean =>
 export const STORAGE_COMMAND_RULES: CommandRules = {
   footprint,
   locksOf: (payload) => operationLocks(decodeCommand(payload, LEVEL_NEWEST).operations),
-  probeOf: (payload) => {
-    const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
-    const tail = bytes.subarray(bytes.indexOf('","Timestamp":"'));
-    return Buffer.concat([Buffer.from(PROBE_HEAD), tail]);
-  },
+  probeOf: (payload) => replaceCommand(payload, PROBE),
 };
 
 function footprint(payload: Uint8Array): readonly string[] | undefined {

@@ -1,4 +1,5 @@
 import type { JsonValue, NodeId } from "../../../base/index.js";
+import { envelopeFields } from "../../command-envelope.js";
 import type { AdminCommand } from "../../driver/mode.js";
 import type { WriteResult } from "../../driver/tickets.js";
 import { ReplicationError } from "../../errors.js";
@@ -173,12 +174,12 @@ function toJson(file: SalvageSummary): JsonValue {
 }
 
 function entryToJson({ index, term, payload }: SalvagedEntry): JsonValue {
-  const { Type, Data, Timestamp, RequestID } = JSON.parse(Buffer.from(payload).toString("utf8"));
+  const { Type, Data, Timestamp, RequestID } = envelopeFields(payload) ?? {};
   const header = { index, term, request_id: RequestID, at: Timestamp, type: Type };
   try {
-    const operations = JSON.parse(Buffer.from(Data ?? "", "base64").toString("utf8"));
-    return { ...header, operations };
+    const operations = JSON.parse(Buffer.from(String(Data ?? ""), "base64").toString("utf8"));
+    return { ...header, operations } as JsonValue;
   } catch {
-    return { ...header, data: Data };
+    return { ...header, data: Data } as JsonValue;
   }
 }

@@ -1,7 +1,7 @@
 import { invariant, type JsonValue, type RegionId } from "../../../base/index.js";
+import type { Envelope } from "../../../replication/command-envelope.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { EntityText, RegionQuery, RegionResult } from "../../../replication/ports/index.js";
-import type { Envelope } from "../../../state-machine/envelope.js";
 import { isFeatureEnabled } from "../../apply/format-level.js";
 import { runToCompletion } from "../../apply/slices.js";
 import {

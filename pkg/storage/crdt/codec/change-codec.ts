@@ -1,5 +1,5 @@
 import { isSafeCount, type JsonValue, parseRegionId, type RegionId } from "../../../base/index.js";
-import { invalid } from "../../../state-machine/envelope.js";
+import { invalid } from "../../../replication/command-envelope.js";
 import { isFeatureEnabled, LEVEL_FIRST, LEVEL_NEWEST } from "../../apply/format-level.js";
 import { wholeNumberOf } from "../../graph/write-intent.js";
 import { packFloats, unpackFloats } from "../../packed-floats.js";

@@ -1,18 +1,18 @@
 import { isSafeCount, type JsonValue, type RegionId } from "../../../base/index.js";
 import { REGION_COMMAND } from "../../../replication/command.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import {
-  type HistoryOperation,
-  type StreamIdentity,
-  toStreams,
-} from "../../../replication/ports/index.js";
 import {
   asText,
   type Envelope,
   type Fields,
   invalid,
   toObject,
-} from "../../../state-machine/envelope.js";
+} from "../../../replication/command-envelope.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import {
+  type HistoryOperation,
+  type StreamIdentity,
+  toStreams,
+} from "../../../replication/ports/index.js";
 import { isFeatureEnabled } from "../../apply/format-level.js";
 import { validateOperations } from "../../graph/validate.js";
 import { STORAGE_LIMITS } from "../../limits.js";

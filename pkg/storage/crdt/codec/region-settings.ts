@@ -1,5 +1,5 @@
 import { isSafeCount, parseRegionId, type RegionId } from "../../../base/index.js";
-import { type Fields, invalid } from "../../../state-machine/envelope.js";
+import { type Fields, invalid } from "../../../replication/command-envelope.js";
 import { REGION_LIMITS } from "../limits.js";
 
 export const STRATEGIES = ["last_write_wins", "first_write_wins", "manual", "resolver"] as const;

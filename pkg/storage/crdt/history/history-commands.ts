@@ -1,4 +1,5 @@
 import { isSafeCount } from "../../../base/index.js";
+import { type Fields, invalid } from "../../../replication/command-envelope.js";
 import {
   type CopiedState,
   type EntityText,
@@ -8,7 +9,6 @@ import {
   type RegionRecovery,
   toStreams,
 } from "../../../replication/ports/index.js";
-import { type Fields, invalid } from "../../../state-machine/envelope.js";
 import { isSchemaKey, isShapeOf } from "../apply/schema-replication.js";
 import { decodeEntity, encodeEntity } from "../codec/entity-codec.js";
 import { toRegion } from "../codec/region-settings.js";

@@ -1,6 +1,15 @@
+/**
+ * The envelope of a command, in the log and on the wire:
+ * `{"Type":7,"Data":"<base64>","Timestamp":"<RFC 3339>","RequestID":"<id>"}`. The transport converts
+ * what a peer sends to this canonical form, so the fields of a log entry are always in this order.
+ */
+
 import { parseRequestId } from "../base/index.js";
-import { ReplicationError } from "../replication/errors.js";
-import { STORAGE_LIMITS } from "../storage/limits.js";
+import type { Command } from "./command.js";
+import { ReplicationError } from "./errors.js";
+
+/** Maximum size of a command's data. It affects command results, so it never changes. */
+export const COMMAND_DATA_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The header common to all commands, decoded from an entry's payload. `data` is not parsed. */
 export interface Envelope {
@@ -27,12 +36,36 @@ export type Fields = { readonly [key: string]: unknown };
 
 const NO_DATA = Buffer.alloc(0);
 
+/** The text before the value of `Data`. */
+export function envelopeHead(type: number): string {
+  return `{"Type":${type},"Data":`;
+}
+
+/** The text after the value of `Data`. `quotedId` is the request id as a JSON string. */
+export function envelopeTail(timestamp: string, quotedId: string): string {
+  return `,"Timestamp":"${timestamp}","RequestID":${quotedId}}`;
+}
+
+/** Returns a payload with another type and data, and the same timestamp and request id. */
+export function replaceCommand(payload: Uint8Array, { type, data }: Command): Buffer {
+  // Replacing text keeps the exact encoding of the other fields.
+  const text = asText(payload)
+    .replace(/("Type"\s*:\s*)\d+/, (_, key: string) => `${key}${type}`)
+    .replace(/("Data"\s*:\s*)("[^"]*"|null)/, `$1"${asBuffer(data).toString("base64")}"`);
+  return Buffer.from(text);
+}
+
+/** The fields as they were written, without validation; undefined unless they form a JSON object. */
+export function envelopeFields(payload: Uint8Array): Fields | undefined {
+  return parseObject(asText(payload));
+}
+
 /**
  * Decodes the command header from a log entry's payload. Never throws: a malformed payload yields
  * an error result that is identical on every replica.
  */
 export function decodeEnvelope(payload: Uint8Array): Envelope {
-  const envelope = parseObject(asText(payload));
+  const envelope = envelopeFields(payload);
   if (envelope === undefined) return refused("", 0, invalid("the entry is not a JSON object"));
   const timestampMs = parseTimestamp(envelope.Timestamp);
   const requestId = envelope.RequestID ?? "";
@@ -57,11 +90,14 @@ export function toObject(data: Buffer): Fields {
   return object;
 }
 
-export function asText(bytes: Uint8Array): string {
-  const buffer = Buffer.isBuffer(bytes)
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes)
     ? bytes
     : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  return buffer.toString("utf8");
+}
+
+export function asText(bytes: Uint8Array): string {
+  return asBuffer(bytes).toString("utf8");
 }
 
 export function invalid(message: string): ReplicationError {
@@ -82,7 +118,7 @@ function parseTimestamp(text: unknown): number {
 
 function decodeBase64(text: unknown): Buffer | ReplicationError {
   if (typeof text !== "string") return invalid("Data must be a base64 text");
-  if (text.length > Math.ceil(STORAGE_LIMITS.commandBytesMax / 3) * 4) {
+  if (text.length > Math.ceil(COMMAND_DATA_BYTES_MAX / 3) * 4) {
     return new ReplicationError("TOO_LARGE", "Data is larger than a command may be");
   }
   const data = Buffer.from(text, "base64");
