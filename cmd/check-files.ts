@@ -1,6 +1,7 @@
 import { createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
+import { messageOf } from "../pkg/base/message-of.js";
 import {
   ConfigError,
   type LoadedConfig,
@@ -170,4 +171,4 @@ function contents(path: string, name: SettingName, report: Report): string | und
   }
 }
 
-const reasonOf = (error: unknown) => (error instanceof Error ? error.message : String(error));
+const reasonOf = (error: unknown) => messageOf(error);

@@ -1,3 +1,4 @@
+import { messageOf } from "../../pkg/base/message-of.js";
 import { ConfigError, renderProblems } from "../../pkg/config/index.js";
 import { ReplicationError } from "../../pkg/replication/index.js";
 import { LogError, StateMachineError } from "../../pkg/replication/ports/index.js";
@@ -19,7 +20,7 @@ export class Failure extends Error {
 }
 
 export function causeText(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return messageOf(error);
 }
 
 /** Strips the error code and the system call name from a Node.js error message. */

@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { messageOf } from "../../pkg/base/message-of.js";
 import { VERSION } from "../../pkg/base/version.js";
 import { EXIT } from "../exit-codes.js";
 import { startTestServer, type TestServer } from "./index.js";
@@ -76,7 +77,7 @@ async function start(options: CliOptions): Promise<TestServer> {
 }
 
 function fail(code: number, error: unknown): never {
-  process.stderr.write(`${error instanceof Error ? error.message : error}\n`);
+  process.stderr.write(`${messageOf(error)}\n`);
   process.exit(code);
 }
 

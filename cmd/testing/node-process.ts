@@ -1,6 +1,7 @@
 // One node of a test server, as a child process. Its argument is a `NodeRequest` in JSON. It prints
 // the same `listening` line as nornicd, or the reason why it cannot start.
 import { rmSync, writeSync } from "node:fs";
+import { messageOf } from "../../pkg/base/message-of.js";
 import { GatedNetwork } from "./gated-network.js";
 import { type NodeOptions, serveNode } from "./serve-node.js";
 
@@ -36,6 +37,6 @@ try {
   });
   process.stdout.write(`${JSON.stringify({ event: "listening", ...listening })}\n`);
 } catch (error) {
-  writeSync(1, `${error instanceof Error ? error.message : error}\n`);
+  writeSync(1, `${messageOf(error)}\n`);
   process.exit(1);
 }

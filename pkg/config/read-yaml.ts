@@ -1,4 +1,5 @@
 import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument } from "yaml";
+import { messageOf } from "../base/message-of.js";
 
 /** Maximum file length in characters, about 100 times a real configuration. */
 export const FILE_CHARACTERS_MAX = 262_144;
@@ -34,7 +35,7 @@ export function readYaml(text: string, isSection: (path: string) => boolean): Fi
   try {
     return readDocument(text, isSection);
   } catch (error) {
-    const sentence = `not YAML: ${error instanceof Error ? error.message : String(error)}`;
+    const sentence = `not YAML: ${messageOf(error)}`;
     return { values: [], faults: [{ path: "file", sentence }] };
   }
 }

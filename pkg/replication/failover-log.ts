@@ -1,4 +1,5 @@
 import { isSafeCount, type Term, toTerm } from "../base/index.js";
+import { messageOf } from "../base/message-of.js";
 import type { Clock, File, FileSystem, Logger } from "../runtime/index.js";
 
 const NAME = "failovers.jsonl";
@@ -132,7 +133,7 @@ export class FailoverLog {
         await (isRewrite ? this.#replace() : this.#append(events));
         this.#needsRewrite = false;
       } catch (error) {
-        const reason = error instanceof Error ? error.message : String(error);
+        const reason = messageOf(error);
         const text =
           "[failover] Could not save an event to the history; retrying with the next event";
         this.#deps.logger.log("warn", "history_unwritten", text, { reason });

@@ -1,3 +1,4 @@
+import { messageOf } from "../base/message-of.js";
 import { ReplicationError } from "./errors.js";
 import { TransportError } from "./ports/index.js";
 
@@ -9,7 +10,7 @@ const RETRY_AFTER_MS = 1_000;
  * @param name - the node's display name
  */
 export function toLeaderCallError(name: string, error: unknown): ReplicationError {
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   if (!(error instanceof TransportError && error.isUnsent))
     return new ReplicationError("COMMIT_UNKNOWN", `${name} did not answer: ${reason}`);
   return new ReplicationError(

@@ -1,4 +1,5 @@
 import { type Awaitable, type JsonValue, NO_POSITION, type Position } from "../base/index.js";
+import { messageOf } from "../base/message-of.js";
 import {
   type Command,
   type Health,
@@ -300,7 +301,7 @@ class NodeService implements Service {
     try {
       return await leaderHealth();
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       logger.log("debug", "leader_silent", "The leader did not return its health report", {
         reason,
       });

@@ -7,6 +7,7 @@ import {
   type Position,
   type RegionId,
 } from "../base/index.js";
+import { messageOf } from "../base/message-of.js";
 import { callMethod, forwardMethods } from "../replication/ports/forwarding-state-machine.js";
 import {
   type ApplyResult,
@@ -218,9 +219,7 @@ export function connectStateMachine(
       try {
         for await (const chunk of chunks) await remote.call("restoreChunk", [chunk]);
       } catch (error) {
-        await remote
-          .call("restoreEnd", [error instanceof Error ? error.message : String(error)])
-          .catch(() => {});
+        await remote.call("restoreEnd", [messageOf(error)]).catch(() => {});
         throw error;
       }
       return remote.call("restoreEnd", [undefined]);

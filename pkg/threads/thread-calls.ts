@@ -1,5 +1,6 @@
 import type { Transferable } from "node:worker_threads";
 import { type Deferred, deferred } from "../base/index.js";
+import { messageOf } from "../base/message-of.js";
 import type { Arguments, Method, Result } from "../base/methods.js";
 import {
   type ErrorData,
@@ -160,7 +161,7 @@ export function serializeError(error: unknown): SerializedError {
     return { kind: "state", data: { code: error.code, message: error.message } };
   }
   if (error instanceof ReplicationError) return { kind: "replication", data: toErrorData(error) };
-  const message = error instanceof Error ? error.message : String(error);
+  const message = messageOf(error);
   return { kind: "other", data: { code: "STORAGE_FAILED", message } };
 }
 

@@ -1,4 +1,5 @@
 import { isNoSpace } from "../base/index.js";
+import { messageOf } from "../base/message-of.js";
 import { LogError } from "../replication/ports/index.js";
 
 export function closedError(): LogError {
@@ -6,14 +7,14 @@ export function closedError(): LogError {
 }
 
 export function toLogError(message: string, cause: unknown): LogError {
-  const text = cause instanceof Error ? cause.message : String(cause);
+  const text = messageOf(cause);
   const code = isNoSpace(cause) ? "LOG_FULL" : "LOG_FAILED";
   return new LogError(code, `${message}: ${text}`, {}, { cause });
 }
 
 /** The error after which the log accepts no more writes. */
 export function fatalError(message: string, cause: unknown, segment: string): LogError {
-  const text = cause instanceof Error ? cause.message : String(cause);
+  const text = messageOf(cause);
   const full = `${message}: ${text}; the process must exit, and recovers the log at its next start`;
   return new LogError("LOG_FAILED", full, { segment }, { cause });
 }

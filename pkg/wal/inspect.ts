@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { Position } from "../base/index.js";
+import { messageOf } from "../base/message-of.js";
 import { type HardState, LogError } from "../replication/ports/index.js";
 import type { FileSystem } from "../runtime/index.js";
 import { parseSegmentName, type SegmentHeader } from "./format.js";
@@ -185,7 +186,7 @@ function takeLock({ fileSystem, directory }: LogLocation) {
   try {
     return fileSystem.lock(join(directory, "LOCK"));
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     const message = `the log in ${directory} cannot be locked: ${reason}`;
     throw new LogError("LOG_LOCKED", message, {}, { cause });
   }

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { NO_POSITION } from "../base/index.js";
+import { messageOf } from "../base/message-of.js";
 import { LogError } from "../replication/ports/index.js";
 import type { FileLock, FileSystem } from "../runtime/index.js";
 import { type ActiveSegment, createInitialSegment } from "./active-segment.js";
@@ -54,7 +55,7 @@ function takeLock(fileSystem: FileSystem, directory: string): FileLock {
   try {
     return fileSystem.lock(join(directory, "LOCK"));
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     throw new LogError(
       "LOG_LOCKED",
       `the log in ${directory} cannot be locked: ${reason}`,

@@ -1,4 +1,5 @@
 import { closeAllInOrder, type JsonValue, type Position, unreachable } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import {
   type ClientResult,
   type ClientWrite,
@@ -109,7 +110,7 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
       await renew?.(proof);
       deliver({ kind: "ordered", call, result: null });
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
+      const message = messageOf(error);
       deliver({ kind: "refused", call, error: { code: "INVALID", message, details: {} } });
     }
   }
@@ -169,7 +170,7 @@ export function toWriteResultData({ call, result: outcome }: ClientResult): Writ
 /** Converts any error to `ErrorData`. The hint is kept, but not the stack trace. */
 export function describeFailure(error: unknown): ErrorData {
   if (error instanceof ReplicationError) return toErrorData(error);
-  const message = error instanceof Error ? error.message : String(error);
+  const message = messageOf(error);
   const isDamage = error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
   const damageHint = isDamage ? "nornicctl damage repair" : undefined;
   const hint = error instanceof LogError ? error.details.hint : damageHint;

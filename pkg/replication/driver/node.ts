@@ -6,6 +6,7 @@ import {
   type NodeId,
   type Position,
 } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import type { Cancel, Clock, FileSystem, Logger, Metrics, Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import {
@@ -386,7 +387,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       const { index, term } = await this.#compactor.now();
       listener.onAdminResult(call, { index, term, first_index: log.firstIndex });
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       const message = `log compaction failed: ${reason}`;
       listener.onAdminResult(call, new ReplicationError("STORAGE_FAILED", message));
     }

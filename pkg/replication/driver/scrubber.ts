@@ -1,3 +1,4 @@
+import { messageOf } from "../../base/message-of.js";
 import type {
   Cancel,
   Clock,
@@ -102,7 +103,7 @@ export class Scrubber {
 
   #logInterruption(error: unknown): void {
     const { logger } = this.#deps;
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     if (error instanceof StateMachineError && error.code === "STORAGE_FULL") {
       const text = "[storage] A scrub was postponed to limit the use of disk space";
       const hint = "expected during a bulk load; the next scrub starts at the usual interval";

@@ -1,4 +1,5 @@
 import { isSafeCount, type JsonValue, type NodeId } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import type { Clock, FileSystem, Gauge, Logger, Metrics } from "../../runtime/index.js";
 import type { AdminCommand } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
@@ -68,7 +69,7 @@ export class FailoverPause {
       if (isSafeCount(until_ms)) return new FailoverPause(deps, until_ms);
       throw new RangeError("until_ms is missing or invalid");
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       const text = "[failover] The failover pause file is unreadable; automatic failover is on";
       deps.logger.log("warn", "failover_pause_unreadable", text, { file: path, reason });
       return new FailoverPause(deps, 0);

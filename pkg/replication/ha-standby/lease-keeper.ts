@@ -1,4 +1,5 @@
 import type { NodeId } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import type { Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import type { Arbiter, LeaseRecord, LeaseResponse } from "../ports/index.js";
@@ -122,7 +123,7 @@ export class LeaseKeeper {
   #onUnreachable(error: unknown): void {
     if (this.#unreachable) return;
     this.#unreachable = true;
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     const text = "[failover] The arbiter does not answer";
     this.#deps.logger.log("warn", "arbiter_lost", text, { reason });
   }

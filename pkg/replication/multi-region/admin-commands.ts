@@ -1,4 +1,5 @@
 import { type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import type { AdminCommand } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
 import type { RegionInfo, Vector } from "../ports/index.js";
@@ -177,7 +178,7 @@ export class RegionAdminCommands {
     try {
       contains = await ask(region);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       const text = `region "${region}" did not report its version vector: ${reason}`;
       throw new ReplicationError("CONFLICT", text, {
         hint: "start it, and see that it can be reached from here; then try again",

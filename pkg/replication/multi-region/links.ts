@@ -1,4 +1,5 @@
 import type { RegionId } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import type { Clock, Timers } from "../../runtime/index.js";
 import type { FormatInfo, PeerConnection, Transport } from "../ports/index.js";
 import type { ChangesMessage, ChangesResponse, Vector } from "./core/index.js";
@@ -164,7 +165,7 @@ export class RegionLinks {
     while (clock.monotonicMs() < untilMs) {
       beforeAttempt?.();
       const reply = await this.call(region, message, query).catch((error: unknown) => {
-        reason = error instanceof Error ? error.message : String(error);
+        reason = messageOf(error);
       });
       const answer = reply?.answer;
       if (answer !== undefined && "have" in answer) return { ...reply, have: answer.have };

@@ -10,6 +10,7 @@ import {
   type NodeId,
   type Term,
 } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import type { FileSystem, Logger, LogLevel, Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
@@ -378,7 +379,7 @@ export class SnapshotReceiver {
     if (error instanceof InvariantViolation) throw error;
     const id = this.#state.transfer?.offer.id;
     if (this.#closed || id === undefined) return;
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     this.#deps.logger.log("warn", "snapshot_stage_failed", `Cannot stage the snapshot: ${reason}`);
     this.#step({ kind: "stage_failed", id });
   }

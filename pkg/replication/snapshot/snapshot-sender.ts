@@ -10,6 +10,7 @@ import {
   type Position,
   type Term,
 } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import type { Logger, Random, Timers } from "../../runtime/index.js";
 import type { PeerConnection, SnapshotReader, StateMachine } from "../ports/index.js";
 import { ChunkSource, type SourceChunk } from "./chunk-source.js";
@@ -149,7 +150,7 @@ type Ended = TransferOutcome | Extract<SenderOutcome, { kind: "restart" }>;
 
 function sourceFailed(logger: Logger, error: unknown): Ended {
   if (error instanceof InvariantViolation) throw error;
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   logger.log("warn", "snapshot_source_failed", `Cannot read the snapshot: ${reason}`);
   return { kind: "failed", reason: "source_failed" };
 }

@@ -1,4 +1,5 @@
 import { type Deferred, deferred, type LogIndex, type NodeId } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import type { Cancel, Clock, Logger, Timers } from "../../runtime/index.js";
 import {
   type ComparableContent,
@@ -251,7 +252,7 @@ export class Replica {
       const applied = host.applied();
       return { status: "ready", applied, quarantined: this.isUnfit, result };
     } catch (error) {
-      return { status: "unknown", reason: error instanceof Error ? error.message : String(error) };
+      return { status: "unknown", reason: messageOf(error) };
     } finally {
       this.#activeQueries = Math.max(0, this.#activeQueries - 1);
     }
@@ -389,7 +390,7 @@ export class Replica {
         await content.repair(JSON.parse(text) as readonly ContentRecord[], proof);
         return null;
       } catch (error) {
-        problem = error instanceof Error ? error.message : String(error);
+        problem = messageOf(error);
         isUnchanged &&= error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
       }
     }
@@ -542,7 +543,7 @@ export class Replica {
   }
 
   #logFailure(event: string, error: unknown): void {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     this.#deps.logger.log("warn", event, `[verification] ${event.replaceAll("_", " ")}`, {
       reason,
     });
@@ -550,7 +551,7 @@ export class Replica {
 }
 
 function notKept(error: unknown): string {
-  return `nothing was replaced: ${error instanceof Error ? error.message : String(error)}`;
+  return `nothing was replaced: ${messageOf(error)}`;
 }
 
 /**

@@ -5,6 +5,7 @@ import {
   type LogIndex,
   type NodeId,
 } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import {
   type Clock,
   type Counter,
@@ -346,7 +347,7 @@ export class Verification {
       this.#isUrgent = actions.some((action) => action !== "none" && action !== "report");
       if (actions.includes("hand_over")) await this.#verifyAtNextLeader();
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       this.#metrics.rounds.add(1, { result: "unknown" });
       logger.log("debug", "verification_skipped", "[verification] The replicas were not compared", {
         reason,
@@ -419,7 +420,7 @@ export class Verification {
         "dump_failed",
         "[verification] The report of differing replicas could not be written",
         {
-          reason: error instanceof Error ? error.message : String(error),
+          reason: messageOf(error),
         },
       );
       return null;
@@ -442,7 +443,7 @@ export class Verification {
         query,
       );
     } catch (error) {
-      return { status: "unknown", reason: error instanceof Error ? error.message : String(error) };
+      return { status: "unknown", reason: messageOf(error) };
     }
   }
 

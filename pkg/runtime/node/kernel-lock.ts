@@ -1,5 +1,6 @@
 import { accessSync, closeSync, constants, openSync } from "node:fs";
 import Database from "better-sqlite3";
+import { messageOf } from "../../base/message-of.js";
 import type { FileLock } from "../file-system.js";
 import { checkSqliteBinary } from "./sqlite.js";
 import { codeOf, hasCode, systemError } from "./system-error.js";
@@ -47,7 +48,7 @@ function makePrivate(path: string): void {
 }
 
 function unlockable(path: string, cause: unknown): Error {
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = messageOf(cause);
   const message = `${path} cannot be locked (${reason}); use a file system that supports locks, and a directory that this user can write to`;
   return systemError("ENOLCK", message, cause);
 }

@@ -1,4 +1,5 @@
 import type { Awaitable } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import type { Health, Replicator } from "../../replication/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Timers } from "../../runtime/index.js";
@@ -41,7 +42,7 @@ export async function runChecks(
       try {
         reason = await check(name, health, sources);
       } catch (error) {
-        reason = error instanceof Error ? error.message : String(error);
+        reason = messageOf(error);
       }
       return { name, ok: reason === null, reason };
     }),

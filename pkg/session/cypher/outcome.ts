@@ -1,3 +1,4 @@
+import { messageOf } from "../../base/message-of.js";
 import { type ErrorCode, ReplicationError } from "../../replication/index.js";
 import { QueryError } from "./error.js";
 import { PARTLY } from "./refusals.js";
@@ -23,7 +24,7 @@ export function afterCommit(
   committed: string,
 ): unknown {
   if (isAfterCommit(error)) return error;
-  const message = `${error instanceof Error ? error.message : error}. ${committed} is committed`;
+  const message = `${messageOf(error)}. ${committed} is committed`;
   if (error instanceof QueryError) {
     return new QueryError(error.isTransient ? PARTLY : error.code, message, error.failure, outcome);
   }

@@ -1,3 +1,4 @@
+import { messageOf } from "../../base/message-of.js";
 import type { Cancel, Clock, Logger, Timers } from "../../runtime/index.js";
 import type { ConversionStep } from "../../sql/index.js";
 import type { SqlStatement } from "./protocol.js";
@@ -62,7 +63,7 @@ export class NumericConversion {
         if (step.table === undefined) return step.duplicates.length > 0 ? BLOCKED_MS : POLL_MS;
       }
     } catch (error) {
-      const cause = error instanceof Error ? error.message : String(error);
+      const cause = messageOf(error);
       const text = "A step of the numeric conversion failed; it will be repeated";
       if (cause !== this.#lastFailure && !this.#isClosed)
         this.#deps.logger.log("info", "numeric_conversion_delayed", text, { cause });

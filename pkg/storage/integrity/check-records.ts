@@ -1,3 +1,4 @@
+import { messageOf } from "../../base/message-of.js";
 import { isCorruption } from "./corruption.js";
 import { type ContentSource, ContentTotals, type Pause } from "./inspect-content.js";
 
@@ -58,6 +59,6 @@ export async function checkRecords<R>(
 /** Records a corruption error as a finding. Rethrows any other error. */
 export function recordCorruption(error: unknown, found: Findings): void {
   if (!isCorruption(error)) throw error;
-  const message = error instanceof Error ? error.message : String(error);
+  const message = messageOf(error);
   if (!found.other.includes(message)) found.other.push(message);
 }

@@ -9,6 +9,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import type { Awaitable } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import { StateMachineError } from "../../replication/ports/index.js";
 import type { FileLock } from "../../runtime/index.js";
 import { nodeFileSystem, systemTimers } from "../../runtime/node/index.js";
@@ -88,7 +89,7 @@ function takeLock(path: string): FileLock {
   try {
     return nodeFileSystem().lock(`${path}.lock`);
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     throw new StateMachineError(
       "STORAGE_FAILED",
       `${path} is in use or cannot be locked: ${reason}`,

@@ -2,6 +2,7 @@ import { closeSync, openSync, readdirSync, renameSync, rmSync, statSync } from "
 import { open, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Awaitable, Position } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import {
   damageText,
   isValidContent,
@@ -143,7 +144,7 @@ export async function checkSnapshot(
   } catch (error) {
     const code = error instanceof StateMachineError ? error.code : undefined;
     if (code === "SNAPSHOT_INVALID" || code === "STORAGE_FULL") throw error;
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw invalidSnapshot(`the snapshot is not a database: ${reason}`);
   }
 }

@@ -1,6 +1,7 @@
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { NO_POSITION, type Position } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import {
   type ApplyResult,
   type ContentCheck,
@@ -570,7 +571,7 @@ export class SqliteWriter<Rules extends StateRules> {
       this.#options.logger.log("warn", "storage_rolled_back", "[storage] Rolled back", {
         index: this.applied.index,
         committed: this.#committed.index,
-        reason: failure instanceof Error ? failure.message : String(failure),
+        reason: messageOf(failure),
       });
       this.#rollBack();
       if (isStorageFull(failure)) this.#checkpointer.onDiskFull();

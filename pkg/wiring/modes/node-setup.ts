@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { type NodeId, parseNodeId, parseRegionId, type RegionId } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
 import type { Config, Secret } from "../../config/index.js";
 import { formatHostPort } from "../../config/index.js";
 import type { ArbiterSettings } from "../../replication/arbiter/index.js";
@@ -201,7 +202,7 @@ function read(path: string, field: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     throw new ReplicationError(
       "INVALID",
       `${field} cannot be read: ${reason}`,

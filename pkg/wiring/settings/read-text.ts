@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { messageOf } from "../../base/message-of.js";
 import { ConfigError, decodeText } from "../../config/index.js";
 
 /**
@@ -10,7 +11,7 @@ export function readText(path: string, setting: string): string {
   try {
     return decodeText(readFileSync(path));
   } catch (error) {
-    const cause = error instanceof Error ? error.message : String(error);
+    const cause = messageOf(error);
     const sentence = error instanceof RangeError ? `${path} ${cause}` : cannotRead(path, cause);
     throw new ConfigError([
       { setting, given: path, allowed: "a readable file", nearest: null, sentence },

@@ -1,5 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import type { JsonValue } from "../../../base/index.js";
+import { messageOf } from "../../../base/message-of.js";
 import type { AdminAction } from "../../../service/index.js";
 import type { HttpContext } from "../context.js";
 import { principalOf, revocationOf } from "../principal.js";
@@ -178,7 +179,7 @@ function addVerifyAndSnapshotRoutes(app: FastifyInstance, context: HttpContext):
           "snapshot_failed",
           "Snapshot download failed before completion",
           {
-            reason: error instanceof Error ? error.message : String(error),
+            reason: messageOf(error),
           },
         );
         reply.raw.destroy();

@@ -1,3 +1,4 @@
+import { messageOf } from "../../../base/message-of.js";
 import type { Timers } from "../../../runtime/index.js";
 import type {
   AcquireRequest,
@@ -264,7 +265,7 @@ function parseStored(text: string): StoredLease {
   try {
     return toStored(new PayloadFields(JSON.parse(text) as PeerPayload, "record"));
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     throw new ArbiterError("INVALID", `etcd: the lease record is corrupt (${reason})`, { cause });
   }
 }

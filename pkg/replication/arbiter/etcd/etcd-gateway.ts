@@ -1,3 +1,4 @@
+import { messageOf } from "../../../base/message-of.js";
 import type { HttpClient, TlsOptions } from "../../../runtime/index.js";
 import { ArbiterError, type ArbiterErrorCode } from "../../ports/index.js";
 import { ARBITER_LIMITS } from "../limits.js";
@@ -217,7 +218,7 @@ export class EtcdGateway {
   async #send(path: string, body: object, token: string | undefined): Promise<ResponseBody> {
     const request = this.#request(path, body, token);
     const response = await this.#deps.http.send(request).catch((cause: unknown) => {
-      const detail = cause instanceof Error ? cause.message : String(cause);
+      const detail = messageOf(cause);
       // A gRPC-only port responds in HTTP/2, which fails to parse as HTTP/1.1.
       const reason = detail.startsWith("Parse Error") ? `${NO_GATEWAY} (${detail})` : detail;
       throw new ArbiterError("UNREACHABLE", `etcd at ${request.url}: ${reason}`, { cause });

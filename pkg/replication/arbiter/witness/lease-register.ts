@@ -1,3 +1,4 @@
+import { messageOf } from "../../../base/message-of.js";
 import type { Cancel, Clock, FileSystem, Metrics, Timers } from "../../../runtime/index.js";
 import { ArbiterError, type LeaseRecord, type LeaseResponse } from "../../ports/index.js";
 import {
@@ -191,7 +192,7 @@ export class LeaseRegister {
     try {
       await this.#files.write(cluster, next);
     } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
+      const reason = messageOf(cause);
       const text = `the record of ${cluster} could not be made durable: ${reason}`;
       this.#failed = new ArbiterError("UNREACHABLE", text, { cause });
       onFailed(this.#failed);

@@ -1,4 +1,5 @@
 import { crc32 } from "node:zlib";
+import { messageOf } from "../../../base/message-of.js";
 import type { FileSystem } from "../../../runtime/index.js";
 import type { PeerPayload } from "../../ports/index.js";
 import { PayloadFields } from "../../wire/index.js";
@@ -48,7 +49,7 @@ export class RecordFiles {
       file.read(bytes, 0);
       return parse(Buffer.from(bytes).toString("utf8"), name.slice(0, -SUFFIX.length));
     } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
+      const reason = messageOf(cause);
       throw new Error(
         `${path} is corrupt (${reason}); the witness does not start, because two nodes could ` +
           "become primary. While the primary of that cluster runs, move the file away and start again",

@@ -1,3 +1,4 @@
+import { messageOf } from "../../../base/message-of.js";
 import type { Timers } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
 import {
@@ -119,7 +120,7 @@ export class WitnessArbiter implements Arbiter {
   }
 
   #failure(cause: unknown): ArbiterError {
-    const text = cause instanceof Error ? cause.message : String(cause);
+    const text = messageOf(cause);
     return new ArbiterError(codeOf(cause), `the witness: ${text}`, { cause });
   }
 }

@@ -1,4 +1,5 @@
 import type { JsonValue } from "../../../base/index.js";
+import { messageOf } from "../../../base/message-of.js";
 import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../../errors.js";
 import { toLeaderCallError } from "../../leader-call-error.js";
 import { MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.js";
@@ -21,7 +22,7 @@ export async function callAdminCommand(
   try {
     return await sendCommand(command, call);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     return new ReplicationError("COMMIT_UNKNOWN", `${name} did not answer: ${reason}`);
   }
 }
@@ -69,6 +70,6 @@ export async function handleAdminCommand(
 /** Converts any failure of an admin command to a `ReplicationError`. */
 export function toReplicationError(error: unknown): ReplicationError {
   if (error instanceof ReplicationError) return error;
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   return new ReplicationError("STORAGE_FAILED", reason);
 }

@@ -1,4 +1,5 @@
 import type { JsonValue, NodeId } from "../../../base/index.js";
+import { messageOf } from "../../../base/message-of.js";
 import { envelopeFields } from "../../command-envelope.js";
 import type { AdminCommand } from "../../driver/mode.js";
 import type { WriteResult } from "../../driver/tickets.js";
@@ -122,7 +123,7 @@ export class SalvageCommands {
     try {
       responses = await this.#deps.offer(payloads.map((payload) => ({ payload })));
     } catch (error) {
-      throw incompleteReplay(error instanceof Error ? error.message : String(error));
+      throw incompleteReplay(messageOf(error));
     }
     if (responses.length < payloads.length) throw incompleteReplay("a response is missing");
     for (const response of responses) {

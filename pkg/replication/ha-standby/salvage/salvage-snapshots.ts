@@ -1,4 +1,5 @@
 import type { NodeId, Position } from "../../../base/index.js";
+import { messageOf } from "../../../base/message-of.js";
 import type { Clock, FileSystem, Timers } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
 import type { StateMachine } from "../../ports/index.js";
@@ -53,7 +54,7 @@ export class SalvageSnapshots {
     try {
       return await this.#writeSnapshot();
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       const text = `this node holds writes that no other node has, and could not copy them to ${directory}: ${reason}`;
       throw new ReplicationError("STORAGE_FAILED", text, {
         hint: "free disk space and restart the node; or discard the writes: start it on an empty data directory",
