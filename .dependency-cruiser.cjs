@@ -113,6 +113,7 @@ module.exports = {
       values,
       "^pkg/(session|txn)/index",
       "^pkg/transfer/database",
+      "^pkg/replication/admin/commands",
     ]),
     {
       name: "frontends-are-independent",

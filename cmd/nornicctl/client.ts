@@ -1,4 +1,10 @@
 import { stringifyJson } from "../../pkg/base/index.js";
+import {
+  ADMIN_COMMANDS,
+  type AdminArgs,
+  type RoutedAction,
+  routesOf,
+} from "../../pkg/replication/admin/commands.js";
 import { connectionReason } from "../../pkg/runtime/node/index.js";
 import { readText } from "../../pkg/wiring/index.js";
 import { EXIT } from "../exit-codes.js";
@@ -10,6 +16,8 @@ import { printable } from "./printable.js";
 const REQUEST_TIMEOUT_MS = 10_000;
 /** Timeout for requests that scan or copy the whole store. */
 export const SLOW_REQUEST_TIMEOUT_MS = 290_000;
+/** Added to an admin command's timeout, so that the node's own error arrives first. */
+const RESPONSE_MARGIN_MS = 3_000;
 const ENDPOINTS_MAX = 64;
 /** Limit for buffered responses. Snapshots are streamed and exempt. */
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
@@ -79,6 +87,21 @@ export class Client {
       if (body === undefined) throw notNornicd(endpoint, path);
       return body;
     });
+  }
+
+  /** Sends an admin command to its route. Undefined arguments are omitted. */
+  admin<Action extends RoutedAction>(action: Action, args?: AdminArgs<Action>): Promise<Json> {
+    const { method, url } = routesOf(action)[0]!;
+    const timeoutMs = ADMIN_COMMANDS[action].timeoutMs + RESPONSE_MARGIN_MS;
+    const given: Json = args ?? {};
+    const path = url.replace(/:(\w+)/, (_, name) => encodeURIComponent(String(given[name])));
+    const fields = Object.entries(given).filter(
+      ([name, value]) => value !== undefined && !url.includes(`:${name}`),
+    );
+    if (method === "POST")
+      return this.json(path, { method, body: Object.fromEntries(fields), timeoutMs });
+    const query = new URLSearchParams(fields as [string, string][]);
+    return this.json(query.size === 0 ? path : `${path}?${query}`, { timeoutMs });
   }
 
   /** Streams the response body; the caller must consume it. */

@@ -2,6 +2,7 @@ import { createSecureContext } from "node:tls";
 import { closeAllInOrder, type NodeId } from "../base/index.js";
 import { type Config, type EndpointConfig, formatHostPort, isWildcard } from "../config/index.js";
 import type { HttpServer, HttpTls } from "../frontend/http/index.js";
+import { sendAdminCommand } from "../replication/admin/send.js";
 import { type Health, ReplicationError, type ReplicatorClient } from "../replication/index.js";
 import { encodeSnapshot } from "../replication/snapshot/index.js";
 import { type Logger, type Network, noMetrics } from "../runtime/index.js";
@@ -21,7 +22,6 @@ import {
   runningHistoryAt,
   toPeerCredentials,
 } from "../wiring/index.js";
-import { clusterActions, nodeActions, pairActions, regionActions } from "./admin-actions.js";
 import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 import { authenticationOf } from "./listeners/authentication.js";
@@ -196,7 +196,6 @@ async function openComponents(
     workers,
     freeBytes: () => fileSystem.freeBytes(config.dataDir),
     snapshot: () => containedSnapshot({ config, storage, replicator }),
-    adminActions: nodeActions(replicator),
     ...(config.mode === "standalone" ? {} : clusterDeps(config, replicator)),
   });
   const readLevel = config.cluster.readConsistency;
@@ -256,33 +255,18 @@ async function startSql(
  */
 const LEADER_TIMEOUT_MS = 1_000;
 
-/** Timeout of replica verification, which scans every replica in full and repairs differences. */
-const VERIFY_MS_MAX = 240_000;
-
-const ACTIONS = {
-  standalone: () => ({}),
-  ha_standby: pairActions,
-  raft: clusterActions,
-  multi_region: regionActions,
-} as const;
-
 async function verifyRegions(replicator: ReplicatorClient): Promise<ReplicasReport> {
-  const options = { timeoutMs: VERIFY_MS_MAX };
-  const report = (await replicator.order("verify regions", {}, options)) as ReplicasReport;
+  const report = (await sendAdminCommand(replicator, "verify regions")) as ReplicasReport;
   return { ...report, equal: report.result === "equal" };
 }
 
 function clusterDeps(config: Config, replicator: ReplicatorClient) {
-  const actions = ACTIONS[config.mode];
-  const options = { timeoutMs: LEADER_TIMEOUT_MS };
   return {
-    adminActions: { ...nodeActions(replicator), ...actions(replicator) },
-    verifyReplicas: async () =>
-      (await replicator.order("verify", {}, { timeoutMs: VERIFY_MS_MAX })) as ReplicasReport,
+    verifyReplicas: async () => (await sendAdminCommand(replicator, "verify")) as ReplicasReport,
     verifyRegions: config.mode === "multi_region" ? () => verifyRegions(replicator) : undefined,
-    failovers: () => replicator.order("failovers", {}, options),
+    failovers: () => sendAdminCommand(replicator, "failovers", {}, LEADER_TIMEOUT_MS),
     leaderHealth: async () =>
-      (await replicator.order("describe", {}, options)) as unknown as Health,
+      (await sendAdminCommand(replicator, "describe", {}, LEADER_TIMEOUT_MS)) as unknown as Health,
   };
 }
 

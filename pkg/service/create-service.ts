@@ -1,5 +1,8 @@
 import { type Awaitable, type JsonValue, NO_POSITION, type Position } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
+import type { AdminAction } from "../replication/admin/commands.js";
+import { sendAdminCommand } from "../replication/admin/send.js";
+import type { ReplicatorClient } from "../replication/client/replicator-client.js";
 import {
   type Command,
   type Health,
@@ -61,7 +64,6 @@ import { WriteMetrics } from "./monitoring/write-metrics.js";
 import { normalizeOperations } from "./normalize-operations.js";
 import { toRequestId } from "./request-id.js";
 import type {
-  AdminAction,
   AdminActions,
   ChangesRequest,
   ReadOptions,
@@ -82,7 +84,6 @@ import {
   type UserTransactionOptions,
 } from "./users/user-transaction.js";
 import { VerificationRunner } from "./verification-runner.js";
-import { wrongMode } from "./wrong-mode.js";
 
 const ENCODERS = {
   plain: encodeOperations,
@@ -91,7 +92,7 @@ const ENCODERS = {
 } as const;
 
 export interface ServiceDeps {
-  readonly replicator: Replicator;
+  readonly replicator: Replicator & Pick<ReplicatorClient, "order">;
   readonly storage: ServiceStorage;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -110,8 +111,6 @@ export interface ServiceDeps {
   readonly workers?: { stuckReason(): string | null } | undefined;
   /** Opens a snapshot for a backup. Defaults to the storage's `snapshot` method. */
   readonly snapshot?: (() => Promise<SnapshotReader>) | undefined;
-  /** The admin commands of this replication mode. Others fail with `CONFLICT`. */
-  readonly adminActions?: AdminActions | undefined;
   /** Compares this region with the others. Present only in mode `multi_region`. */
   readonly verifyRegions?: (() => Promise<ReplicasReport>) | undefined;
   /** Compares the replicas of all members. Absent on a standalone node. */
@@ -191,11 +190,8 @@ class NodeService implements Service {
     ];
     this.#readLevel = deps.readLevel ?? "ONE";
     const { storage, replicator } = deps;
-    this.#adminActions = {
-      ...(hasConflicts(storage) ? conflictActions(storage, replicator) : {}),
-      ...deps.adminActions,
-    };
-    this.#levels = new FormatLevels({ storage, timers: deps.timers, actions: this.#adminActions });
+    this.#adminActions = hasConflicts(storage) ? conflictActions(storage, replicator) : {};
+    this.#levels = new FormatLevels(deps);
   }
 
   bookmark(position: Position): string {
@@ -424,8 +420,7 @@ class NodeService implements Service {
     args: { readonly [name: string]: JsonValue },
   ): Promise<JsonValue> {
     const run = this.#adminActions[action];
-    if (run) return run(args);
-    throw wrongMode(action, this.#deps.replicator.mode());
+    return run ? run(args) : sendAdminCommand(this.#deps.replicator, action, args);
   }
 
   close(): void {

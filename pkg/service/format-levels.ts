@@ -1,3 +1,5 @@
+import { sendAdminCommand } from "../replication/admin/send.js";
+import type { ReplicatorClient } from "../replication/client/replicator-client.js";
 import { ReplicationError } from "../replication/index.js";
 import { delay, type Timers } from "../runtime/index.js";
 import type { LevelFeature } from "../storage/index.js";
@@ -8,7 +10,6 @@ import {
   LEVEL_NEWEST,
   validateOperations,
 } from "../storage/index.js";
-import type { AdminActions } from "./service.js";
 import type { ServiceStorage } from "./service-storage.js";
 
 /**
@@ -24,7 +25,7 @@ const POLL_MS = 50;
 interface FormatLevelsDeps {
   readonly storage: Pick<ServiceStorage, "format" | "getWALPosition">;
   readonly timers: Timers;
-  readonly actions: AdminActions;
+  readonly replicator: Pick<ReplicatorClient, "mode" | "order">;
 }
 
 /** Gates features on the cluster's current format level. */
@@ -95,7 +96,7 @@ export class FormatLevels {
     const local = await this.#deps.storage.format?.();
     this.#reached = Math.max(this.#reached, local?.level ?? 0);
     if (local === undefined || local.level >= required) return local?.level ?? LEVEL_FIRST;
-    const status = await this.#deps.actions["upgrade status"]?.({ brief: true });
+    const status = await sendAdminCommand(this.#deps.replicator, "upgrade status", { brief: true });
     const { level } = (status ?? local) as { readonly level?: unknown };
     return typeof level === "number" ? level : local.level;
   }

@@ -77,8 +77,6 @@ export {
 } from "./monitoring/health-checks.js";
 export type { HistoryEntry } from "./monitoring/history.js";
 export type {
-  AdminAction,
-  AdminActions,
   ChangesRequest,
   ReadOptions,
   ReadResult,

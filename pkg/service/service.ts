@@ -1,4 +1,5 @@
 import type { Awaitable, JsonValue, LogIndex, Position } from "../base/index.js";
+import type { AdminAction } from "../replication/admin/commands.js";
 import type {
   Bookmark,
   Durability,
@@ -158,38 +159,7 @@ export type VerificationState =
       readonly error?: string | undefined;
     };
 
-/** Admin commands. Which ones are available depends on the replication mode. */
-const ADMIN_ACTIONS = [
-  "promote",
-  "switch over",
-  "pause failover",
-  "resume failover",
-  "add member",
-  "remove member",
-  "promote member",
-  "transfer leadership",
-  "step down",
-  "compact",
-  "region status",
-  "promote region",
-  "give up region",
-  "readmit region",
-  "adopt region",
-  "rejoin region",
-  "repair region",
-  "list conflicts",
-  "show conflict",
-  "resolve conflict",
-  "list salvage",
-  "show salvage",
-  "replay salvage",
-  "discard salvage",
-  "upgrade status",
-  "finish upgrade",
-  "accounts",
-  "reseed",
-] as const;
-export type AdminAction = (typeof ADMIN_ACTIONS)[number];
+/** Handlers of the admin commands that the replicator does not execute. */
 export type AdminActions = {
   readonly [action in AdminAction]?: (args: {
     readonly [name: string]: JsonValue;

@@ -47,7 +47,6 @@ async function startNode(folder: string, timers: Timers | undefined, level: numb
     storage,
     transactions,
     authentication: { kind: "none" },
-    adminActions: { "upgrade status": (args) => replicator.order("upgrade status", args, {}) },
   });
   return { storage, replicator, transactions, service };
 }

@@ -119,6 +119,10 @@ export class DirectReplicator implements Replicator {
   isLeader = () => true;
   leaderAddr = () => null;
   leaderId = () => this.nodeId();
+  async order(action: string) {
+    if (action !== "upgrade status") throw new Error(`unexpected admin command: ${action}`);
+    return { level: this.storage.format()?.newest ?? 1 };
+  }
   mode = () => "standalone" as const;
   nodeId = () => "n1" as NodeId;
   waitForLeader = async () => this.nodeId();
@@ -191,7 +195,6 @@ export function createTestService(
     logger: silentLogger,
     metrics: noMetrics,
     authentication: { kind: "none" },
-    adminActions: { "upgrade status": () => ({ level: replicator.storage.format()?.newest ?? 1 }) },
     ...deps,
   });
   return { service, replicator };

@@ -16,12 +16,8 @@ export interface ListOptions {
 /** Lists conflicts between concurrent writes of different regions, as seen by this node. */
 export async function conflictList(client: Client, options: ListOptions): Promise<CommandResult> {
   const { ended, after, limit } = options;
-  const query = new URLSearchParams({
-    state: ended ? "ended" : "open",
-    ...(after === undefined ? {} : { after }),
-    ...(limit === undefined ? {} : { limit: String(limit) }),
-  });
-  const body = await client.json(`/admin/conflicts?${query}`);
+  const state = ended ? "ended" : "open";
+  const body = await client.admin("list conflicts", { state, after, limit });
   if (!Array.isArray(body.conflicts)) throw unexpected(client, "/admin/conflicts");
   const conflicts = list(body.conflicts);
   const more = body.after === undefined ? "" : `next page: --after ${quoted(body.after)}\n`;
@@ -57,7 +53,7 @@ function versionSummary({ origin, value }: Json): string {
 }
 
 export async function conflictShow(client: Client, id: string): Promise<CommandResult> {
-  const body = await client.json(conflictPath(id));
+  const body = await client.admin("show conflict", { id });
   const { how, endedBy } = body;
   const fields = [
     ["id", show(body.id)],
@@ -103,10 +99,7 @@ export async function conflictResolve(
   id: string,
   options: ResolveOptions,
 ): Promise<CommandResult> {
-  const body = await client.json(`${conflictPath(id)}/resolve`, {
-    method: "POST",
-    body: choiceOf(options),
-  });
+  const body = await client.admin("resolve conflict", { id, ...choiceOf(options) });
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, ...body },
@@ -146,5 +139,4 @@ function usageError(message: string, cause?: unknown): Failure {
   return new Failure(EXIT.usage, "USAGE", message, next, { cause });
 }
 
-const conflictPath = (id: string) => `/admin/conflicts/${encodeURIComponent(id)}`;
 const quoted = (value: unknown) => `'${show(value)}'`;

@@ -1,6 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
+import type { AdminArgs, RoutedAction } from "../../../pkg/replication/admin/commands.js";
 import { EXIT } from "../../exit-codes.js";
-import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
+import type { Client, Json } from "../client.js";
 import { Failure } from "../failure.js";
 import { type CommandResult, table } from "../output.js";
 import { list, object, show, unexpected } from "../response-fields.js";
@@ -43,27 +44,22 @@ export function memberAdd(
 ): Promise<CommandResult> {
   const body = { node_id: id, address, ...(learner ? { learner } : {}) };
   const then = learner ? "a learner" : "a learner until it has caught up, then a voter";
-  return runAdminCommand(client, "/admin/cluster/add", body, `${id} is a member: ${then}`);
+  return runAdminCommand(client, "add member", body, `${id} is a member: ${then}`);
 }
 
 export function memberRemove(client: Client, id: string): Promise<CommandResult> {
   const text = `${id} is removed; its process can be stopped`;
-  return runAdminCommand(client, "/admin/cluster/remove", { node_id: id }, text);
+  return runAdminCommand(client, "remove member", { node_id: id }, text);
 }
 
 export function memberPromote(client: Client, id: string): Promise<CommandResult> {
   const text = `${id} becomes a voter once it has caught up`;
-  return runAdminCommand(client, "/admin/cluster/promote", { node_id: id }, text);
+  return runAdminCommand(client, "promote member", { node_id: id }, text);
 }
 
 /** Replaces a running node's data with another node's snapshot. Its log and vote are kept. */
 export async function reseed(client: Client, id: string): Promise<CommandResult> {
-  const options = {
-    method: "POST",
-    body: { node_id: id },
-    timeoutMs: SLOW_REQUEST_TIMEOUT_MS,
-  } as const;
-  const result = await client.json("/admin/reseed", options);
+  const result = await client.admin("reseed", { node_id: id });
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, ...result },
@@ -80,7 +76,7 @@ export async function transferLeader(
   target: string | undefined,
 ): Promise<CommandResult> {
   const body = target === undefined ? {} : { target };
-  const response = post(client, "/admin/cluster/transfer-leadership", body);
+  const response = post(client, "transfer leadership", body);
   const result = await response.catch(async (error: unknown) => {
     if (!(error instanceof Failure) || error.code !== "CONFLICT") throw error;
     const { leader } = await client.json("/cluster/status");
@@ -91,16 +87,16 @@ export async function transferLeader(
 }
 
 export async function stepDown(client: Client): Promise<CommandResult> {
-  return withLeader(client, await post(client, "/admin/raft/step-down", {}));
+  return withLeader(client, await post(client, "step down", {}));
 }
 
-async function runAdminCommand(
+async function runAdminCommand<Action extends RoutedAction>(
   client: Client,
-  path: string,
-  body: Json,
+  action: Action,
+  args: AdminArgs<Action>,
   done: string,
 ): Promise<CommandResult> {
-  const result = await post(client, path, body);
+  const result = await post(client, action, args);
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, ...result },
@@ -141,15 +137,13 @@ export async function leaderOf(client: Client, successor: unknown): Promise<Json
   }
 }
 
-/**
- * Request timeout for admin commands. It exceeds the node's own timeout for forwarding one to the
- * leader.
- */
-const ADMIN_TIMEOUT_MS = 15_000;
-
-async function post(client: Client, path: string, body: Json): Promise<Json> {
+async function post<Action extends RoutedAction>(
+  client: Client,
+  action: Action,
+  args: AdminArgs<Action>,
+): Promise<Json> {
   try {
-    return await client.json(path, { method: "POST", body, timeoutMs: ADMIN_TIMEOUT_MS });
+    return await client.admin(action, args);
   } catch (error) {
     if (!(error instanceof Failure) || error.code !== "COMMIT_UNKNOWN") throw error;
     const next = "check whether it took effect before you retry: nornicctl member list";

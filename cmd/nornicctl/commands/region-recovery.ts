@@ -1,5 +1,5 @@
 import { EXIT } from "../../exit-codes.js";
-import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
+import type { Client, Json } from "../client.js";
 import { type CommandResult, table } from "../output.js";
 import { list, object, show } from "../response-fields.js";
 
@@ -10,7 +10,7 @@ export interface SourceOptions {
 
 /** Shows what each side of a fork would lose. With `yes`, this region copies the other one. */
 export async function regionRejoin(client: Client, options: SourceOptions): Promise<CommandResult> {
-  const result = await post(client, "rejoin", options);
+  const result = await client.admin("rejoin region", { from: options.from, confirm: options.yes });
   const region = show(result.region);
   const from = show(result.from);
   const sides = table([
@@ -28,7 +28,7 @@ export async function regionRejoin(client: Client, options: SourceOptions): Prom
 
 /** Lists the entities that differ from another region's. With `yes`, takes that region's copies. */
 export async function regionRepair(client: Client, options: SourceOptions): Promise<CommandResult> {
-  const result = await post(client, "repair", options);
+  const result = await client.admin("repair region", { from: options.from, confirm: options.yes });
   const from = show(result.from);
   const remain = list(result.differences).length > 0;
   const next = options.yes
@@ -80,10 +80,4 @@ function changesText(ranges: unknown): string {
     return `${count} ${count === 1 ? "write" : "writes"} made in ${show(origin)} (${numbers})`;
   });
   return texts.join(", ") || "nothing";
-}
-
-function post(client: Client, action: string, { from, yes }: SourceOptions): Promise<Json> {
-  const body = { from, confirm: yes === true };
-  const timeoutMs = SLOW_REQUEST_TIMEOUT_MS;
-  return client.json(`/admin/region/${action}`, { method: "POST", body, timeoutMs });
 }

@@ -3,9 +3,6 @@ import type { Client, Json } from "../client.js";
 import { bytesText, type CommandResult, table } from "../output.js";
 import { list, show, unexpected } from "../response-fields.js";
 
-/** Request timeout for region commands, long enough for a round trip to another region. */
-const REGION_TIMEOUT_MS = 15_000;
-
 /**
  * States of a remote region that need no action: it receives this region's writes, or replication
  * to it was deliberately stopped (`given_up`).
@@ -14,7 +11,7 @@ const HEALTHY_STATES: ReadonlySet<unknown> = new Set(["streaming", "waiting", "g
 
 /** Shows replication to each remote region; exit 2 if one does not receive this region's writes. */
 export async function regionStatus(client: Client): Promise<CommandResult> {
-  const body = await client.json("/admin/region");
+  const body = await client.admin("region status");
   if (!Array.isArray(body.regions)) throw unexpected(client, "/admin/region");
   const regions = list(body.regions);
   const summary = [
@@ -56,7 +53,7 @@ export async function regionStatus(client: Client): Promise<CommandResult> {
  * writes.
  */
 export async function regionPromote(client: Client): Promise<CommandResult> {
-  const result = await post(client, "promote", {});
+  const result = await client.admin("promote region");
   const missing = list(result.missing).map(
     ({ region, missing: count }) => `${show(region)}: ${show(count)} changes are missing here\n`,
   );
@@ -69,7 +66,7 @@ export async function regionPromote(client: Client): Promise<CommandResult> {
  * that it sends.
  */
 export async function regionGiveUp(client: Client, region: string): Promise<CommandResult> {
-  const result = await post(client, "give-up", { region });
+  const result = await client.admin("give up region", { region });
   return done(client, result, `region ${region} was given up\n`);
 }
 
@@ -78,7 +75,7 @@ export async function regionGiveUp(client: Client, region: string): Promise<Comm
  * still retained.
  */
 export async function regionReadmit(client: Client, region: string): Promise<CommandResult> {
-  const result = await post(client, "readmit", { region });
+  const result = await client.admin("readmit region", { region });
   return done(
     client,
     result,
@@ -91,14 +88,9 @@ export async function regionReadmit(client: Client, region: string): Promise<Com
  * data and replaces the source region's identity with its own.
  */
 export async function regionAdopt(client: Client): Promise<CommandResult> {
-  const result = await post(client, "adopt", {});
+  const result = await client.admin("adopt region");
   const text = `this copy of region ${show(result.was)} is region ${show(result.region)} now\n`;
   return done(client, result, text);
-}
-
-function post(client: Client, action: string, body: Json): Promise<Json> {
-  const timeoutMs = REGION_TIMEOUT_MS;
-  return client.json(`/admin/region/${action}`, { method: "POST", body, timeoutMs });
 }
 
 function done(client: Client, result: Json, text: string): CommandResult {

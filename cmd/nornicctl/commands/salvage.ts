@@ -1,6 +1,6 @@
 import { stringifyJson } from "../../../pkg/base/index.js";
 import { EXIT } from "../../exit-codes.js";
-import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
+import type { Client, Json } from "../client.js";
 import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.js";
 import { list, object, show, unexpected } from "../response-fields.js";
 
@@ -11,7 +11,7 @@ const HEAD = ["id", "entries", "writes", "size", "salvaged", "new primary", "rep
  * after a failover; exit 2 if a file has not been replayed.
  */
 export async function salvageList(client: Client): Promise<CommandResult> {
-  const body = await client.json("/admin/salvage");
+  const body = await client.admin("list salvage");
   if (!Array.isArray(body.files)) throw unexpected(client, "/admin/salvage");
   const files = list(body.files);
   const open = files.some(({ replayed_at }) => replayed_at === null);
@@ -59,12 +59,7 @@ export async function salvageShow(
   id: string,
   page: PageOptions,
 ): Promise<CommandResult> {
-  const query = new URLSearchParams();
-  if (page.after !== undefined) query.set("after", String(page.after));
-  if (page.limit !== undefined) query.set("limit", String(page.limit));
-  const body = await client.json(
-    query.size === 0 ? salvagePath(id) : `${salvagePath(id)}?${query}`,
-  );
+  const body = await client.admin("show salvage", { id, after: page.after, limit: page.limit });
   const rows = list(body.entries).map(({ index, term, request_id, at, operations }) => [
     show(index),
     show(term),
@@ -95,8 +90,7 @@ function moreText(id: string, { more, after }: Json): string {
  * of them.
  */
 export async function salvageReplay(client: Client, id: string): Promise<CommandResult> {
-  const options = { method: "POST", body: {}, timeoutMs: SLOW_REQUEST_TIMEOUT_MS } as const;
-  const body = await client.json(`${salvagePath(id)}/replay`, options);
+  const body = await client.admin("replay salvage", { id });
   const refused = list(body.refused);
   const counts = `${show(body.applied)} applied, ${show(body.known)} already there, ${refused.length} refused`;
   const rows = refused.map(({ index, code, message }) => [index, code, message].map(show));
@@ -108,12 +102,10 @@ export async function salvageReplay(client: Client, id: string): Promise<Command
 }
 
 export async function salvageDiscard(client: Client, id: string): Promise<CommandResult> {
-  const body = await client.json(`${salvagePath(id)}/discard`, { method: "POST", body: {} });
+  const body = await client.admin("discard salvage", { id });
   return {
     exit: EXIT.ok,
     json: { endpoint: client.endpoint, ...object(body) },
     text: `${id} is deleted\n`,
   };
 }
-
-const salvagePath = (id: string) => `/admin/salvage/${encodeURIComponent(id)}`;

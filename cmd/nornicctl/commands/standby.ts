@@ -4,12 +4,6 @@ import { type CommandResult, timeText } from "../output.js";
 import { list, object, show } from "../response-fields.js";
 import { leaderOf } from "./member.js";
 
-/**
- * Request timeout for promotion, switchover and the other standby commands. It is longer than the
- * time that the node itself may wait for the primary's lease to expire and for in-flight writes.
- */
-const PAIR_TIMEOUT_MS = 15_000;
-
 export interface PromoteOptions {
   /** Promote even if acknowledged writes may be lost. */
   readonly force?: boolean;
@@ -23,7 +17,7 @@ export async function promote(client: Client, options: PromoteOptions): Promise<
     ...(options.force === true ? { force: true } : {}),
     ...(options.othersStopped === true ? { others_stopped: true } : {}),
   };
-  const result = await post(client, "/admin/promote", body);
+  const result = await client.admin("promote", body);
   const already = result.already === true ? "already " : "";
   const text = `this node is ${already}primary, in epoch ${show(result.term)}`;
   return done(client, result, `${text}${await syncModeNote(client)}`);
@@ -45,7 +39,7 @@ export async function switchOver(
   client: Client,
   target: string | undefined,
 ): Promise<CommandResult> {
-  const result = await post(client, "/admin/switchover", target === undefined ? {} : { target });
+  const result = await client.admin("switch over", { target });
   const primary = await leaderOf(client, result.successor);
   const text =
     primary === undefined
@@ -54,23 +48,19 @@ export async function switchOver(
   return done(client, { ...result, primary: primary?.id ?? null }, text);
 }
 
-function post(client: Client, path: string, body: Json): Promise<Json> {
-  return client.json(path, { method: "POST", body, timeoutMs: PAIR_TIMEOUT_MS });
-}
-
 function done(client: Client, result: Json, text: string): CommandResult {
   return { exit: EXIT.ok, json: { endpoint: client.endpoint, ...result }, text: `${text}\n` };
 }
 
 /** Pauses automatic failover for a duration; exit 2 unless every node acknowledged it. */
 export async function failoverPause(client: Client, forMs: number): Promise<CommandResult> {
-  const result = await post(client, "/admin/failover/pause", { for_ms: forMs });
+  const result = await client.admin("pause failover", { for_ms: forMs });
   const until = typeof result.until === "number" ? timeText(result.until) : show(result.until);
   return broadcastResult(client, result, `automatic failover is paused until ${until}`, "pause");
 }
 
 export async function failoverResume(client: Client): Promise<CommandResult> {
-  const result = await post(client, "/admin/failover/resume", {});
+  const result = await client.admin("resume failover");
   return broadcastResult(client, result, "automatic failover is resumed", "resume");
 }
 

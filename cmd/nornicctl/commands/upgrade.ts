@@ -5,17 +5,11 @@ import { list, object, show, unexpected } from "../response-fields.js";
 import { inactiveRows } from "./history-status.js";
 
 /**
- * Request timeout for upgrade commands. It exceeds the node's own timeout for polling every member.
- */
-const UPGRADE_TIMEOUT_MS = 15_000;
-
-/**
  * Shows the cluster's format level (its data format version) and the newest level that each member
  * supports; exit 2 if a member is not ready to upgrade.
  */
 export async function upgradeStatus(client: Client): Promise<CommandResult> {
-  const timeoutMs = UPGRADE_TIMEOUT_MS;
-  const result = await client.json("/admin/upgrade", { timeoutMs });
+  const result = await client.admin("upgrade status");
   if (result.level === result.newest) return toResult(client, result);
   const { replication } = await client.json("/health", { alsoOk: [503] });
   return toResult(client, { ...result, history: object(replication).history });
@@ -23,8 +17,7 @@ export async function upgradeStatus(client: Client): Promise<CommandResult> {
 
 /** Raises the cluster's data format version to the newest that all members support. */
 export async function upgradeFinish(client: Client): Promise<CommandResult> {
-  const options = { method: "POST", body: {}, timeoutMs: UPGRADE_TIMEOUT_MS } as const;
-  const result = await client.json("/admin/upgrade/finish", options);
+  const result = await client.admin("finish upgrade");
   const status = toResult(client, result);
   const did = result.raised === true ? "raised" : "unchanged: already raised";
   return { ...status, text: `${did}\n${status.text}` };

@@ -1,4 +1,6 @@
-import type { JsonValue, Position } from "../../base/index.js";
+import type { Position } from "../../base/index.js";
+import type { AdminAction, AdminArgs } from "../admin/commands.js";
+import { sendAdminCommand } from "../admin/send.js";
 import type { SnapshotReader, StateMachine } from "../ports/index.js";
 import type { Mode, ReadLevel } from "../replicator.js";
 import { type ClientDeps, ReplicatorClient } from "./replicator-client.js";
@@ -49,14 +51,6 @@ export interface UpgradeStatus {
   }[];
 }
 
-/**
- * Default timeout of an admin operation. Long enough for an election, or for the expiry of a dead
- * primary's lease.
- */
-const OPERATION_TIMEOUT_MS = 12_000;
-/** Default timeout of operations that read or write the whole state. */
-export const BULK_TIMEOUT_MS = 240_000;
-
 /** Base class with the admin operations that every replication mode supports. */
 export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
   /**
@@ -81,9 +75,9 @@ export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
   }
 
   /** Makes this node's state durable and drops the log segments that are no longer needed. */
-  async compact({ timeoutMs = BULK_TIMEOUT_MS }: OperationOptions = {}): Promise<CompactionResult> {
+  async compact({ timeoutMs }: OperationOptions = {}): Promise<CompactionResult> {
     type Response = Position & { first_index: number };
-    const { index, term, first_index } = await this.admin<Response>("compact", {}, { timeoutMs });
+    const { index, term, first_index }: Response = await this.admin("compact", {}, { timeoutMs });
     return { index, term, firstIndex: first_index };
   }
 
@@ -101,14 +95,11 @@ export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
     return this.admin("finish upgrade", {}, options);
   }
 
-  /** Sends an admin command to the node. Arguments whose value is undefined are omitted. */
-  protected async admin<Response>(
-    action: string,
-    args: Readonly<Record<string, JsonValue | undefined>>,
-    { timeoutMs = OPERATION_TIMEOUT_MS }: OperationOptions = {},
+  protected admin<Response, Action extends AdminAction>(
+    action: Action,
+    args: AdminArgs<Action>,
+    { timeoutMs }: OperationOptions = {},
   ): Promise<Response> {
-    const defined = Object.entries(args).filter(([, value]) => value !== undefined);
-    const given = Object.fromEntries(defined) as Record<string, JsonValue>;
-    return (await this.order(action, given, { timeoutMs })) as Response;
+    return sendAdminCommand(this, action, args, timeoutMs) as Promise<Response>;
   }
 }

@@ -2,7 +2,7 @@ import type { Position } from "../../base/index.js";
 import type { FailoverEvent } from "../failover-log.js";
 import type { Mode } from "../replicator.js";
 import type { RoundReport } from "../verification/report.js";
-import { BaseReplicator, BULK_TIMEOUT_MS, type OperationOptions } from "./base-replicator.js";
+import { BaseReplicator, type OperationOptions } from "./base-replicator.js";
 
 export interface TransferOptions extends OperationOptions {
   /** The id of the next leader. Default: the most up-to-date node. */
@@ -41,10 +41,8 @@ export abstract class ClusterReplicator<M extends Mode> extends BaseReplicator<M
   abstract transferLeadership(options?: TransferOptions): Promise<TransferResult>;
 
   /** Compares the full content of all replicas, and repairs those that differ from the majority. */
-  async verify({
-    timeoutMs = BULK_TIMEOUT_MS,
-  }: OperationOptions = {}): Promise<VerificationResult> {
-    let response = await this.admin<VerifyResponse>("verify", {}, { timeoutMs });
+  async verify({ timeoutMs }: OperationOptions = {}): Promise<VerificationResult> {
+    let response: VerifyResponse = await this.admin("verify", {}, { timeoutMs });
     const rounds = [...response.rounds];
     while (response.then) {
       response = response.then;
@@ -59,7 +57,7 @@ export abstract class ClusterReplicator<M extends Mode> extends BaseReplicator<M
    */
   reseed(
     nodeId: string,
-    { timeoutMs = BULK_TIMEOUT_MS }: OperationOptions = {},
+    { timeoutMs }: OperationOptions = {},
   ): Promise<{ readonly index: number }> {
     return this.admin("reseed", { node_id: nodeId }, { timeoutMs });
   }

@@ -1,5 +1,5 @@
 import type { JsonValue, Position } from "../../base/index.js";
-import { BULK_TIMEOUT_MS, type OperationOptions, type ReplicatorDeps } from "./base-replicator.js";
+import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
 import {
   ClusterReplicator,
   type TransferOptions,
@@ -114,7 +114,7 @@ export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
   async promote(options: PromoteOptions = {}): Promise<PromotionResult> {
     const args = { force: options.force, others_stopped: options.othersStopped };
     type Response = Position & { already?: boolean };
-    const { index, term, already = false } = await this.admin<Response>("promote", args, options);
+    const { index, term, already = false }: Response = await this.admin("promote", args, options);
     return { index, term, already };
   }
 
@@ -133,7 +133,7 @@ export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
   }
 
   async listSalvage(options?: OperationOptions): Promise<readonly SalvageFile[]> {
-    const { files } = await this.admin<{ files: FileResponse[] }>("list salvage", {}, options);
+    const { files }: { files: FileResponse[] } = await this.admin("list salvage", {}, options);
     return files.map((file) => ({
       id: file.id,
       firstIndex: file.first,
@@ -148,7 +148,7 @@ export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
   async readSalvage(id: string, options: SalvagePageOptions = {}): Promise<SalvagePage> {
     type Response = { entries: WriteResponse[]; after: number | null };
     const args = { id, after: options.after, limit: options.limit };
-    const { entries, after } = await this.admin<Response>("show salvage", args, options);
+    const { entries, after }: Response = await this.admin("show salvage", args, options);
     const writes = entries.map(({ index, term, type, request_id, operations, data }) => {
       return { index, term, type, requestId: request_id, json: operations, base64: data };
     });
@@ -160,9 +160,9 @@ export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
    */
   async replaySalvage(
     id: string,
-    { timeoutMs = BULK_TIMEOUT_MS }: OperationOptions = {},
+    { timeoutMs }: OperationOptions = {},
   ): Promise<SalvageReplayResult> {
-    const report = await this.admin<ReplayResponse>("replay salvage", { id }, { timeoutMs });
+    const report: ReplayResponse = await this.admin("replay salvage", { id }, { timeoutMs });
     const { applied, known, refused_count, refused } = report;
     return { applied, duplicates: known, refusedCount: refused_count, refused };
   }

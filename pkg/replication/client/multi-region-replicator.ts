@@ -7,7 +7,7 @@ import type {
   RegionsVerification,
 } from "../region-results.js";
 import type { Health, Receipt, RegionHealth, WriteOptions } from "../replicator.js";
-import { BULK_TIMEOUT_MS, type OperationOptions, type ReplicatorDeps } from "./base-replicator.js";
+import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
 import { RaftGroupReplicator } from "./raft-replicator.js";
 
 /** One of the concurrent writes of a conflict. */
@@ -107,7 +107,8 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
 
   /** The other regions, as this region's leader sees them. */
   async regions(options?: OperationOptions): Promise<readonly RegionHealth[]> {
-    return (await this.admin<Health>("describe", {}, options)).regions ?? [];
+    const leader: Health = await this.admin("describe", {}, options);
+    return leader.regions ?? [];
   }
 
   /**
@@ -144,28 +145,20 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
    */
   rejoinRegion(
     from: string,
-    {
-      confirm = false,
-      timeoutMs = BULK_TIMEOUT_MS,
-    }: OperationOptions & { readonly confirm?: boolean } = {},
+    { confirm = false, timeoutMs }: OperationOptions & { readonly confirm?: boolean } = {},
   ): Promise<RegionRejoinResult> {
     return this.admin("rejoin region", { from, confirm }, { timeoutMs });
   }
 
   /** Compares the content with that of every other region, and repairs missing and corrupt copies. */
-  verifyRegions({
-    timeoutMs = BULK_TIMEOUT_MS,
-  }: OperationOptions = {}): Promise<RegionsVerification> {
+  verifyRegions({ timeoutMs }: OperationOptions = {}): Promise<RegionsVerification> {
     return this.admin("verify regions", {}, { timeoutMs });
   }
 
   /** Lists the entities that differ from those of `from`. With `confirm`, takes that region's copies. */
   repairRegion(
     from: string,
-    {
-      confirm = false,
-      timeoutMs = BULK_TIMEOUT_MS,
-    }: OperationOptions & { readonly confirm?: boolean } = {},
+    { confirm = false, timeoutMs }: OperationOptions & { readonly confirm?: boolean } = {},
   ): Promise<RegionRepairResult> {
     return this.admin("repair region", { from, confirm }, { timeoutMs });
   }

@@ -34,7 +34,7 @@ export abstract class RaftGroupReplicator<
    * @throws ReplicationError `NO_LEADER`
    */
   async members(options?: OperationOptions): Promise<readonly RaftMember[]> {
-    const leader = await this.admin<Health>("describe", {}, options);
+    const leader: Health = await this.admin("describe", {}, options);
     if (leader.role !== "leader") {
       throw new ReplicationError("NO_LEADER", "no leader is known", {
         retryAfterMs: 1_000,
@@ -67,7 +67,7 @@ export abstract class RaftGroupReplicator<
 
   /** Makes a learner a voter once it has caught up. */
   promoteLearner(nodeId: string, options?: OperationOptions): Promise<Position> {
-    return this.admin("promote", { node_id: nodeId }, options);
+    return this.admin("promote member", { node_id: nodeId }, options);
   }
 
   /** Makes a voter a learner. */

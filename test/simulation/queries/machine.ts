@@ -156,9 +156,6 @@ export class Machine {
       transactions,
       authentication: { kind: "none" },
       readLevel,
-      adminActions: {
-        "upgrade status": (args) => replicator.order("upgrade status", args, { timeoutMs: 1_000 }),
-      },
     });
     const queries = await openQueries({
       ...context,

@@ -1,14 +1,14 @@
 import type { FastifyInstance } from "fastify";
 import type { JsonValue } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
-import type { AdminAction } from "../../../service/index.js";
+import { ADMIN_COMMANDS, type AdminAction, routesOf } from "../../../replication/admin/commands.js";
 import type { HttpContext } from "../context.js";
 import { principalOf, revocationOf } from "../principal.js";
 import { stringParam } from "../query-string.js";
 import { idempotencyKey } from "../request-options.js";
 import { sendJson } from "../response.js";
 import { ResponseStream } from "../response-stream.js";
-import { addRoute, type Route } from "../route.js";
+import { addRoute } from "../route.js";
 import { ANY, object, type Schema, WRITE_HEADERS } from "../schemas.js";
 import { objectBody, rejectUnknownFields } from "./graph-writes.js";
 import { clusterStatus, members, raftState, replicationLag } from "./health-body.js";
@@ -190,141 +190,29 @@ function addVerifyAndSnapshotRoutes(app: FastifyInstance, context: HttpContext):
   });
 }
 
-interface ActionRoute {
-  readonly method: Route["method"];
-  readonly url: string;
-  readonly action: AdminAction;
-  readonly fields?: Readonly<Record<string, Schema>>;
-  readonly query?: Readonly<Record<string, Schema>>;
-  /** True if the route accepts an `Idempotency-Key` header, which makes a retry safe. */
-  readonly isIdempotent?: boolean;
-}
-
-const REGION = { region: string };
-const SOURCE = { from: string, confirm: { type: "boolean" } };
-
-const ACTIONS: readonly ActionRoute[] = [
-  {
-    method: "POST",
-    url: "/admin/promote",
-    action: "promote",
-    fields: { force: { type: "boolean" }, others_stopped: { type: "boolean" } },
-  },
-  {
-    method: "POST",
-    url: "/admin/switchover",
-    action: "switch over",
-    fields: { target: string },
-  },
-  {
-    method: "POST",
-    url: "/admin/failover/pause",
-    action: "pause failover",
-    fields: { for_ms: { type: "integer" } },
-  },
-  { method: "POST", url: "/admin/failover/resume", action: "resume failover" },
-  {
-    method: "POST",
-    url: "/admin/cluster/add",
-    action: "add member",
-    fields: { node_id: string, address: string, learner: { type: "boolean" } },
-  },
-  {
-    method: "POST",
-    url: "/admin/cluster/remove",
-    action: "remove member",
-    fields: { node_id: string },
-  },
-  {
-    method: "POST",
-    url: "/admin/cluster/promote",
-    action: "promote member",
-    fields: { node_id: string },
-  },
-  ...["/admin/cluster/transfer-leadership", "/admin/raft/transfer-leadership"].map(
-    (url): ActionRoute => ({
-      method: "POST",
-      url,
-      action: "transfer leadership",
-      fields: { target: string },
-    }),
-  ),
-  {
-    method: "POST",
-    url: "/admin/reseed",
-    action: "reseed",
-    fields: { node_id: string },
-  },
-  { method: "POST", url: "/admin/raft/step-down", action: "step down" },
-  { method: "POST", url: "/admin/raft/snapshot", action: "compact" },
-  { method: "GET", url: "/admin/upgrade", action: "upgrade status" },
-  { method: "POST", url: "/admin/upgrade/finish", action: "finish upgrade" },
-  { method: "GET", url: "/admin/region", action: "region status" },
-  { method: "POST", url: "/admin/region/promote", action: "promote region", fields: REGION },
-  { method: "POST", url: "/admin/region/give-up", action: "give up region", fields: REGION },
-  { method: "POST", url: "/admin/region/readmit", action: "readmit region", fields: REGION },
-  { method: "POST", url: "/admin/region/adopt", action: "adopt region" },
-  { method: "POST", url: "/admin/region/rejoin", action: "rejoin region", fields: SOURCE },
-  { method: "POST", url: "/admin/region/repair", action: "repair region", fields: SOURCE },
-  {
-    method: "GET",
-    url: "/admin/conflicts",
-    action: "list conflicts",
-    query: {
-      state: { enum: ["open", "ended"], default: "open" },
-      after: { ...string, description: "The `after` value of the previous page." },
-      limit: { type: "integer", minimum: 1, maximum: 1_000, default: 100 },
-    },
-  },
-  { method: "GET", url: "/admin/conflicts/:id", action: "show conflict" },
-  {
-    method: "POST",
-    url: "/admin/conflicts/:id/resolve",
-    action: "resolve conflict",
-    fields: {
-      keep: { enum: ["winner", "loser"] },
-      origin: string,
-      seq: { type: "integer", minimum: 1 },
-      value: {},
-    },
-    isIdempotent: true,
-  },
-  { method: "GET", url: "/admin/salvage", action: "list salvage" },
-  {
-    method: "GET",
-    url: "/admin/salvage/:id",
-    action: "show salvage",
-    query: {
-      after: {
-        type: "integer",
-        minimum: 0,
-        description: "The `after` value of the previous page.",
-      },
-      limit: { type: "integer", minimum: 1, maximum: 1_000, default: 1_000 },
-    },
-  },
-  { method: "POST", url: "/admin/salvage/:id/replay", action: "replay salvage" },
-  { method: "POST", url: "/admin/salvage/:id/discard", action: "discard salvage" },
-];
-
 function addAdminCommandRoutes(app: FastifyInstance, context: HttpContext): void {
-  for (const { method, url, action, fields = {}, query, isIdempotent } of ACTIONS) {
+  const actions = Object.keys(ADMIN_COMMANDS) as AdminAction[];
+  const routes = actions.flatMap((action) => routesOf(action).map((one) => ({ ...one, action })));
+  for (const { method, url, action } of routes) {
+    const { args: schemas = {}, takesRequestId } = ADMIN_COMMANDS[action];
+    const fields = Object.fromEntries(
+      Object.entries(schemas).filter(([name]) => !url.includes(`:${name}`)),
+    );
     addRoute(app, context, {
       method,
       url,
       tag: "admin",
       role: "admin",
       summary: `${action[0]!.toUpperCase()}${action.slice(1)}; 409 if the replication mode does not support it`,
-      ...(method === "GET" ? {} : { body: object(fields) }),
-      ...(query === undefined ? {} : { query }),
-      ...(isIdempotent ? { headers: WRITE_HEADERS } : {}),
+      ...(method === "GET" ? { query: fields } : { body: object(fields) }),
+      ...(takesRequestId ? { headers: WRITE_HEADERS } : {}),
       problems: [404, 409],
       responses: { 200: ANY },
       handle: async ({ request, reply, query: parameters }) => {
         const body = method === "GET" ? {} : objectBody(request, true);
         rejectUnknownFields(body, Object.keys(fields));
         const params = request.params as Record<string, string>;
-        const requestId = isIdempotent ? idempotencyKey(request) : undefined;
+        const requestId = takesRequestId ? idempotencyKey(request) : undefined;
         const args = {
           ...(body as Record<string, JsonValue>),
           ...Object.fromEntries(
