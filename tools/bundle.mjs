@@ -92,6 +92,9 @@ export async function bundle(root) {
         chunkNames: entryPoints === UNPUBLISHED ? "own-[name]-[hash]" : "[name]-[hash]",
         bundle: true,
         splitting: true,
+        // Saves a quarter of the size. Names are kept, for stack traces.
+        minifyWhitespace: true,
+        lineLimit: 200,
         format: "esm",
         platform: "node",
         target: "node20.19",

@@ -12,12 +12,18 @@ import { tryPackedConsole } from "./try-console.mjs";
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const manifest = JSON.parse(readFileSync(path.join(root, "package.json"), "utf8"));
 const problems = [];
+const UNPACKED_BYTES_MAX = 12_000_000;
 
 const packed = spawnSync(...npmCommand(["pack", "--dry-run", "--json", "--ignore-scripts"]), {
   cwd: root,
   encoding: "utf8",
 });
-const files = JSON.parse(packed.stdout)[0].files.map((file) => file.path);
+// npm 12 prints an object by package name, and earlier versions a list.
+const [{ files: contents, unpackedSize }] = Object.values(JSON.parse(packed.stdout));
+const size = `${(unpackedSize / 1e6).toFixed(2)} MB unpacked`;
+if (unpackedSize > UNPACKED_BYTES_MAX)
+  problems.push(`${size}; the limit is ${UNPACKED_BYTES_MAX / 1e6} MB`);
+const files = contents.map((file) => file.path);
 const expected =
   /^(dist\/((cmd|lib)\/.*\.c?js|lib\/(LICENSES\.txt|bom\.cdx\.json)|lib\/console\/[\w-]+\.(html|css|svg|woff2)|types\/.*\.d\.c?ts)|docs\/.*\.md|docs\/images\/[\w-]+\.png|examples\/README\.md|examples\/[\w-]+\/[\w.-]+|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
 for (const file of files) {
@@ -55,5 +61,5 @@ const { messages } = await publint({ pkgDir: root, strict: true });
 problems.push(...messages.map((message) => formatMessage(message, manifest) ?? message.code));
 
 for (const problem of problems) process.stderr.write(`${problem}\n`);
-process.stderr.write(`${files.length} files checked, ${problems.length} problems\n`);
+process.stderr.write(`${files.length} files checked, ${size}, ${problems.length} problems\n`);
 process.exit(problems.length === 0 ? 0 : 1);

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { parseAllDocuments } from "yaml";
 import { ROOT } from "./tidy/sources.js";
 
 /** The tools are JavaScript without declarations. */
@@ -22,18 +23,44 @@ function write(files: Readonly<Record<string, string>>): void {
   }
 }
 
+/** The packages that the source maps of the published bundles name. */
+function bundledPackages(): string[] {
+  const lib = path.join(ROOT, "dist/lib");
+  const names = readdirSync(lib)
+    .filter((file) => file.endsWith(".map") && !file.startsWith("own-"))
+    .flatMap((file): string[] => JSON.parse(readFileSync(path.join(lib, file), "utf8")).sources)
+    .flatMap((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(source)?.[1] ?? []);
+  return [...new Set(names)];
+}
+
+it.each([
+  ["20.19.0", "12.11.1", true, []],
+  ["20.19.0", "12.11.1", false, [/^run install/]],
+  ["20.19.0", "13.2.0", false, [/^install .*@12.11.1$/, /^run install/]],
+  ["22.0.0", "12.11.1", true, [/^install .*--ignore-scripts.*@13/]],
+  ["26.0.0", "13.2.0", false, []],
+])(
+  "a checkout on Node.js %s with better-sqlite3 %s (compiled: %s) runs %s",
+  async (node, version, isCompiled, expected) => {
+    const at = "node_modules/better-sqlite3";
+    write({
+      "package-lock.json": JSON.stringify({ packages: { [at]: { version: "12.11.1" } } }),
+      [`${at}/package.json`]: JSON.stringify({ version }),
+      ...(isCompiled && { [`${at}/build/Release/better_sqlite3.node`]: "" }),
+    });
+    const commands: string[][] = (await tool("sqlite-binary")).sqliteCommands(folder, node);
+    expect(commands.map((args) => args.join(" "))).toEqual(
+      expected.map((one) => expect.stringMatching(one)),
+    );
+  },
+);
+
 describe("dependencies", () => {
   it.each(["better-sqlite3", "env-var", "pg-protocol", "ws", "yaml"])(
     "%s is installed, not bundled",
     (name) => {
       expect(manifest.dependencies).toHaveProperty(name);
-      const lib = path.join(ROOT, "dist/lib");
-      const bundling = readdirSync(lib).filter(
-        (file) =>
-          file.endsWith("js") &&
-          readFileSync(path.join(lib, file), "utf8").includes(`node_modules/${name}/`),
-      );
-      expect(bundling).toEqual([]);
+      expect(bundledPackages()).not.toContain(name);
     },
   );
 });
@@ -42,12 +69,9 @@ it("the CycloneDX list names every package in the published bundles", () => {
   const lib = path.join(ROOT, "dist/lib");
   const read = (file: string) => readFileSync(path.join(lib, file), "utf8");
   const { components } = JSON.parse(read("bom.cdx.json"));
-  const bundled = readdirSync(lib)
-    .filter((file) => file.endsWith("js") && !file.startsWith("own-"))
-    .flatMap((file) => [...read(file).matchAll(/^\/\/ .*node_modules\/((?:@[^/]+\/)?[^/]+)\//gm)])
-    .map(([, name]) => name);
+  const bundled = bundledPackages();
   expect(bundled).toContain("fastify");
-  expect(components.map(({ name }) => name)).toEqual(expect.arrayContaining([...new Set(bundled)]));
+  expect(components.map(({ name }) => name)).toEqual(expect.arrayContaining(bundled));
   expect(read("LICENSES.txt")).toContain("Jean-loup Gailly and Mark Adler");
 });
 
@@ -56,6 +80,19 @@ it("the secrets of the deployment examples reach neither git nor the image", () 
     const lines = readFileSync(path.join(ROOT, file), "utf8").split("\n");
     expect(lines).toEqual(expect.arrayContaining(["**/.env", "**/secret"]));
   }
+});
+
+it("the TLS lines of the Kubernetes manifest mount the certificate and switch every probe", () => {
+  const text = readFileSync(path.join(ROOT, "examples/deploy/kubernetes.yaml"), "utf8");
+  const { containers, volumes } = parseAllDocuments(text.replaceAll("#tls ", ""))
+    .map((document) => document.toJS())
+    .find(({ kind }) => kind === "StatefulSet").spec.template.spec;
+  const probe = { httpGet: { scheme: "HTTPS" } };
+  const [node] = containers;
+  expect(node).toMatchObject({ startupProbe: probe, readinessProbe: probe, livenessProbe: probe });
+  expect(node.env).toContainEqual({ name: "NORNICDB_TLS_CERT_FILE", value: "/tls/tls.crt" });
+  expect(node.volumeMounts).toContainEqual({ name: "tls", mountPath: "/tls", readOnly: true });
+  expect(volumes).toContainEqual({ name: "tls", secret: { secretName: "nornicdb-tls" } });
 });
 
 describe("licence terms", () => {

@@ -1,5 +1,6 @@
 // Starts npm and the development tools without a shell. On Windows `npm` and the files in
 // `node_modules/.bin` are batch files, which `spawn` rejects; their scripts run everywhere.
+import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 
@@ -28,4 +29,15 @@ export function toolScript(root, name) {
   const folder = path.join(root, "node_modules", PACKAGES[name] ?? name);
   const { bin } = JSON.parse(readFileSync(path.join(folder, "package.json"), "utf8"));
   return path.join(folder, bin[name]);
+}
+
+/** @returns the program's output @throws Error with that output if it fails */
+export function run(program, args, options) {
+  const { status, stdout, stderr, error } = spawnSync(program, args, {
+    encoding: "utf8",
+    ...options,
+  });
+  if (status === 0) return { stdout, stderr };
+  const output = error?.message ?? `${stdout ?? ""}${stderr ?? ""}`;
+  throw new Error(`${program} ${args.join(" ")} exited with ${status}:\n${output}`);
 }

@@ -14,6 +14,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { check } from "./check.mjs";
 import { npmCommand, toolScript } from "./programs.mjs";
 import { keepPublicDeclarations } from "./public-declarations.mjs";
+import { SQLITE_FOLDER, sqliteCommands } from "./sqlite-binary.mjs";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const at = (...parts) => path.join(root, ...parts);
@@ -60,6 +61,13 @@ function isInstalled() {
     folder in installed ? installed[folder].version === version : folder === "" || optional,
   );
 }
+
+function installSqlite() {
+  for (const args of sqliteCommands(root)) runQuietly(...npmCommand(args));
+}
+
+/** npm sets this when it installs from a git URL, in the clone that it is about to pack. */
+const isGitInstall = process.env._PACOTE_NO_PREPARE_ !== undefined;
 
 function install() {
   if (isInstalled()) return;
@@ -126,8 +134,7 @@ const COMMANDS = {
   build: async () => {},
   pack: async () => buildTypes(),
   prepare: async () => {
-    // npm sets this when it installs from a git URL, in the clone that it is about to pack.
-    if (process.env._PACOTE_NO_PREPARE_ !== undefined) buildTypes();
+    if (isGitInstall) buildTypes();
   },
   start: (args) => runBuilt("cmd/nornicd/main.js", args),
   cluster: async (args) => {
@@ -208,10 +215,12 @@ if (command === undefined) {
   process.exit(64);
 }
 if (name === "prepare") {
+  if (!isGitInstall && existsSync(at(SQLITE_FOLDER))) installSqlite();
   // `prepare` also runs in an installation without dev dependencies, where nothing can be built.
   if (!existsSync(at("node_modules/esbuild"))) process.exit(0);
 } else {
   install();
+  installSqlite();
 }
 await build();
 await command(args);

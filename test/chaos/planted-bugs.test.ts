@@ -1,5 +1,6 @@
 import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
+import { transformSync } from "esbuild";
 import { expect, it, onTestFinished } from "vitest";
 import { testDirectory } from "../harness/access.js";
 import { NORNICD } from "../harness/nornicd.js";
@@ -68,6 +69,8 @@ function buildWith(edits: Bug["edits"]): string {
   const files = readdirSync(lib).flatMap((name) =>
     /\.js$/.test(name) ? path.join(lib, name) : [],
   );
+  // Restores the whitespace that the build removes.
+  for (const file of files) writeFileSync(file, transformSync(readFileSync(file)).code);
   for (const [text, replacement] of edits) {
     const affected = files.filter((file) => readFileSync(file, "utf8").includes(text));
     expect(affected, `the build contains ${text}`).not.toEqual([]);

@@ -43,7 +43,7 @@ it.each(["standalone", "ha_standby", "raft"] as const)(
       inspector.post("Debugger.enable");`);
     expect((await runCounter(await clusterEnvironments(mode), { flags })).out).toBe("2 counted\n");
     const sources = [...new Set(readFileSync(list, "utf8").trim().split("\n"))].flatMap(
-      (url) => readFileSync(new URL(url), "utf8").match(/(?<=^\/\/ )pkg\/.*\.ts$/gm) ?? [],
+      (url) => readFileSync(new URL(`${url}.map`), "utf8").match(/pkg\/[^"]+\.ts(?=")/g) ?? [],
     );
     expect(sources).toContain("pkg/wal/format.ts");
     const database =
