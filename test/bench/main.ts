@@ -1,7 +1,8 @@
-/** usage: bench standalone | raft | ha | regions | region-cpu | wal | storage | transport | sizes | statements | queries | fulltext | vectors | backup | transfer | console | users; BENCH_SECONDS sets the length of a case */
+/** usage: bench NAME…; BENCH_SECONDS sets the length of a case */
 const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>> = {
   standalone: () => import("./standalone.js"),
   raft: () => import("./raft.js"),
+  replicator: () => import("./replicator.js"),
   ha: () => import("./ha.js"),
   regions: () => import("./regions.js"),
   "region-cpu": () => import("./region-cpu.js"),

@@ -1,0 +1,89 @@
+/**
+ * One Raft member with a map in memory. Arguments: a built checkout, and `plain` or `defined`.
+ * As in replicator-peer.go, each input line "WIDTH SECONDS SIZE" gets one line of JSON.
+ */
+import { resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { pathToFileURL } from "node:url";
+import type * as Library from "../../../pkg/api/index.js";
+import { percentile } from "./report.js";
+
+const KEYS = 100_000;
+const KEY_BYTES = 8;
+
+interface Member {
+  isLeader(): boolean;
+  put(key: string, value: string): Promise<unknown>;
+}
+
+const [checkout = ".", kind] = process.argv.slice(2);
+const library: typeof Library = await import(
+  pathToFileURL(resolve(checkout, "dist/lib/index.js")).href
+);
+const { config } = library.loadConfig({ env: process.env });
+
+/** Like the peer, it takes no snapshots, keeps no digest and ignores request ids. */
+async function openPlain(): Promise<Member> {
+  const values = new Map<string, Uint8Array>();
+  const start = { index: 0, term: 0 } as Library.Position;
+  let position = start;
+  const unsupported = (): never => {
+    throw new Error("this state machine has no snapshots");
+  };
+  const replicator = library.createReplicator(config, {
+    applyBatch: (entries) =>
+      entries.flatMap((entry) => {
+        position = { index: entry.index, term: entry.term };
+        const data = library.decodeEntry(entry)?.data;
+        if (data === undefined) return [];
+        const key = Buffer.from(data.buffer, data.byteOffset, KEY_BYTES).toString("latin1");
+        values.set(key, data.subarray(KEY_BYTES));
+        return [{ index: entry.index, replayed: false, ok: true as const, value: null }];
+      }),
+    getWALPosition: () => position,
+    durablePosition: () => start,
+    flush: () => start,
+    digest: () => ({ position, shards: new Array(1024).fill(0) }),
+    snapshot: unsupported,
+    restore: unsupported,
+    close: () => {},
+  });
+  await replicator.start();
+  return {
+    isLeader: () => replicator.isLeader(),
+    put: (key, value) => replicator.apply({ type: 128, data: Buffer.from(key + value) }),
+  };
+}
+
+async function openDefined(): Promise<Member> {
+  const machine = library.defineStateMachine({
+    initial: () => new Map<string, string>(),
+    apply: (state, [key, value]: [string, string]) => void state.set(key, value),
+  });
+  const node = await library.openStateMachine(machine, config);
+  return {
+    isLeader: () => node.replicator.isLeader(),
+    put: (key, value) => node.apply([key, value]),
+  };
+}
+
+const member = await (kind === "defined" ? openDefined() : openPlain());
+let sent = 0;
+for await (const line of createInterface({ input: process.stdin })) {
+  const [width = 0, seconds = 0, size = 0] = line.split(" ").map(Number);
+  const endMs = performance.now() + seconds * 1000;
+  const value = "v".repeat(size - KEY_BYTES);
+  const times: number[] = [];
+  const write = async (): Promise<void> => {
+    for (let fromMs = performance.now(); fromMs < endMs; fromMs = performance.now()) {
+      sent += 1;
+      await member.put(String(sent % KEYS).padStart(KEY_BYTES, "0"), value);
+      times.push(performance.now() - fromMs);
+    }
+  };
+  await Promise.all(Array.from({ length: member.isLeader() ? width : 0 }, write));
+  times.sort((a, b) => a - b);
+  const response = { writes: times.length, p50: percentile(times, 50), p99: percentile(times, 99) };
+  process.stdout.write(`${JSON.stringify(response)}\n`);
+}
+process.exit();
