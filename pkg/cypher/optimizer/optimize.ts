@@ -18,6 +18,7 @@ type Rule = (pipeline: Pipeline) => Pipeline;
 
 /** Applied in this order to the binder's plan. */
 export const LOGICAL_RULES = {
+  "merge-creates": mergeCreates,
   "push-predicates": pushPredicates,
   "merge-matches": mergeMatches,
   "count-store": countStore,
@@ -58,7 +59,7 @@ export function optimize(
     );
   const planPipeline = (given: Pipeline): Pipeline => {
     const planned = rewrite(
-      planMatches(rewrite(mergeCreates(given), LOGICAL_RULES), model, disabled),
+      planMatches(rewrite(given, LOGICAL_RULES), model, disabled),
       PHYSICAL_RULES,
     );
     let rows = 1;
