@@ -23,7 +23,7 @@ function files(folder: string, pattern: RegExp): string[] {
 const pages = [
   "README.md",
   "CHANGELOG.md",
-  "test/failure-cases.md",
+  ...files("test", /\.md$/),
   ...files("docs", /\.md$/),
   ...files("examples", /\.md$/),
 ];

@@ -23,7 +23,7 @@ const REPORT_MS = 20_000;
 /** A node that has run for this long has been reached by its peers. */
 const CONTACT_MS = 1_000;
 
-/** Checks the invariants of a replicated deployment. docs/architecture/testing.md defines them. */
+/** Checks the invariants of a replicated deployment. README.md defines them. */
 export class Checker {
   readonly #deployment: Deployment;
   readonly #world: World;
