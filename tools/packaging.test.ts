@@ -30,7 +30,8 @@ function bundledPackages(): string[] {
     .filter((file) => file.endsWith(".map") && !file.startsWith("own-"))
     .flatMap((file): string[] => JSON.parse(readFileSync(path.join(lib, file), "utf8")).sources)
     .flatMap((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(source)?.[1] ?? []);
-  return [...new Set(names)];
+  // The source map of fast-copy places its files in node_modules/src.
+  return [...new Set(names)].filter((name) => name !== "src");
 }
 
 it.each([
