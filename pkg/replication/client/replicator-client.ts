@@ -13,7 +13,7 @@ import {
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
 import type { AdminCommand } from "../driver/mode.js";
-import { toTermClaim } from "../driver/term-fence.js";
+import { withTerm } from "../driver/term-fence.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
 import { checkTimeline, NO_TIMELINES, timelineOf } from "../history/index.js";
 import type { ReplicationLimits } from "../limits.js";
@@ -223,11 +223,12 @@ export class ReplicatorClient implements Replicator {
     { type, data }: Command,
     requestId: RequestId,
     timeoutMs: number,
-    { durability, signal, term, claim = toTermClaim(term) }: WriteOptions,
+    { durability, signal, term, claim: given }: WriteOptions,
   ): Promise<Receipt> {
     const call = this.#nextCall;
     this.#nextCall += 1;
     const timestamp = this.#timestamp();
+    const claim = withTerm(given, term);
     this.#batcher.add(call, { type, data, requestId, timestamp, durability, claim });
     return this.#pending.wait(call, timeoutMs, signal);
   }

@@ -3,13 +3,16 @@ import { ReplicationError } from "../errors.js";
 import type { CoreView } from "./effects.js";
 import type { Write } from "./tickets.js";
 
-/** `WriteOptions.term` reaches the node as the write's claim. No other claim is a number. */
-export function toTermClaim(term: number | undefined): JsonValue | undefined {
-  return term === undefined ? undefined : Number(term);
+/** `WriteOptions.term` reaches the node as the claim `[term, claim]`. No other claim is an array. */
+export function withTerm(
+  claim: JsonValue | undefined,
+  term: number | undefined,
+): JsonValue | undefined {
+  return term === undefined ? claim : [Number(term), claim ?? null];
 }
 
 export function isFenced({ claim }: Pick<Write, "claim">): boolean {
-  return typeof claim === "number";
+  return Array.isArray(claim);
 }
 
 /** DR-17: refuses the fenced writes of a term in which this node does not lead. */
@@ -19,8 +22,9 @@ export function admitByTerm(
 ): readonly Write[] {
   return writes.flatMap((write) => {
     if (!isFenced(write)) return write;
-    if (isLeader && write.claim === term) return { ...write, claim: undefined };
-    const message = `the write was not applied: this node is not the leader of term ${write.claim}`;
+    const [required, claim] = write.claim as [number, JsonValue];
+    if (isLeader && required === term) return { ...write, claim: claim ?? undefined };
+    const message = `the write was not applied: this node is not the leader of term ${required}`;
     const hint = "leave this work to the current leader";
     write.onResult({ refused: new ReplicationError("NOT_LEADER", message, { hint }) });
     return [];
