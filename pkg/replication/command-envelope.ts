@@ -55,6 +55,49 @@ export function replaceCommand(payload: Uint8Array, { type, data }: Command): Bu
   return Buffer.from(text);
 }
 
+const TIMESTAMP_KEY = Buffer.from(',"Timestamp":"');
+const COMMA = 0x2c;
+const QUOTE = 0x22;
+
+/**
+ * Returns copies of the payloads with another timestamp, because the originals may be in the log
+ * from an earlier attempt. A payload that is not in canonical form is returned unchanged.
+ * @returns also the former timestamp of the first payload; 0 if it had none
+ */
+export function replaceTimestamps(
+  given: readonly Uint8Array[],
+  timestamp: string,
+): { readonly payloads: readonly Uint8Array[]; readonly firstMs: number } {
+  const text = Buffer.from(timestamp, "latin1");
+  const size = given.reduce((sum, { length }) => sum + length + text.length, 0);
+  const bytes = new Uint8Array(size);
+  let used = 0;
+  let firstMs = 0;
+  const payloads = given.map((payload) => {
+    const start = timestampOffset(payload);
+    const end = start === -1 ? -1 : payload.indexOf(QUOTE, start);
+    if (end === -1) return payload;
+    const at = used;
+    if (at === 0) firstMs = parseTimestamp(asText(payload.subarray(start, end)));
+    const growth = start + text.length - end;
+    bytes.set(payload, at);
+    if (growth !== 0) bytes.copyWithin(at + end + growth, at + end, at + payload.length);
+    bytes.set(text, at + start);
+    used += payload.length + growth;
+    return bytes.subarray(at, used);
+  });
+  return { payloads, firstMs };
+}
+
+/** Base64 has no comma, so the second one precedes the timestamp. Returns -1 if it does not. */
+function timestampOffset(payload: Uint8Array): number {
+  const comma = payload.indexOf(COMMA, payload.indexOf(COMMA) + 1);
+  for (let at = 0; at < TIMESTAMP_KEY.length; at += 1) {
+    if (payload[comma + at] !== TIMESTAMP_KEY[at]) return -1;
+  }
+  return comma + TIMESTAMP_KEY.length;
+}
+
 /** The fields as they were written, without validation; undefined unless they form a JSON object. */
 export function envelopeFields(payload: Uint8Array): Fields | undefined {
   return parseObject(asText(payload));

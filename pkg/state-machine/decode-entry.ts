@@ -1,4 +1,5 @@
 import { decodeEnvelope } from "../replication/command-envelope.js";
+import { decodeLevel } from "../replication/ports/format-level.js";
 import type { Entry } from "../replication/ports/index.js";
 
 /** The command of a log entry, as it was passed to `Replicator.apply`. */
@@ -24,4 +25,10 @@ export function decodeEntry({ kind, payload }: Entry): DecodedEntry | undefined 
   const { type, data, requestId, timestampMs, refusal } = decodeEnvelope(payload);
   if (refusal !== undefined || typeof type !== "number") return undefined;
   return { type, data, requestId, timestampMs };
+}
+
+/** Like `decodeEntry`, but also finds the command inside a standalone log's first entry. */
+export function decodeLoggedCommand(entry: Entry): DecodedEntry | undefined {
+  const payload = entry.kind === "level" ? decodeLevel(entry.payload)?.command : undefined;
+  return decodeEntry(payload === undefined ? entry : { ...entry, kind: "command", payload });
 }

@@ -2,7 +2,7 @@ import { isSafeCount, type JsonValue, type Position } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Replicator } from "../replication/replicator.js";
 import type { CommandFeed } from "./command-feed.js";
-import { type DecodedEntry, decodeEntry } from "./decode-entry.js";
+import { type DecodedEntry, decodeLoggedCommand } from "./decode-entry.js";
 
 /** A place in the log. Receipts and watch events have these fields. */
 interface Cursor {
@@ -176,7 +176,7 @@ class Watcher<State, Command, Result, View>
         (!result.ok && (!result.applied || result.cached))
       )
         continue;
-      const decoded = decodeEntry(entry) as DecodedEntry;
+      const decoded = decodeLoggedCommand(entry) as DecodedEntry;
       const command = this.#codec.command(decoded);
       if (command === undefined) continue;
       const { timestampMs, requestId } = decoded;

@@ -30,6 +30,7 @@ import {
   toLogger,
   type WithAnyLogger,
 } from "../runtime/index.js";
+import type { Clock } from "../runtime/time.js";
 import { CheckedStateMachine, DefinedStateMachine } from "../state-machine/index.js";
 import {
   type ConflictReads,
@@ -119,7 +120,10 @@ export function createReplicatorOn(
     nodeId: config.nodeId === null ? null : (parseNodeId(config.nodeId) ?? null),
     clock,
     timers,
-    createRequestId: createRequestIds({ clock, random }),
+    createRequestId: createRequestIds({
+      clock: checked ? logClock(clock, storage) : clock,
+      random,
+    }),
     limits,
     maxLagEntries: config.cluster.maxLagEntries,
     writePolicy: toWritePolicy(config),
@@ -141,6 +145,31 @@ export function createReplicatorOn(
         choice,
       }),
   });
+}
+
+/**
+ * A generated request id holds its creation time, by which it expires. That time must not be behind
+ * the log's, which the leader assigns.
+ */
+function logClock(clock: Clock, storage: StateMachine): Clock {
+  let logMs = 0;
+  let readAtMs = 0;
+  const observe = (timeMs: number | undefined): void => {
+    logMs = timeMs ?? 0;
+  };
+  return {
+    monotonicMs: () => clock.monotonicMs(),
+    wallMs: () => {
+      const wallMs = clock.wallMs();
+      if (wallMs !== readAtMs) {
+        readAtMs = wallMs;
+        const last = storage.lastTimestampMs?.();
+        if (typeof last === "object") last.then(observe, () => {});
+        else observe(last);
+      }
+      return Math.max(wallMs, logMs);
+    },
+  };
 }
 
 function checkStorageSupports(config: Config, storage: StateMachine): void {

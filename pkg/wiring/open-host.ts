@@ -15,6 +15,7 @@ import { SetAside } from "../replication/set-aside/index.js";
 import { FormatLevelCache } from "../replication/upgrade/index.js";
 import { ReplaceableState } from "../replication/verification/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
+import { LeaderClock } from "../state-machine/leader-clock.js";
 import { openSegmentedLog } from "../wal/index.js";
 import { databaseFile } from "./data-layout.js";
 import { ClusterTransports } from "./modes/cluster-transports.js";
@@ -84,7 +85,9 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
       onlyDeletes: graphRules?.onlyDeletes,
-      openGate: graphRules && ((host: GateHost) => graphRules.openGate(host, clock)),
+      openGate:
+        (await prepareLeaderClock(levelled)) ??
+        (graphRules && ((host: GateHost) => graphRules.openGate(host, clock))),
       openArchive: setup.backup && (await (await loadBackup()).prepareArchive(levelled, log)),
       renew: (proof: PeerCredentials) => links.renew(proof),
       clock,
@@ -117,6 +120,15 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     await log.close();
     throw error;
   }
+}
+
+/** @returns undefined unless the state machine takes its time from the leader */
+async function prepareLeaderClock({ stateMachine, system, logger }: OpenHostDeps) {
+  const lastTimestampMs = () => stateMachine.lastTimestampMs?.();
+  const startMs = await lastTimestampMs();
+  if (startMs === undefined) return undefined;
+  const { clock } = system;
+  return (host: GateHost) => new LeaderClock(host, { clock, logger, startMs, lastTimestampMs });
 }
 
 function openLog({ setup, limits, system, logger, metrics }: OpenHostDeps): Promise<LogStore> {

@@ -6,6 +6,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   ha: () => import("./ha.js"),
   regions: () => import("./regions.js"),
   "region-cpu": () => import("./region-cpu.js"),
+  "snapshot-pause": () => import("./snapshot-pause.js"),
   wal: () => import("./wal.js"),
   storage: () => import("./storage.js"),
   transport: () => import("./transport.js"),

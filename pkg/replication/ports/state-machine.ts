@@ -107,6 +107,11 @@ export interface StateMachine {
   durablePosition(): Awaitable<Position>;
   /** Makes all applied entries durable. */
   flush(): Awaitable<Position>;
+  /**
+   * The timestamp of the last applied command, or 0; it must be part of snapshots. With this method
+   * the leader assigns the timestamps, and they never decrease.
+   */
+  lastTimestampMs?(): Awaitable<number | undefined>;
   /** Free space inside the state machine's files, which new data uses first. Defaults to 0. */
   reusableBytes?(): Awaitable<number>;
   digest(): Awaitable<Digest>;
@@ -135,6 +140,7 @@ export const OPTIONAL_METHODS: {
   >;
 } = {
   format: undefined,
+  lastTimestampMs: undefined,
   reusableBytes: 0,
 };
 
