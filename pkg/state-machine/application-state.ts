@@ -4,12 +4,8 @@ import { compare } from "./capture/compare.js";
 import { inspect } from "./capture/inspect.js";
 import { copyAsDecoded, decodeState, encodeTable } from "./capture/state-codec.js";
 import type { Steps } from "./capture/steps.js";
-import {
-  type ApplyContext,
-  REJECTION_CODES,
-  type RejectionCode,
-  type StateMachineDefinition,
-} from "./definition.js";
+import { type CommandContext, reject, rejectionOf, type StateMachineDefinition } from "./definition.js";
+import { atVersion, migrate } from "./at-version.js";
 import { findNonJson } from "./json-check.js";
 import { MACHINE_LIMITS } from "./limits.js";
 import { type Outcome, OutcomeKind } from "./request-cache.js";
@@ -17,12 +13,6 @@ import { hashState, mix } from "./state-hash.js";
 import { contractError, userCodeError } from "./user-error.js";
 
 export type AnyDefinition<State extends object> = StateMachineDefinition<State, unknown, unknown>;
-
-class Rejection extends Error {}
-
-function reject(code: RejectionCode, message: string): never {
-  throw new Rejection(`${REJECTION_CODES.includes(code) ? code : "INVALID"}:${message}`);
-}
 
 /**
  * One instance of an application's state. All calls to the functions that the application passed to
@@ -62,20 +52,26 @@ export class ApplicationState<State extends object> {
     );
   }
 
+  /** Returns the state of a later version. This instance must not be used afterwards. */
+  migrated(definition: AnyDefinition<State>, step: Parameters<typeof migrate>[2]): ApplicationState<State> {
+    const state = migrate(definition, this.value, step);
+    return new ApplicationState(atVersion(definition, step.to), "migrate", () => state);
+  }
+
   /**
    * Applies one command to the state.
    * @throws ReplicationError `STORAGE_FAILED` if the application throws anything but a rejection;
    * the command may then be partly applied
    */
-  apply(command: unknown, info: Omit<ApplyContext, "reject">): Outcome {
-    const { index, term, timestampMs, requestId, reportProgress } = info;
+  apply(command: unknown, info: Omit<CommandContext, "reject">): Outcome {
+    const { index, term, timestampMs, requestId, version, reportProgress } = info;
     let result: unknown;
     this.#hash = undefined;
     try {
-      const context = { index, term, timestampMs, requestId, reportProgress, reject };
+      const context = { index, term, timestampMs, requestId, version, reportProgress, reject };
       result = this.#definition.apply(this.value, command, context);
     } catch (error) {
-      if (error instanceof Rejection) return { kind: OutcomeKind.rejected, text: error.message };
+      if (rejectionOf(error)) return { kind: OutcomeKind.rejected, text: (error as Error).message };
       throw userCodeError(`apply() threw at entry ${index}`, error, index);
     }
     if (result === undefined) return { kind: OutcomeKind.applied, text: "" };

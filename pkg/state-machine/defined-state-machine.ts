@@ -1,4 +1,6 @@
 import type { Awaitable, Position } from "../base/index.js";
+import type { OutcomeLog } from "../replication/outcomes/index.js";
+import type { VersionedFormat } from "./versions.js";
 import { ReplicationError } from "../replication/errors.js";
 import type {
   ApplyResult,
@@ -26,6 +28,8 @@ import type { SnapshotStore } from "./snapshot-store.js";
 
 export interface DefinedStateMachineDeps {
   readonly store: SnapshotStore;
+  /** Omit it where no client gets the results, as in a restore. */
+  readonly outcomes?: OutcomeLog | undefined;
   readonly settings: SnapshotSettings;
   readonly clusterId: string;
   readonly nodeId: string;
@@ -50,6 +54,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   readonly applyAheadMax = 4;
   readonly feed: CommandFeed;
   readonly #barrier = new ApplyBarrier();
+  readonly validate: AnyDefinition<State>["validate"];
   readonly #definition: AnyDefinition<State>;
   readonly #deps: DefinedStateMachineDeps;
   #state: MachineState<State>;
@@ -95,6 +100,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   ) {
     this.#definition = definition;
     this.#deps = deps;
+    this.validate = definition.validate;
     this.#state = image
       ? MachineState.fromImage(definition, image)
       : MachineState.initial(definition);
@@ -139,11 +145,13 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       for (const entry of entries) {
         const result = state.apply(entry, reportProgress);
         if (result === undefined) continue;
+        this.#deps.outcomes?.record(entry, result);
         results.push(result);
         this.#backlog.commandBytes += entry.payload.length;
         this.#isUnchecked = true;
         reportProgress();
       }
+      this.#deps.outcomes?.write();
     } catch (error) {
       this.#failure = error as Error;
       throw error;
@@ -154,6 +162,10 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
 
   lastTimestampMs(): number {
     return this.#state.lastCommand.timestampMs;
+}
+
+  format(): VersionedFormat {
+    return this.#state.format;
   }
 
   getWALPosition(): Position {
@@ -204,6 +216,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       // Retain only the snapshot being restored: older ones may hold a diverged state or the
       // effects of discarded log entries.
       await this.#deps.store.save(image.position.index, await this.#encode(image), 1);
+      this.#deps.outcomes?.clear(image.position.index);
       this.#state = state;
       this.feed.reset(image.position);
       this.#saved = image.position;
@@ -217,7 +230,10 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   close(): Promise<void> {
     this.#timer?.();
     this.feed.close();
-    this.#closing ??= this.#enqueue(async () => this.#deps.onClosed?.());
+    this.#closing ??= this.#enqueue(async () => {
+this.#deps.outcomes?.close();
+this.#deps.onClosed?.();
+});
     return this.#closing;
   }
 
@@ -287,6 +303,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     const hasFallback = settings.snapshotsRetained > 1 && this.#saved.index > 0;
     this.#durable = hasFallback ? this.#saved : image.position;
     this.#saved = image.position;
+    this.#deps.outcomes?.compact(this.#durable.index);
     logger.log("info", "snapshot_saved", "[snapshot] Saved a snapshot", {
       index,
       sizeBytes: totalBytes(parts),

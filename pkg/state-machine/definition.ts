@@ -13,6 +13,27 @@ export const REJECTION_CODES = [
 /** The error codes with which `apply` can reject a command. */
 export type RejectionCode = (typeof REJECTION_CODES)[number];
 
+/** A registered symbol, because the package's entry points may each have a copy of this file. */
+const REJECTION = Symbol.for("nornic-replication.rejection");
+
+interface Rejection {
+  readonly code: RejectionCode;
+  readonly message: string;
+}
+
+/**
+ * The same as `context.reject`, for `apply` and `validate`. TypeScript narrows types after a call
+ * of this function; after `context.reject` it does so only if `context` has a type annotation.
+ */
+export function reject(code: RejectionCode, message: string): never {
+  const rejection = { code: REJECTION_CODES.includes(code) ? code : "INVALID", message };
+  throw Object.assign(new Error(`${rejection.code}:${message}`), { [REJECTION]: rejection });
+}
+
+export function rejectionOf(thrown: unknown): Rejection | undefined {
+  return Object(thrown)[REJECTION];
+}
+
 /** Deterministic metadata of the command being applied. Every value is equal on all replicas. */
 export interface ApplyContext {
   /** The command's position in the log: unique and increasing, so usable as a version or an id. */
@@ -22,6 +43,8 @@ export interface ApplyContext {
   /** The leader's time, in milliseconds. It never decreases. Use it instead of the local clock. */
   readonly timestampMs: number;
   readonly requestId: string;
+  /** See `CommandContext`. */
+  readonly version?: number;
   /**
    * Ends `apply`; the caller receives a `ReplicationError` with this code. Nothing is rolled back,
    * so reject before changing the state.
@@ -31,53 +54,202 @@ export interface ApplyContext {
   reportProgress(): void;
 }
 
-/** An application's state and how commands change it. All functions are synchronous. */
-export interface StateMachineDefinition<State extends object, Command, Result, Snapshot = unknown> {
-  /** Returns a new, empty state. */
+/** The context that a node passes to `apply`. A test may pass any `ApplyContext`. */
+export interface CommandContext extends ApplyContext {
+  /** The version in force at this command, which may be below the definition's. */
+  readonly version: number;
+  readonly term: number;
+}
+
+export interface SchemaResult {
+  readonly value?: unknown;
+  readonly issues?:
+    | readonly {
+        readonly message: string;
+        readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+      }[]
+    | undefined;
+}
+
+/**
+ * A Standard Schema, whose output is logged in place of the command, or a function that rejects by
+ * throwing or by returning `false` or a message. Either may be asynchronous.
+ */
+export type CommandValidator<Command> =
+  | { readonly "~standard": { validate(value: unknown): SchemaResult | Promise<SchemaResult> } }
+  // A method's type keeps definitions assignable to those of a wider command type.
+  | { check(command: Command, context: { readonly version: number }): unknown }["check"];
+
+/** An application's state and how commands change it. Only `validate` may be asynchronous. */
+export interface StateMachineDefinition<
+  State extends object,
+  Command,
+  Result,
+  Snapshot = unknown,
+  Context = ApplyContext,
+> {
+  /**
+   * Increase it with every change of what `apply` does, and keep the earlier rules under
+   * `context.version`. It comes into force once every member has it. Default: 1.
+   */
+  readonly version?: number;
+  /**
+   * Converts the state of `version - 1`, in place or by returning a new state. It runs once for each
+   * version from 2 on, in a new cluster too, and must be deterministic.
+   */
+  migrate?(state: NoInfer<State>, version: number): unknown;
+  /** Checks a command on the node that receives it, before it is logged. */
+  readonly validate?: CommandValidator<NoInfer<Command>>;
+  /** Returns a new, empty state of version 1. */
   initial(): State;
   /**
    * Changes `state` in place. It must be deterministic: no clock, randomness, I/O or variables
    * outside `state`. Commands and results are JSON. An exception stops the node.
    */
-  apply(state: State, command: Command, context: ApplyContext): Result;
+  apply(state: State, command: Command, context: Context): Result;
   /**
    * Returns the whole state as a value that `structuredClone` accepts. It is serialized at once, so
    * it need not be a copy. Default: the state itself.
    */
-  snapshot?(state: State): Snapshot;
+  snapshot?(state: State, ...version: VersionArgument<Context>): Snapshot;
   /** The inverse of `snapshot`. Default: the snapshot itself. */
-  restore?(snapshot: Snapshot): State;
+  restore?(snapshot: Snapshot, ...version: VersionArgument<Context>): State;
   /**
    * Returns the value that is compared between replicas, and between a state and its restored
    * snapshot. Use it to exclude caches. Default: the state itself.
    */
-  digest?(state: State): unknown;
+  digest?(state: State, ...version: VersionArgument<Context>): unknown;
 }
 
-const REQUIRED = ["initial", "apply"];
-const MEMBERS = [...REQUIRED, "snapshot", "restore", "digest"];
+/** The state's version. Only a definition that has a `version` receives it. */
+type VersionArgument<Context> = Context extends CommandContext
+  ? [version: number]
+  : [version?: number];
 
+/** One function like `apply` for each value of a command's `op`. */
+export type CommandHandlers<State> = Record<
+  string,
+  (state: State, command: never, context: CommandContext) => unknown
+>;
+
+/** The commands of `Handlers` whose `op` is `Op`. */
+export type CommandOf<Handlers, Op extends keyof Handlers = keyof Handlers> = {
+  [Name in Op]: { readonly op: Name } & (Handlers[Name] extends (
+    state: never,
+    command: infer Fields,
+    context: never,
+  ) => unknown
+    ? [Fields] extends [never]
+      ? unknown
+      : Fields
+    : never);
+}[Op];
+
+export type ResultOf<Handlers, Op extends keyof Handlers = keyof Handlers> = Handlers[Op] extends (
+  ...args: never
+) => infer Result
+  ? Result
+  : never;
+
+/** What `defineStateMachine` returns for a definition with `commands`. */
+export interface CommandsDefinition<State extends object, Handlers, Snapshot = unknown>
+  extends StateMachineDefinition<State, CommandOf<Handlers>, ResultOf<Handlers>, Snapshot> {
+  readonly commands: Handlers;
+}
+
+type Members = Readonly<Record<string, unknown>>;
+
+const REQUIRED = ["initial", "apply"];
+const FUNCTIONS = [...REQUIRED, "snapshot", "restore", "digest", "migrate"];
+const MEMBERS = [...FUNCTIONS, "commands", "version", "validate"];
+/** A new cluster calls `migrate` once for each version. */
+const VERSION_MAX = 100_000;
+/** Marks an `apply` that was derived from `commands`. */
+const DISPATCHER = Symbol.for("nornic-replication.dispatcher");
+
+/**
+ * Like the form with `apply`, with one function for each value of the command's `op`. Each command
+ * then has its own result type.
+ */
+export function defineStateMachine<
+  State extends object,
+  Handlers extends CommandHandlers<State>,
+  Snapshot = State,
+>(
+  definition: Omit<
+    StateMachineDefinition<
+      State,
+      { readonly op: string; readonly [field: string]: unknown },
+      unknown,
+      Snapshot,
+      CommandContext
+    >,
+    "apply"
+  > & {
+    readonly commands: Handlers & CommandHandlers<NoInfer<State>>;
+  },
+): CommandsDefinition<State, Handlers, Snapshot>;
 /**
  * Checks a definition and infers its types. Pass the result to `openStateMachine`, or to `simulate`
  * of `nornic-replication/testing`. It holds no state, so any number of nodes can share it.
  * @throws TypeError for a missing, unknown or asynchronous member
  */
 export function defineStateMachine<State extends object, Command, Result, Snapshot = State>(
-  definition: StateMachineDefinition<State, Command, Result, Snapshot>,
-): StateMachineDefinition<State, Command, Result, Snapshot> {
-  const problem = findProblem(Object(definition));
-  if (problem !== undefined) throw new TypeError(`invalid state machine definition: ${problem}`);
+  definition: StateMachineDefinition<State, Command, Result, Snapshot, CommandContext>,
+): StateMachineDefinition<State, Command, Result, Snapshot>;
+export function defineStateMachine(given: object): object {
+  const members: Members = Object(given);
+  const definition = Object.hasOwn(members, "commands") ? withDispatcher(members) : members;
+  const problem = findProblem(definition) ?? findUpgradeProblem(definition);
+  if (problem !== undefined) throw invalid(problem);
   return definition;
 }
 
-function findProblem(members: Readonly<Record<string, unknown>>): string | undefined {
+const invalid = (problem: string): TypeError =>
+  new TypeError(`invalid state machine definition: ${problem}`);
+
+function withDispatcher(members: Members): Members {
+  if (members.apply !== undefined && !(DISPATCHER in Object(members.apply))) {
+    throw invalid("give either apply or commands");
+  }
+  const handlers = new Map(Object.entries(Object(members.commands) as CommandHandlers<object>));
+  if (handlers.size === 0) throw invalid("commands must be an object of functions");
+  for (const [op, handler] of handlers) {
+    const problem = findFunctionProblem(`commands.${op}`, handler);
+    if (problem !== undefined) throw invalid(problem);
+  }
+  const apply = (state: object, command: never, context: CommandContext): unknown => {
+    const { op } = Object(command);
+    const handler = handlers.get(op) ?? reject("INVALID", `unknown op ${JSON.stringify(op)}`);
+    return handler.call(members.commands, state, command, context);
+  };
+  return { ...members, apply: Object.assign(apply, { [DISPATCHER]: true }) };
+}
+
+function findFunctionProblem(name: string, member: unknown): string | undefined {
+  if (typeof member !== "function") return `${name} must be a function`;
+  return member.constructor.name === "AsyncFunction" ? `${name} must be synchronous` : undefined;
+}
+
+function findUpgradeProblem({ version = 1, migrate, validate }: Members): string | undefined {
+  if (!Number.isInteger(version) || Number(version) < 1 || Number(version) > VERSION_MAX) {
+    return `version must be an integer from 1 to ${VERSION_MAX}`;
+  }
+  if (migrate !== undefined && version === 1) {
+    return "migrate needs version 2 or higher; a definition without a version has version 1";
+  }
+  const check = Object(validate)["~standard"]?.validate ?? validate;
+  if (validate === undefined || typeof check === "function") return undefined;
+  return "validate must be a function or a Standard Schema";
+}
+
+function findProblem(members: Members): string | undefined {
   const unknown = Object.keys(members).find((name) => !MEMBERS.includes(name));
   if (unknown !== undefined) return `unknown member ${unknown}; use ${MEMBERS.join(", ")}`;
-  for (const name of MEMBERS) {
-    const member = members[name];
-    if (member === undefined && !REQUIRED.includes(name)) continue;
-    if (typeof member !== "function") return `${name} must be a function`;
-    if (member.constructor.name === "AsyncFunction") return `${name} must be synchronous`;
+  for (const name of FUNCTIONS) {
+    if (members[name] === undefined && !REQUIRED.includes(name)) continue;
+    const problem = findFunctionProblem(name, members[name]);
+    if (problem !== undefined) return problem;
   }
   if ((members.snapshot === undefined) === (members.restore === undefined)) return undefined;
   return "give both snapshot and restore, or neither";

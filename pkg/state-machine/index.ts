@@ -13,6 +13,7 @@ export { DefinedStateMachine } from "./defined-state-machine.js";
 export {
   type ApplyContext,
   defineStateMachine,
+  reject, type CommandContext, type CommandOf, type CommandsDefinition, type CommandValidator, type ResultOf,
   type RejectionCode,
   type StateMachineDefinition,
 } from "./definition.js";
@@ -20,6 +21,7 @@ export {
   type CommandOptions,
   type CommandReceipt,
   type LeaderContext,
+  type CommandsNode,
   type ReplicatedStateMachine,
   StateMachineNode,
   type StateReadOptions,

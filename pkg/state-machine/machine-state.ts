@@ -1,3 +1,6 @@
+import { atVersion, FIRST_VERSION } from "./at-version.js";
+import { checkSupported, readLevelEntry, type VersionedFormat } from "./versions.js";
+import { FIRST_FORMAT, VERSIONS_LEVEL } from "../replication/ports/format-level.js";
 import { deserialize, serialize } from "node:v8";
 import { crc32 } from "node:zlib";
 import { type LogIndex, NO_POSITION, type Position } from "../base/index.js";
@@ -34,7 +37,14 @@ export interface MachineImage {
 interface Header {
   readonly requests: RequestCacheImage;
   readonly outcomesHash: number;
+  /** The remaining fields are absent before 0.4.0, whose releases ignore them. */
+  readonly markedHash?: number;
+  readonly level?: number;
+  readonly version?: number;
+  readonly isEmpty?: boolean;
 }
+
+const RESULTS_SHARD = 1;
 
 const EXPIRED =
   "this request id is older than the idempotency window, so it is unknown whether it was applied; read the state, then use a new id";
@@ -44,48 +54,53 @@ const EXPIRED =
  * position.
  */
 export class MachineState<State extends object> {
-  readonly application: ApplicationState<State>;
+  readonly #definition: AnyDefinition<State>;
   readonly #requests: RequestCache;
+  #application: ApplicationState<State>;
   #position: Position;
+  #format: VersionedFormat;
   /**
-   * Running hash of all command outcomes so far. It detects nondeterministic results even if the
-   * replicas' states agree.
+   * Running hash of the command outcomes. It detects differing results even if the replicas' states
+   * agree. From format level 8 it restarts at each marker, so that a difference is reported once.
    */
   #outcomesHash: number;
+  /** The value of the running hash when it last restarted. */
+  #markedHash: number;
 
-  private constructor(
-    application: ApplicationState<State>,
-    requests: RequestCache,
-    position: Position,
-    outcomesHash: number,
-  ) {
-    this.application = application;
-    this.#requests = requests;
-    this.#position = position;
-    this.#outcomesHash = outcomesHash;
+  private constructor(definition: AnyDefinition<State>, image: MachineImage | undefined) {
+    const [, headerBytes, state] = image?.body ?? [];
+    const header: Partial<Header> = headerBytes ? deserialize(headerBytes) : { isEmpty: true };
+    const { level = FIRST_FORMAT.level, version = FIRST_VERSION, isEmpty = false } = header;
+    const newestVersion = definition.version ?? FIRST_VERSION;
+    this.#format = { level, newest: VERSIONS_LEVEL, version, newestVersion, isEmpty };
+    checkSupported(this.#format, "the snapshot");
+    this.#definition = definition;
+    this.#position = image?.position ?? NO_POSITION;
+    this.#application = state
+      ? ApplicationState.deserialize(atVersion(definition, version), state)
+      : ApplicationState.initial(atVersion(definition, version));
+    this.#requests = header.requests
+      ? RequestCache.fromImage(header.requests, this.#position.index)
+      : new RequestCache();
+    this.#outcomesHash = header.outcomesHash ?? 0;
+    this.#markedHash = header.markedHash ?? 0;
   }
 
   static initial<State extends object>(definition: AnyDefinition<State>): MachineState<State> {
-    return new MachineState(
-      ApplicationState.initial(definition),
-      new RequestCache(),
-      NO_POSITION,
-      0,
-    );
+    return new MachineState(definition, undefined);
   }
 
-  static fromImage<State extends object>(
-    definition: AnyDefinition<State>,
-    { position, body }: MachineImage,
-  ): MachineState<State> {
-    const [, header, state] = body as [Uint8Array, Uint8Array, Uint8Array];
-    const { requests, outcomesHash } = deserialize(header) as Header;
-    return new MachineState(
-      ApplicationState.deserialize(definition, state),
-      RequestCache.fromImage(requests, position.index),
-      position,
-      outcomesHash,
-    );
+  /** @throws ReplicationError `STORAGE_FAILED` if the definition is too old for the snapshot */
+  static fromImage<State extends object>(definition: AnyDefinition<State>, image: MachineImage): MachineState<State> {
+    return new MachineState(definition, image);
+  }
+
+  get application(): ApplicationState<State> {
+    return this.#application;
+  }
+
+  get format(): VersionedFormat {
+    return this.#format;
   }
 
   get position(): Position {
@@ -98,14 +113,16 @@ export class MachineState<State extends object> {
   }
 
   serializeApplication(): Steps<Buffer> {
-    return this.application.serialize(false);
+    return this.application.serialize(this.#format.level >= VERSIONS_LEVEL);
   }
 
   /** The state must not change before the last step. */
   *toImage(): Steps<MachineImage> {
     const state = yield* this.serializeApplication();
     const requests = this.#requests.toImage(this.#position.index);
-    const header = serialize({ requests, outcomesHash: this.#outcomesHash } satisfies Header);
+    const { level, version, isEmpty = false } = this.#format;
+    const hashes = { outcomesHash: this.#outcomesHash, markedHash: this.#markedHash };
+    const header = serialize({ requests, ...hashes, level, version, isEmpty } satisfies Header);
     const length = Buffer.alloc(4);
     length.writeUInt32BE(header.length);
     return { position: this.#position, body: [length, header, state], stateBytes: state.length };
@@ -114,20 +131,35 @@ export class MachineState<State extends object> {
   digest(): Digest {
     const shards = new Array<number>(VERIFY_LIMITS.shards).fill(0);
     shards[0] = this.application.hash();
-    shards[1] = this.#outcomesHash >>> 0;
-    return { position: this.#position, shards };
+    shards[RESULTS_SHARD] = (this.#outcomesHash ^ this.#markedHash) >>> 0;
+    return { position: this.#position, shards, resultsShard: RESULTS_SHARD };
   }
 
   /** @returns undefined for an entry that is not a command */
-  apply(entry: Entry, reportProgress: () => void): ApplyResult | undefined {
+  apply(logged: Entry, reportProgress: () => void): ApplyResult | undefined {
+    const entry = logged.kind === "level" ? (this.#raise(logged) ?? logged) : logged;
     const { index, term, kind } = entry;
     const command = decodeEntry(entry);
     this.#requests.advance(index, command?.timestampMs ?? 0);
     let result: ApplyResult | undefined;
     if (command !== undefined) result = this.#applyOnce(entry, command, reportProgress);
     else if (kind === "command") result = malformedCommand(entry);
+    else if (kind === "marker" && this.#format.level >= VERSIONS_LEVEL) {
+      this.#markedHash = this.#outcomesHash;
+      this.#outcomesHash = 0;
+    }
+    if (result && this.#format.isEmpty) this.#format = { ...this.#format, isEmpty: false };
     this.#position = { index, term };
     return result;
+  }
+
+  /** @returns the command that the entry carries, if any */
+  #raise(entry: Entry): Entry | undefined {
+    const { format, command } = readLevelEntry(entry, this.#format);
+    const step = { from: this.#format.version, to: format.version, index: entry.index };
+    if (step.to > step.from) this.#application = this.#application.migrated(this.#definition, step);
+    this.#format = format;
+    return command;
   }
 
   #applyOnce(
@@ -146,11 +178,12 @@ export class MachineState<State extends object> {
     if (this.#requests.isExpired(requestId, timestampMs)) {
       return { index, replayed: false, ok: false, code: "COMMIT_UNKNOWN", message: EXPIRED };
     }
+    const { version } = this.#format;
     const parsed = parseCommand(command);
     const outcome =
       parsed === undefined
         ? NOT_A_COMMAND
-        : this.application.apply(parsed, { index, term, timestampMs, requestId, reportProgress });
+        : this.application.apply(parsed, { index, term, timestampMs, requestId, version, reportProgress });
     if (requestId !== "") this.#requests.add(requestId, index, checksum, outcome);
     // Hash the text of successful results only: the wording of an error may change between
     // versions.

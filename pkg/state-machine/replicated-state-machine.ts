@@ -1,3 +1,7 @@
+import type { CommandOf, ResultOf } from "./definition.js";
+import { validateCommand } from "./validate-command.js";
+import type { FirstVersion } from "./versions.js";
+import { isPromiseLike } from "../base/index.js";
 import { parseRequestId } from "../base/index.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import {
@@ -51,6 +55,8 @@ export interface LeaderContext<Command, Result> extends Leadership {
 export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDisposable {
   /** The underlying replicator, which exposes leadership, membership and events. */
   readonly replicator: AnyReplicator;
+  /** The version in force on this node. During a rollout it is below the definition's. */
+  readonly version: number;
   /**
    * Replicates a command through the leader, from any node.
    * @throws ReplicationError: `COMMIT_UNKNOWN` if the command may have been applied; with any other
@@ -82,11 +88,20 @@ export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDis
   close(): Promise<void>;
 }
 
+/** A node of a definition with `commands`: the command's `op` selects the type of the result. */
+export type CommandsNode<State, Handlers> = {
+  apply<Op extends keyof Handlers>(
+    command: { readonly op: Op } & CommandOf<Handlers>,
+    options?: CommandOptions,
+  ): Promise<CommandReceipt<ResultOf<Handlers, Op>>>;
+} & ReplicatedStateMachine<State, CommandOf<Handlers>, ResultOf<Handlers>>;
+
 export class StateMachineNode<State extends object, Command, Result>
   implements ReplicatedStateMachine<State, Command, Result>
 {
   readonly replicator: AnyReplicator;
   readonly #machine: DefinedStateMachine<State>;
+  readonly #firstVersion: FirstVersion;
   readonly #ownWrites: OwnWrites;
   readonly #tasks: LeaderTasks;
   readonly #watchers: Watchers;
@@ -94,6 +109,7 @@ export class StateMachineNode<State extends object, Command, Result>
   constructor(
     replicator: AnyReplicator,
     machine: DefinedStateMachine<State>,
+    firstVersion: FirstVersion,
     readLevel: ReadLevel,
     deps: LeaderTasksDeps,
   ) {
@@ -102,9 +118,25 @@ export class StateMachineNode<State extends object, Command, Result>
     this.#ownWrites = new OwnWrites(replicator, readLevel, () => machine.getWALPosition());
     this.#tasks = new LeaderTasks(replicator, deps);
     this.#watchers = new Watchers(replicator, machine.feed);
+    this.#firstVersion = firstVersion;
   }
 
-  async apply(command: Command, options: CommandOptions = {}): Promise<CommandReceipt<Result>> {
+  get version(): number {
+    return this.#machine.format().version;
+  }
+
+  async apply(input: Command, options: CommandOptions = {}): Promise<CommandReceipt<Result>> {
+    let command: unknown = input;
+    if (this.#firstVersion.isPending) {
+      // The caller may change the object once the call has returned.
+      if (findNonJson(input, "command", true) === undefined) command = JSON.parse(JSON.stringify(input));
+      await this.#firstVersion.settle(options.timeoutMs);
+    }
+    const { validate } = this.#machine;
+    if (validate !== undefined) {
+      command = validateCommand(validate, command, this.version);
+      if (isPromiseLike(command)) command = await command;
+    }
     const problem = findNonJson(command, "command", true);
     if (problem !== undefined) throw invalid("command", `${problem}, and commands must be JSON`);
     const given = options.requestId;
@@ -121,6 +153,7 @@ export class StateMachineNode<State extends object, Command, Result>
   }
 
   async read<T>(query: (state: Readonly<State>) => T, options: StateReadOptions = {}): Promise<T> {
+    if (this.#firstVersion.isPending) await this.#firstVersion.settle(options.timeoutMs);
     await this.#ownWrites.barrier(options);
     return query(this.#machine.state);
   }

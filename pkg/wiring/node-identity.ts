@@ -4,6 +4,8 @@ import type { FileSystem, Random } from "../runtime/index.js";
 
 export const IDENTITY_FILE = "node.json";
 const FORMAT = 1;
+/** The same fields. Releases before 0.4.0 refuse it. */
+const FORMAT_WITH_VERSIONS = 2;
 
 /** The built-in graph, a `defineStateMachine`, or any other `StateMachine`. The names are stored. */
 const STATE_KINDS = ["graph", "defined", "custom"] as const;
@@ -19,6 +21,8 @@ export interface StoredIdentity {
   readonly diskId: string;
   /** Absent if a restore or a release before 0.4.0 created the directory. */
   readonly state?: StateKind | undefined;
+  /** Set once an application's state machine has reached format level 8. */
+  readonly hasVersions?: true;
 }
 
 /**
@@ -78,6 +82,19 @@ export async function renewDiskId(
   return diskId;
 }
 
+/**
+ * Closes the directory to releases before 0.4.0. They ignore `level` entries in an application's
+ * log, and would silently omit a migration or the command that such an entry carries.
+ */
+export async function refuseEarlierReleases(
+  fileSystem: FileSystem,
+  directory: string,
+): Promise<void> {
+  const identity = readIdentity(fileSystem, `${directory}/${IDENTITY_FILE}`);
+  if (identity.hasVersions) return;
+  await writeIdentity(fileSystem, directory, { ...identity, hasVersions: true });
+}
+
 function newDiskId(random: Random): string {
   return Buffer.from(random.bytes(8)).toString("hex");
 }
@@ -120,8 +137,9 @@ export function readIdentity(fileSystem: FileSystem, path: string): StoredIdenti
     const { format, cluster_id: clusterId, disk_id: diskId } = stored;
     const known = typeof clusterId === "string" && typeof diskId === "string" && diskId !== "";
     const state = STATE_KINDS.find((kind) => kind === stored.state);
-    if (format === FORMAT && nodeId !== undefined && known)
-      return { nodeId, clusterId, diskId, state };
+    const hasVersions = format === FORMAT_WITH_VERSIONS;
+    if ((format === FORMAT || hasVersions) && nodeId !== undefined && known)
+      return { nodeId, clusterId, diskId, state, ...(hasVersions && { hasVersions }) };
     throw new Error(`format ${String(stored.format)}`);
   } catch (cause) {
     throw new ReplicationError(
@@ -146,7 +164,7 @@ export async function writeIdentity(
   if (fileSystem.exists(temporary)) fileSystem.remove(temporary);
   const file = fileSystem.open(temporary, "create");
   const text = {
-    format: FORMAT,
+    format: identity.hasVersions ? FORMAT_WITH_VERSIONS : FORMAT,
     node_id: identity.nodeId,
     cluster_id: identity.clusterId,
     disk_id: identity.diskId,

@@ -1,4 +1,4 @@
-import { type JsonValue, once } from "../base/index.js";
+import { isNoSpace, type JsonValue, once } from "../base/index.js";
 import { HistoryGate, NodeHistory } from "../replication/history/index.js";
 import {
   ApplyWatchdog,
@@ -10,7 +10,12 @@ import {
   StandaloneMode,
   type ToNode,
 } from "../replication/index.js";
-import type { Entry, LogStore, StateMachine } from "../replication/ports/index.js";
+import {
+  type Entry,
+  type LogStore,
+  type StateMachine,
+  VERSIONS_LEVEL,
+} from "../replication/ports/index.js";
 import { SetAside } from "../replication/set-aside/index.js";
 import { FormatLevelCache } from "../replication/upgrade/index.js";
 import { ReplaceableState } from "../replication/verification/index.js";
@@ -21,6 +26,7 @@ import { databaseFile } from "./data-layout.js";
 import { ClusterTransports } from "./modes/cluster-transports.js";
 import { checkModeChange } from "./modes/mode-change.js";
 import type { NodeSetup } from "./modes/node-setup.js";
+import { refuseEarlierReleases } from "./node-identity.js";
 import type { NodeSystem } from "./node-system.js";
 import { holdsState, toRejoiningSetup } from "./rejoin.js";
 
@@ -63,7 +69,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     const watched = watchdog ?? deps.stateMachine;
     const setAside = openSetAside(deps, watched);
     const stateMachine = await withReplicas(deps, watched, log, setAside);
-    const level = await FormatLevelCache.of(stateMachine);
+    const level = await openLevel(deps, stateMachine);
     const links = new ClusterTransports();
     const histories = openHistory(deps, log, level);
     const graphRules = setup.hasOwnCommands ? undefined : await loadGraphRules();
@@ -141,6 +147,21 @@ function openLog({ setup, limits, system, logger, metrics }: OpenHostDeps): Prom
     clusterId: setup.identity.clusterId,
     segmentEntriesMax: limits.segmentEntries,
     clock,
+  });
+}
+
+function openLevel(
+  { setup, system }: OpenHostDeps,
+  stateMachine: StateMachine,
+): Promise<FormatLevelCache> {
+  let refusing: Promise<void> | undefined;
+  return FormatLevelCache.of(stateMachine, async ({ level }) => {
+    if (level < VERSIONS_LEVEL) return;
+    refusing ??= refuseEarlierReleases(system.fileSystem, setup.directory).catch((error) => {
+      // The next start tries again.
+      if (!isNoSpace(error)) throw error;
+    });
+    await refusing;
   });
 }
 

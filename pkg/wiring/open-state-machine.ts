@@ -1,3 +1,5 @@
+import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
+import { FirstVersion, settleVersion } from "../state-machine/versions.js";
 import path from "node:path";
 import type { Config } from "../config/index.js";
 import { ReplicationError } from "../replication/index.js";
@@ -5,7 +7,7 @@ import { type Logger, toLogger, type WithAnyLogger } from "../runtime/index.js";
 import {
   DefinedStateMachine,
   defineStateMachine,
-  type ReplicatedStateMachine,
+  type ReplicatedStateMachine, type CommandContext, type CommandsDefinition, type CommandsNode,
   SnapshotStore,
   type StateMachineDefinition,
   StateMachineNode,
@@ -29,6 +31,12 @@ const errorsAsWarnings: Logger = {
   child: () => errorsAsWarnings,
 };
 
+/** Starts a node of a definition with `commands`, whose results are typed per command. */
+export function openStateMachine<State extends object, Handlers, Snapshot>(
+  definition: CommandsDefinition<State, Handlers, Snapshot>,
+  source: Config | ConfigSources,
+  given?: WithAnyLogger<CreateReplicatorOptions>,
+): Promise<CommandsNode<State, Handlers>>;
 /**
  * Starts a node of a state machine in the configured mode: loads its newest snapshot from
  * the data directory and replays the log. Without a logger, errors become process warnings.
@@ -36,8 +44,13 @@ const errorsAsWarnings: Logger = {
  * @throws ReplicationError `INVALID` for `multi_region`; `STORAGE_FAILED` if the state cannot be
  * recovered
  */
+export function openStateMachine<State extends object, Command, Result, Snapshot>(
+  definition: StateMachineDefinition<State, Command, Result, Snapshot, CommandContext>,
+  source: Config | ConfigSources,
+  given?: WithAnyLogger<CreateReplicatorOptions>,
+): Promise<ReplicatedStateMachine<State, Command, Result>>;
 export async function openStateMachine<State extends object, Command, Result, Snapshot>(
-  definition: StateMachineDefinition<State, Command, Result, Snapshot>,
+  members: StateMachineDefinition<State, Command, Result, Snapshot>,
   source: Config | ConfigSources,
   given: WithAnyLogger<CreateReplicatorOptions> = {},
 ): Promise<ReplicatedStateMachine<State, Command, Result>> {
@@ -46,7 +59,7 @@ export async function openStateMachine<State extends object, Command, Result, Sn
   const system = nodeSystem();
   const { logger = errorsAsWarnings, network = system.network } = options;
   checkConfig(config, system);
-  defineStateMachine(definition);
+  const definition = defineStateMachine(members);
   const directories = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
   const lock = await openDirectories(directories, system.fileSystem, logger);
   let isLocked = true;
@@ -84,9 +97,16 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     reserveBytes: config.diskReserveBytes / 2,
   });
   let replicator: ReturnType<typeof createReplicatorOn> | undefined;
+  const outcomes = await OutcomeLog.open({
+    fileSystem: system.fileSystem,
+    replicationDir: config.cluster.dataDir,
+    isStandalone: config.mode === "standalone",
+    logger,
+  });
   const machine = await DefinedStateMachine.open<State>(definition, {
     ...system,
     store,
+    outcomes,
     settings: config.logKeeping,
     clusterId: config.cluster.clusterId,
     nodeId: config.nodeId ?? "",
@@ -106,7 +126,12 @@ export async function openStateMachineOn<State extends object, Command, Result, 
   try {
     replicator = createReplicatorOn(system, config, machine, { ...options, limits });
     await replicator.start();
-    return new StateMachineNode(replicator, machine, config.cluster.readConsistency, {
+    const started = replicator;
+    const firstVersion = new FirstVersion(
+      () => machine.format(),
+      (timeoutMs) => settleVersion(started, system, { timeoutMs: timeoutMs || config.logKeeping.commitTimeoutMs }),
+    );
+    return new StateMachineNode(replicator, machine, firstVersion, config.cluster.readConsistency, {
       timers: system.timers,
       logger,
     });

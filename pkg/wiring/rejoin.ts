@@ -8,6 +8,7 @@
 
 import { basename, dirname, join, relative } from "node:path";
 import { ReplicationError } from "../replication/index.js";
+import { OUTCOMES_DIRECTORY } from "../replication/outcomes/index.js";
 import {
   filesUnder,
   listSetAside,
@@ -38,6 +39,7 @@ const REPLICATION_FILES = [
   "incoming",
   "installing.json",
   "salvage",
+  OUTCOMES_DIRECTORY,
 ];
 
 type RejoinSystem = Pick<NodeSystem, "fileSystem" | "clock" | "random">;

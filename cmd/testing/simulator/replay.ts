@@ -87,7 +87,7 @@ class Instance {
   }
 
   apply(step: Step): Applied {
-    const info = { ...step, reportProgress: () => {} };
+    const info = { ...step, version: 1, reportProgress: () => {} };
     const outcome = this.#sandbox(() => this.#state.apply(JSON.parse(step.command), info));
     return { outcome, hash: this.hash() };
   }

@@ -74,6 +74,8 @@ export interface Mode<State, I, E> {
   recovered(applied: Position): I;
   /** Starts communicating with peers. Rejects if the mode cannot serve. */
   started(): Promise<void>;
+  /** The node has failed, and settles no further write. */
+  failed?(error: Error): void;
   carryOut(effect: E): void;
   /** Routes writes from this node's clients to the leader. */
   propose(writes: readonly Write[]): void;

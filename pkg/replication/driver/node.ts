@@ -548,6 +548,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #onFailure(error: Error): void {
     this.#deps.mode.noted?.("node_failed", error.message);
     this.#ready.reject(error);
+    this.#deps.mode.failed?.(error);
     this.#drained?.resolve();
     this.#deps.logger.log(
       "error",

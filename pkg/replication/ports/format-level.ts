@@ -8,16 +8,32 @@ export interface FormatInfo {
   readonly level: number;
   /** The highest level that this version supports. */
   readonly newest: number;
+  /**
+   * The version of the application's own rules that is in force. If it is given, the leader raises
+   * it to the lowest `newestVersion` of all members.
+   */
+  readonly version?: number;
+  /** The highest version that the application's code supports. */
+  readonly newestVersion?: number;
+  /** True until the first command is applied. */
+  readonly isEmpty?: boolean;
 }
+
+/** The first format level at which a `level` entry can carry an application's version. */
+export const VERSIONS_LEVEL = 8;
+
+/** The admin action that makes the leader negotiate the application's version at once. */
+export const RAISE_VERSION_ACTION = "raise version";
 
 /** The format level assumed for releases that predate format levels. */
 export const FIRST_FORMAT: FormatInfo = { level: 1, newest: 1 };
 
 /** Parses a peer's reported format. A peer that reports none predates format levels. */
 export function toFormat(reported: unknown): FormatInfo {
-  const { level, newest } = (reported ?? {}) as Partial<FormatInfo>;
-  const isReported = Number.isSafeInteger(level) && Number.isSafeInteger(newest);
-  return isReported ? { level: level as number, newest: newest as number } : FIRST_FORMAT;
+  const { level, newest, version, newestVersion } = (reported ?? {}) as Required<FormatInfo>;
+  if (![level, newest].every(Number.isSafeInteger)) return FIRST_FORMAT;
+  const hasVersions = [version, newestVersion].every(Number.isSafeInteger);
+  return { level, newest, ...(hasVersions && { version, newestVersion }) };
 }
 
 /**
@@ -30,8 +46,14 @@ export function encodeLevel(level: number, command?: Uint8Array): Uint8Array {
   return new Uint8Array(Buffer.concat([head as Buffer, command, end as Buffer]));
 }
 
+/** Encodes the payload of a `level` entry that also raises the application's version. */
+export function encodeVersion(level: number, version: number): Uint8Array {
+  return new Uint8Array(Buffer.from(JSON.stringify({ level, version })));
+}
+
 export interface RaisedLevel {
   readonly level: number;
+  readonly version?: number;
   readonly command?: Uint8Array;
 }
 
@@ -41,8 +63,9 @@ export interface RaisedLevel {
  */
 export function decodeLevel(payload: Uint8Array): RaisedLevel | undefined {
   try {
-    const { level, command } = JSON.parse(Buffer.from(payload).toString("utf8"));
+    const { level, version, command } = JSON.parse(Buffer.from(payload).toString("utf8"));
     if (!Number.isSafeInteger(level) || level < 1) return undefined;
+    if (Number.isSafeInteger(version)) return { level, version };
     if (command === undefined) return { level };
     return { level, command: new Uint8Array(Buffer.from(JSON.stringify(command))) };
   } catch {

@@ -34,10 +34,13 @@ export { describeRange, type Entry, type EntryKind, NAMED_KINDS } from "./entry.
 export {
   decodeLevel,
   encodeLevel,
+  encodeVersion,
   FIRST_FORMAT,
   type FormatInfo,
+  RAISE_VERSION_ACTION,
   type RaisedLevel,
   toFormat,
+  VERSIONS_LEVEL,
 } from "./format-level.js";
 export { ForwardingStateMachine } from "./forwarding-state-machine.js";
 export { LOG_ERROR_CODES, LogError, type LogErrorCode, type LogErrorDetails } from "./log-error.js";

@@ -35,6 +35,8 @@ export interface Digest {
   readonly position: Position;
   /** One checksum per shard, each an integer from 0 to 2^48 - 1. */
   readonly shards: readonly number[];
+  /** A shard that hashes results and no state. Replicas that differ only in it get a warning. */
+  readonly resultsShard?: number | undefined;
 }
 
 /** A consistent snapshot at `position` as a byte stream. The caller must close it. */

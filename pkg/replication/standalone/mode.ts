@@ -37,6 +37,7 @@ export interface StandaloneDeps {
 /** The replication mode of a single node without peers. */
 export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, never> {
   readonly core = standaloneCore;
+  failed: (error: Error) => void = () => {};
   readonly #deps: StandaloneDeps;
   readonly #upgrade: Upgrade;
   #host: ModeHost<StandaloneState, StandaloneInput> | undefined;
@@ -71,7 +72,15 @@ export class StandaloneMode implements Mode<StandaloneState, StandaloneInput, ne
     return format !== undefined && isNew ? { ...format, level: format.newest } : format;
   }
 
-  async started(): Promise<void> {}
+  /** Raises the application's version before the first command. */
+  started(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.failed = reject;
+      // A full disk refuses the entry. The node then serves at the version in force.
+      const done = () => resolve();
+      this.#upgrade.raiseVersion(false).then(done, done);
+    });
+  }
 
   carryOut(effect: never): void {
     unreachable(effect);

@@ -6,4 +6,10 @@
  */
 
 export { FormatLevelCache } from "./format-level-cache.js";
-export { type LinkedClusters, type MemberResponse, Upgrade, type UpgradeDeps } from "./upgrade.js";
+export {
+  awaitsVersion,
+  type LinkedClusters,
+  type MemberResponse,
+  Upgrade,
+  type UpgradeDeps,
+} from "./upgrade.js";

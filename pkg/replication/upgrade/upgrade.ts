@@ -2,7 +2,15 @@ import type { JsonValue, NodeId } from "../../base/index.js";
 import type { AdminCommand } from "../driver/mode.js";
 import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import { encodeLevel, FIRST_FORMAT, type FormatInfo, toFormat } from "../ports/index.js";
+import {
+  encodeLevel,
+  encodeVersion,
+  FIRST_FORMAT,
+  type FormatInfo,
+  RAISE_VERSION_ACTION,
+  toFormat,
+  VERSIONS_LEVEL,
+} from "../ports/index.js";
 import type { FormatLevelCache } from "./format-level-cache.js";
 
 export interface MemberResponse {
@@ -24,7 +32,9 @@ export interface UpgradeDeps {
   /** This node's display name. */
   readonly self: string;
   /** This node's cached format level; undefined if the state machine has no format levels. */
-  readonly level: Pick<FormatLevelCache, "current"> | undefined;
+  readonly level:
+    | (Pick<FormatLevelCache, "current"> & Partial<Pick<FormatLevelCache, "refresh">>)
+    | undefined;
   /** Runs an admin command on every other member and collects the responses. */
   others(command: AdminCommand): Promise<readonly MemberResponse[]>;
   readonly neighbours?: LinkedClusters | undefined;
@@ -55,6 +65,7 @@ interface MemberFormat {
   readonly state: "ready" | "old" | "silent";
   readonly level: number | null;
   readonly newest: number | null;
+  readonly newestVersion?: number;
   readonly reason: string | null;
 }
 
@@ -114,6 +125,7 @@ export class Upgrade {
       return async () => ({ ...format });
     }
     if (action === "upgrade status") return async () => toStatus(await this.#queryFormats());
+    if (action === RAISE_VERSION_ACTION) return toLeader ?? (() => this.raiseVersion(true));
     if (action === "finish upgrade") return () => this.#finish(toLeader);
     return undefined;
   }
@@ -135,33 +147,58 @@ export class Upgrade {
 
   /**
    * UP-4: the first leader of a new cluster raises the format level automatically, to the highest
-   * that every member supports.
+   * that every member supports. Any leader raises the application's version.
    * @param readyIndex - the first index of this node's term as leader; null if it is not the leader
    */
   tick(readyIndex: number | null, nowMs: number): void {
     const isFirstLeader = readyIndex !== null && readyIndex <= BOOTSTRAP_INDEX_MAX;
     if (!isFirstLeader) this.#isDeclined = false;
     const format = this.#deps.level?.current;
-    if (readyIndex === null || format === undefined || format.level >= format.newest) return;
-    const follows = this.#followed > format.level;
-    if (!follows && (!isFirstLeader || this.#isDeclined)) return;
+    if (readyIndex === null || format === undefined) return;
+    const raise = this.#dueRaise(format, isFirstLeader);
+    if (raise === undefined) return;
     if (this.#isRaising || nowMs - this.#lastAttemptMs < RETRY_MS) return;
     this.#lastAttemptMs = nowMs;
     this.#isRaising = true;
-    (follows ? this.#follow() : this.#raiseNewCluster())
+    raise()
       .catch(() => {})
       .finally(() => {
         this.#isRaising = false;
       });
   }
 
+  #dueRaise(format: FormatInfo, isFirstLeader: boolean): (() => Promise<unknown>) | undefined {
+    if (format.level < format.newest) {
+      if (this.#followed > format.level) return () => this.#follow();
+      if (isFirstLeader && !this.#isDeclined) return () => this.#raiseNewCluster();
+    }
+    return awaitsVersion(format) ? () => this.raiseVersion(false) : undefined;
+  }
+
+  /**
+   * SM-7: raises the application's version to the highest that every member supports.
+   * @param isAwaited - a client waits. A cluster without any command then disregards members that
+   * do not respond, so that a majority can start it at the current version.
+   */
+  async raiseVersion(isAwaited: boolean): Promise<null> {
+    if (!awaitsVersion(this.#deps.level?.current)) return null;
+    const { members } = await this.#queryFormats(0);
+    await this.#deps.level?.refresh?.();
+    const { level, version = 0, isEmpty } = this.#deps.level?.current ?? FIRST_FORMAT;
+    const counted = members.filter(({ state }) => !(isAwaited && isEmpty && state === "silent"));
+    const supported = Math.min(...counted.map(({ newestVersion = version }) => newestVersion));
+    if (supported > version) await this.raise(Math.max(level, VERSIONS_LEVEL), supported);
+    return null;
+  }
+
   /**
    * UP-1: appends a log entry that raises the format level. Every node applies later entries at the
    * new level.
    */
-  async raise(level: number): Promise<void> {
+  async raise(level: number, version?: number): Promise<void> {
+    const payload = version === undefined ? encodeLevel(level) : encodeVersion(level, version);
     const response = await new Promise<WriteResult>((onResult) =>
-      this.#deps.append({ kind: "level", payload: encodeLevel(level), onResult }),
+      this.#deps.append({ kind: "level", payload, onResult }),
     );
     if ("refused" in response) throw response.refused;
   }
@@ -189,6 +226,7 @@ export class Upgrade {
   }
 
   async #finish(toLeader: (() => Promise<JsonValue>) | undefined): Promise<JsonValue> {
+    if (toLeader === undefined) await this.raiseVersion(false);
     const survey = await this.#queryFormats();
     const { format, members, neighbours } = survey;
     if (format.level >= format.newest) return { ...toStatus(survey), raised: false };
@@ -216,7 +254,12 @@ export class Upgrade {
       this.#deps.others({ action: FORMAT, args: {} }),
       timeoutMs > 0 ? this.#deps.neighbours?.(timeoutMs) : undefined,
     ]);
-    const own: MemberFormat = { node: this.#deps.self, state: "ready", ...format, reason: null };
+    const own: MemberFormat = {
+      node: this.#deps.self,
+      state: "ready",
+      ...toFormat(format),
+      reason: null,
+    };
     const others = responses.map(({ node, response }) => toMember(node, response, format.newest));
     return {
       format,
@@ -226,6 +269,11 @@ export class Upgrade {
   }
 }
 
+/** Whether the application's code has a version that is not in force yet. */
+export function awaitsVersion(format: FormatInfo | undefined): boolean {
+  return (format?.version ?? 0) < (format?.newestVersion ?? 0);
+}
+
 interface FormatSurvey {
   readonly format: FormatInfo;
   readonly members: readonly MemberFormat[];
@@ -233,7 +281,10 @@ interface FormatSurvey {
 }
 
 function toStatus({ format, members, neighbours }: FormatSurvey) {
-  return { ...format, members: [...members, ...neighbours].map((member) => ({ ...member })) };
+  return {
+    ...toFormat(format),
+    members: [...members, ...neighbours].map((member) => ({ ...member })),
+  };
 }
 
 function toMember(
