@@ -1,6 +1,6 @@
 import { SimulationError, type SimulationOptions, type SimulationReport } from "./simulation.js";
 
-const OPTIONS = ["machine", "command", "invariant", "seeds", "seed", "mode", "commands", "log"];
+const OPTIONS = ["machine", "previous", "command", "invariant", "seeds", "seed", "mode", "commands", "log"];
 const MODES = ["raft", "ha_standby", "standalone"];
 
 /**
@@ -9,7 +9,7 @@ const MODES = ["raft", "ha_standby", "standalone"];
  * @throws SimulationError for the first seed that fails; TypeError for invalid options
  */
 export async function simulate<State extends object, Command, Result, Snapshot>(
-  options: SimulationOptions<State, Command, Result, Snapshot>,
+  options: SimulationOptions<State, Command, Result, Snapshot, [version: number]>,
 ): Promise<SimulationReport> {
   const { seed: first = 1, seeds = options.seed === undefined ? 100 : 1 } = options;
   const { mode = "raft", commands = 100 } = options;
@@ -43,6 +43,9 @@ function findProblem(options: Readonly<Record<string, unknown>>): string | undef
   if (typeof options.command !== "function") return "command must be a function";
   if (!MODES.includes(options.mode as string)) return `mode must be one of ${MODES.join(", ")}`;
   if (!Number.isSafeInteger(options.seed)) return "seed must be an integer";
+  if ((Object(options.previous).version ?? 1) > (Object(options.machine).version ?? 1)) {
+    return "previous has a higher version than machine";
+  }
   const isCount = (value: unknown) => Number.isSafeInteger(value) && (value as number) > 0;
   const count = ["seeds", "commands"].find((name) => !isCount(options[name]));
   return count && `${count} must be a positive integer`;

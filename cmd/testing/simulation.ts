@@ -9,12 +9,14 @@ export interface SimulationRandom {
   chance(numerator: number, denominator: number): boolean;
 }
 
-export interface SimulationOptions<State extends object, Command, Result, Snapshot = unknown> {
+export interface SimulationOptions<State extends object, Command, Result, Snapshot = unknown, Version extends [number?] = [version?: number]> {
   readonly machine: StateMachineDefinition<State, Command, Result, Snapshot>;
-  /** Generates the next command of a client. */
-  command(random: SimulationRandom): NoInfer<Command>;
-  /** Runs on every replica after every command. It fails by throwing or by returning false. */
-  invariant?(state: Readonly<NoInfer<State>>): unknown;
+  /** The release that the cluster starts with. Each run then rolls `machine` out, node by node. */
+  readonly previous?: StateMachineDefinition<object, unknown, unknown> | undefined;
+  /** Generates the next command of a client. `version` is the one in force. */
+  command(random: SimulationRandom, ...version: Version): NoInfer<Command>;
+  /** Runs on every replica after every command and migration. It fails by throwing or by returning false. */
+  invariant?(state: Readonly<NoInfer<State>>, ...version: Version): unknown;
   /** Number of runs. Default: 100, or 1 if `seed` is given. */
   readonly seeds?: number | undefined;
   /** Seed of the first run; later runs use consecutive seeds. Default: 1. */
@@ -49,6 +51,7 @@ export interface SimulationReport {
  * - `nondeterminism`: the same commands gave different states or results.
  * - `snapshot`: a restored snapshot differs from the state, or behaves differently.
  * - `exception`: the state machine threw, or a command or result is not JSON.
+ * - `upgrade`: `machine` and `previous` differ at the same version, or a migration is missing.
  * - `replication`: a write was lost or applied twice, or the cluster did not recover.
  */
 export type SimulationFailureKind =
@@ -56,6 +59,7 @@ export type SimulationFailureKind =
   | "nondeterminism"
   | "snapshot"
   | "exception"
+  | "upgrade"
   | "replication";
 
 /** The first run that failed. `cause` is the application's exception, if there was one. */

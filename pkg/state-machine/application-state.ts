@@ -1,11 +1,16 @@
 import { serialize } from "node:v8";
 import { isPromiseLike } from "../base/index.js";
+import { atVersion, migrate } from "./at-version.js";
 import { compare } from "./capture/compare.js";
 import { inspect } from "./capture/inspect.js";
 import { copyAsDecoded, decodeState, encodeTable } from "./capture/state-codec.js";
 import type { Steps } from "./capture/steps.js";
-import { type CommandContext, reject, rejectionOf, type StateMachineDefinition } from "./definition.js";
-import { atVersion, migrate } from "./at-version.js";
+import {
+  type CommandContext,
+  reject,
+  rejectionOf,
+  type StateMachineDefinition,
+} from "./definition.js";
 import { findNonJson } from "./json-check.js";
 import { MACHINE_LIMITS } from "./limits.js";
 import { type Outcome, OutcomeKind } from "./request-cache.js";
@@ -53,7 +58,10 @@ export class ApplicationState<State extends object> {
   }
 
   /** Returns the state of a later version. This instance must not be used afterwards. */
-  migrated(definition: AnyDefinition<State>, step: Parameters<typeof migrate>[2]): ApplicationState<State> {
+  migrated(
+    definition: AnyDefinition<State>,
+    step: Parameters<typeof migrate>[2],
+  ): ApplicationState<State> {
     const state = migrate(definition, this.value, step);
     return new ApplicationState(atVersion(definition, step.to), "migrate", () => state);
   }

@@ -8,7 +8,10 @@ type Definition<State extends object> = StateMachineDefinition<State, unknown, u
 export const FIRST_VERSION = 1;
 
 /** The functions of a definition for a state of one version. */
-export function atVersion<State extends object>(definition: Definition<State>, version: number): Definition<State> {
+export function atVersion<State extends object>(
+  definition: Definition<State>,
+  version: number,
+): Definition<State> {
   // Without `version`, a function may have another second parameter, as `structuredClone` has.
   if (definition.version === undefined) return definition;
   const { snapshot, restore, digest } = definition;

@@ -1,7 +1,6 @@
 import type { Awaitable, Position } from "../base/index.js";
-import type { OutcomeLog } from "../replication/outcomes/index.js";
-import type { VersionedFormat } from "./versions.js";
 import { ReplicationError } from "../replication/errors.js";
+import type { OutcomeLog } from "../replication/outcomes/index.js";
 import type {
   ApplyResult,
   Digest,
@@ -25,6 +24,7 @@ import {
   type SnapshotSettings,
 } from "./snapshot-schedule.js";
 import type { SnapshotStore } from "./snapshot-store.js";
+import type { VersionedFormat } from "./versions.js";
 
 export interface DefinedStateMachineDeps {
   readonly store: SnapshotStore;
@@ -162,7 +162,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
 
   lastTimestampMs(): number {
     return this.#state.lastCommand.timestampMs;
-}
+  }
 
   format(): VersionedFormat {
     return this.#state.format;
@@ -231,9 +231,9 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     this.#timer?.();
     this.feed.close();
     this.#closing ??= this.#enqueue(async () => {
-this.#deps.outcomes?.close();
-this.#deps.onClosed?.();
-});
+      this.#deps.outcomes?.close();
+      this.#deps.onClosed?.();
+    });
     return this.#closing;
   }
 

@@ -12,16 +12,21 @@ export { type DecodedEntry, decodeEntry } from "./decode-entry.js";
 export { DefinedStateMachine } from "./defined-state-machine.js";
 export {
   type ApplyContext,
+  type CommandContext,
+  type CommandOf,
+  type CommandsDefinition,
+  type CommandValidator,
   defineStateMachine,
-  reject, type CommandContext, type CommandOf, type CommandsDefinition, type CommandValidator, type ResultOf,
   type RejectionCode,
+  type ResultOf,
+  reject,
   type StateMachineDefinition,
 } from "./definition.js";
 export {
   type CommandOptions,
   type CommandReceipt,
-  type LeaderContext,
   type CommandsNode,
+  type LeaderContext,
   type ReplicatedStateMachine,
   StateMachineNode,
   type StateReadOptions,

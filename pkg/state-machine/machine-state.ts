@@ -1,13 +1,12 @@
-import { atVersion, FIRST_VERSION } from "./at-version.js";
-import { checkSupported, readLevelEntry, type VersionedFormat } from "./versions.js";
-import { FIRST_FORMAT, VERSIONS_LEVEL } from "../replication/ports/format-level.js";
 import { deserialize, serialize } from "node:v8";
 import { crc32 } from "node:zlib";
 import { type LogIndex, NO_POSITION, type Position } from "../base/index.js";
 import type { ErrorCode } from "../replication/errors.js";
+import { FIRST_FORMAT, VERSIONS_LEVEL } from "../replication/ports/format-level.js";
 import type { ApplyResult, Digest, Entry } from "../replication/ports/index.js";
 import { VERIFY_LIMITS } from "../replication/verification/core/limits.js";
 import { type AnyDefinition, ApplicationState } from "./application-state.js";
+import { atVersion, FIRST_VERSION } from "./at-version.js";
 import type { Steps } from "./capture/steps.js";
 import { malformedCommand, resultUnavailable } from "./check-results.js";
 import { type DecodedEntry, decodeEntry } from "./decode-entry.js";
@@ -19,6 +18,7 @@ import {
   type RequestCacheImage,
 } from "./request-cache.js";
 import { hashString, mix } from "./state-hash.js";
+import { checkSupported, readLevelEntry, type VersionedFormat } from "./versions.js";
 
 /** The command type used by `defineStateMachine`. Its data is the command as JSON. */
 export const JSON_COMMAND = 128;
@@ -91,7 +91,10 @@ export class MachineState<State extends object> {
   }
 
   /** @throws ReplicationError `STORAGE_FAILED` if the definition is too old for the snapshot */
-  static fromImage<State extends object>(definition: AnyDefinition<State>, image: MachineImage): MachineState<State> {
+  static fromImage<State extends object>(
+    definition: AnyDefinition<State>,
+    image: MachineImage,
+  ): MachineState<State> {
     return new MachineState(definition, image);
   }
 
@@ -183,7 +186,14 @@ export class MachineState<State extends object> {
     const outcome =
       parsed === undefined
         ? NOT_A_COMMAND
-        : this.application.apply(parsed, { index, term, timestampMs, requestId, version, reportProgress });
+        : this.application.apply(parsed, {
+            index,
+            term,
+            timestampMs,
+            requestId,
+            version,
+            reportProgress,
+          });
     if (requestId !== "") this.#requests.add(requestId, index, checksum, outcome);
     // Hash the text of successful results only: the wording of an error may change between
     // versions.

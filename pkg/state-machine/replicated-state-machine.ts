@@ -1,8 +1,4 @@
-import type { CommandOf, ResultOf } from "./definition.js";
-import { validateCommand } from "./validate-command.js";
-import type { FirstVersion } from "./versions.js";
-import { isPromiseLike } from "../base/index.js";
-import { parseRequestId } from "../base/index.js";
+import { isPromiseLike, parseRequestId } from "../base/index.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import {
   type Health,
@@ -13,10 +9,13 @@ import {
   type WriteOptions,
 } from "../replication/index.js";
 import type { DefinedStateMachine } from "./defined-state-machine.js";
+import type { CommandOf, ResultOf } from "./definition.js";
 import { findNonJson } from "./json-check.js";
 import { type Leadership, LeaderTasks, type LeaderTasksDeps } from "./leader-tasks.js";
 import { JSON_COMMAND } from "./machine-state.js";
 import { OwnWrites } from "./own-writes.js";
+import { validateCommand } from "./validate-command.js";
+import type { FirstVersion } from "./versions.js";
 import { type WatchEvent, Watchers, type WatchOptions } from "./watchers.js";
 
 export interface CommandOptions extends WriteOptions {
@@ -129,7 +128,8 @@ export class StateMachineNode<State extends object, Command, Result>
     let command: unknown = input;
     if (this.#firstVersion.isPending) {
       // The caller may change the object once the call has returned.
-      if (findNonJson(input, "command", true) === undefined) command = JSON.parse(JSON.stringify(input));
+      if (findNonJson(input, "command", true) === undefined)
+        command = JSON.parse(JSON.stringify(input));
       await this.#firstVersion.settle(options.timeoutMs);
     }
     const { validate } = this.#machine;

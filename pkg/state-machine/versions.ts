@@ -90,7 +90,10 @@ export class FirstVersion {
   #settling: Promise<void> | undefined;
   #isSettled = false;
 
-  constructor(format: () => VersionedFormat, negotiate: (timeoutMs: number | undefined) => Promise<void>) {
+  constructor(
+    format: () => VersionedFormat,
+    negotiate: (timeoutMs: number | undefined) => Promise<void>,
+  ) {
     this.#format = format;
     this.#negotiate = negotiate;
   }

@@ -1,17 +1,20 @@
-import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
-import { FirstVersion, settleVersion } from "../state-machine/versions.js";
 import path from "node:path";
 import type { Config } from "../config/index.js";
 import { ReplicationError } from "../replication/index.js";
+import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import { type Logger, toLogger, type WithAnyLogger } from "../runtime/index.js";
 import {
+  type CommandContext,
+  type CommandsDefinition,
+  type CommandsNode,
   DefinedStateMachine,
   defineStateMachine,
-  type ReplicatedStateMachine, type CommandContext, type CommandsDefinition, type CommandsNode,
+  type ReplicatedStateMachine,
   SnapshotStore,
   type StateMachineDefinition,
   StateMachineNode,
 } from "../state-machine/index.js";
+import { FirstVersion, settleVersion } from "../state-machine/versions.js";
 import { type CreateReplicatorOptions, createReplicatorOn } from "./create-replicator.js";
 import { databaseFile, openDirectories } from "./data-layout.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
@@ -129,7 +132,10 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     const started = replicator;
     const firstVersion = new FirstVersion(
       () => machine.format(),
-      (timeoutMs) => settleVersion(started, system, { timeoutMs: timeoutMs || config.logKeeping.commitTimeoutMs }),
+      (timeoutMs) =>
+        settleVersion(started, system, {
+          timeoutMs: timeoutMs || config.logKeeping.commitTimeoutMs,
+        }),
     );
     return new StateMachineNode(replicator, machine, firstVersion, config.cluster.readConsistency, {
       timers: system.timers,

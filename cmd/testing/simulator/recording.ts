@@ -1,11 +1,14 @@
-import type { StateMachineDefinition } from "../../../pkg/state-machine/definition.js";
+import { atVersion, FIRST_VERSION } from "../../../pkg/state-machine/at-version.js";
+import { type Definition, versionOf } from "./instance.js";
+import type { CommandContext, StateMachineDefinition } from "../../../pkg/state-machine/definition.js";
 import type { RunContext } from "./run-context.js";
 import type { Sandbox } from "./simulated-globals.js";
 
 /** One command that the application's state machine applied. */
 export interface Step {
   readonly index: number;
-  readonly term?: number | undefined;
+  readonly term: number;
+  readonly version: number;
   readonly timestampMs: number;
   readonly requestId: string;
   /** The command, serialized as JSON because `apply` may keep and mutate the original object. */
@@ -44,14 +47,24 @@ export class Recording {
    */
   instrument(
     node: string,
+    machine: Definition,
     sandbox: Sandbox,
-  ): StateMachineDefinition<object, unknown, unknown, RecordedSnapshot> {
-    const { machine } = this.#context.options;
+  ): StateMachineDefinition<object, unknown, unknown, RecordedSnapshot, CommandContext> {
+    const migrate = (before: object, version: number): unknown => {
+      const returned = sandbox(() => machine.migrate?.(before, version));
+      const state = typeof returned === "object" && returned !== null ? returned : before;
+      this.#histories.set(state, this.historyOf(before));
+      sandbox(() => this.#checkInvariant(node, state, version, `the migration to version ${version}`));
+      return returned;
+    };
     return {
+      version: versionOf(machine),
+      ...(versionOf(machine) > FIRST_VERSION && { migrate }),
+      ...(machine.validate && { validate: machine.validate }),
       initial: () => sandbox(() => machine.initial()),
       apply: (state, command, context) => {
-        const { index, term, timestampMs, requestId } = context;
-        const step = { index, term, timestampMs, requestId, command: JSON.stringify(command) };
+        const { index, term, timestampMs, requestId, version } = context;
+        const step = { index, term, timestampMs, requestId, version, command: JSON.stringify(command) };
         const history = this.historyOf(state);
         history.push(step);
         this.#histories.set(state, history);
@@ -59,27 +72,27 @@ export class Recording {
         try {
           return sandbox(() => machine.apply(state, command, context));
         } finally {
-          sandbox(() => this.#checkInvariant(node, state, step));
+          sandbox(() => this.#checkInvariant(node, state, version, describeStep(step)));
         }
       },
-      snapshot: (state) => ({
-        snapshot: sandbox(() => (machine.snapshot ? machine.snapshot(state) : state)),
+      snapshot: (state, version) => ({
+        snapshot: sandbox(() => (machine.snapshot ? atVersion(machine, version).snapshot?.(state) : state)),
         history: this.historyOf(state),
       }),
-      restore: ({ snapshot, history }) => {
-        const state = sandbox(() => (machine.restore ? machine.restore(snapshot) : snapshot));
+      restore: ({ snapshot, history }, version) => {
+        const state = sandbox(() => (machine.restore ? atVersion(machine, version).restore?.(snapshot) : snapshot));
         if (typeof state === "object" && state !== null) this.#histories.set(state, history);
         return state as object;
       },
-      ...(machine.digest && { digest: (state) => sandbox(() => machine.digest?.(state)) }),
+      ...(machine.digest && { digest: (state, version) => sandbox(() => atVersion(machine, version).digest?.(state)) }),
     };
   }
 
-  #checkInvariant(node: string, state: object, step: Step): void {
+  #checkInvariant(node: string, state: object, version: number, after: string): void {
     const context = this.#context;
-    const failed = () => `the invariant failed on node ${node} after ${describeStep(step)}`;
+    const failed = () => `the invariant failed on node ${node} after ${after}`;
     try {
-      const verdict = context.options.invariant?.(state);
+      const verdict = context.options.invariant?.(state, version);
       if (verdict === false) context.fail("invariant", failed());
       if (verdict instanceof Promise) {
         verdict.catch(() => {});

@@ -2,6 +2,7 @@ import { type SeededRandom, seededRandom, VirtualTime } from "../../../pkg/simul
 import type { SimulationFailureKind, SimulationOptions, SimulationReport } from "../simulation.js";
 
 export interface RunOptions extends SimulationOptions<object, unknown, unknown> {
+  readonly previous?: RunOptions["machine"] | undefined;
   readonly seed: number;
   readonly mode: "raft" | "ha_standby" | "standalone";
   readonly commands: number;

@@ -1,3 +1,5 @@
+import { atVersion } from "../../../pkg/state-machine/at-version.js";
+import { versionOf } from "./instance.js";
 import { hashApplication } from "../../../pkg/state-machine/application-state.js";
 import { defineStateMachine } from "../../../pkg/state-machine/definition.js";
 import { OutcomeKind } from "../../../pkg/state-machine/request-cache.js";
@@ -9,6 +11,8 @@ import { SimCluster } from "./sim-cluster.js";
 import { Workload } from "./workload.js";
 
 const CONVERGENCE_TIMEOUT_MS = 120_000;
+/** The longest pause of a client during a rollout, which spreads the commands over it. */
+const ROLLOUT_PAUSE_MS = 1_000;
 
 export interface RunResult {
   readonly failure: Failure | undefined;
@@ -32,9 +36,10 @@ export async function runSeed(
   totals: Totals,
   previousTrace: string,
 ): Promise<RunResult> {
-  defineStateMachine(options.machine);
+  const machine = defineStateMachine(options.machine);
+  const previous = options.previous && defineStateMachine(options.previous);
   await preloadModes();
-  const context = new RunContext(options, totals);
+  const context = new RunContext({ ...options, machine, previous }, totals);
   const recording = new Recording(context);
   context.time.trace.note("previous", previousTrace);
   let isDone = false;
@@ -64,7 +69,7 @@ async function scenario(context: RunContext, recording: Recording): Promise<void
   const workload = new Workload(context, cluster.hosts);
   await cluster.start();
   let isWorking = true;
-  const work = workload.run().finally(() => {
+  const work = runWorkload(context, cluster, workload).finally(() => {
     isWorking = false;
   });
   const injectFaults = async () => {
@@ -91,7 +96,22 @@ async function scenario(context: RunContext, recording: Recording): Promise<void
     const description = `apply is not deterministic: node ${name} differs from a replay of its commands`;
     context.fail("nondeterminism", description);
   }
-  checkAcknowledgements(context, history, reference, workload.acknowledged);
+  checkAcknowledgements(context, history, reference, workload);
+}
+
+/** With a previous release, a third of the commands each run before, during and after the rollout. */
+async function runWorkload(context: RunContext, cluster: SimCluster, workload: Workload): Promise<void> {
+  const { previous, machine, commands } = context.options;
+  if (previous !== undefined) {
+    const third = Math.ceil(commands / 3);
+    await workload.run(third);
+    await Promise.all([cluster.rollOut(previous), workload.run(commands - third, ROLLOUT_PAUSE_MS)]);
+    const deadlineMs = context.time.monotonicMs() + CONVERGENCE_TIMEOUT_MS;
+    while (workload.version < versionOf(machine) && context.time.monotonicMs() < deadlineMs) {
+      await context.sleep(100);
+    }
+  }
+  await workload.run(commands);
 }
 
 /** Waits until every node has applied the same, complete sequence of commands. */
@@ -100,13 +120,15 @@ async function converge(
   { hosts }: SimCluster,
   recording: Recording,
 ): Promise<readonly Replica[] | undefined> {
+  const { machine } = context.options;
   const deadlineMs = context.time.monotonicMs() + CONVERGENCE_TIMEOUT_MS;
   while (context.time.monotonicMs() < deadlineMs) {
     const reads = hosts.map(({ name, process }) => {
+      if (process?.node?.version !== versionOf(machine)) return undefined;
       const describe = (state: object): Replica => ({
         name,
         history: [...recording.historyOf(state)],
-        hash: hashApplication(context.options.machine, state),
+        hash: hashApplication(atVersion(machine, versionOf(machine)), state),
       });
       return process?.node?.read(describe, { level: "QUORUM" }).catch(() => undefined);
     });
@@ -123,7 +145,7 @@ function checkAcknowledgements(
   context: RunContext,
   history: readonly Step[],
   { outcomes }: Reference,
-  acknowledged: ReadonlyMap<string, string>,
+  { acknowledged, undecided }: Workload,
 ): void {
   const applied = new Set<string>();
   for (const [at, { kind, text }] of outcomes.entries()) {
@@ -132,7 +154,9 @@ function checkAcknowledgements(
     const [id = ""] = (history[at] as Step).requestId.split("~");
     const result = acknowledged.get(id);
     if (applied.has(id)) context.fail("replication", `${id} was applied twice`);
-    else if (result === undefined) context.fail("replication", `${id} was rejected and applied`);
+    else if (result === undefined) {
+      if (!undecided.has(id)) context.fail("replication", `${id} was rejected and applied`);
+    }
     else if (result !== text) {
       const description = `apply is not deterministic: ${id} returned ${result}, but ${text} in a replay`;
       context.fail("nondeterminism", description);

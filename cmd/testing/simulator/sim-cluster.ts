@@ -1,3 +1,4 @@
+import type { Definition } from "./instance.js";
 import { SimNetwork } from "../../../pkg/simulation/index.js";
 import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
 import { sitesOf, WITNESS } from "../../../pkg/simulation/topology.js";
@@ -40,6 +41,20 @@ export class SimCluster {
       await new SimWitness(WITNESS, { time, random, network: this.#network }).start();
     }
     for (const host of this.hosts) host.start();
+  }
+
+  /** Upgrades the hosts one by one. The first one is sometimes rolled back and upgraded again. */
+  async rollOut(previous: Definition): Promise<void> {
+    const context = this.#context;
+    const { machine } = context.options;
+    const first = context.random.pick(this.hosts);
+    const rollsBack = this.hosts.length > 1 && context.random.chance(1, 4);
+    for (const host of new Set([first, ...this.hosts])) {
+      for (const release of rollsBack && host === first ? [machine, previous, machine] : [machine]) {
+        await host.deploy(release);
+        await context.sleep(0, 3_000);
+      }
+    }
   }
 
   /** Injects one fault, and resolves when it is healed. */

@@ -1,3 +1,4 @@
+import type { Definition } from "./instance.js";
 import { type Deferred, deferred } from "../../../pkg/base/index.js";
 import { type Config, loadConfig } from "../../../pkg/config/index.js";
 import type { Logger } from "../../../pkg/runtime/index.js";
@@ -55,11 +56,13 @@ export class SimHost {
   readonly #config: Config;
   readonly #random: SeededRandom;
   readonly #disk: SimDisk;
+  #release: Definition;
   #starts = 0;
 
   constructor(name: string, env: Readonly<Record<string, string>>, deps: SimHostDeps) {
     this.name = name;
     this.#deps = deps;
+    this.#release = deps.context.options.previous ?? deps.context.options.machine;
     this.#config = loadConfig({ env }).config;
     this.#random = deps.context.random.fork(`host-${name}`);
     this.#disk = new SimDisk({ time: deps.context.time, random: this.#random.fork("disk") });
@@ -76,7 +79,7 @@ export class SimHost {
     const process: SimProcess = { clock, network, crashed: deferred() };
     this.process = process;
     const system = { clock, timers: clock, random, fileSystem: this.#disk, network };
-    const definition = recording.instrument(this.name, createSandbox(clock, random.fork("app")));
+    const definition = recording.instrument(this.name, this.#release, createSandbox(clock, random.fork("app")));
     context.log(`${this.name} starts`);
     openStateMachineOn(system, definition, this.#config, { logger: this.#logger(process) }).then(
       (node) => {
@@ -87,6 +90,19 @@ export class SimHost {
         context.fail("replication", `node ${this.name} does not start: ${error.message}`, error);
       },
     );
+  }
+
+  /** Stops the process, cleanly or not, and starts another release. */
+  async deploy(release: Definition): Promise<void> {
+    const { context } = this.#deps;
+    const { process } = this;
+    const how = this.#random.pick(["close", "kill", "power failure"] as const);
+    context.log(`${this.name} gets the ${release === context.options.machine ? "new" : "previous"} release`);
+    this.#release = release;
+    if (how === "close") await Promise.race([process?.node?.close(), process?.crashed.promise]);
+    if (this.process === process) this.crash(how === "close" ? "kill" : how);
+    await context.sleep(20, 1_000);
+    this.start();
   }
 
   /** A power failure also loses or tears unsynced writes, and sends no TCP resets. */

@@ -1,3 +1,4 @@
+import { versionOf } from "./instance.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import { REJECTION_CODES } from "../../../pkg/state-machine/definition.js";
 import type { RunContext } from "./run-context.js";
@@ -16,26 +17,39 @@ export class Workload {
    * an empty string.
    */
   readonly acknowledged = new Map<string, string>();
+  /** Requests that `validate` rejected in a retry. An earlier attempt may have been applied. */
+  readonly undecided = new Set<string>();
+  readonly #attempted = new Set<string>();
   readonly #context: RunContext;
   readonly #hosts: readonly SimHost[];
   readonly #generate: () => unknown;
   #sent = 0;
+  #version: number;
 
   constructor(context: RunContext, hosts: readonly SimHost[]) {
     this.#context = context;
     this.#hosts = hosts;
     const random = context.random.fork("commands");
     const sandbox = createSandbox(context.time, random);
-    this.#generate = () => sandbox(() => context.options.command(random));
+    this.#generate = () => sandbox(() => context.options.command(random, this.version));
+    this.#version = versionOf(context.options.previous ?? context.options.machine);
   }
 
-  async run(): Promise<void> {
-    await Promise.all(Array.from({ length: CLIENTS }, () => this.#runClient()));
+  /** The highest version that has come into force on any node. */
+  get version(): number {
+    const versions = this.#hosts.map(({ process }) => process?.node?.version ?? 0);
+    this.#version = Math.max(this.#version, ...versions);
+    return this.#version;
   }
 
-  async #runClient(): Promise<void> {
+  /** Sends commands until `total` have completed since the run began. */
+  async run(total: number, pauseMsMax = 300): Promise<void> {
+    await Promise.all(Array.from({ length: CLIENTS }, () => this.#runClient(total, pauseMsMax)));
+  }
+
+  async #runClient(total: number, pauseMsMax: number): Promise<void> {
     const context = this.#context;
-    while (this.#sent < context.options.commands && context.failure === undefined) {
+    while (this.#sent < total && context.failure === undefined) {
       this.#sent += 1;
       const requestId = `request-${this.#sent}`;
       const command = this.#generate();
@@ -49,7 +63,7 @@ export class Workload {
         }
         await context.sleep(20, 200);
       }
-      await context.sleep(0, 300);
+      await context.sleep(0, pauseMsMax);
     }
   }
 
@@ -64,6 +78,8 @@ export class Workload {
     if (process?.node === undefined) return false;
     const log = (outcome: string) =>
       context.log(`${requestId} through ${name}: ${JSON.stringify(command)} -> ${outcome}`);
+    const isRetry = this.#attempted.has(requestId);
+    this.#attempted.add(requestId);
     try {
       const applying = process.node.apply(command, { requestId, timeoutMs: ATTEMPT_TIMEOUT_MS });
       const receipt = await Promise.race([applying, process.crashed.promise]);
@@ -80,6 +96,7 @@ export class Workload {
         return true;
       }
       log(error.code);
+      if (isRetry && error.details.field === "validate") this.undecided.add(requestId);
       const isRejected = REJECTION_CODES.some((code) => code === error.code);
       if (isRejected) context.totals.rejected += 1;
       return isRejected;

@@ -1,0 +1,67 @@
+import { type AnyDefinition, ApplicationState } from "../../../pkg/state-machine/application-state.js";
+import { atVersion, FIRST_VERSION } from "../../../pkg/state-machine/at-version.js";
+import { runAtOnce } from "../../../pkg/state-machine/capture/steps.js";
+import type { Outcome } from "../../../pkg/state-machine/request-cache.js";
+import type { Step } from "./recording.js";
+import type { RunContext } from "./run-context.js";
+import { createSandbox, type Sandbox } from "./simulated-globals.js";
+
+export type Definition = AnyDefinition<object>;
+
+export const versionOf = ({ version }: Definition): number => version ?? FIRST_VERSION;
+
+/** A state machine without replication. */
+export class Instance {
+  readonly #definition: Definition;
+  readonly #sandbox: Sandbox;
+  #state: ApplicationState<object>;
+  #version: number;
+
+  private constructor(definition: Definition, sandbox: Sandbox, version: number, snapshot?: Buffer) {
+    const functions = atVersion(definition, version);
+    this.#definition = definition;
+    this.#sandbox = sandbox;
+    this.#version = version;
+    this.#state = sandbox(() =>
+      snapshot ? ApplicationState.deserialize(functions, snapshot) : ApplicationState.initial(functions),
+    );
+  }
+
+  static initial({ time, random }: RunContext, definition: Definition, offsetMs = 0): Instance {
+    const clock = {
+      wallMs: () => time.wallMs() + offsetMs,
+      monotonicMs: () => time.monotonicMs() + offsetMs,
+    };
+    const sandbox = createSandbox(clock, random.fork(`replay-${offsetMs}`));
+    return new Instance(definition, sandbox, FIRST_VERSION);
+  }
+
+  migrateTo(version: number): this {
+    if (version <= this.#version) return this;
+    const step = { from: this.#version, to: version };
+    this.#state = this.#sandbox(() => this.#state.migrated(this.#definition, step));
+    this.#version = version;
+    return this;
+  }
+
+  apply(step: Step): Outcome {
+    this.migrateTo(step.version);
+    const info = { ...step, reportProgress: () => {} };
+    return this.#sandbox(() => this.#state.apply(JSON.parse(step.command), info));
+  }
+
+  hash(): number {
+    return this.#sandbox(() => this.#state.hash());
+  }
+
+  /** The instance that `definition` restores from a snapshot of this one. */
+  restoredBy(definition: Definition): Instance {
+    const snapshot = this.#sandbox(() => runAtOnce(this.#state.serialize(true)));
+    return new Instance(definition, this.#sandbox, this.#version, snapshot);
+  }
+}
+
+export function compareOutcomes(one: Outcome, other: Outcome): string | undefined {
+  if (one.kind === other.kind && one.text === other.text) return undefined;
+  return `the result differs (${one.text.slice(0, 100)} and ${other.text.slice(0, 100)})`;
+}
