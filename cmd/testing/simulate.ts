@@ -1,6 +1,16 @@
 import { SimulationError, type SimulationOptions, type SimulationReport } from "./simulation.js";
 
-const OPTIONS = ["machine", "previous", "command", "invariant", "seeds", "seed", "mode", "commands", "log"];
+const OPTIONS = [
+  "machine",
+  "previous",
+  "command",
+  "invariant",
+  "seeds",
+  "seed",
+  "mode",
+  "commands",
+  "log",
+];
 const MODES = ["raft", "ha_standby", "standalone"];
 
 /**

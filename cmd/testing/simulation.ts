@@ -9,7 +9,13 @@ export interface SimulationRandom {
   chance(numerator: number, denominator: number): boolean;
 }
 
-export interface SimulationOptions<State extends object, Command, Result, Snapshot = unknown, Version extends [number?] = [version?: number]> {
+export interface SimulationOptions<
+  State extends object,
+  Command,
+  Result,
+  Snapshot = unknown,
+  Version extends [number?] = [version?: number],
+> {
   readonly machine: StateMachineDefinition<State, Command, Result, Snapshot>;
   /** The release that the cluster starts with. Each run then rolls `machine` out, node by node. */
   readonly previous?: StateMachineDefinition<object, unknown, unknown> | undefined;

@@ -1,6 +1,6 @@
 import type { Awaitable, Position } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
-import type { OutcomeLog } from "../replication/outcomes/index.js";
+import type { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import type {
   ApplyResult,
   Digest,

@@ -45,7 +45,8 @@ function accept(command: unknown, verdict: unknown): unknown {
 function refuse(cause: unknown): never {
   const details = { field: "validate" };
   const rejection = rejectionOf(cause);
-  if (rejection !== undefined) throw new ReplicationError(rejection.code, rejection.message, details);
+  if (rejection !== undefined)
+    throw new ReplicationError(rejection.code, rejection.message, details);
   const reason = cause instanceof Error ? cause.message : String(cause);
   const message = `the command is invalid and was not sent: ${reason}`;
   throw new ReplicationError("INVALID", message, details, { cause });

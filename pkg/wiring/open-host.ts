@@ -10,6 +10,7 @@ import {
   StandaloneMode,
   type ToNode,
 } from "../replication/index.js";
+import { OutcomeFiles } from "../replication/outcomes/outcome-files.js";
 import {
   type Entry,
   type LogStore,
@@ -18,6 +19,7 @@ import {
 } from "../replication/ports/index.js";
 import { SetAside } from "../replication/set-aside/index.js";
 import { FormatLevelCache } from "../replication/upgrade/index.js";
+import type { EvidenceDeps } from "../replication/verification/evidence.js";
 import { ReplaceableState } from "../replication/verification/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { LeaderClock } from "../state-machine/leader-clock.js";
@@ -76,6 +78,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     const levelled = {
       ...deps,
       ...histories,
+      evidence: await openEvidence(deps, histories.history, level),
       graphRules,
       setup,
       setAside,
@@ -163,6 +166,18 @@ function openLevel(
     });
     await refusing;
   });
+}
+
+/** @returns undefined if the state machine records no outcomes */
+async function openEvidence(
+  { setup, system, stateMachine }: OpenHostDeps,
+  history: NodeHistory,
+  level: FormatLevelCache,
+): Promise<EvidenceDeps | undefined> {
+  const files = new OutcomeFiles(system.fileSystem, setup.directory);
+  if (!files.exists()) return undefined;
+  const startIndex = (await stateMachine.getWALPosition()).index;
+  return { files, nodeId: setup.identity.nodeId, history, level, startIndex };
 }
 
 function openSetAside(

@@ -8,7 +8,7 @@
 
 import { basename, dirname, join, relative } from "node:path";
 import { ReplicationError } from "../replication/index.js";
-import { OUTCOMES_DIRECTORY } from "../replication/outcomes/index.js";
+import { OUTCOMES_DIRECTORY } from "../replication/outcomes/outcome-files.js";
 import {
   filesUnder,
   listSetAside,
@@ -30,6 +30,7 @@ const IN_PROGRESS = "a rejoin is in progress";
 
 /** Only these are moved: the directories may also hold the operator's settings and certificates. */
 const STATE_FILES = ["graph.db", "graph.db-wal", "graph.db-shm", "snapshots"];
+const APPLY_RECORDS = [OUTCOMES_DIRECTORY];
 const REPLICATION_FILES = [
   "wal",
   "history.json",
@@ -39,7 +40,7 @@ const REPLICATION_FILES = [
   "incoming",
   "installing.json",
   "salvage",
-  OUTCOMES_DIRECTORY,
+  ...APPLY_RECORDS,
 ];
 
 type RejoinSystem = Pick<NodeSystem, "fileSystem" | "clock" | "random">;
@@ -88,6 +89,9 @@ export async function clearRejoin(
 ): Promise<void> {
   for (const name of [REJOIN_REQUEST, REJOINING])
     await removeFile(fileSystem, join(replicationDir, name));
+  for (const name of APPLY_RECORDS)
+    for (const path of filesUnder(fileSystem, join(replicationDir, name)))
+      await removeFile(fileSystem, path);
 }
 
 /** Call at startup, with the directory locked and before any file is opened. */

@@ -8,19 +8,28 @@ import type { Failure, RunContext } from "./run-context.js";
  * does, whether it replays the whole log or starts from the previous release's snapshot, and that
  * the previous release can restore its snapshots. States are compared after the migration.
  */
-export function compareReleases(context: RunContext, history: readonly Step[]): Failure | undefined {
+export function compareReleases(
+  context: RunContext,
+  history: readonly Step[],
+): Failure | undefined {
   const { previous, machine } = context.options;
   if (previous === undefined) return undefined;
   const version = versionOf(previous);
   const hashOf = (one: Instance) => one.restoredBy(machine).migrateTo(versionOf(machine)).hash();
-  const failure = (description: string, cause?: unknown): Failure => ({ kind: "upgrade", description, cause });
+  const failure = (description: string, cause?: unknown): Failure => ({
+    kind: "upgrade",
+    description,
+    cause,
+  });
   const first = Math.min(version, history[0]?.version ?? version);
   let at = "initial()";
   try {
     const old = Instance.initial(context, previous).migrateTo(first);
     const replayed = Instance.initial(context, machine).migrateTo(first);
     if (hashOf(old) !== hashOf(replayed)) {
-      return failure("a migration is missing: a new state differs from the previous release's new state after the upgrade; make the change in migrate(), under a new version");
+      return failure(
+        "a migration is missing: a new state differs from the previous release's new state after the upgrade; make the change in migrate(), under a new version",
+      );
     }
     for (const step of history.filter((one) => one.version <= version)) {
       at = describeStep(step);
@@ -31,8 +40,10 @@ export function compareReleases(context: RunContext, history: readonly Step[]): 
         const outcome = instance.apply(step);
         const bothReject = [expected, outcome].every(({ kind }) => kind === OutcomeKind.rejected);
         const ofResult = bothReject ? undefined : compareOutcomes(expected, outcome);
-        const difference = ofResult ?? (hashOf(instance) === hash ? undefined : "the state differs");
-        if (difference !== undefined) return failure(`${changedRule(previous, machine)}: ${difference} after ${at}`);
+        const difference =
+          ofResult ?? (hashOf(instance) === hash ? undefined : "the state differs");
+        if (difference !== undefined)
+          return failure(`${changedRule(previous, machine)}: ${difference} after ${at}`);
       }
       if (hashOf(replayed.restoredBy(previous)) !== hash) {
         return failure(`the previous release misreads the new release's snapshot after ${at}`);

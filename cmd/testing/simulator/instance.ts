@@ -1,4 +1,7 @@
-import { type AnyDefinition, ApplicationState } from "../../../pkg/state-machine/application-state.js";
+import {
+  type AnyDefinition,
+  ApplicationState,
+} from "../../../pkg/state-machine/application-state.js";
 import { atVersion, FIRST_VERSION } from "../../../pkg/state-machine/at-version.js";
 import { runAtOnce } from "../../../pkg/state-machine/capture/steps.js";
 import type { Outcome } from "../../../pkg/state-machine/request-cache.js";
@@ -17,13 +20,20 @@ export class Instance {
   #state: ApplicationState<object>;
   #version: number;
 
-  private constructor(definition: Definition, sandbox: Sandbox, version: number, snapshot?: Buffer) {
+  private constructor(
+    definition: Definition,
+    sandbox: Sandbox,
+    version: number,
+    snapshot?: Buffer,
+  ) {
     const functions = atVersion(definition, version);
     this.#definition = definition;
     this.#sandbox = sandbox;
     this.#version = version;
     this.#state = sandbox(() =>
-      snapshot ? ApplicationState.deserialize(functions, snapshot) : ApplicationState.initial(functions),
+      snapshot
+        ? ApplicationState.deserialize(functions, snapshot)
+        : ApplicationState.initial(functions),
     );
   }
 

@@ -1,6 +1,9 @@
 import { atVersion, FIRST_VERSION } from "../../../pkg/state-machine/at-version.js";
+import type {
+  CommandContext,
+  StateMachineDefinition,
+} from "../../../pkg/state-machine/definition.js";
 import { type Definition, versionOf } from "./instance.js";
-import type { CommandContext, StateMachineDefinition } from "../../../pkg/state-machine/definition.js";
 import type { RunContext } from "./run-context.js";
 import type { Sandbox } from "./simulated-globals.js";
 
@@ -54,7 +57,9 @@ export class Recording {
       const returned = sandbox(() => machine.migrate?.(before, version));
       const state = typeof returned === "object" && returned !== null ? returned : before;
       this.#histories.set(state, this.historyOf(before));
-      sandbox(() => this.#checkInvariant(node, state, version, `the migration to version ${version}`));
+      sandbox(() =>
+        this.#checkInvariant(node, state, version, `the migration to version ${version}`),
+      );
       return returned;
     };
     return {
@@ -64,7 +69,14 @@ export class Recording {
       initial: () => sandbox(() => machine.initial()),
       apply: (state, command, context) => {
         const { index, term, timestampMs, requestId, version } = context;
-        const step = { index, term, timestampMs, requestId, version, command: JSON.stringify(command) };
+        const step = {
+          index,
+          term,
+          timestampMs,
+          requestId,
+          version,
+          command: JSON.stringify(command),
+        };
         const history = this.historyOf(state);
         history.push(step);
         this.#histories.set(state, history);
@@ -76,15 +88,21 @@ export class Recording {
         }
       },
       snapshot: (state, version) => ({
-        snapshot: sandbox(() => (machine.snapshot ? atVersion(machine, version).snapshot?.(state) : state)),
+        snapshot: sandbox(() =>
+          machine.snapshot ? atVersion(machine, version).snapshot?.(state) : state,
+        ),
         history: this.historyOf(state),
       }),
       restore: ({ snapshot, history }, version) => {
-        const state = sandbox(() => (machine.restore ? atVersion(machine, version).restore?.(snapshot) : snapshot));
+        const state = sandbox(() =>
+          machine.restore ? atVersion(machine, version).restore?.(snapshot) : snapshot,
+        );
         if (typeof state === "object" && state !== null) this.#histories.set(state, history);
         return state as object;
       },
-      ...(machine.digest && { digest: (state, version) => sandbox(() => atVersion(machine, version).digest?.(state)) }),
+      ...(machine.digest && {
+        digest: (state, version) => sandbox(() => atVersion(machine, version).digest?.(state)),
+      }),
     };
   }
 

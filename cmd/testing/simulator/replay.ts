@@ -77,5 +77,7 @@ function apply(instance: Instance, step: Step): Applied {
 }
 
 function compare(one: Applied, other: Applied): string | undefined {
-  return one.hash === other.hash ? compareOutcomes(one.outcome, other.outcome) : "the state differs";
+  return one.hash === other.hash
+    ? compareOutcomes(one.outcome, other.outcome)
+    : "the state differs";
 }

@@ -1,9 +1,9 @@
-import { atVersion } from "../../../pkg/state-machine/at-version.js";
-import { versionOf } from "./instance.js";
 import { hashApplication } from "../../../pkg/state-machine/application-state.js";
+import { atVersion } from "../../../pkg/state-machine/at-version.js";
 import { defineStateMachine } from "../../../pkg/state-machine/definition.js";
 import { OutcomeKind } from "../../../pkg/state-machine/request-cache.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
+import { versionOf } from "./instance.js";
 import { Recording, type Step } from "./recording.js";
 import { type Reference, replay } from "./replay.js";
 import { type Failure, RunContext, type RunOptions, type Totals } from "./run-context.js";
@@ -100,12 +100,19 @@ async function scenario(context: RunContext, recording: Recording): Promise<void
 }
 
 /** With a previous release, a third of the commands each run before, during and after the rollout. */
-async function runWorkload(context: RunContext, cluster: SimCluster, workload: Workload): Promise<void> {
+async function runWorkload(
+  context: RunContext,
+  cluster: SimCluster,
+  workload: Workload,
+): Promise<void> {
   const { previous, machine, commands } = context.options;
   if (previous !== undefined) {
     const third = Math.ceil(commands / 3);
     await workload.run(third);
-    await Promise.all([cluster.rollOut(previous), workload.run(commands - third, ROLLOUT_PAUSE_MS)]);
+    await Promise.all([
+      cluster.rollOut(previous),
+      workload.run(commands - third, ROLLOUT_PAUSE_MS),
+    ]);
     const deadlineMs = context.time.monotonicMs() + CONVERGENCE_TIMEOUT_MS;
     while (workload.version < versionOf(machine) && context.time.monotonicMs() < deadlineMs) {
       await context.sleep(100);
@@ -156,8 +163,7 @@ function checkAcknowledgements(
     if (applied.has(id)) context.fail("replication", `${id} was applied twice`);
     else if (result === undefined) {
       if (!undecided.has(id)) context.fail("replication", `${id} was rejected and applied`);
-    }
-    else if (result !== text) {
+    } else if (result !== text) {
       const description = `apply is not deterministic: ${id} returned ${result}, but ${text} in a replay`;
       context.fail("nondeterminism", description);
     }

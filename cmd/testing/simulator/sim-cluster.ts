@@ -1,7 +1,7 @@
-import type { Definition } from "./instance.js";
 import { SimNetwork } from "../../../pkg/simulation/index.js";
 import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
 import { sitesOf, WITNESS } from "../../../pkg/simulation/topology.js";
+import type { Definition } from "./instance.js";
 import type { Recording } from "./recording.js";
 import type { RunContext } from "./run-context.js";
 import { SimHost } from "./sim-host.js";
@@ -50,7 +50,9 @@ export class SimCluster {
     const first = context.random.pick(this.hosts);
     const rollsBack = this.hosts.length > 1 && context.random.chance(1, 4);
     for (const host of new Set([first, ...this.hosts])) {
-      for (const release of rollsBack && host === first ? [machine, previous, machine] : [machine]) {
+      for (const release of rollsBack && host === first
+        ? [machine, previous, machine]
+        : [machine]) {
         await host.deploy(release);
         await context.sleep(0, 3_000);
       }

@@ -1,4 +1,3 @@
-import type { Definition } from "./instance.js";
 import { type Deferred, deferred } from "../../../pkg/base/index.js";
 import { type Config, loadConfig } from "../../../pkg/config/index.js";
 import type { Logger } from "../../../pkg/runtime/index.js";
@@ -12,6 +11,7 @@ import {
 import type { ReplicatedStateMachine } from "../../../pkg/state-machine/index.js";
 import { openStateMachineOn } from "../../../pkg/wiring/open-state-machine.js";
 import type { SimulationFailureKind } from "../simulation.js";
+import type { Definition } from "./instance.js";
 import type { Recording } from "./recording.js";
 import type { RunContext } from "./run-context.js";
 import { createSandbox } from "./simulated-globals.js";
@@ -79,7 +79,11 @@ export class SimHost {
     const process: SimProcess = { clock, network, crashed: deferred() };
     this.process = process;
     const system = { clock, timers: clock, random, fileSystem: this.#disk, network };
-    const definition = recording.instrument(this.name, this.#release, createSandbox(clock, random.fork("app")));
+    const definition = recording.instrument(
+      this.name,
+      this.#release,
+      createSandbox(clock, random.fork("app")),
+    );
     context.log(`${this.name} starts`);
     openStateMachineOn(system, definition, this.#config, { logger: this.#logger(process) }).then(
       (node) => {
@@ -97,7 +101,9 @@ export class SimHost {
     const { context } = this.#deps;
     const { process } = this;
     const how = this.#random.pick(["close", "kill", "power failure"] as const);
-    context.log(`${this.name} gets the ${release === context.options.machine ? "new" : "previous"} release`);
+    context.log(
+      `${this.name} gets the ${release === context.options.machine ? "new" : "previous"} release`,
+    );
     this.#release = release;
     if (how === "close") await Promise.race([process?.node?.close(), process?.crashed.promise]);
     if (this.process === process) this.crash(how === "close" ? "kill" : how);

@@ -1,6 +1,6 @@
-import { versionOf } from "./instance.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import { REJECTION_CODES } from "../../../pkg/state-machine/definition.js";
+import { versionOf } from "./instance.js";
 import type { RunContext } from "./run-context.js";
 import type { SimHost } from "./sim-host.js";
 import { createSandbox } from "./simulated-globals.js";

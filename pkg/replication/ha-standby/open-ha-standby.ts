@@ -13,6 +13,7 @@ import { FailoverLog } from "../failover-log.js";
 import type { Arbiter, LogStore, StateMachine, Transport, VersionGuards } from "../ports/index.js";
 import type { SetAside } from "../set-aside/index.js";
 import type { FormatLevelCache } from "../upgrade/index.js";
+import type { EvidenceDeps } from "../verification/evidence.js";
 import { Verification } from "../verification/index.js";
 import { DEFAULT_HA_LIMITS, type HaTicks, type SyncMode } from "./core/options.js";
 import { createHaCore } from "./core/step.js";
@@ -77,6 +78,7 @@ export interface OpenHaStandbyDeps {
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
+  readonly evidence?: EvidenceDeps | undefined;
   readonly level?: FormatLevelCache | undefined;
   /**
    * Rewrites the expected record versions of conditional writes when writes lost in a failover are
@@ -129,6 +131,7 @@ export async function openHaStandby(deps: OpenHaStandbyDeps): Promise<HaMode> {
       new Verification(
         {
           setAside: deps.setAside,
+          evidence: deps.evidence,
           stateMachine,
           fileSystem,
           directory: join(directory, "verification"),

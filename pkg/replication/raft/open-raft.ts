@@ -13,6 +13,7 @@ import { FailoverLog } from "../failover-log.js";
 import type { LogStore, StateMachine, Transport } from "../ports/index.js";
 import type { SetAside } from "../set-aside/index.js";
 import type { FormatLevelCache } from "../upgrade/index.js";
+import type { EvidenceDeps } from "../verification/evidence.js";
 import { Verification } from "../verification/index.js";
 import { DEFAULT_RAFT_LIMITS, type RaftLimits, type RaftTicks } from "./core/options.js";
 import { createRaftCore, type RaftCore } from "./core/step.js";
@@ -68,6 +69,7 @@ export interface OpenRaftDeps {
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
+  readonly evidence?: EvidenceDeps | undefined;
   readonly level?: FormatLevelCache | undefined;
   readonly transport: Transport;
   readonly fileSystem: FileSystem;
@@ -131,6 +133,7 @@ export async function openRaft(deps: OpenRaftDeps): Promise<RaftMode> {
       new Verification(
         {
           setAside: deps.setAside,
+          evidence: deps.evidence,
           stateMachine,
           fileSystem,
           directory: join(deps.directory, "verification"),

@@ -7,7 +7,6 @@
 
 export { FormatLevelCache } from "./format-level-cache.js";
 export {
-  awaitsVersion,
   type LinkedClusters,
   type MemberResponse,
   Upgrade,

@@ -23,6 +23,7 @@ export const NOT_DETERMINISTIC_HINT =
 export class DivergenceDiagnosis {
   readonly #logger: Logger;
   #hasDiverged = false;
+  #hasRejected = false;
   #defect: string | undefined;
 
   constructor(logger: Logger) {
@@ -37,7 +38,21 @@ export class DivergenceDiagnosis {
     return this.#defect;
   }
 
+  /** This node's code rejected the command at `index`, which the leader acknowledged. */
+  onRejected(index: number): void {
+    this.#hasRejected = true;
+    this.#report(
+      "outcome_changed",
+      `this release rejected entry ${index}, which another node accepted and acknowledged`,
+      {
+        index,
+        hint: "the write is kept; restart this node with the release that accepts it, and give the next change of apply a new version",
+      },
+    );
+  }
+
   onRepaired(index: LogIndex, { before, after, correct }: RepairDigests): void {
+    if (this.#hasRejected) return;
     if (differences(after, correct).length > 0) {
       this.#report(
         "snapshot_incomplete",

@@ -16,6 +16,7 @@ import { majorityChecksums, placeholderChecksum } from "./core/judge.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker, VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
 import { DivergenceDiagnosis } from "./divergence-diagnosis.js";
+import { type EvidenceDeps, readEvidence } from "./evidence.js";
 import { decodeMarker } from "./wire.js";
 
 /** The membership used to compute majorities. */
@@ -55,6 +56,7 @@ export interface ReplicaHost {
 export interface ReplicaDeps {
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
+  readonly evidence?: EvidenceDeps | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -101,6 +103,8 @@ export class Replica {
   #outgoing: LogIndex | undefined;
   #incoming: IncomingSnapshot | undefined;
   #arrival: Deferred<void> | undefined;
+  /** See `Digest.resultsShard`. Known from the first marker on. */
+  resultsShard: number | undefined;
   /** Called with the id of every marker that this node has applied. */
   onMarker: (id: string, index: LogIndex) => void = () => {};
 
@@ -209,6 +213,7 @@ export class Replica {
     const { stateMachine } = this.#deps;
     let content = false;
     const digest = await this.#digest();
+    this.resultsShard = digest?.resultsShard;
     try {
       content = (await stateMachine.content?.fix())?.index === index;
     } catch (error) {
@@ -266,11 +271,13 @@ export class Replica {
     if (query.kind === "progress") {
       return this.#progress?.index === index ? this.#progress.state : "failed";
     }
+    if (query.kind === "outcomes") return this.#evidence(index);
     const pinned = this.#pinned;
     if (pinned?.index !== index) throw new Error("no content is pinned at the marker");
     if (query.kind === "end") {
       if (query.matchesMajority && this.#corruption === undefined) this.#quarantined = false;
       await this.#release();
+      this.#recordVerdict(index, query);
       return null;
     }
     // VF-20: a leader of any release orders no repair for a replica that it cannot compare.
@@ -292,6 +299,20 @@ export class Replica {
     if (query.kind !== "digest") return content.inspect(query);
     const sample = query.sample === null ? null : await content.inspect(query.sample);
     return { shards: pinned.shards, sample };
+  }
+
+  #evidence(index: LogIndex): VerifyAnswers["outcomes"] {
+    const { evidence } = this.#deps;
+    if (evidence === undefined) throw new Error("this state machine records no outcomes");
+    return readEvidence(evidence, index);
+  }
+
+  #recordVerdict(index: LogIndex, { verified, rejected = 0 }: VerifyQuery & { kind: "end" }): void {
+    const { evidence } = this.#deps;
+    if (evidence === undefined) return;
+    // An earlier entry was rejected by an earlier process, whose code may have been replaced.
+    if (rejected > evidence.startIndex) this.#divergence.onRejected(rejected);
+    if (verified) evidence.files.markVerified(index);
   }
 
   async #waitForMarker(index: LogIndex): Promise<void> {

@@ -5,7 +5,6 @@ import {
   chooseRepair,
   differences,
   diffKeys,
-  judge,
   type Mismatch,
   placeholderChecksum,
   type ReplicaChecksums,
@@ -21,6 +20,8 @@ import type {
   VerifyQuery,
   VerifyReply,
 } from "./core/messages.js";
+import type { Review } from "./core/review.js";
+import type { OutcomeReview } from "./outcome-review.js";
 import type { Members, ReplicaHost } from "./replica.js";
 import type { NamedMismatch, NodeReport, RoundReport } from "./report.js";
 
@@ -40,6 +41,7 @@ export interface RoundsHost extends Pick<ReplicaHost, "self" | "members" | "ask"
    * @throws ReplicationError
    */
   mark(request: MarkerRequest): Promise<LogIndex>;
+  readonly review: OutcomeReview;
   /** Transfers leadership to another node. */
   handOver(): void;
   pause(ms: number): Promise<void>;
@@ -49,6 +51,10 @@ type Reply<Kind extends keyof VerifyAnswers> = readonly [NodeId, VerifyReply<Kin
 type RepairPlan = { readonly keys: readonly string[] } | { readonly source: NodeId };
 type Findings = Omit<NodeReport, "id" | "status" | "reason">;
 
+const POSTPONED = {
+  status: "unknown",
+  reason: "its state differs, and is compared again when the new version is in force",
+} as const;
 const NO_FINDINGS: Findings = { shards: [], action: "none", mismatches: [], more: false };
 
 /**
@@ -69,6 +75,10 @@ export class Rounds {
    * correct.
    */
   #ends: (readonly [NodeId, boolean])[] = [];
+  /** The judgement of this round, if it is a full one. */
+  #review: Review | undefined;
+  /** The marker at which a majority was last found equal, with no replica differing. */
+  #verifiedMark: LogIndex | undefined;
   /** Log index of the newest marker entry of this round. */
   #lastMark = 0 as LogIndex;
 
@@ -105,6 +115,7 @@ export class Rounds {
   async #mark(): Promise<{ readonly members: Members; readonly index: LogIndex }> {
     this.#planned = undefined;
     this.#ends = [];
+    this.#review = undefined;
     const index = await this.#host.mark({ action: "compare" });
     this.#lastMark = index;
     return { members: this.#host.members(), index };
@@ -129,19 +140,23 @@ export class Rounds {
       if (isLost && members.voters.includes(node)) votersCount -= 1;
       nodes.push({ node, isVoter, incremental: digest.result.shards, stored: sums.result.sums });
     }
-    const verdict = judge(votersCount, nodes);
+    this.#review = await this.#host.review.judge(index, votersCount, nodes);
+    const { verdict, postponed } = this.#review;
     const leader = stored.find(([node]) => node === this.#host.self)?.[1];
     const ahead = leader?.status === "ready" ? leader.applied : index;
     const found = new Map<NodeId, Findings>();
     let isFree = true;
-    for (const { node } of nodes) {
+    for (const { node } of nodes.filter((one) => !postponed.includes(one.node))) {
       const reply = stored.find(([id]) => id === node)?.[1];
       const gapEntries = ahead - (reply?.status === "ready" ? reply.applied : ahead);
       const one = await this.#diagnose(node, verdict, nodes, { index, gapEntries, isFree });
       if (one.action !== "none" && one.action !== "report") isFree = false;
       found.set(node, one);
     }
-    return this.#buildReport(members, index, "full", stored, verdict, found);
+    const replies = stored.map(
+      ([id, reply]): Reply<"sums"> => [id, postponed.includes(id) ? POSTPONED : reply],
+    );
+    return this.#buildReport(members, index, "full", replies, verdict, found);
   }
 
   async #diagnose(
@@ -159,7 +174,8 @@ export class Rounds {
       return { ...NO_FINDINGS, action: this.#plan(node, at.isFree, { keys: [] }) };
     }
     const source = this.#sourceFor(verdict, nodes);
-    if (source === undefined) return { ...NO_FINDINGS, shards, action: "report", more: true };
+    if (source === undefined || this.#review?.spared.includes(node))
+      return { ...NO_FINDINGS, shards, action: "report", more: true };
     const { mismatches, more } = await this.#narrow(node, source, shards, at.index);
     const tried = this.#repairAttempts.get(node) ?? 0;
     const count = more || tried >= 2 ? null : mismatches.length;
@@ -242,7 +258,13 @@ export class Rounds {
     const ends = this.#ends;
     this.#ends = [];
     for (const [id, matchesMajority] of ends) {
-      const end = { kind: "end" as const, matchesMajority };
+      const verified = this.#verifiedMark === this.#lastMark;
+      const end = {
+        kind: "end" as const,
+        matchesMajority,
+        verified,
+        rejected: this.#review?.rejecting.get(id),
+      };
       void this.#host.ask(id, this.#lastMark, end, VERIFY_LIMITS.responseMsMax);
     }
   }
@@ -375,6 +397,12 @@ export class Rounds {
     const undecided = verdict?.undecided ?? [];
     const isEqual = !members.joint && nodes.every(({ status }) => status === "equal");
     const differs = undecided.length > 0 || nodes.some(({ status }) => status === "different");
+    const equal = nodes.filter(({ status }) => status === "equal").map(({ id }) => id);
+    const isMajority =
+      2 * members.voters.filter((id) => equal.includes(id)).length > members.voters.length;
+    // In a pair the primary alone is the majority, which proves nothing about its own writes.
+    if (!differs && isMajority && equal.length > 1 && !this.#review?.postponed.length)
+      this.#verifiedMark = index;
     const result = differs ? "different" : isEqual ? "equal" : "unknown";
     return { result, depth, index, undecided, nodes, dump: null };
   }

@@ -31,7 +31,9 @@ import { VERIFY_LIMITS } from "./core/limits.js";
 import type { VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
 import { NOT_DETERMINISTIC_HINT } from "./divergence-diagnosis.js";
 import { writeDump } from "./dump.js";
+import type { EvidenceDeps } from "./evidence.js";
 import { Markers } from "./markers.js";
+import { OutcomeReview } from "./outcome-review.js";
 import { type IncomingSnapshot, type Members, Replica } from "./replica.js";
 import type { RoundReport } from "./report.js";
 import { Rounds } from "./rounds.js";
@@ -61,6 +63,7 @@ export interface VerificationHost {
 export interface VerificationDeps {
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
+  readonly evidence?: EvidenceDeps | undefined;
   readonly fileSystem: FileSystem;
   /** A dedicated directory for report files. */
   readonly directory: string;
@@ -171,6 +174,12 @@ export class Verification {
       self: host.self,
       members: () => host.members(),
       ask,
+      review: new OutcomeReview({
+        ask,
+        recordsOutcomes: deps.evidence !== undefined,
+        resultsShard: () => this.#replica.resultsShard,
+        logger: deps.logger,
+      }),
       mark: (request) => this.#markers.propose(request),
       handOver: () => {
         this.#replica.quarantine();

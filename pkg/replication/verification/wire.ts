@@ -14,6 +14,7 @@ import type {
   VerifyReply,
   VerifyRequest,
 } from "./core/messages.js";
+import { type Evidence, RANGES_MAX } from "./core/review.js";
 
 const { shards, sampleKeysMax, keysMax, narrowMax } = VERIFY_LIMITS;
 /**
@@ -51,7 +52,10 @@ export function requestToPeer({ index, query }: VerifyRequest): PeerMessage {
 }
 
 function encodeQuery(query: VerifyQuery): PeerPayload {
-  if (query.kind === "end") return { kind: "end", proven: query.matchesMajority };
+  if (query.kind === "end") {
+    const { matchesMajority, ...rest } = query;
+    return { ...rest, proven: matchesMajority };
+  }
   if (query.kind === "snapshot") return { kind: "copy" };
   return query as never as PeerPayload;
 }
@@ -69,12 +73,18 @@ function toQuery(fields: PayloadFields): VerifyQuery {
   const kind = fields.oneOf("kind", KINDS);
   switch (kind) {
     case "sums":
+    case "outcomes":
     case "progress":
       return { kind };
     case "copy":
       return { kind: "snapshot" };
     case "end":
-      return { kind, matchesMajority: fields.flag("proven") };
+      return {
+        kind,
+        matchesMajority: fields.flag("proven"),
+        ...(fields.value("verified") === true && { verified: true }),
+        ...(fields.value("rejected") !== undefined && { rejected: fields.count("rejected") }),
+      };
     case "digest": {
       if (fields.value("sample") === null) return { kind, sample: null };
       return { kind, sample: toSampleQuery(fields.fields("sample")) };
@@ -106,6 +116,7 @@ const KINDS = [
   "commands",
   "progress",
   "copy",
+  "outcomes",
   "end",
 ] as const satisfies readonly (keyof VerifyAnswers | "copy")[];
 
@@ -149,6 +160,8 @@ function toResult(fields: PayloadFields, query: VerifyQuery): VerifyAnswers[keyo
       return fields.oneOf("result", ["running", "done", "failed"] as const);
     case "end":
       return null;
+    case "outcomes":
+      return toEvidence(fields.fields("result"));
     case "sums": {
       const result = fields.fields("result");
       return { sums: toChecksums(result, "sums"), counts: toChecksums(result, "counts") };
@@ -175,6 +188,16 @@ function toResult(fields: PayloadFields, query: VerifyQuery): VerifyAnswers[keyo
         throw fields.bad("result", "a list of strings and nulls");
       });
   }
+}
+
+function toEvidence(fields: PayloadFields): Evidence {
+  return {
+    hasAcknowledged: fields.flag("hasAcknowledged"),
+    acknowledged: toCounts(fields, "acknowledged", 2 * RANGES_MAX),
+    rejected: toCounts(fields, "rejected", 2 * RANGES_MAX),
+    hasReplayed: fields.flag("hasReplayed"),
+    awaitsVersion: fields.flag("awaitsVersion"),
+  };
 }
 
 function toContentKeys(fields: PayloadFields): ContentResults["keys"] {

@@ -181,6 +181,12 @@ function checkSecretUse(context: TransportContext, fields: Fields): void {
   throw new Refusal("not_authenticated", text);
 }
 
+/** Omits the application's `version`: in a handshake, that field is the protocol's. */
+function levelsOf({ options }: TransportContext): Record<string, number> {
+  const format = options.format?.current;
+  return format === undefined ? {} : { level: format.level, newest: format.newest };
+}
+
 /** Rejects the peer unless each side supports the other's data format version (TR-48). */
 function checkLevel({ options }: TransportContext, fields: Fields, peer: NodeId): void {
   const ours = options.format?.current;
@@ -286,7 +292,7 @@ export function dialHandshake(
       nonce: nonce(context),
       secret: context.secrets.length > 0,
       instance: wanted.instance,
-      ...options.format?.current,
+      ...levelsOf(context),
       ...(options.gate && { history: true }),
     });
     const reply = await expectFrame(link, MessageType.helloReply, context.tls && CERTIFICATE_HINT);
@@ -354,7 +360,7 @@ export function acceptHandshake(
       node: options.nodeId,
       nonce: nonce(context),
       secret: context.secrets.length > 0,
-      ...options.format?.current,
+      ...levelsOf(context),
       ...(options.gate && { history: true }),
     });
     const ours = keysOf(context, transcriptOf(body, Uint8Array.from(reply)));

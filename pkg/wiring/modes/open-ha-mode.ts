@@ -3,6 +3,7 @@ import { openHaStandby } from "../../replication/ha-standby/index.js";
 import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
 import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
+import type { EvidenceDeps } from "../../replication/verification/evidence.js";
 import type { HttpClient, HttpRequest, Logger, Metrics } from "../../runtime/index.js";
 import { nodeHttpClient } from "../../runtime/node/index.js";
 import type { GraphRules } from "../graph-rules.js";
@@ -21,6 +22,7 @@ export function openHaMode(
     readonly setup: NodeSetup;
     readonly stateMachine: StateMachine;
     readonly setAside: SetAside;
+    readonly evidence?: EvidenceDeps | undefined;
     readonly level: FormatLevelCache;
     readonly historyGate: PeerGate;
     readonly graphRules: GraphRules | undefined;
@@ -56,6 +58,7 @@ export function openHaMode(
     settings,
     directory: setup.directory,
     setAside: deps.setAside,
+    evidence: deps.evidence,
     log,
     stateMachine,
     level,

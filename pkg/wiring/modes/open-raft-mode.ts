@@ -4,6 +4,7 @@ import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/i
 import { openRaft } from "../../replication/raft/index.js";
 import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
+import type { EvidenceDeps } from "../../replication/verification/evidence.js";
 import type { Logger, Metrics } from "../../runtime/index.js";
 import type { GraphRules } from "../graph-rules.js";
 import { renewDiskId } from "../node-identity.js";
@@ -15,6 +16,7 @@ export interface OpenRaftModeDeps {
   readonly setup: NodeSetup;
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
+  readonly evidence?: EvidenceDeps | undefined;
   readonly level: FormatLevelCache;
   readonly historyGate: PeerGate;
   readonly graphRules: GraphRules | undefined;
@@ -86,6 +88,7 @@ function memberDeps(
     settings,
     directory: deps.setup.directory,
     setAside: deps.setAside,
+    evidence: deps.evidence,
     log,
     stateMachine: deps.stateMachine,
     level: deps.level,

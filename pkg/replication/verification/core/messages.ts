@@ -1,5 +1,6 @@
 import type { LogIndex, NodeId } from "../../../base/index.js";
 import type { ContentQuery, ContentResults } from "../../ports/index.js";
+import type { Evidence } from "./review.js";
 
 /**
  * The payload of a marker, the log entry at which replicas are compared or repaired. Every replica
@@ -26,6 +27,7 @@ export interface DigestQuery {
 export type VerifyQuery =
   | ContentQuery
   | DigestQuery
+  | { readonly kind: "outcomes" }
   /**
    * Requests the status of the repair or snapshot install that the marker assigned to this node.
    */
@@ -36,7 +38,14 @@ export type VerifyQuery =
    * Ends the verification round. `matchesMajority` is true if the receiving node's data matches the
    * majority's.
    */
-  | { readonly kind: "end"; readonly matchesMajority: boolean };
+  | {
+      readonly kind: "end";
+      readonly matchesMajority: boolean;
+      /** All compared replicas are equal, and they are a majority. */
+      readonly verified?: boolean | undefined;
+      /** The index of an acknowledged command that the receiving node rejected. */
+      readonly rejected?: number | undefined;
+    };
 
 export interface VerifyAnswers extends ContentResults {
   readonly digest: {
@@ -45,6 +54,7 @@ export interface VerifyAnswers extends ContentResults {
   };
   readonly progress: "running" | "done" | "failed";
   readonly snapshot: boolean;
+  readonly outcomes: Evidence;
   readonly end: null;
 }
 

@@ -1,0 +1,64 @@
+import { expect, expectTypeOf, it } from "vitest";
+import type { openStateMachine } from "../wiring/open-state-machine.js";
+import { type ApplyContext, defineStateMachine, reject } from "./definition.js";
+
+const context: ApplyContext = {
+  index: 1,
+  timestampMs: 0,
+  requestId: "r",
+  reject,
+  reportProgress: () => {},
+};
+
+const counters = defineStateMachine({
+  initial: () => ({ counts: new Map<string, number>() }),
+  commands: {
+    set(state, { key, count }: { key: string; count: number }, { version }) {
+      state.counts.set(key, count);
+      return { version };
+    },
+    get(state, { key }: { key: string }) {
+      const count = state.counts.get(key);
+      if (count === undefined) reject("NOT_FOUND", key);
+      return count;
+    },
+    keys: (state) => [...state.counts.keys()],
+  },
+  snapshot: (state) => [...state.counts],
+  restore: (pairs) => ({ counts: new Map(pairs) }),
+});
+
+it("dispatches a command by its op, and types each result", () => {
+  const state = counters.initial();
+  counters.apply(state, { op: "set", key: "a", count: 2 }, context);
+  expect(defineStateMachine(counters).apply(state, { op: "get", key: "a" }, context)).toBe(2);
+  for (const command of [null, { op: "toString" }])
+    expect(() => counters.apply(state, command as never, context)).toThrow("unknown op");
+  const use = async (open: typeof openStateMachine) => {
+    const node = await open(counters, {});
+    // @ts-expect-error: the key is missing
+    await node.apply({ op: "get" });
+    return {
+      set: (await node.apply({ op: "set", key: "a", count: 1 })).result,
+      get: (await node.apply({ op: "get", key: "a" })).result,
+      keys: (await node.apply({ op: "keys" })).result,
+    };
+  };
+  expectTypeOf(use).returns.resolves.toEqualTypeOf<{
+    set: { version: number };
+    get: number;
+    keys: string[];
+  }>();
+});
+
+it.each([
+  [{ version: 0 }, "version must be an integer"],
+  [{ version: "2" }, "version must be an integer"],
+  [{ migrate() {} }, "migrate needs version 2"],
+  [{ version: 2, async migrate() {} }, "migrate must be synchronous"],
+  [{ validate: {} }, "a function or a Standard Schema"],
+  [{ apply() {} }, "either apply or commands"],
+  [{ commands: { async set() {} } }, "commands.set must be synchronous"],
+])("refuses an invalid definition: %#", (members, message) => {
+  expect(() => defineStateMachine({ ...counters, ...members } as never)).toThrow(message);
+});
