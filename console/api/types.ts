@@ -19,6 +19,8 @@ export interface Identity {
   readonly name: string;
   readonly role: string;
   readonly authenticated: boolean;
+  /** The listener serves no queries. */
+  readonly admin_listener?: boolean;
 }
 
 export interface HistoryConflict {

@@ -2,6 +2,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useErrorBoundary, useMemo, useRef, useState } from "preact/hooks";
 import { ActivityView } from "../activity/activity-view.js";
 import { problemOf } from "../api/client.js";
+import type { Identity } from "../api/types.js";
 import type { Resource } from "../api/use-resource.js";
 import { ClusterView } from "../cluster/cluster-view.js";
 import { ConflictsView } from "../conflicts/conflicts-view.js";
@@ -17,21 +18,28 @@ import { type NodeState, useNode } from "./use-node.js";
 const VIEWS = ["query", "cluster", "activity", "conflicts"] as const;
 type View = (typeof VIEWS)[number];
 
-function useView(fallback: View): View {
+function viewsOf({ admin_listener }: Identity, node: NodeState | undefined): readonly View[] {
+  if (!admin_listener) return VIEWS;
+  const hasConflicts = node?.own.mode === "ha_standby" || node?.own.mode === "multi_region";
+  return hasConflicts ? ["cluster", "conflicts"] : ["cluster"];
+}
+
+function useView(views: readonly View[], fallback: View): View {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {
     const update = () => setHash(location.hash);
     addEventListener("hashchange", update);
     return () => removeEventListener("hashchange", update);
   }, []);
-  return VIEWS.find((view) => hash === `#${view}`) ?? fallback;
+  return views.find((view) => hash === `#${view}`) ?? fallback;
 }
 
 export function Shell({ onSignOut }: { onSignOut(): void }) {
   const { api, identity } = useSession();
   const canRead = hasRole(identity, "read");
-  const view = useView(canRead ? "query" : "cluster");
   const node = useNode(api);
+  const views = viewsOf(identity, node.data);
+  const view = useView(views, canRead && views.includes("query") ? "query" : "cluster");
   const nodeId = node.data?.own.node_id;
   useEffect(() => {
     document.title = [capitalize(view), nodeId, "Nornic"].filter(Boolean).join(" · ");
@@ -44,7 +52,7 @@ export function Shell({ onSignOut }: { onSignOut(): void }) {
   wasQueryShown.current ||= view === "query";
   return (
     <>
-      <Header view={view} node={node} onSignOut={onSignOut} />
+      <Header views={views} view={view} node={node} onSignOut={onSignOut} />
       {node.problem?.code === "UNREACHABLE" && <Outage last={node.data} view={view} />}
       <main hidden={view !== "query"}>
         <ErrorBoundary>{wasQueryShown.current && query}</ErrorBoundary>
@@ -68,19 +76,20 @@ function ErrorBoundary({ children }: { readonly children: ComponentChildren }) {
 }
 
 interface HeaderProps {
+  readonly views: readonly View[];
   readonly view: View;
   readonly node: Resource<NodeState>;
   onSignOut(): void;
 }
 
-function Header({ view, node: { data, problem }, onSignOut }: HeaderProps) {
+function Header({ views, view, node: { data, problem }, onSignOut }: HeaderProps) {
   const { name, role, authenticated } = useSession().identity;
   const tone = problem ? "bad" : data?.own.healthy ? "good" : "warn";
   return (
     <header class="top">
       <Brand />
       <nav aria-label="Views">
-        {VIEWS.map((one) => (
+        {views.map((one) => (
           <a key={one} href={`#${one}`} aria-current={one === view ? "page" : undefined}>
             {capitalize(one)}
           </a>

@@ -53,8 +53,10 @@ export function unpackEntries(
 }
 
 /** A short hash of the checksums of all data, which a replay must reproduce. */
-export function digestHash({ shards }: Digest): string {
-  return createHash("sha256").update(shards.join()).digest("hex").slice(0, 32);
+export function digestHash({ shards, resultsShard }: Digest): string {
+  // A release may change a result without changing the data.
+  const data = shards.filter((_, shard) => shard !== resultsShard);
+  return createHash("sha256").update(data.join()).digest("hex").slice(0, 32);
 }
 
 /** The command that an entry carries, if any. */

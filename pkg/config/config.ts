@@ -183,6 +183,8 @@ export interface Config {
   readonly dataDir: string;
   readonly diskReserveBytes: number;
   readonly setAsideMaxBytes?: number | undefined;
+  /** The admin listener; absent unless `admin.addr` is set. */
+  readonly admin?: EndpointConfig | undefined;
   readonly http: HttpConfig;
   readonly scrubIntervalMs: number;
   readonly bolt: BoltConfig;
@@ -285,6 +287,9 @@ export function buildConfig(v: Values, derived: Derived): Config {
     dataDir: v.data_dir,
     diskReserveBytes: v.disk_reserve_bytes,
     setAsideMaxBytes: v.set_aside_max_bytes,
+    ...(v["admin.addr"] && {
+      admin: { enabled: true, address: v["admin.addr"], advertise: v["admin.advertise_addr"] },
+    }),
     http: httpConfig(v),
     scrubIntervalMs: v.scrub_interval,
     bolt: { ...endpoint(v, "bolt"), tlsLevel: v["bolt.tls_level"] },

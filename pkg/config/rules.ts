@@ -24,6 +24,7 @@ export function checkRules(v: Values, name: (setting: SettingName) => string): V
     violations.push({ setting, sentence, ...(warning ? { warning } : {}) });
   const mode = v["cluster.mode"];
   checkFrontends(v, report, name);
+  checkAdmin(v, report, name);
   checkSecrets(v, report, name);
   checkBackup(v, report, name);
   if (v.witness) {
@@ -96,6 +97,29 @@ function checkFrontends(v: Values, report: Report, name: (s: SettingName) => str
     if (other)
       report(setting, `conflicts with the address of ${name(other)}; use different addresses`);
     seen.set(setting, address);
+  }
+}
+
+function checkAdmin(v: Values, report: Report, name: (s: SettingName) => string): void {
+  const address = v["admin.addr"];
+  const advertise = v["admin.advertise_addr"];
+  if (advertise && isWildcard(advertise.host))
+    report("admin.advertise_addr", "is a wildcard; set an address that clients can connect to");
+  if (address === null) {
+    if (advertise) report("admin.advertise_addr", `needs ${name("admin.addr")}`);
+  } else if (v.witness) {
+    report(
+      "admin.addr",
+      `does not apply to a witness, which serves its health on ${name("http.addr")}; unset it`,
+    );
+  } else if (v.auth.kind === "none" && v.auth_tokens_file === null && !isLoopback(address.host)) {
+    const remedy = `set ${name("auth")} or ${name("auth_tokens_file")}, or listen on 127.0.0.1`;
+    report("admin.addr", `would accept remote connections without authentication; ${remedy}`);
+  } else if (v["cluster.mode"] !== "standalone" && overlap(address, v["cluster.bind_addr"])) {
+    report(
+      "admin.addr",
+      `conflicts with the address of ${name("cluster.bind_addr")}; use different addresses`,
+    );
   }
 }
 

@@ -192,6 +192,14 @@ export const SETTINGS = {
     "File that contains the secret access key for S3.",
   ),
 
+  "admin.addr": optional(
+    listenAddress,
+    "Listen address for health routes, metrics, nornicctl and the console's Cluster view, on any kind of node. Requires authentication unless it is a loopback address.",
+  ),
+  "admin.advertise_addr": optional(
+    remoteAddress,
+    "Address by which other members' consoles link to the admin listener. Defaults to the listen address.",
+  ),
   "http.enabled": setting(bool, "true", "Serve HTTP."),
   "http.console": setting(bool, "true", "Serve the web console to browsers at /."),
   "http.addr": setting(

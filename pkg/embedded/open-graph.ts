@@ -11,6 +11,7 @@ import {
   type WithAnyLogger,
 } from "../runtime/index.js";
 import { type ConfigSources, loadSources, warn } from "../wiring/index.js";
+import { warnOfUnused } from "../wiring/settings/config-sources.js";
 import { Graph } from "./graph.js";
 
 export interface OpenGraphOptions extends ConfigSources {
@@ -61,9 +62,14 @@ async function open(
     const text = "witness: has no effect on openGraph; run a witness with nornicd --witness";
     warn(logger, "configuration_doubtful", text);
   }
+  const config = withRequestedListeners(loaded);
+  if (!config.http.enabled && config.admin === undefined) {
+    const reason = "nothing serves HTTP; set NORNICDB_HTTP_ADDR or NORNICDB_ADMIN_ADDR";
+    warnOfUnused(loaded, /^http\.(console|advertise_addr|trusted_proxies)/, reason, logger);
+  }
   // Loaded on demand: an application with its own state machine does not need the database.
   const { startServer } = await import("../server/server.js");
-  const server = await startServer(withRequestedListeners(loaded), logger ?? silentLogger, {
+  const server = await startServer(config, logger ?? silentLogger, {
     network,
     isEmbedded: true,
     routesDrivers: bolt === undefined,

@@ -12,9 +12,9 @@ export class Monitoring {
   readonly metrics = prometheusMetrics();
 
   /** Starts the process gauges and the event loop monitor, which `stop` ends. */
-  start(config: Config, replicator: ReplicatorClient) {
+  start(config: Config, replicator: ReplicatorClient, nodeId: string = replicator.nodeId()) {
     const { metrics } = this;
-    const gauges = new ProcessGauges(config, replicator.nodeId(), metrics);
+    const gauges = new ProcessGauges(config, nodeId, metrics);
     const loopDelay = eventLoopDelay();
     const text = new MetricsText({ metrics, gauges, loopDelay, replicator });
     return { gauges, readText: () => text.read(), stop: () => loopDelay.stop() };

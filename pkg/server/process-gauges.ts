@@ -3,7 +3,7 @@ import { VERSION } from "../base/version.js";
 import type { Config } from "../config/index.js";
 import type { Gauge, Metrics } from "../runtime/index.js";
 import { freeBytes, volumeBytes } from "../runtime/node/index.js";
-import { expiryOf, toCertificates } from "../wiring/index.js";
+import { expiryOf, toCertificates } from "../wiring/settings/certificates.js";
 
 /**
  * Process-level gauges: identity, disk space and certificate expiry. Used by database nodes and by

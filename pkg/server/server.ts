@@ -1,13 +1,11 @@
 import { createSecureContext } from "node:tls";
 import { closeAllInOrder, type NodeId } from "../base/index.js";
-import { type Config, type EndpointConfig, formatHostPort, isWildcard } from "../config/index.js";
-import type { HttpServer, HttpTls } from "../frontend/http/index.js";
-import { sendAdminCommand } from "../replication/admin/send.js";
-import { type Health, ReplicationError, type ReplicatorClient } from "../replication/index.js";
-import { encodeSnapshot } from "../replication/snapshot/index.js";
+import { type Config, formatHostPort } from "../config/index.js";
+import type { HttpTls } from "../frontend/http/index.js";
+import type { ListenerDeps } from "../frontend/http/listener.js";
 import { type Logger, type Network, noMetrics } from "../runtime/index.js";
-import { nodeFileSystem, systemClock, systemRandom, systemTimers } from "../runtime/node/index.js";
-import { createService, type ReplicasReport, type Service } from "../service/index.js";
+import { systemClock, systemRandom, systemTimers } from "../runtime/node/index.js";
+import { createService, type Service } from "../service/index.js";
 import {
   createQueryPool,
   createSharedBudgets,
@@ -16,20 +14,17 @@ import {
   type QueryPool,
 } from "../session/index.js";
 import { TransactionManager } from "../txn/index.js";
-import {
-  type PreparedNode,
-  prepareNode,
-  runningHistoryAt,
-  toPeerCredentials,
-} from "../wiring/index.js";
+import { type PreparedNode, prepareNode, toPeerCredentials } from "../wiring/index.js";
 import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
+import { advertised, publicUrl } from "./listeners/advertised.js";
 import { authenticationOf } from "./listeners/authentication.js";
 import { clientTlsOf } from "./listeners/client-tls.js";
+import { type HttpListener, listenAdmin, listenHttp } from "./listeners/listen-http.js";
 import { listenSql } from "./listeners/listen-sql.js";
-import { originPolicyOf } from "./listeners/origin-policy.js";
 import { LocalSql } from "./local-sql.js";
 import type { Monitoring } from "./monitoring.js";
+import { nodeServiceDeps } from "./service-deps.js";
 
 /** A handle on a running database node or witness (a failover arbiter that stores no data). */
 export interface RunningServer {
@@ -62,15 +57,15 @@ export async function startServer(
   parent: Logger,
   options: ServerOptions = {},
 ): Promise<RunningServer & Pick<Components, "replicator" | "service" | "queries" | "localSql">> {
-  const monitoring = loaded.http.enabled
-    ? new (await import("./monitoring.js")).Monitoring()
-    : null;
+  const monitoring =
+    loaded.http.enabled || loaded.admin ? new (await import("./monitoring.js")).Monitoring() : null;
   // Import the HTTP server while the storage threads start; both take about as long.
   if (loaded.http.enabled) loadHttp().catch(() => {});
+  let adminUrl: string | null = null;
   const node = await prepareNode(loaded, {
     logger: parent,
     labelsLog: !options.isEmbedded,
-    metrics: monitoring?.metrics,
+    server: { metrics: monitoring?.metrics, adminUrl: () => adminUrl },
     network: options.network,
     listeners: servesClients(loaded) ? requiredListeners(loaded, options) : undefined,
     checkCredentials() {
@@ -96,15 +91,20 @@ export async function startServer(
     const sql = await startSql(config, components, logger, tls);
     if (sql !== null) opened.push(() => sql.close());
     const urls = { boltUrl: bolt?.url ?? null, sqlUrl: sql?.url ?? null };
-    const http = await listenHttp(config, { ...components, ...urls }, logger, tls);
-    if (http !== null) opened.push(() => http.close());
+    const { http, admin } = await startHttp(
+      config,
+      { ...components, ...urls },
+      { logger, tls },
+      opened,
+    );
+    adminUrl = admin?.url ?? null;
     const httpUrl = http?.url ?? null;
     await node.start();
     const isClustered = config.mode !== "standalone";
     const routed = options.routesDrivers === false ? null : bolt;
     if (isClustered)
       components.addresses.start({
-        http: advertisedUrl(config, httpUrl),
+        http: (http ?? admin)?.advertisedUrl ?? null,
         bolt: routed && advertised(config, config.bolt, routed.port),
       });
     return {
@@ -118,7 +118,8 @@ export async function startServer(
         const policy = authenticationOf(next);
         if (isClustered) await replicator.renew(toPeerCredentials(next));
         components.service.authenticator.reload(policy);
-        if (renewed !== undefined) for (const one of [http, bolt, sql]) one?.reloadTls(renewed);
+        if (renewed !== undefined)
+          for (const one of [http, admin, bolt, sql]) one?.reloadTls(renewed);
         components.monitor?.gauges.readCertificates(next);
       },
       close,
@@ -133,8 +134,8 @@ export async function startServer(
  * Whether any client listener is enabled. If none is, the files for authentication and client TLS
  * are not read.
  */
-function servesClients({ bolt, sql, http }: Config): boolean {
-  return bolt.enabled || sql.enabled || http.enabled;
+function servesClients({ bolt, sql, http, admin }: Config): boolean {
+  return bolt.enabled || sql.enabled || http.enabled || admin !== undefined;
 }
 
 function requiredListeners(config: Config, options: ServerOptions) {
@@ -142,8 +143,9 @@ function requiredListeners(config: Config, options: ServerOptions) {
     bolt: isBoltRequired(config, options),
     sql: config.sql.enabled,
     http: config.http.enabled,
+    admin: config.admin !== undefined,
   };
-  return (["bolt", "sql", "http"] as const).filter((name) => required[name]);
+  return (["bolt", "sql", "http", "admin"] as const).filter((name) => required[name]);
 }
 
 type Closer = () => void | PromiseLike<void>;
@@ -174,7 +176,6 @@ async function openComponents(
   });
   const monitor = monitoring?.start(config, replicator);
   opened.push(() => monitor?.stop());
-  const fileSystem = nodeFileSystem();
   const metrics = monitoring?.metrics ?? noMetrics;
   const ports = { clock: systemClock, timers: systemTimers, random: systemRandom, logger, metrics };
   const transactions = new TransactionManager({
@@ -194,9 +195,7 @@ async function openComponents(
     authentication: servesClients(config) ? authenticationOf(config) : { kind: "none" },
     readLevel: config.cluster.readConsistency,
     workers,
-    freeBytes: () => fileSystem.freeBytes(config.dataDir),
-    snapshot: () => containedSnapshot({ config, storage, replicator }),
-    ...(config.mode === "standalone" ? {} : clusterDeps(config, replicator)),
+    ...nodeServiceDeps(config, replicator, storage, "graph"),
   });
   const readLevel = config.cluster.readConsistency;
   const sessionDeps = { replicator, storage, service, readLevel, workers, transactions, ...ports };
@@ -249,110 +248,29 @@ async function startSql(
   return listenSql(config, { replicator, service, sql: localSql.engine(), tls, ...ports });
 }
 
-/**
- * Timeout for fetching the leader's health report. Short, so that a failing leader does not delay
- * health requests.
- */
-const LEADER_TIMEOUT_MS = 1_000;
-
-async function verifyRegions(replicator: ReplicatorClient): Promise<ReplicasReport> {
-  const report = (await sendAdminCommand(replicator, "verify regions")) as ReplicasReport;
-  return { ...report, equal: report.result === "equal" };
-}
-
-function clusterDeps(config: Config, replicator: ReplicatorClient) {
-  return {
-    verifyReplicas: async () => (await sendAdminCommand(replicator, "verify")) as ReplicasReport,
-    verifyRegions: config.mode === "multi_region" ? () => verifyRegions(replicator) : undefined,
-    failovers: () => sendAdminCommand(replicator, "failovers", {}, LEADER_TIMEOUT_MS),
-    leaderHealth: async () =>
-      (await sendAdminCommand(replicator, "describe", {}, LEADER_TIMEOUT_MS)) as unknown as Health,
-  };
-}
-
-/** Wraps a storage snapshot in the backup file format, whose checksums let a backup be verified. */
-async function containedSnapshot({
-  config,
-  storage,
-  replicator,
-}: Pick<PreparedNode, "config" | "storage" | "replicator">) {
-  const reader = await storage.snapshot();
-  const manifest = {
-    clusterId: config.cluster.clusterId,
-    nodeId: config.nodeId ?? "",
-    position: reader.position,
-    createdAt: systemClock.wallMs(),
-    storage: "sqlite",
-    history: await runningHistoryAt(replicator, config.cluster.dataDir, reader.position),
-  };
-  return {
-    ...reader,
-    chunks: () => encodeSnapshot(manifest, reader.chunks()),
-    close: () => reader.close(),
-  };
-}
-
-async function listenHttp(
+/** Opens the HTTP server and the admin listener, each if it is enabled. */
+async function startHttp(
   config: Config,
   components: Components & Pick<RunningServer, "boltUrl" | "sqlUrl">,
-  logger: Logger,
-  tls: HttpTls | undefined,
-): Promise<(Pick<HttpServer, "reloadTls" | "close"> & { readonly url: string }) | null> {
-  const { monitor } = components;
-  if (monitor === undefined) return null;
-  const { createHttpServer } = await loadHttp();
-  const server: HttpServer = await createHttpServer({
-    service: components.service,
-    queries: components.queries,
-    registry: components.transactions.registry,
-    dump: (options) => components.localSql.dump(options),
-    boltUrl: publicUrl(config, config.bolt, components.boltUrl),
-    sqlUrl: publicUrl(config, config.sql, components.sqlUrl),
-    address: config.http.address,
-    ...originPolicyOf(config),
-    trustedProxies: config.http.trustedProxies,
-    servesConsole: config.http.console,
-    timers: systemTimers,
-    random: systemRandom,
-    logger,
-    tls,
-    metricsText: monitor.readText,
-    httpOf: (nodeId) => components.addresses.of(nodeId),
-    findHttp: (nodeId) => components.addresses.find(nodeId),
-  });
-  const { host, port } = await server.listen().catch((cause: NodeJS.ErrnoException) => {
-    if (cause.code !== "EADDRINUSE" && cause.code !== "EACCES" && cause.code !== "EADDRNOTAVAIL")
-      throw cause;
-    throw new ReplicationError("INVALID", `HTTP cannot listen: ${cause.message}`, {
-      field: "NORNICDB_HTTP_ADDR",
-      hint: "choose another address, or port 0 for a free one",
+  { logger, tls }: { readonly logger: Logger; readonly tls: HttpTls | undefined },
+  opened: Closer[],
+): Promise<{ readonly http: HttpListener | null; readonly admin: HttpListener | null }> {
+  const { monitor, service, addresses } = components;
+  if (monitor === undefined) return { http: null, admin: null };
+  const deps = { service, addresses, logger, tls, metricsText: monitor.readText };
+  const createServer = async (common: ListenerDeps) =>
+    (await loadHttp()).createHttpServer({
+      ...common,
+      service,
+      queries: components.queries,
+      registry: components.transactions.registry,
+      dump: (options) => components.localSql.dump(options),
+      boltUrl: publicUrl(config, config.bolt, components.boltUrl),
+      sqlUrl: publicUrl(config, config.sql, components.sqlUrl),
     });
-  });
-  return {
-    url: `http${tls ? "s" : ""}://${formatHostPort({ host, port })}`,
-    reloadTls: (renewed) => server.reloadTls(renewed),
-    close: () => server.close(),
-  };
-}
-
-/** The URL of a listener, with the endpoint's advertised address if it has one. */
-function publicUrl(config: Config, endpoint: EndpointConfig, url: string | null): string | null {
-  if (url === null || endpoint.advertise === null) return url;
-  const { protocol, port } = new URL(url);
-  return `${protocol}//${advertised(config, endpoint, Number(port))}`;
-}
-
-function advertisedUrl(config: Config, httpUrl: string | null): string | null {
-  if (httpUrl === null) return null;
-  const { protocol, port } = new URL(httpUrl);
-  return `${protocol}//${advertised(config, config.http, Number(port))}`;
-}
-
-/**
- * The address advertised to clients. A wildcard host is replaced by the advertised cluster host.
- */
-function advertised({ cluster }: Config, endpoint: EndpointConfig, boundPort: number): string {
-  const { host, port } = endpoint.advertise ?? endpoint.address;
-  const named = isWildcard(host) ? cluster.advertise.host : host;
-  return formatHostPort({ host: named, port: port === 0 ? boundPort : port });
+  const http = await listenHttp(config, "http", deps, createServer);
+  opened.push(() => http?.close());
+  const admin = await listenAdmin(config, deps);
+  opened.push(() => admin?.close());
+  return { http, admin };
 }

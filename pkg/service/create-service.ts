@@ -1,19 +1,13 @@
-import { type Awaitable, type JsonValue, NO_POSITION, type Position } from "../base/index.js";
-import { messageOf } from "../base/message-of.js";
+import { type JsonValue, NO_POSITION, type Position } from "../base/index.js";
 import type { AdminAction } from "../replication/admin/commands.js";
-import { sendAdminCommand } from "../replication/admin/send.js";
-import type { ReplicatorClient } from "../replication/client/replicator-client.js";
 import {
   type Command,
-  type Health,
   READ_LEVELS,
   type ReadLevel,
   type Receipt,
   ReplicationError,
-  type Replicator,
 } from "../replication/index.js";
-import type { SnapshotReader } from "../replication/ports/index.js";
-import type { Clock, Logger, Metrics, Random, Timers } from "../runtime/index.js";
+import type { Random } from "../runtime/index.js";
 import type {
   ConflictReads,
   EdgeQuery,
@@ -39,8 +33,7 @@ import {
   shardOf,
 } from "../storage/index.js";
 import type { TransactionManager } from "../txn/index.js";
-import { Admission } from "./admission.js";
-import { type AuthenticationPolicy, Authenticator } from "./auth/authentication.js";
+import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
 import type { Principal } from "./auth/principal.js";
 import { parseBookmark, toBookmark } from "./bookmark.js";
 import { ByteSemaphore } from "./byte-semaphore.js";
@@ -48,19 +41,7 @@ import { ChangeFeed } from "./change-feed.js";
 import { checkChangeSize } from "./change-size.js";
 import { conflictActions } from "./conflict-actions.js";
 import { FormatLevels } from "./format-levels.js";
-import { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
 import { ConflictMetrics } from "./monitoring/conflict-metrics.js";
-import { EventBroadcaster } from "./monitoring/event-broadcaster.js";
-import {
-  CHECK_NAMES,
-  type CheckName,
-  runChecks,
-  withCheckTimeout,
-} from "./monitoring/health-checks.js";
-import { History } from "./monitoring/history.js";
-import { countLeaderChanges } from "./monitoring/leader-changes.js";
-import { ReplicationGauges } from "./monitoring/replication-gauges.js";
-import { WriteMetrics } from "./monitoring/write-metrics.js";
 import { normalizeOperations } from "./normalize-operations.js";
 import { toRequestId } from "./request-id.js";
 import type {
@@ -68,10 +49,8 @@ import type {
   ChangesRequest,
   ReadOptions,
   ReadResult,
-  ReplicasReport,
   RowWriteOptions,
   Service,
-  ServiceEvent,
   VerifyReport,
   WriteOptions,
   WriteResult,
@@ -83,7 +62,6 @@ import {
   type UserTransactionDeps,
   type UserTransactionOptions,
 } from "./users/user-transaction.js";
-import { VerificationRunner } from "./verification-runner.js";
 
 const ENCODERS = {
   plain: encodeOperations,
@@ -91,105 +69,42 @@ const ENCODERS = {
   query: encodeQueryWrites,
 } as const;
 
-export interface ServiceDeps {
-  readonly replicator: Replicator & Pick<ReplicatorClient, "order">;
+export interface ServiceDeps extends AdminServiceDeps {
   readonly storage: ServiceStorage;
-  readonly clock: Clock;
-  readonly timers: Timers;
   readonly random: Random;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
-  readonly authentication: AuthenticationPolicy;
   /** Makes writes wait for the locks of transactions. Without it, they pass those locks. */
   readonly transactions?: Pick<TransactionManager, "write"> | undefined;
   /** The default read consistency level. */
   readonly readLevel?: ReadLevel | undefined;
-  readonly limits?: Partial<ServiceLimits> | undefined;
-  /** Returns the free bytes on the data volume, for the `disk` health check. */
-  readonly freeBytes?: (() => Awaitable<number>) | undefined;
-  /** The threads that run statements, for the `queries` health check. */
-  readonly workers?: { stuckReason(): string | null } | undefined;
-  /** Opens a snapshot for a backup. Defaults to the storage's `snapshot` method. */
-  readonly snapshot?: (() => Promise<SnapshotReader>) | undefined;
-  /** Compares this region with the others. Present only in mode `multi_region`. */
-  readonly verifyRegions?: (() => Promise<ReplicasReport>) | undefined;
-  /** Compares the replicas of all members. Absent on a standalone node. */
-  readonly verifyReplicas?: (() => Promise<ReplicasReport>) | undefined;
-  /**
-   * Role changes of this node, oldest first, persisted across restarts. Absent if none are
-   * persisted.
-   */
-  readonly failovers?: (() => Promise<JsonValue>) | undefined;
-  /** Fetches the leader's health report, which covers all members. */
-  readonly leaderHealth?: (() => Promise<Health>) | undefined;
 }
 
 const VERIFY_ATTEMPTS_MAX = 5;
 
 /** Creates the service of one node. It does not take ownership of its dependencies. */
-export function createService(deps: ServiceDeps): Service {
+export function createService(deps: ServiceDeps): Service & Pick<NodeAdminService, "observeWrite"> {
   return new NodeService(deps);
 }
 
-class NodeService implements Service {
-  readonly admission: Admission;
-  readonly authenticator: Authenticator;
-  readonly limits: ServiceLimits;
-  readonly nodeId: string;
+class NodeService extends NodeAdminService implements Service {
   readonly #deps: ServiceDeps;
   readonly #largeCommands: ByteSemaphore;
   readonly #users: UserDirectory;
   readonly #feed: ChangeFeed;
-  readonly #history: History;
-  readonly #events: EventBroadcaster;
-  readonly #gauges: ReplicationGauges;
-  readonly #writeMetrics: WriteMetrics;
   readonly #conflictMetrics: ConflictMetrics | undefined;
   readonly #adminActions: AdminActions;
   readonly #levels: FormatLevels;
-  readonly #verifications: VerificationRunner;
-  readonly #stopRecording: readonly (() => void)[];
   readonly #readLevel: ReadLevel;
 
   constructor(deps: ServiceDeps) {
-    const limits = { ...SERVICE_LIMITS, ...deps.limits };
-    this.limits = limits;
+    const { storage, replicator, timers, metrics } = deps;
+    const users = new UserDirectory(deps);
+    super(deps, users);
     this.#deps = deps;
-    this.nodeId = deps.replicator.nodeId();
-    this.admission = new Admission({
-      requestsMax: limits.requestsInFlightMax,
-      bytesMax: limits.bytesInFlightMax,
-    });
-    this.#users = new UserDirectory(deps);
-    this.authenticator = new Authenticator(
-      deps.authentication,
-      deps.clock,
-      deps.logger,
-      this.#users,
-    );
-    this.#largeCommands = new ByteSemaphore(limits.largeCommandsBytesMax, deps.timers);
-    this.#feed = new ChangeFeed(deps.storage, deps.timers, limits);
-    this.#history = new History(limits.historyEventsMax);
-    this.#events = new EventBroadcaster(deps, limits);
-    this.#verifications = new VerificationRunner(
-      deps.clock,
-      (read) => this.#verifyAll(read),
-      async () => {
-        const { nodes, edges } = await deps.storage.counts(NO_POSITION);
-        return nodes + edges;
-      },
-    );
-    if (hasConflicts(deps.storage)) {
-      this.#conflictMetrics = new ConflictMetrics(deps.storage, deps.metrics);
-    }
-    this.#gauges = new ReplicationGauges(deps.metrics);
-    this.#writeMetrics = new WriteMetrics(deps.metrics, deps.clock);
-    this.#stopRecording = [
-      this.#history.record(deps.replicator),
-      countLeaderChanges(deps.replicator, deps.metrics),
-    ];
+    this.#users = users;
+    this.#largeCommands = new ByteSemaphore(this.limits.largeCommandsBytesMax, timers);
+    this.#feed = new ChangeFeed(storage, timers, this.limits);
+    if (hasConflicts(storage)) this.#conflictMetrics = new ConflictMetrics(storage, metrics);
     this.#readLevel = deps.readLevel ?? "ONE";
-    const { storage, replicator } = deps;
     this.#adminActions = hasConflicts(storage) ? conflictActions(storage, replicator) : {};
     this.#levels = new FormatLevels(deps);
   }
@@ -231,16 +146,16 @@ class NodeService implements Service {
   }
 
   async #measureWrite(write: () => Promise<Receipt>): Promise<Receipt> {
-    const startedMs = this.#writeMetrics.now();
+    const startedMs = this.writeMetrics.now();
     try {
       const receipt = await write();
-      this.#writeMetrics.acknowledged(startedMs, receipt.replayed);
+      this.writeMetrics.acknowledged(startedMs, receipt.replayed);
       this.#feed.notify(receipt.index);
       return receipt;
     } catch (error) {
       // The transaction layer retries a commit that the leader did not admit.
       const isRetried = error instanceof ReplicationError && error.details.verdict !== undefined;
-      if (!isRetried) this.#writeMetrics.failed(error);
+      if (!isRetried) this.writeMetrics.failed(error);
       throw error;
     }
   }
@@ -282,92 +197,16 @@ class NodeService implements Service {
     return this.#feed.open(request);
   }
 
-  onEvent(listener: (event: ServiceEvent) => void): () => void {
-    return this.#events.add(listener);
+  protected override async refreshStorageMetrics(): Promise<void> {
+    await this.#conflictMetrics?.count();
   }
 
-  health() {
-    return this.#deps.replicator.health();
+  protected override async countRecords(): Promise<number> {
+    const { nodes, edges } = await this.#deps.storage.counts(NO_POSITION);
+    return nodes + edges;
   }
 
-  async clusterHealth(): Promise<Health> {
-    const own = await this.health();
-    const { leaderHealth, logger } = this.#deps;
-    if (!leaderHealth || own.leaderId === null || own.leaderId === own.nodeId) return own;
-    try {
-      return await leaderHealth();
-    } catch (error) {
-      const reason = messageOf(error);
-      logger.log("debug", "leader_silent", "The leader did not return its health report", {
-        reason,
-      });
-      return own;
-    }
-  }
-
-  checks(names: readonly CheckName[] = CHECK_NAMES) {
-    return runChecks(names, { ...this.#deps, limits: this.limits });
-  }
-
-  async refreshMetrics(): Promise<void> {
-    this.#writeMetrics.publish();
-    const checkTimeoutMs = this.limits.scrapeWaitMs;
-    const sources = { ...this.#deps, limits: { ...this.limits, checkTimeoutMs } };
-    const [health, checks] = await Promise.all([
-      withCheckTimeout(() => sources.replicator.health(), sources).catch(() => undefined),
-      runChecks(CHECK_NAMES, sources),
-    ]);
-    this.#gauges.set(health, checks);
-    const isStorageHealthy = checks.every(({ name, ok }) => ok || name !== "storage");
-    if (isStorageHealthy) await this.#conflictMetrics?.count();
-  }
-
-  history() {
-    return this.#history.entries();
-  }
-
-  async failovers() {
-    return (await this.#deps.failovers?.()) ?? [];
-  }
-
-  async walPosition(): Promise<{ applied: Position; durable: Position }> {
-    const { storage } = this.#deps;
-    return {
-      applied: await storage.getWALPosition(),
-      durable: await storage.durablePosition(),
-    };
-  }
-
-  verify(): Promise<VerifyReport> {
-    return this.#verifications.join();
-  }
-
-  verification() {
-    return this.#verifications.state();
-  }
-
-  async #verifyAll(read: Int32Array): Promise<VerifyReport> {
-    // Compare from the outside in: each comparison may repair what the next one reads.
-    const regions = await this.#compare(this.#deps.verifyRegions);
-    const replicas = await this.#compare(this.#deps.verifyReplicas);
-    const own = await this.#verifyRows(read);
-    const unequal = [regions, replicas].filter((one) => one?.equal === false);
-    const compared = unequal.every((one) => one?.result === "unknown") ? "unknown" : "different";
-    const result = !own.equal ? "different" : unequal.length > 0 ? compared : "equal";
-    const report = { ...own, equal: result === "equal", result } as const;
-    return { ...report, ...(replicas && { replicas }), ...(regions && { regions }) };
-  }
-
-  async #compare(verify: ServiceDeps["verifyReplicas"]): Promise<ReplicasReport | undefined> {
-    try {
-      return await verify?.();
-    } catch (error) {
-      if (!(error instanceof ReplicationError)) throw error;
-      return { equal: false, result: "unknown", reason: error.message };
-    }
-  }
-
-  async #verifyRows(read: Int32Array): Promise<Omit<VerifyReport, "result">> {
+  protected override async verifyStorage(read: Int32Array): Promise<Omit<VerifyReport, "result">> {
     const { storage, logger } = this.#deps;
     if (!storage.recomputeDigest) {
       throw new ReplicationError("CONFLICT", "this storage cannot recompute its digest");
@@ -411,24 +250,18 @@ class NodeService implements Service {
     );
   }
 
-  snapshot() {
-    return this.#deps.snapshot?.() ?? this.#deps.storage.snapshot();
-  }
-
-  async administer(
+  override async administer(
     action: AdminAction,
     args: { readonly [name: string]: JsonValue },
   ): Promise<JsonValue> {
     const run = this.#adminActions[action];
-    return run ? run(args) : sendAdminCommand(this.#deps.replicator, action, args);
+    return run ? run(args) : super.administer(action, args);
   }
 
-  close(): void {
-    this.admission.close();
+  override close(): void {
+    super.close();
     this.#users.close();
     this.#feed.close();
-    this.#events.close();
-    for (const stop of this.#stopRecording) stop();
   }
 
   async #apply(operations: unknown, options: WriteOptions): Promise<Receipt> {

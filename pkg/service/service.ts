@@ -268,3 +268,25 @@ export interface Service {
   /** Refuses new requests and ends streams. Requests in flight continue. Idempotent. */
   close(): void;
 }
+
+/** The operations that do not depend on the kind of state machine. */
+export type AdminService = Pick<
+  Service,
+  | "admission"
+  | "authenticator"
+  | "limits"
+  | "nodeId"
+  | "onEvent"
+  | "health"
+  | "clusterHealth"
+  | "checks"
+  | "refreshMetrics"
+  | "history"
+  | "failovers"
+  | "walPosition"
+  | "verify"
+  | "verification"
+  | "snapshot"
+  | "administer"
+  | "close"
+>;

@@ -1,4 +1,4 @@
-import { closeAllInOrder, once, parseNodeId } from "../base/index.js";
+import { once, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { settingOf } from "../config/settings.js";
 import type { ReplicatorDeps } from "../replication/client/base-replicator.js";
@@ -12,9 +12,7 @@ import {
 import {
   checkLimits,
   DEFAULT_LIMITS,
-  describeFailure,
   type FromNode,
-  type NodeChannel,
   type OpenChannel,
   ReplicationError,
   type ReplicationLimits,
@@ -37,21 +35,19 @@ import {
   connectStateMachine,
   type WriterPortSource,
 } from "../storage/index.js";
+import { observedMetrics, recorderOf } from "./forwarding-metrics.js";
 import { toHaSetup } from "./modes/ha-setup.js";
 import { toNodeSetup } from "./modes/node-setup.js";
 import { toWritePolicy } from "./modes/write-policy.js";
-import { loadOrCreateIdentity, type StateKind, type StoredIdentity } from "./node-identity.js";
+import type { StateKind, StoredIdentity } from "./node-identity.js";
+import { NodeStartup } from "./node-startup.js";
 import { type NodeSystem, nodeSystem } from "./node-system.js";
-import { checkStateKind } from "./state-kind.js";
 import { openWorkerChannel } from "./worker-channel.js";
 
 export interface CreateReplicatorOptions {
   /** Defaults to no logging. */
   readonly logger?: Logger | undefined;
-  /**
-   * Metrics registry of the calling thread. The replication thread has its own, which
-   * `ReplicatorClient.metrics` reads.
-   */
+  /** Receives the metrics of replication. Updates from its thread arrive in batches. */
   readonly metrics?: Metrics | undefined;
   readonly limits?: Partial<ReplicationLimits> | undefined;
   /**
@@ -59,6 +55,15 @@ export interface CreateReplicatorOptions {
    * calling thread.
    */
   readonly network?: Network | undefined;
+}
+
+/** The options of a replicator inside the database's server, which has the listeners. */
+export interface NodeOptions extends CreateReplicatorOptions {
+  readonly server?: {
+    /** The registry of this thread only. */
+    readonly metrics: Metrics | undefined;
+    adminUrl(): string | null;
+  };
 }
 
 /**
@@ -96,7 +101,7 @@ export function createReplicatorOn(
   system: NodeSystem,
   config: Config,
   storage: StateMachine & Partial<WriterPortSource>,
-  options: CreateReplicatorOptions,
+  options: NodeOptions,
 ): AnyReplicator {
   checkStorageSupports(config, storage);
   const checked = isBuiltIn(storage) ? undefined : new CheckedStateMachine(storage, system.clock);
@@ -115,6 +120,16 @@ export function createReplicatorOn(
   checkLimits(limits);
   if (kindOf(storage) !== "defined") warnOfSnapshotSettings(config, options.logger);
   const { clock, timers, random } = system;
+  const kind = kindOf(storage);
+  const { server, logger = silentLogger } = options;
+  const startup = new NodeStartup({
+    system,
+    config,
+    stateMachine,
+    kind,
+    logger,
+    servesAdmin: server === undefined && config.admin !== undefined,
+  });
   const deps: ReplicatorDeps = {
     stateMachine,
     nodeId: config.nodeId === null ? null : (parseNodeId(config.nodeId) ?? null),
@@ -128,10 +143,29 @@ export function createReplicatorOn(
     maxLagEntries: config.cluster.maxLagEntries,
     writePolicy: toWritePolicy(config),
     abandonStateMachine: checked && ((idleMs) => checked.abandon(idleMs)),
-    open: openAfterIdentity(system, config, stateMachine, kindOf(storage), (identity) =>
-      openOn(system, config, stateMachine, options, limits, identity),
-    ),
+    observeWrite: (write) => startup.admin?.observeWrite(write),
+    adminUrl: server?.adminUrl ?? (() => startup.admin?.url ?? null),
+    writeSnapshot: async (reader, path) =>
+      (await import("./restore/saved-snapshot.js")).writeSnapshot(reader, path, {
+        config,
+        replicator,
+        kind,
+      }),
+    open: (deliver) =>
+      startup.open(replicator, deliver, (identity) => {
+        const registry = (server ?? startup.admin)?.metrics;
+        return openOn(system, config, stateMachine, { ...options, registry }, limits, identity);
+      }),
   };
+  const replicator = replicatorOfMode(config, deps, storage);
+  return replicator;
+}
+
+function replicatorOfMode(
+  config: Config,
+  deps: ReplicatorDeps,
+  storage: StateMachine,
+): AnyReplicator {
   if (config.mode === "standalone") return new StandaloneReplicator(deps);
   if (config.mode === "ha_standby") return new HaStandbyReplicator(deps);
   if (config.mode === "raft") return new RaftReplicator(deps);
@@ -183,10 +217,11 @@ function checkStorageSupports(config: Config, storage: StateMachine): void {
       },
     );
   }
+  if (kindOf(storage) !== "graph") return;
   if (config.backup.url !== null && !("path" in storage && "committed" in storage)) {
-    throw new ReplicationError("INVALID", "continuous backup supports only the built-in store", {
+    throw new ReplicationError("INVALID", "continuous backup of a graph needs its SQLite store", {
       field: "NORNICDB_BACKUP_URL",
-      hint: "unset it: nornicctl restore cannot replay the log of another state machine",
+      hint: "use openSqliteStorage, or unset it",
     });
   }
   if (config.backup.restoreIfEmpty === true) {
@@ -238,48 +273,11 @@ function isBuiltIn(storage: StateMachine & Partial<WriterPortSource>): boolean {
   return "writeOffline" in storage || storage.writerPort !== undefined;
 }
 
-/**
- * Opens the message channel to the replication node, after loading the node's identity from the
- * data directory or creating it there.
- */
-function openAfterIdentity(
-  system: NodeSystem,
-  config: Config,
-  storage: StateMachine,
-  state: StateKind,
-  open: (identity: StoredIdentity) => Promise<OpenChannel>,
-): OpenChannel {
-  return (deliver) => {
-    let channel: NodeChannel | undefined;
-    const wanted = { nodeId: config.nodeId, clusterId: config.cluster.clusterId, state };
-    const load = async (): Promise<StoredIdentity> => {
-      // `openStateMachine` has checked before it created the snapshot directory.
-      if (state !== "defined") checkStateKind(config, state, system.fileSystem);
-      return loadOrCreateIdentity(wanted, config.cluster.dataDir, system);
-    };
-    void load()
-      .then(open)
-      .then((openChannel) => {
-        channel = openChannel(deliver);
-      })
-      .catch(async (error: unknown) => {
-        deliver({ kind: "start_failed", error: describeFailure(error) });
-        // Startup failed before the node took ownership of the storage, so close it here.
-        await closeAllInOrder([() => storage.close()]).catch(() => {});
-        deliver({ kind: "stopped" });
-      });
-    return {
-      send: (message) => channel?.send(message),
-      close: async () => channel?.close(),
-    };
-  };
-}
-
 async function openOn(
   system: NodeSystem,
   config: Config,
   stateMachine: StateMachine & Partial<WriterPortSource>,
-  options: CreateReplicatorOptions,
+  options: CreateReplicatorOptions & { readonly registry: Metrics | undefined },
   limits: ReplicationLimits,
   identity: StoredIdentity,
 ): Promise<OpenChannel> {
@@ -288,15 +286,30 @@ async function openOn(
     config.mode === "ha_standby"
       ? toHaSetup(config, identity)
       : toNodeSetup(config, identity, stateMachine.regions?.resolves);
-  const setup = { ...ofMode, hasOwnCommands: stateMachine.commandRules === "none" };
+  const setup = {
+    ...ofMode,
+    hasOwnCommands: stateMachine.commandRules === "none",
+    forwardsMetrics: options.metrics !== undefined,
+  };
   // An application-supplied network object cannot be passed to another thread.
   const needsThisThread = options.network !== undefined && config.mode !== "standalone";
   if (config.cluster.isReplicationApart && !needsThisThread) {
-    return openWorkerChannel({ setup, limits, stateMachine, logger, timers: system.timers });
+    return openWorkerChannel({
+      setup,
+      limits,
+      stateMachine,
+      logger,
+      metrics: options.metrics,
+      timers: system.timers,
+    });
   }
   // Loaded on demand: replication usually runs in a worker, and this thread does not need the code.
   const { openHost } = await loadHost();
-  const metrics = options.metrics ?? noMetrics;
+  const { registry, metrics: given } = options;
+  const metrics =
+    registry && given
+      ? observedMetrics(registry, recorderOf(given))
+      : (registry ?? given ?? noMetrics);
   const readMetrics = async () => ({});
   let deliver: (message: FromNode) => void = () => {};
   const port = config.cluster.threads === "worker" ? stateMachine.writerPort?.() : undefined;

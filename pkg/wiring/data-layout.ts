@@ -17,6 +17,26 @@ export const databaseFile = ({ dataDir }: Pick<DataDirectories, "dataDir">): str
 export const walDirectory = ({ replicationDir }: Pick<DataDirectories, "replicationDir">): string =>
   path.join(replicationDir, "wal");
 
+/** The directories in the data directory in which the library keeps an application's state. */
+export const STATE_DIRECTORIES: Readonly<Partial<Record<string, string>>> = {
+  defined: "snapshots",
+  sqlite: "sqlite",
+};
+
+/** The files in the replication directory of a restore that the next start completes. */
+export const PENDING_RESTORE = {
+  /** The entries after the snapshot. The restore is pending while this file exists. */
+  log: "pending-restore.log",
+  /** Absent if the entries begin at the empty state. */
+  snapshot: "pending-restore.snapshot",
+  /** The state machine no longer holds the state from before the restore. */
+  started: "pending-restore.started",
+  /** The replay has succeeded, but the state machine has not made it durable. */
+  replayed: "pending-restore.replayed",
+  /** `backup.restore_if_empty` is still writing the other files. */
+  downloading: "pending-restore.downloading",
+} as const;
+
 /** Hints for an unusable directory, by system error code. */
 const REMEDIES: Readonly<Record<string, string>> = {
   EROFS: "mount the volume read-write, or choose another directory",

@@ -46,13 +46,12 @@ export {
 export { RestoreTarget } from "./restore/restore-target.js";
 export { runningHistoryAt, storedHistoryAt } from "./restore/snapshot-history.js";
 export {
-  type NewCluster,
   OPEN_STORAGE,
   type RestoreSource,
-  type StagedNode,
   type StageOptions,
   stageNode,
 } from "./restore/stage-node.js";
+export type { NewCluster, StagedNode } from "./restore/stage-replication.js";
 export { expiryOf, toCertificates } from "./settings/certificates.js";
 export { type ConfigSources, loadSources, warn } from "./settings/config-sources.js";
 export { loadSettings } from "./settings/load-settings.js";

@@ -8,8 +8,19 @@ const FORMAT = 1;
 const FORMAT_WITH_VERSIONS = 2;
 
 /** The built-in graph, a `defineStateMachine`, or any other `StateMachine`. The names are stored. */
-const STATE_KINDS = ["graph", "defined", "custom"] as const;
+const STATE_KINDS = ["graph", "defined", "custom", "sqlite"] as const;
 export type StateKind = (typeof STATE_KINDS)[number];
+
+/** The kinds of state that only the application's code can restore. */
+export type ApplicationKind = Exclude<StateKind, "graph">;
+
+/** The `storage` of a snapshot file's manifest. That of a graph depends on its store. */
+export const SNAPSHOT_FORMATS = {
+  graph: undefined,
+  defined: "own:defined",
+  custom: "own",
+  sqlite: "own:sqlite",
+} as const satisfies Record<StateKind, string | undefined>;
 
 export interface StoredIdentity {
   readonly nodeId: NodeId;

@@ -28,7 +28,7 @@ import { databaseFile } from "./data-layout.js";
 import { ClusterTransports } from "./modes/cluster-transports.js";
 import { checkModeChange } from "./modes/mode-change.js";
 import type { NodeSetup } from "./modes/node-setup.js";
-import { refuseEarlierReleases } from "./node-identity.js";
+import { refuseEarlierReleases, SNAPSHOT_FORMATS } from "./node-identity.js";
 import type { NodeSystem } from "./node-system.js";
 import { holdsState, toRejoiningSetup } from "./rejoin.js";
 
@@ -190,7 +190,11 @@ function openSetAside(
   return new SetAside({
     ...system,
     directories: { dataDir, replicationDir: directory },
-    origin: { clusterId: identity.clusterId, nodeId: identity.nodeId },
+    origin: {
+      clusterId: identity.clusterId,
+      nodeId: identity.nodeId,
+      storage: SNAPSHOT_FORMATS[identity.state ?? "graph"],
+    },
     stateMachine,
     storeFile: databaseFile({ dataDir }),
     bytesMax: setup.setAsideBytesMax,

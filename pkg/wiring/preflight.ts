@@ -13,7 +13,7 @@ import { resolveIdentity } from "./node-identity.js";
 import { nodeSystem } from "./node-system.js";
 import { checkStateKind } from "./state-kind.js";
 
-const PROTOCOLS = { bolt: "Bolt", sql: "SQL", http: "HTTP" } as const;
+const PROTOCOLS = { bolt: "Bolt", sql: "SQL", http: "HTTP", admin: "The admin listener" } as const;
 const ADDRESS_ERRORS: readonly unknown[] = ["EADDRINUSE", "EACCES", "EADDRNOTAVAIL"];
 
 export interface PreflightOptions {
@@ -83,7 +83,7 @@ async function checkPorts(
   };
   try {
     for (const name of options.listeners ?? []) {
-      await bind(config[name].address).catch((error: Error) => {
+      await bind(config[name]!.address).catch((error: Error) => {
         throw cannotListen(name, error);
       });
     }

@@ -3,7 +3,7 @@ import type { Config } from "../config/index.js";
 import { type Logger, silentLogger } from "../runtime/index.js";
 import { nodeFileSystem } from "../runtime/node/index.js";
 import type { SqliteStorage } from "../storage/index.js";
-import { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
+import { createReplicator, type NodeOptions } from "./create-replicator.js";
 import { openDirectories } from "./data-layout.js";
 import { nodeSystem } from "./node-system.js";
 import { openStorage } from "./open-storage.js";
@@ -22,7 +22,7 @@ export interface ReplicatorNode extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-export interface PrepareNodeOptions extends CreateReplicatorOptions {
+export interface PrepareNodeOptions extends NodeOptions {
   readonly listeners?: PreflightOptions["listeners"];
   readonly checkCredentials?: PreflightOptions["checkCredentials"];
   /** Adds the node id and the mode to every log line. */

@@ -18,7 +18,7 @@ import {
 } from "../replication/set-aside/inventory.js";
 import { readChunks, writeChunks } from "../replication/snapshot/snapshot-file.js";
 import type { FileSystem, Logger } from "../runtime/index.js";
-import type { DataDirectories } from "./data-layout.js";
+import { type DataDirectories, PENDING_RESTORE } from "./data-layout.js";
 import type { NodeSetup } from "./modes/node-setup.js";
 import { IDENTITY_FILE, readIdentity, writeIdentity } from "./node-identity.js";
 import type { NodeSystem } from "./node-system.js";
@@ -37,6 +37,7 @@ const REPLICATION_FILES = [
   "members.json",
   "modified-at",
   "restored-from.json",
+  ...Object.values(PENDING_RESTORE),
   "incoming",
   "installing.json",
   "salvage",

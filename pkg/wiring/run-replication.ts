@@ -5,6 +5,7 @@ import type { StateMachine } from "../replication/ports/index.js";
 import { eventLoopDelay, prometheusMetrics } from "../runtime/node/index.js";
 import { type AcknowledgedCalls, isChannelMessage } from "./application-state-machine.js";
 import { forwardingLogger } from "./forwarding-logger.js";
+import { MetricBatcher, observedMetrics } from "./forwarding-metrics.js";
 import { nodeSystem } from "./node-system.js";
 import { openHost } from "./open-host.js";
 import type { FromWorker, ReplicationSetup } from "./worker-messages.js";
@@ -22,6 +23,10 @@ export async function runReplication(
   const send = (message: FromWorker) => port.postMessage(message);
   const logger = forwardingLogger(send, { component: "replication" });
   const metrics = prometheusMetrics();
+  const system = nodeSystem();
+  const batcher = new MetricBatcher(system.timers, (updates) =>
+    send({ kind: "metric_updates", updates }),
+  );
   const loopDelay = eventLoopDelay();
   // The port may already be delivering state machine replies, so requests that arrive while the
   // node is being opened must be queued here.
@@ -33,14 +38,17 @@ export async function runReplication(
       setup,
       stateMachine,
       logger,
-      metrics,
-      system: nodeSystem(),
+      metrics: setup.forwardsMetrics
+        ? observedMetrics(metrics, (update) => batcher.add(update))
+        : metrics,
+      system,
       limits,
       readMetrics: async () => ({
         registry: (await metrics.json()) as unknown as JsonValue,
         loopDelay: loopDelay.read() as unknown as JsonValue,
       }),
       deliver: (message) => {
+        if (message.kind === "stopped") batcher.flush();
         const left = acknowledged === undefined ? message : acknowledged.withoutDuplicates(message);
         if (left !== undefined) send(left);
       },

@@ -9,10 +9,11 @@ import { readLog } from "../wal/index.js";
 import { databaseFile, walDirectory } from "./data-layout.js";
 import { IDENTITY_FILE, readIdentity, type StateKind } from "./node-identity.js";
 
-const NAMES: Readonly<Record<StateKind, string>> = {
+export const STATE_NAMES: Readonly<Record<StateKind, string>> = {
   graph: "a graph",
   defined: "a state machine of defineStateMachine",
   custom: "an application's own state machine",
+  sqlite: "a database of openSqlite",
 };
 
 const COMMANDS_SAMPLED = 100;
@@ -29,7 +30,7 @@ export function checkStateKind(config: Config, wanted: StateKind, fileSystem: Fi
   if (found === wanted || isWrappedGraph(config, wanted, found, fileSystem)) return;
   throw new ReplicationError(
     "INVALID",
-    `${config.dataDir} holds ${NAMES[found]}, not ${NAMES[wanted]}; its data is unchanged`,
+    `${config.dataDir} holds ${STATE_NAMES[found]}, not ${STATE_NAMES[wanted]}; its data is unchanged`,
     { field: "NORNICDB_DATA_DIR", hint: "choose another directory" },
   );
 }

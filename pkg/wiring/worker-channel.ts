@@ -7,6 +7,7 @@ import type {
 } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../runtime/index.js";
+import { type Metrics, noMetrics } from "../runtime/metrics.js";
 import {
   startThread,
   THREAD_LIMITS,
@@ -15,6 +16,7 @@ import {
 } from "../runtime/node/index.js";
 import { optionalMembersOf, type WriterPortSource } from "../storage/index.js";
 import { isChannelMessage, serveApplicationStateMachine } from "./application-state-machine.js";
+import { type MetricUpdate, recorderOf } from "./forwarding-metrics.js";
 import type { NodeSetup } from "./modes/node-setup.js";
 import type { FromWorker, ReplicationWorkerData } from "./worker-messages.js";
 
@@ -29,6 +31,7 @@ export interface WorkerChannelDeps {
   readonly limits: ReplicationLimits;
   readonly stateMachine: StateMachine & Partial<WriterPortSource>;
   readonly logger: Logger;
+  readonly metrics?: Metrics | undefined;
   readonly timers: Timers;
 }
 
@@ -53,12 +56,14 @@ class WorkerChannel implements NodeChannel {
   readonly #logger: Logger;
   readonly #cancelStartTimeout: Cancel;
   readonly #stateMachine: StateMachine;
+  readonly #recordMetric: (update: MetricUpdate) => void;
   #closed = false;
   #hasStarted = false;
 
   constructor(deps: WorkerChannelDeps, deliver: (message: FromNode) => void) {
     this.#deliver = deliver;
     this.#logger = deps.logger;
+    this.#recordMetric = recorderOf(deps.metrics ?? noMetrics);
     this.#stateMachine = deps.stateMachine;
     const { setup, limits, stateMachine } = deps;
     const port = stateMachine.lodge?.({ setup, limits });
@@ -119,6 +124,10 @@ class WorkerChannel implements NodeChannel {
   }
 
   #onMessage(message: FromWorker): void {
+    if (message.kind === "metric_updates") {
+      for (const update of message.updates) this.#recordMetric(update);
+      return;
+    }
     this.#hasStarted = true;
     this.#cancelStartTimeout();
     if (message.kind === "log") {

@@ -2,6 +2,7 @@ import type { MessagePort } from "node:worker_threads";
 import type { FromNode, ReplicationLimits } from "../replication/index.js";
 import type { LogFields, LogLevel } from "../runtime/index.js";
 import type { OptionalMembers } from "../storage/index.js";
+import type { MetricUpdate } from "./forwarding-metrics.js";
 import type { NodeSetup } from "./modes/node-setup.js";
 
 /** The data needed to build a node in another thread. */
@@ -27,6 +28,7 @@ export interface ReplicationWorkerData extends ReplicationSetup {
  */
 export type FromWorker =
   | FromNode
+  | { readonly kind: "metric_updates"; readonly updates: readonly MetricUpdate[] }
   | {
       readonly kind: "log";
       readonly level: LogLevel;

@@ -176,9 +176,13 @@ export async function verify(client: Client, io: Io): Promise<CommandResult> {
   const at = `at index ${show(object(body.position).index)}`;
   const differing = Array.isArray(body.differing) ? body.differing.length : 0;
   const replicas = body.replicas === undefined ? "" : replicasText(object(body.replicas));
+  const intact =
+    body.shards === 0
+      ? "stored data: not checked; this state machine keeps no checksums of it\n"
+      : `equal ${at}: all stored data matches its checksums\n`;
   const text =
     differing === 0
-      ? `equal ${at}: all stored data matches its checksums\n`
+      ? intact
       : `different ${at}: ${differing} of ${show(body.shards)} shards of the stored data do not match their checksums\n` +
         "next: in a cluster or pair, nornicctl reseed ID copies the data of another node;\n" +
         "  on a standalone node, stop it, keep a copy of its data directory, and restore a snapshot\n";
@@ -213,7 +217,7 @@ async function verified(client: Client, io: Io): Promise<Json> {
     if (state?.running === true) {
       wasReading = true;
       const { read, of } = state;
-      io.progress(`${show(read)} of ${show(of)} nodes and edges read`);
+      io.progress(of === 0 ? "comparing" : `${show(read)} of ${show(of)} nodes and edges read`);
       if (!isOpen) await pause(POLL_INTERVAL_MS);
     } else if (!isOpen) {
       return state?.report === undefined ? request : object(state.report);

@@ -1,7 +1,7 @@
 import { type LogIndex, toLogIndex } from "../../base/index.js";
 import type { History, NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, BackupHealth, LogArchive } from "../../replication/index.js";
-import type { LogStore, StateMachine } from "../../replication/ports/index.js";
+import type { Digest, LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import { commandOf, digestHash, packEntries } from "../entry-codec.js";
 import { BACKUP_LIMITS } from "../limits.js";
@@ -25,6 +25,8 @@ export interface NodeArchiveDeps {
   readonly startedEmpty: boolean;
   /** @throws Error if the disk has no room for a temporary copy of the store */
   readonly checkSnapshotSpace: () => void;
+  /** Replaces the state machine's `digest`. A checkpoint for which it returns undefined has none. */
+  readonly digest?: (() => Promise<Digest | undefined>) | undefined;
   readonly startArchiver: (source: ArchiveSource) => RunningArchiver;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -143,8 +145,11 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   }
 
   async checkpoint(): ReturnType<ArchiveSource["checkpoint"]> {
-    const digest = await this.#open().stateMachine.digest();
-    return { ...digest.position, digest: digestHash(digest) };
+    const { stateMachine, digest: read = () => stateMachine.digest() } = this.#open();
+    const digest = await read();
+    // A write can be acknowledged before the node hears that it is applied.
+    const position = digest?.position ?? (await stateMachine.getWALPosition());
+    return { ...position, digest: digest && digestHash(digest) };
   }
 
   termsAt(indexes: readonly number[]): (number | null)[] {

@@ -46,8 +46,8 @@ export interface ArchiveSource {
   status(): Awaitable<SourceStatus>;
   /** The history of the whole log, with the timeline that this node writes even if it is empty. */
   history(): Awaitable<History>;
-  /** The applied position, and the `digestHash` at it. Only committed entries are applied. */
-  checkpoint(): Promise<Position & { readonly digest: string }>;
+  /** The applied position, and any `digestHash` at it. Only committed entries are applied. */
+  checkpoint(): Promise<Position & { readonly digest: string | undefined }>;
   /** The terms of entries; null for one that is not in the log or not applied. */
   termsAt(indexes: readonly number[]): Awaitable<readonly (number | null)[]>;
   /**

@@ -97,7 +97,11 @@ export class TimelineWriter {
   }
 
   /** @returns false if the next entry belongs to a later leader, which archives it itself */
-  async #archiveSegment(upTo: number, digest: string, timeMs: number): Promise<boolean> {
+  async #archiveSegment(
+    upTo: number,
+    digest: string | undefined,
+    timeMs: number,
+  ): Promise<boolean> {
     const { source, repository } = this.#deps;
     const parts: PackedRange[] = [];
     let last: Pick<Point, "index" | "term"> = this.archived;
@@ -115,7 +119,7 @@ export class TimelineWriter {
     }
     const first = this.archived.index + 1;
     const range = { first, index: last.index, term: last.term, timeMs, commands };
-    const metadata = last.index === upTo ? { digest } : {};
+    const metadata = last.index === upTo && digest !== undefined ? { digest } : {};
     const body = parts.map((part) => part.bytes);
     await repository.write(segmentName(this.name, range), { metadata, body });
     this.archived = range;

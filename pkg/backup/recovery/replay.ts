@@ -52,7 +52,7 @@ export async function replay(
 }
 
 /** An entry that raises the format level ends its batch, as it does in the WAL applier. */
-function* batchesOf(entries: readonly Entry[]): Generator<readonly Entry[]> {
+export function* batchesOf(entries: readonly Entry[]): Generator<readonly Entry[]> {
   let from = 0;
   for (const [at, { kind }] of entries.entries()) {
     if (kind !== "level" && at + 1 - from < BATCH_ENTRIES && at + 1 < entries.length) continue;

@@ -1,7 +1,7 @@
 /** Resolves what an operator asks for to a history and a position in it. */
 
+import { decodeEnvelope } from "../../replication/command-envelope.js";
 import type { Entry } from "../../replication/ports/index.js";
-import { decodeEnvelope } from "../../storage/index.js";
 import { type Catalog, type History, historyOf, survivingHistories } from "../catalog.js";
 import { commandOf } from "../entry-codec.js";
 import { BackupError } from "../errors.js";

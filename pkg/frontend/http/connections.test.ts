@@ -10,7 +10,8 @@ import { deferred } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../runtime/node/index.js";
 import type { Service } from "../../service/index.js";
-import { createHttpServer, type HttpServer, type HttpServerDeps } from "./server.js";
+import type { HttpServer } from "./listener.js";
+import { createHttpServer, type HttpServerDeps } from "./server.js";
 
 let server: HttpServer;
 let replicator: DirectReplicator;

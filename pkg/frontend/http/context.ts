@@ -1,6 +1,7 @@
 import type { Awaitable } from "../../base/index.js";
 import type { Logger, Random, Timers } from "../../runtime/index.js";
 import type { Service } from "../../service/index.js";
+import type { AdminService } from "../../service/service.js";
 import type { DumpOptions } from "../../transfer/database.js";
 import type { Registry } from "../../txn/index.js";
 import type { OriginGuard } from "../socket/index.js";
@@ -11,12 +12,8 @@ import type { HttpLimits } from "./limits.js";
 import type { PathTable } from "./path-table.js";
 
 /** Dependencies shared by all route handlers. */
-export interface HttpContext {
-  readonly service: Service;
-  /** The sessions of this node. Without it, the routes that list and stop them are not served. */
-  readonly registry?: Registry | undefined;
-  /** Streams an export of the whole store. Without it, `/export` is not served. */
-  readonly dump?: ((options: DumpOptions) => AsyncIterable<string>) | undefined;
+export interface AdminContext {
+  readonly service: AdminService;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -34,4 +31,13 @@ export interface HttpContext {
   readonly httpOf: (nodeId: string) => string | undefined;
   /** Like `httpOf`, but queries the node if its URL is not known yet. */
   readonly findHttp: (nodeId: string) => Awaitable<string | undefined>;
+}
+
+/** The context of the routes that serve the database. */
+export interface HttpContext extends AdminContext {
+  readonly service: Service;
+  /** The sessions of this node. Without it, the routes that list and stop them are not served. */
+  readonly registry?: Registry | undefined;
+  /** Streams an export of the whole store. Without it, `/export` is not served. */
+  readonly dump?: ((options: DumpOptions) => AsyncIterable<string>) | undefined;
 }

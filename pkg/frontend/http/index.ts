@@ -13,11 +13,10 @@
  */
 
 export { HTTP_LIMITS, type HttpLimits } from "./limits.js";
+export type { HttpServer, HttpTls } from "./listener.js";
 export { PROBLEMS } from "./problem.js";
 export { toCredentials } from "./route.js";
 export {
   createHttpServer,
-  type HttpServer,
   type HttpServerDeps,
-  type HttpTls,
 } from "./server.js";

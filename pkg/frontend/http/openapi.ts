@@ -1,20 +1,18 @@
 import swagger from "@fastify/swagger";
 import fastify from "fastify";
-import type { Queries } from "../../session/index.js";
-import type { HttpContext } from "./context.js";
+import type { AdminContext } from "./context.js";
 import { PathTable } from "./path-table.js";
-import { addRoutes, NO_SCHEMAS } from "./routes/register.js";
-import { SHARED_SCHEMAS } from "./schemas.js";
+import { type HttpApi, NO_SCHEMAS } from "./route.js";
 
 /**
  * Builds the OpenAPI document from a second Fastify instance that never listens. Loading the
  * generator on demand keeps it out of the server's startup time.
  */
-export async function describeApi(context: HttpContext, queries?: Queries): Promise<unknown> {
+export async function describeApi(context: AdminContext, api: HttpApi): Promise<unknown> {
   const app = fastify({ exposeHeadRoutes: false, schemaController: NO_SCHEMAS });
-  for (const schema of SHARED_SCHEMAS) app.addSchema(schema);
+  for (const schema of api.schemas) app.addSchema(schema);
   await app.register(swagger, OPENAPI);
-  addRoutes(app, { ...context, paths: new PathTable() }, queries);
+  api.addRoutes(app, { ...context, paths: new PathTable() });
   await app.ready();
   return app.swagger();
 }

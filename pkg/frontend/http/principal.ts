@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { type Principal, ReplicationError, type Service } from "../../service/index.js";
 
-type Context = { readonly service: Service };
+type Context = { readonly service: Pick<Service, "authenticator"> };
 type AdmittedRequest = FastifyRequest & { principal: Principal | null };
 
 /**

@@ -4,7 +4,7 @@ import {
   type Outcome,
   ReplicationError,
 } from "../../service/index.js";
-import { QueryError } from "../../session/index.js";
+import type { QueryError } from "../../session/index.js";
 
 /** The HTTP status and problem title of each error code. */
 export const PROBLEMS: Readonly<Record<ErrorCode, { status: number; title: string }>> = {
@@ -105,7 +105,7 @@ export function toProblem(
       : PROBLEMS[error.code];
   const { field, retryAfterMs, committed, leader, replayed } = error.details;
   const hint = error.details.hint ?? HINTS[error.code];
-  const position = error.cause instanceof QueryError ? error.cause.failure?.place : undefined;
+  const position = (error.cause as Partial<QueryError> | undefined)?.failure?.place;
   const http = leader && httpOf(leader.id);
   return {
     type: `urn:nornicdb:error:${error.code}`,

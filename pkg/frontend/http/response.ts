@@ -3,7 +3,7 @@ import { InvariantViolation, withCanonicalIntegers } from "../../base/index.js";
 import { type ReadResult, type Receipt, ReplicationError } from "../../service/index.js";
 import type { JsonFormat } from "../../values/index.js";
 import { ClientDisconnected } from "./connection-signals.js";
-import type { HttpContext } from "./context.js";
+import type { AdminContext } from "./context.js";
 import { dialectOf } from "./dialect.js";
 import { serializeResponse } from "./plain-data.js";
 import { HttpError, retryAfterSeconds, toProblem, toReplicationError } from "./problem.js";
@@ -36,7 +36,7 @@ export function sendJson(reply: FastifyReply, status: number, value: unknown): v
 }
 
 export function sendRead<T>(
-  context: HttpContext,
+  context: AdminContext,
   reply: FastifyReply,
   result: ReadResult<T>,
   {
@@ -63,7 +63,7 @@ export function receiptText(receipt: Receipt): string {
  * @param wrote - whether the request may have written; decides the outcome of an unexpected error
  */
 export function sendProblem(
-  context: HttpContext,
+  context: AdminContext,
   request: FastifyRequest,
   reply: FastifyReply,
   thrown: unknown,
@@ -107,7 +107,7 @@ export function sendProblem(
  * node forwards that write to the leader itself.
  */
 export async function redirectFromFollower(
-  context: HttpContext,
+  context: AdminContext,
   request: FastifyRequest,
   reply: FastifyReply,
 ): Promise<boolean> {
@@ -133,7 +133,7 @@ function redirect(request: FastifyRequest, reply: FastifyReply, http: string): v
 
 /** For `?redirect=true`: turns a `NOT_LEADER` error into a redirect to the leader. */
 export async function redirectToLeader(
-  context: HttpContext,
+  context: AdminContext,
   request: FastifyRequest,
   reply: FastifyReply,
   error: unknown,

@@ -1,5 +1,11 @@
 import type { IncomingMessage } from "node:http";
-import type { FastifyInstance, FastifyReply, FastifyRequest, FastifySchema } from "fastify";
+import type {
+  FastifyInstance,
+  FastifyReply,
+  FastifyRequest,
+  FastifySchema,
+  FastifyServerOptions,
+} from "fastify";
 import { type Awaitable, andThen } from "../../base/index.js";
 import {
   type Credentials,
@@ -7,7 +13,7 @@ import {
   ReplicationError,
   type Role,
 } from "../../service/index.js";
-import type { HttpContext } from "./context.js";
+import type { AdminContext } from "./context.js";
 import { type Dialect, setDialect } from "./dialect.js";
 import { orRevocation, revocationOf, setPrincipal } from "./principal.js";
 import { checkEncoding, checkQuery, type Query } from "./query-string.js";
@@ -49,12 +55,34 @@ export interface Route {
   readonly handle: (call: RouteCall) => void | Promise<void>;
 }
 
+/** The routes that a listener serves. */
+export interface HttpApi {
+  addRoutes(app: FastifyInstance, context: AdminContext): void;
+  /** The schemas that the routes refer to by name. */
+  readonly schemas: readonly Schema[];
+  /** Further media types of JSON request bodies. */
+  readonly jsonTypes?: readonly RegExp[];
+  /** Further fields of the discovery document. */
+  discovery?(request: FastifyRequest): object;
+}
+
+/**
+ * No-op schema compilers, which keep Fastify from loading its default ones. Requests are validated
+ * by the service layer instead.
+ */
+export const NO_SCHEMAS = {
+  compilersFactory: {
+    buildValidator: () => () => () => true,
+    buildSerializer: () => () => JSON.stringify,
+  },
+} as unknown as NonNullable<FastifyServerOptions["schemaController"]>;
+
 const NO_QUERY: Query = {};
 const NO_CREDENTIALS: Credentials = { kind: "none" };
 const COMMON_PROBLEMS = [400, 429, 503];
 const BODY_PROBLEMS = [413, 415];
 
-export function addRoute(app: FastifyInstance, context: HttpContext, route: Route): void {
+export function addRoute(app: FastifyInstance, context: AdminContext, route: Route): void {
   const known = Object.keys(route.query ?? {}).map((name) =>
     name.endsWith(".KEY") ? name.slice(0, -"KEY".length) : name,
   );
@@ -106,7 +134,7 @@ export function addRoute(app: FastifyInstance, context: HttpContext, route: Rout
 
 /** @returns a promise only while a password is being verified */
 function admit(
-  context: HttpContext,
+  context: AdminContext,
   { role, admitsStoredUsers }: Route,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -129,14 +157,17 @@ function admit(
 }
 
 /** @throws ReplicationError `UNAUTHENTICATED` or `OVERLOADED`, also as a rejection */
-export function authenticate(context: HttpContext, request: IncomingMessage): Awaitable<Principal> {
+export function authenticate(
+  context: AdminContext,
+  request: IncomingMessage,
+): Awaitable<Principal> {
   const { authenticator } = context.service;
   if (!authenticator.readsCredentials) return authenticator.authenticate(NO_CREDENTIALS, "");
   const credentials = toCredentials(request.headers.authorization, authenticator.required);
   return authenticator.authenticate(credentials, context.addressOf(request));
 }
 
-function admitBody(context: HttpContext, request: FastifyRequest, reply: FastifyReply): void {
+function admitBody(context: AdminContext, request: FastifyRequest, reply: FastifyReply): void {
   const { limits } = context;
   const { headers } = request.raw;
   if (headers["transfer-encoding"] !== undefined) {
@@ -154,7 +185,7 @@ function admitBody(context: HttpContext, request: FastifyRequest, reply: Fastify
  * admission control counts the size of the command built from the body.
  */
 function reserveBody(
-  { service: { admission } }: HttpContext,
+  { service: { admission } }: AdminContext,
   request: FastifyRequest,
   reply: FastifyReply,
   bytes: number,

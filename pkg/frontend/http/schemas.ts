@@ -1,21 +1,10 @@
-import {
-  DEFINITION_TYPES,
-  DURABILITIES,
-  INDEX_TYPES,
-  OPERATION_FIELDS,
-} from "../../service/index.js";
+import { DURABILITIES } from "../../service/index.js";
 
 /** A JSON Schema, used only for the OpenAPI document. The service validates requests. */
 export type Schema = Readonly<Record<string, unknown>>;
 
-const string = { type: "string" };
-const nonNegativeInteger = { type: "integer", minimum: 0 };
-const properties = {
-  type: "object",
-  description: "A map from property names to any JSON values.",
-  additionalProperties: true,
-};
-const labels = { type: "array", items: string };
+export const string = { type: "string" };
+export const nonNegativeInteger = { type: "integer", minimum: 0 };
 
 export const object = (fields: Schema, required: readonly string[] = []): Schema => ({
   type: "object",
@@ -27,141 +16,32 @@ export const listOf = (items: Schema): Schema => ({ type: "array", items });
 export const ANY: Schema = { type: "object", additionalProperties: true };
 export const PROBLEM_REF = ref("Problem");
 
-const precondition = {
-  oneOf: [
-    object({ version: nonNegativeInteger }, ["version"]),
-    object({ exists: { type: "boolean" } }),
-  ],
-};
-const value = { type: "integer", description: "The property's value after an increment." };
-const edge = { from: string, to: string, type: string, properties };
-
-type Op = keyof typeof OPERATION_FIELDS;
-/** The default schema of each operation field. `OWN_FIELDS` has overrides for single operations. */
-const FIELDS: Schema = {
-  ...edge,
-  id: string,
-  labels,
-  if: precondition,
-  detach: { type: "boolean" },
-  property: string,
-  by: { type: "integer" },
-  label: string,
-  name: string,
-};
-const OWN_FIELDS: { readonly [op in Op]?: Schema } = {
-  create_schema: {
-    type: { enum: DEFINITION_TYPES },
-    properties: labels,
-    entity: { enum: ["relationship"] },
-    indexType: { enum: INDEX_TYPES },
-    propertyType: string,
-    otherLabels: labels,
-    indexConfig: { type: "object" },
-  },
-};
-/**
- * Operations that only queries emit, to detect write conflicts or to cache a result for retries.
- * They are omitted from the API description.
- */
-const INTERNAL_OPERATIONS: readonly string[] = [
-  "touch_node",
-  "touch_edge",
-  "check",
-  "note",
-] satisfies Op[];
-
-/**
- * Returns the JSON Schema of an operation.
- * @param without - fields to omit because they come from the path or a header
- */
-function schemaOf(op: Op, own: Schema, without: readonly string[] = []): Schema {
-  const { needs, may } = OPERATION_FIELDS[op];
-  const schemas = [...needs, ...may]
-    .filter((name) => !without.includes(name))
-    .map((name) => [name, OWN_FIELDS[op]?.[name] ?? FIELDS[name]] as const);
-  const required = [...Object.keys(own), ...needs].filter((name) => !without.includes(name));
-  return object({ ...own, ...Object.fromEntries(schemas) }, required);
-}
-
-const operationSchemas = (Object.keys(OPERATION_FIELDS) as Op[])
-  .filter((op) => !INTERNAL_OPERATIONS.includes(op))
-  .map((op) => schemaOf(op, { op: { const: op } }));
-
-/**
- * The body of a single-entity route, which takes the id from the path and the precondition from a
- * header.
- */
-const bodyOf = (op: Op) => schemaOf(op, {}, ["id", "if"]);
-
-/** Schemas shared by several routes, listed under `components/schemas`. */
-export const SHARED_SCHEMAS: readonly Schema[] = [
-  { $id: "NodeBody", ...bodyOf("put_node") },
-  { $id: "Node", ...object({ id: string, labels, properties, version: nonNegativeInteger }) },
-  { $id: "EdgeBody", ...bodyOf("put_edge") },
-  { $id: "EdgePatch", ...bodyOf("patch_edge") },
-  { $id: "Edge", ...object({ id: string, ...edge, version: nonNegativeInteger }) },
-  { $id: "Increment", ...bodyOf("increment_node") },
-  { $id: "Operation", oneOf: operationSchemas },
-  {
-    $id: "Receipt",
-    ...object({
-      index: nonNegativeInteger,
-      term: nonNegativeInteger,
-      durability: { enum: DURABILITIES },
-      replayed: {
-        type: "boolean",
-        description: "True if this is the cached result of an earlier request with the same id.",
+export const PROBLEM_SCHEMA: Schema = {
+  $id: "Problem",
+  ...object(
+    {
+      type: string,
+      title: string,
+      status: nonNegativeInteger,
+      detail: string,
+      code: {
+        ...string,
+        description: "Stable error code; docs/reference/errors.md lists them all.",
       },
-    }),
-  },
-  {
-    $id: "OperationResult",
-    ...object({
-      op: string,
-      id: string,
-      outcome: { enum: ["created", "updated", "deleted", "unchanged"] },
-      version: nonNegativeInteger,
-      value,
-    }),
-  },
-  {
-    $id: "Written",
-    ...object({
-      id: string,
-      outcome: { enum: ["created", "updated", "deleted", "unchanged"] },
-      version: { ...nonNegativeInteger, description: "0 after a deletion" },
-      value,
-      receipt: ref("Receipt"),
-    }),
-  },
-  {
-    $id: "Problem",
-    ...object(
-      {
-        type: string,
-        title: string,
-        status: nonNegativeInteger,
-        detail: string,
-        code: {
-          ...string,
-          description: "Stable error code; docs/reference/errors.md lists them all.",
-        },
-        outcome: { enum: ["not_applied", "unknown", "applied", "partial"] },
-        field: string,
-        hint: string,
-        position: object({
-          offset: nonNegativeInteger,
-          line: nonNegativeInteger,
-          column: nonNegativeInteger,
-        }),
-        retryAfterMs: nonNegativeInteger,
-        leader: object({ id: string, http: string }),
-      },
-      ["type", "title", "status", "detail", "code", "outcome"],
-    ),
-  },
-];
+      outcome: { enum: ["not_applied", "unknown", "applied", "partial"] },
+      field: string,
+      hint: string,
+      position: object({
+        offset: nonNegativeInteger,
+        line: nonNegativeInteger,
+        column: nonNegativeInteger,
+      }),
+      retryAfterMs: nonNegativeInteger,
+      leader: object({ id: string, http: string }),
+    },
+    ["type", "title", "status", "detail", "code", "outcome"],
+  ),
+};
 
 export const TYPES_QUERY: Readonly<Record<string, Schema>> = {
   types: {

@@ -7,7 +7,8 @@ import { createTestService, type DirectReplicator } from "../../../test/support/
 import { silentLogger } from "../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../runtime/node/index.js";
 import { parsePasswordPolicy, ReplicationError, type Service } from "../../service/index.js";
-import { createHttpServer, type HttpServer, type HttpServerDeps } from "./server.js";
+import type { HttpServer } from "./listener.js";
+import { createHttpServer, type HttpServerDeps } from "./server.js";
 
 let server: HttpServer;
 let service: Service;

@@ -1,4 +1,5 @@
 import type { Position } from "../../base/index.js";
+import { invariant } from "../../base/index.js";
 import type { AdminAction, AdminArgs } from "../admin/commands.js";
 import { sendAdminCommand } from "../admin/send.js";
 import type { SnapshotReader, StateMachine } from "../ports/index.js";
@@ -7,6 +8,8 @@ import { type ClientDeps, ReplicatorClient } from "./replicator-client.js";
 
 export interface ReplicatorDeps extends Omit<ClientDeps, "mode"> {
   readonly stateMachine: Pick<StateMachine, "snapshot">;
+  readonly writeSnapshot?: ((reader: SnapshotReader, path: string) => Promise<void>) | undefined;
+  readonly adminUrl?: (() => string | null) | undefined;
 }
 
 export interface OperationOptions {
@@ -57,12 +60,12 @@ export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
    * The replication mode, as a property so that TypeScript can narrow a union of replicator types.
    */
   readonly kind: M;
-  readonly #stateMachine: ReplicatorDeps["stateMachine"];
+  readonly #deps: ReplicatorDeps;
 
   protected constructor(kind: M, deps: ReplicatorDeps) {
     super({ ...deps, mode: kind });
     this.kind = kind;
-    this.#stateMachine = deps.stateMachine;
+    this.#deps = deps;
   }
 
   /**
@@ -71,7 +74,21 @@ export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
    */
   async snapshot({ level = "LEADER", timeoutMs }: SnapshotOptions = {}): Promise<SnapshotReader> {
     await this.read(level, { timeoutMs });
-    return this.#stateMachine.snapshot();
+    return this.#deps.stateMachine.snapshot();
+  }
+
+  /** Atomically writes a snapshot to a file that `nornicctl snapshot restore` accepts. */
+  async saveSnapshot(path: string, options?: SnapshotOptions): Promise<Position> {
+    const { writeSnapshot } = this.#deps;
+    invariant(writeSnapshot !== undefined, "the replicator must come from createReplicator");
+    const reader = await this.snapshot(options);
+    await writeSnapshot(reader, path).finally(() => reader.close());
+    return reader.position;
+  }
+
+  /** The URL of the admin listener; null unless `admin.addr` is set and the node has started. */
+  adminUrl(): string | null {
+    return this.#deps.adminUrl?.() ?? null;
   }
 
   /** Makes this node's state durable and drops the log segments that are no longer needed. */

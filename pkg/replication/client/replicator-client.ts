@@ -46,6 +46,8 @@ export interface ClientDeps {
   readonly timers: Timers;
   readonly createRequestId: () => RequestId;
   readonly limits: ReplicationLimits;
+  /** Records the metrics of a write, and returns its outcome. */
+  readonly observeWrite?: ((write: Promise<Receipt>) => Promise<Receipt> | undefined) | undefined;
   /**
    * Default for how many log entries this node may lag the leader and still serve a read at
    * consistency level `ONE`. Unlimited if null or undefined.
@@ -165,6 +167,11 @@ export class ReplicatorClient implements Replicator {
   apply(command: Command, options: WriteOptions = {}): Promise<Receipt> {
     if (this.#phase === "starting")
       return this.#onceStarted(options, (o) => this.apply(command, o));
+    const write = this.#write(command, options);
+    return this.#deps.observeWrite?.(write) ?? write;
+  }
+
+  #write(command: Command, options: WriteOptions): Promise<Receipt> {
     const { durability } = options;
     const refusal =
       this.#refusal() ?? (durability && durabilityRefusal(this.#deps.mode, durability));

@@ -28,7 +28,9 @@ const SCAN_INTERVAL_MS = 1_000;
 
 export interface SetAsideDeps {
   readonly directories: NodeDirectories;
-  readonly origin: { readonly clusterId: string; readonly nodeId: string };
+  readonly origin: { readonly clusterId: string; readonly nodeId: string } & {
+    readonly storage?: string | undefined;
+  };
   readonly stateMachine: StateMachine;
   /** The SQLite file of the built-in store, which is copied if it is too corrupt for a snapshot. */
   readonly storeFile?: string | undefined;

@@ -5,8 +5,8 @@ import type { OriginPolicy } from "../../frontend/socket/index.js";
  * Builds the policy for allowed `Origin` and `Host` headers. It is shared by HTTP, Bolt over
  * WebSocket and the witness (the lease server for primary/standby failover).
  */
-export function originPolicyOf({ http, bolt, cluster }: Config): OriginPolicy {
-  const advertised = [http.advertise, bolt.advertise, cluster.advertise];
+export function originPolicyOf({ http, admin, bolt, cluster }: Config): OriginPolicy {
+  const advertised = [http.advertise, admin?.advertise, bolt.advertise, cluster.advertise];
   return {
     corsOrigins: http.corsOrigins,
     allowedHosts: http.allowedHosts,

@@ -36,11 +36,15 @@ export const modificationFile = ({
 export function toBackupSetup(config: Config, identity: StoredIdentity): BackupSetup | undefined {
   const { url, intervalMs, snapshotIntervalMs, retentionMs, snapshotsMin } = config.backup;
   if (url === null) return undefined;
-  const { nodeId, clusterId } = identity;
+  const { nodeId, clusterId, state = "graph" } = identity;
   return {
     ...toBackupAccess(config, backupUrlOf(config, url)),
     schedule: { intervalMs, snapshotIntervalMs, retentionMs, snapshotsMin },
-    origin: { clusterId, nodeId, model: config.mode === "multi_region" ? "region" : "graph" },
+    origin: {
+      clusterId,
+      nodeId,
+      model: state === "graph" && config.mode === "multi_region" ? "region" : state,
+    },
     logBytesMax: config.backup.logBytesMax,
     hasThread: config.cluster.threads === "worker",
   };

@@ -11,12 +11,13 @@ import type { NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, LogArchive } from "../../replication/index.js";
 import type { LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { Logger } from "../../runtime/index.js";
-import { databaseFile } from "../data-layout.js";
+import { databaseFile, STATE_DIRECTORIES } from "../data-layout.js";
 import type { NodeSetup } from "../modes/node-setup.js";
 import type { NodeSystem } from "../node-system.js";
 import { readRestoredFrom } from "../restore/restored-from.js";
 import { type ArchiverSetup, ArchiverThread } from "./archiver-thread.js";
 import { type BackupSetup, modificationFile } from "./backup-setup.js";
+import { throttledDigest } from "./throttled-digest.js";
 
 interface ArchiveDeps {
   readonly setup: NodeSetup;
@@ -32,6 +33,7 @@ export async function prepareArchive(
   log: LogStore,
 ): Promise<(host: ArchiveHost) => LogArchive> {
   const { setup, stateMachine, system, logger } = deps;
+  const { state = "graph" } = setup.identity;
   const backup = setup.backup as BackupSetup;
   const file = modificationFile({ replicationDir: setup.directory });
   const modifiedAt = existsSync(file) ? Number(readFileSync(file, "utf8")) : -1;
@@ -42,7 +44,10 @@ export async function prepareArchive(
     : await inThisThread(deps, archiverSetup);
   const isNew = log.last.index === 0 && stateMachine.lost === undefined;
   const digest = isNew ? await stateMachine.digest() : undefined;
-  const startedEmpty = digest?.position.index === 0 && digest.shards.every((sum) => sum === 0);
+  // A graph or a custom state machine may have been filled without log entries.
+  const startedEmpty =
+    digest?.position.index === 0 &&
+    (state in STATE_DIRECTORIES || digest.shards.every((sum) => sum === 0));
   return (host) =>
     new NodeArchive({
       ...system,
@@ -55,6 +60,7 @@ export async function prepareArchive(
       logBytesMax: backup.logBytesMax,
       startedEmpty,
       checkSnapshotSpace: () => checkSnapshotSpace(deps, backup),
+      digest: state === "graph" ? undefined : throttledDigest(stateMachine, system),
       startArchiver,
     });
 }

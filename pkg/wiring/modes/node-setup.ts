@@ -55,6 +55,8 @@ export interface NodeSetup {
   readonly backup?: BackupSetup | undefined;
   /** True if no command is one of the built-in store, so that its rules need not be loaded. */
   readonly hasOwnCommands?: boolean | undefined;
+  /** The application has a metrics registry in another thread. */
+  readonly forwardsMetrics?: boolean | undefined;
 }
 
 /**

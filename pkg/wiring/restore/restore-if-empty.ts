@@ -12,7 +12,10 @@ import {
   replay,
 } from "../../backup/index.js";
 import type { Config } from "../../config/index.js";
+import { HISTORY_FILE } from "../../replication/history/index.js";
 import { ReplicationError } from "../../replication/index.js";
+import type { StateMachine } from "../../replication/ports/index.js";
+import { writeChunks } from "../../replication/snapshot/snapshot-file.js";
 import type { FileSystem, Logger } from "../../runtime/index.js";
 import {
   nodeFileSystem,
@@ -21,10 +24,13 @@ import {
   systemTimers,
 } from "../../runtime/node/index.js";
 import { backupUrlOf, toBackupAccess } from "../backup/backup-setup.js";
-import { databaseFile, walDirectory } from "../data-layout.js";
+import { databaseFile, PENDING_RESTORE, walDirectory } from "../data-layout.js";
+import type { ApplicationKind, StateKind } from "../node-identity.js";
 import { REJOINING } from "../rejoin.js";
+import { STATE_NAMES } from "../state-kind.js";
 import { RestoreTarget } from "./restore-target.js";
-import { type RestoreSource, stageNode } from "./stage-node.js";
+import { RESTORED_FROM_FILE } from "./restored-from.js";
+import { backupContent, stageApplication } from "./stage-application.js";
 
 const SETTING = "NORNICDB_BACKUP_RESTORE_IF_EMPTY";
 /** Distinguishes an interrupted restore at start, which is repeated, from an operator's. */
@@ -49,12 +55,13 @@ export async function restoreIfEmpty(
   if (target.isInterrupted() ? existsSync(intent) : isEmpty) {
     await withBackup(config, async (repository) => {
       const { url } = repository.store;
-      const source = await latestState(repository, config.cluster.clusterId);
-      if (source === undefined) {
-        const text = `The backup at ${url} has no data; starting a new database`;
-        return logger.log("warn", "backup_empty", text, { url });
-      }
-      logger.log("info", "backup_restoring", `The node is empty; restoring ${url}`, { url });
+      const found = await latestState(repository, config, "graph", logger);
+      if (found === undefined) return;
+      const source = {
+        ...found,
+        load: (storage: StateMachine) => replay(found.plan, repository, storage),
+      };
+      const { stageNode } = await import("./stage-node.js");
       await target.clearStage();
       const wanted = config.nodeId ?? target.nodeId() ?? null;
       const options = { source, stage: target.stage, wanted, joins: false, bootstrap: undefined };
@@ -74,6 +81,47 @@ export async function restoreIfEmpty(
     });
   }
   if (!target.isInterrupted()) rmSync(intent, { force: true });
+}
+
+/** Like `restoreIfEmpty`, for a state machine that is already open: stages a restore in place. */
+export async function stageRestoreIfEmpty(
+  config: Config,
+  application: ApplicationKind,
+  stateMachine: StateMachine,
+  logger: Logger,
+): Promise<void> {
+  const fileSystem = nodeFileSystem();
+  const replicationDir = config.cluster.dataDir;
+  const stage = { dataDir: config.dataDir, replicationDir };
+  const intent = join(replicationDir, PENDING_RESTORE.downloading);
+  if (existsSync(intent)) {
+    for (const name of [
+      "wal",
+      HISTORY_FILE,
+      RESTORED_FROM_FILE,
+      PENDING_RESTORE.log,
+      PENDING_RESTORE.snapshot,
+    ])
+      rmSync(join(replicationDir, name), { recursive: true, force: true });
+  }
+  if ([walDirectory(stage), join(replicationDir, REJOINING)].some(existsSync)) return;
+  if ((await stateMachine.getWALPosition()).index > 0) return;
+  await fileSystem.makeDirectory(replicationDir);
+  await withBackup(config, async (repository) => {
+    const found = await latestState(repository, config, application, logger);
+    if (found === undefined) return;
+    const source = { ...found, application, ...(await backupContent(found.plan, repository)) };
+    await writeChunks(fileSystem, intent, []);
+    await stageApplication({
+      source,
+      stage,
+      wanted: config.nodeId,
+      joins: false,
+      bootstrap: undefined,
+    });
+  });
+  rmSync(intent, { force: true });
+  await fileSystem.syncDirectory(replicationDir);
 }
 
 async function withBackup(
@@ -104,14 +152,21 @@ async function withBackup(
 /** @returns undefined if nothing was ever written to the backup */
 async function latestState(
   repository: Repository,
-  wantedCluster: string,
-): Promise<RestoreSource | undefined> {
+  { cluster: { clusterId: wantedCluster } }: Config,
+  kind: StateKind,
+  logger: Logger,
+) {
+  const { url } = repository.store;
   const catalog = await repository.catalog();
   const { histories, nested } = catalog;
   const isBlank = histories.every(
     (one) => isUnused(one) && one.end.index === (one.segments.at(-1)?.index ?? 0),
   );
-  if (isBlank && nested.length === 0) return undefined;
+  if (isBlank && nested.length === 0) {
+    const text = `The backup at ${url} has no data; starting a new database`;
+    logger.log("warn", "backup_empty", text, { url });
+    return undefined;
+  }
   const history = chooseHistory(catalog, repository.store.url, {});
   const plan = planRecovery(history, history.end.index);
   const { clusterId, model } = await originOf(plan, repository);
@@ -119,10 +174,15 @@ async function latestState(
     const hint = "restore it in mode multi_region with nornicctl restore";
     throw new BackupError("BACKUP_TARGET", "it is the backup of a region", hint);
   }
+  if (model !== kind) {
+    const message = `it holds ${STATE_NAMES[model]}, not ${STATE_NAMES[kind]}`;
+    throw new BackupError("BACKUP_TARGET", message, "set another NORNICDB_BACKUP_URL");
+  }
   if (clusterId !== wantedCluster) {
     const hint = `set NORNICDB_CLUSTER_RAFT_CLUSTER_ID=${clusterId}, or another NORNICDB_BACKUP_URL`;
     const message = `it belongs to cluster ${clusterId}, not ${wantedCluster}`;
     throw new BackupError("BACKUP_TARGET", message, hint);
   }
-  return { clusterId, history: history.log, load: (storage) => replay(plan, repository, storage) };
+  logger.log("info", "backup_restoring", `The node is empty; restoring ${url}`, { url });
+  return { clusterId, history: history.log, plan };
 }

@@ -12,7 +12,14 @@ import { type NodeId, parseNodeId } from "../../base/index.js";
 import { HISTORY_FILE } from "../../replication/history/index.js";
 import type { FileLock, FileSystem } from "../../runtime/index.js";
 import { modificationFile } from "../backup/backup-setup.js";
-import { type DataDirectories, databaseFile, walDirectory } from "../data-layout.js";
+import {
+  type DataDirectories,
+  databaseFile,
+  PENDING_RESTORE,
+  STATE_DIRECTORIES,
+  walDirectory,
+} from "../data-layout.js";
+import type { ApplicationKind } from "../node-identity.js";
 import { clearRejoin } from "../rejoin.js";
 import { RESTORED_FROM_FILE } from "./restored-from.js";
 
@@ -22,7 +29,7 @@ const IDENTITY = "node.json";
  * It is stored on disk, so the text must not change.
  */
 const RESTORE_MARKER = "a restore is under way";
-const HISTORY_FILES = [HISTORY_FILE, RESTORED_FROM_FILE];
+const OPTIONAL_FILES = [HISTORY_FILE, RESTORED_FROM_FILE, ...Object.values(PENDING_RESTORE)];
 const STAGE = "restoring.tmp";
 
 /** One directory of the node and the entries in it that a restore replaces. */
@@ -44,16 +51,20 @@ export class RestoreTarget {
   readonly #directories: readonly [TargetDirectory, TargetDirectory];
   readonly #identity: string;
 
-  constructor(directories: DataDirectories, fileSystem: FileSystem) {
+  /** @param application - the kind of state to be restored, unless it is a graph */
+  constructor(directories: DataDirectories, fileSystem: FileSystem, application?: ApplicationKind) {
     const { dataDir, replicationDir } = directories;
     this.#paths = directories;
     this.#fileSystem = fileSystem;
     this.#identity = join(replicationDir, IDENTITY);
+    // Beside a graph, a directory named `snapshots` is the operator's own.
+    const kinds = new Set([application, this.#readIdentity().state]);
+    const stateNames = [...kinds].flatMap((kind) => STATE_DIRECTORIES[String(kind)] ?? []);
     this.#directories = [
-      { directory: dataDir, names: ["graph.db", "graph.db-wal", "graph.db-shm"] },
+      { directory: dataDir, names: ["graph.db", "graph.db-wal", "graph.db-shm", ...stateNames] },
       {
         directory: replicationDir,
-        names: ["wal", "members.json", ...HISTORY_FILES, basename(modificationFile(directories))],
+        names: ["wal", "members.json", ...OPTIONAL_FILES, basename(modificationFile(directories))],
       },
     ];
   }
@@ -161,9 +172,10 @@ export class RestoreTarget {
       await fileSystem.syncDirectory(directory);
     }
     const { stage } = this;
-    fileSystem.rename(databaseFile(stage), databaseFile(this.#paths));
+    if (fileSystem.exists(databaseFile(stage)))
+      fileSystem.rename(databaseFile(stage), databaseFile(this.#paths));
     fileSystem.rename(walDirectory(stage), walDirectory(this.#paths));
-    for (const name of HISTORY_FILES) {
+    for (const name of OPTIONAL_FILES) {
       const staged = join(stage.replicationDir, name);
       if (fileSystem.exists(staged))
         fileSystem.rename(staged, join(this.#paths.replicationDir, name));

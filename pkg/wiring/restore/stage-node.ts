@@ -1,18 +1,19 @@
-import { type NodeId, type Position, termOfNewHistory, toLogIndex } from "../../base/index.js";
-import { type History, historyUpTo, writeStoredHistory } from "../../replication/history/index.js";
-import { forceSingleVoter } from "../../replication/raft/index.js";
-import { noMetrics, silentLogger } from "../../runtime/index.js";
+import type { Position } from "../../base/index.js";
+import type { History } from "../../replication/history/index.js";
 import {
   openRegionStorage,
   openSqliteStorage,
   renameCluster,
   type SqliteStorage,
 } from "../../storage/index.js";
-import { openSegmentedLog } from "../../wal/index.js";
-import { type DataDirectories, databaseFile, walDirectory } from "../data-layout.js";
-import { loadOrCreateIdentity } from "../node-identity.js";
-import { type NodeSystem, nodeSystem } from "../node-system.js";
-import { writeRestoredFrom } from "./restored-from.js";
+import { databaseFile } from "../data-layout.js";
+import { nodeSystem } from "../node-system.js";
+import {
+  type ReplicationOptions,
+  type StagedNode,
+  type StageSystem,
+  stageReplication,
+} from "./stage-replication.js";
 
 type Model = "graph" | "region";
 type OpenStorage = (path: string, clusterId: string) => Promise<SqliteStorage>;
@@ -35,36 +36,9 @@ export interface RestoreSource {
   load(storage: SqliteStorage): Promise<Position>;
 }
 
-/** The bootstrap parameters of `--new-cluster`. */
-export interface NewCluster {
-  readonly name: string;
-  /** The advertised address of the new cluster's only voter; null unless the mode is `raft`. */
-  readonly address: string | null;
-}
-
-export interface StageOptions {
+export interface StageOptions extends ReplicationOptions {
   readonly source: RestoreSource;
-  readonly stage: DataDirectories;
-  /** The node id; null generates one. */
-  readonly wanted: string | null;
-  /**
-   * True if the restored node will join a running cluster, in which case the snapshot only shortens
-   * its catch-up.
-   */
-  readonly joins: boolean;
-  readonly bootstrap: NewCluster | undefined;
 }
-
-export interface StagedNode {
-  readonly nodeId: NodeId;
-  readonly position: Position;
-}
-
-interface ReplicationOptions extends Omit<StageOptions, "source"> {
-  readonly source: Pick<RestoreSource, "clusterId" | "history">;
-}
-
-type StageSystem = Pick<NodeSystem, "fileSystem" | "clock" | "random">;
 
 /** Builds the directories of a restored node in a staging location. */
 export async function stageNode(
@@ -87,62 +61,4 @@ export async function stageNode(
   if (clusterId !== source.clusterId) await renameCluster(databaseFile(stage), clusterId);
   await fileSystem.syncDirectory(stage.dataDir);
   return stageReplication(options, position, system);
-}
-
-/** Builds the replication directory for a store that has been restored to `position`. */
-export async function stageReplication(
-  options: ReplicationOptions,
-  position: Position,
-  system: StageSystem,
-): Promise<StagedNode> {
-  const { source, stage, wanted, joins, bootstrap } = options;
-  const { fileSystem, clock } = system;
-  const clusterId = bootstrap?.name ?? source.clusterId;
-  await fileSystem.makeDirectory(stage.replicationDir);
-  await seedHistory(options, position, system);
-  const identity = await loadOrCreateIdentity(
-    { nodeId: wanted, clusterId },
-    stage.replicationDir,
-    system,
-  );
-  const log = await openSegmentedLog({
-    directory: walDirectory(stage),
-    fileSystem,
-    clock,
-    logger: silentLogger,
-    metrics: noMetrics,
-    clusterId,
-  });
-  try {
-    const term = joins ? position.term : termOfNewHistory(position.term, clock.wallMs());
-    log.saveHardState({ term, votedFor: null, commit: toLogIndex(0), epoch: 0 });
-    await log.sync();
-    if (position.index > 0) await log.reset(position);
-    if (bootstrap?.address != null) {
-      const self = { id: identity.nodeId, address: bootstrap.address, disk: identity.diskId };
-      await forceSingleVoter(log, self, clock.wallMs());
-    }
-  } finally {
-    await log.close();
-  }
-  return { nodeId: identity.nodeId, position };
-}
-
-/** A new cluster inherits no history, so its first leader draws a new origin. */
-async function seedHistory(
-  { source, stage, bootstrap }: ReplicationOptions,
-  { index, term }: Position,
-  { fileSystem, random }: StageSystem,
-): Promise<void> {
-  const directory = stage.replicationDir;
-  const byTerm: History = {
-    origin: null,
-    timelines: [{ first: Math.max(1, index), term, id: null, writer: null, cause: "unknown" }],
-    last: index,
-  };
-  const history = historyUpTo(source.history ?? byTerm, index);
-  const id = Buffer.from(random.bytes(8)).toString("hex");
-  await writeRestoredFrom(fileSystem, directory, { id, clusterId: source.clusterId, history });
-  if (bootstrap === undefined && history.origin !== null)
-    await writeStoredHistory({ fileSystem, directory }, history);
 }

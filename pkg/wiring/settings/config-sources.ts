@@ -51,7 +51,7 @@ export function loadSources(sources: ConfigSources, logger: Logger | undefined):
   return loaded;
 }
 
-function warnOfUnused(
+export function warnOfUnused(
   { origins, values }: LoadedConfig,
   settings: RegExp,
   reason: string,
@@ -79,7 +79,22 @@ export function toConfig(source: Config | ConfigSources, logger: Logger | undefi
   if (problems.length > 0) throw new ConfigError(problems.slice(0, 1));
   const loaded = loadSources(source, logger);
   const reason = "only openGraph and nornicd serve and authenticate clients";
-  warnOfUnused(loaded, /^(auth|import_dir|(http|bolt|sql|tls)\.)/, reason, logger);
+  if (loaded.config.admin === undefined) {
+    const remedy = "for health routes, metrics and nornicctl, set NORNICDB_ADMIN_ADDR";
+    warnOfUnused(
+      loaded,
+      /^(auth|import_dir|(http|bolt|sql|tls)\.)/,
+      `${reason}; ${remedy}`,
+      logger,
+    );
+  } else {
+    warnOfUnused(
+      loaded,
+      /^(import_dir|http\.(enabled|(advertise_)?addr)|(bolt|sql)\.)/,
+      reason,
+      logger,
+    );
+  }
   return loaded.config;
 }
 

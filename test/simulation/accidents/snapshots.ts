@@ -4,7 +4,7 @@ import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { walDirectory } from "../../../pkg/wiring/data-layout.js";
 import { resolveIdentity } from "../../../pkg/wiring/node-identity.js";
-import { stageReplication } from "../../../pkg/wiring/restore/stage-node.js";
+import { stageReplication } from "../../../pkg/wiring/restore/stage-replication.js";
 import { addressOf, DIRECTORIES } from "./layout.js";
 import type { Machine } from "./machine.js";
 import { bytesOf, streamOf } from "./stores.js";

@@ -43,6 +43,7 @@ export function addBackupCommands(program: Command, helpers: CommandHelpers): vo
         .conflicts("before"),
     )
     .option("--before <index>", "stop just before this position", count)
+    .option("--ignore-digests", "accept a replay of an application's log that gives another state")
     .option("--force", "replace existing data, which is set aside")
     .option(
       "--new-cluster <name>",

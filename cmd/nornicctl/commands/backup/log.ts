@@ -15,7 +15,8 @@ import {
 import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table, timeText } from "../../output.js";
-import { type BackupOptions, withBackup, withTemporaryStore } from "./open-backup.js";
+import { commandLog } from "./command-log.js";
+import { type BackupOptions, isGraphModel, withBackup, withTemporaryStore } from "./open-backup.js";
 
 export interface LogOptions extends BackupOptions {
   readonly since?: number | undefined;
@@ -30,6 +31,8 @@ export function backupLog(options: LogOptions, io: Io): Promise<CommandResult> {
   return withBackup(options, io, async ({ url, repository, catalog }) => {
     const history = chooseHistory(catalog, url, { timeline, atMs: until });
     const { after, upTo } = await rangeOf(history, options, repository);
+    if (!isGraphModel((await repository.readOrigin(startOf(history).name)).model))
+      return commandLog({ ...options, url, history, after, upTo }, repository);
     const matches = ({ timeMs, deleted }: TransactionSummary) =>
       timeMs >= (since ?? 0) && totalOf(deleted) >= minDeleted;
     // Each snapshot starts a replay of its own, so go back only as far as the limit requires.

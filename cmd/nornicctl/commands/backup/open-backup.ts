@@ -10,6 +10,7 @@ import {
   requireBackup,
   type SnapshotOrigin,
 } from "../../../../pkg/backup/index.js";
+import { invariant } from "../../../../pkg/base/index.js";
 import { backupUrl, type LoadedConfig } from "../../../../pkg/config/index.js";
 import { systemRandom, systemTimers } from "../../../../pkg/runtime/node/index.js";
 import type { SqliteStorage } from "../../../../pkg/storage/index.js";
@@ -70,11 +71,16 @@ function urlOf({ from }: BackupOptions, { config }: LoadedConfig): string {
   throw new Failure(EXIT.usage, "USAGE", cause, `pass --from with ${backupUrl.allowed}`);
 }
 
+/** Whether `nornicctl` has the code to apply the backup's entries. */
+export const isGraphModel = (model: SnapshotOrigin["model"]): model is "graph" | "region" =>
+  model === "graph" || model === "region";
+
 /** Runs `use` on an empty store in the system's temporary directory, and then deletes the store. */
 export async function withTemporaryStore<T>(
   { model, clusterId }: SnapshotOrigin,
   use: (storage: SqliteStorage) => Promise<T>,
 ): Promise<T> {
+  invariant(isGraphModel(model), "only the backup of a graph can be replayed here");
   const dataDir = mkdtempSync(resolve(tmpdir(), "nornic-backup-"));
   try {
     const storage = await OPEN_STORAGE[model](databaseFile({ dataDir }), clusterId);

@@ -5,15 +5,19 @@ import {
   replay,
   resolvePosition,
 } from "../../../../pkg/backup/index.js";
+import { backupContent } from "../../../../pkg/wiring/restore/stage-application.js";
+import { EXIT } from "../../../exit-codes.js";
+import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, timeText } from "../../output.js";
 import { restoreNode } from "../snapshot/restore.js";
-import { type BackupOptions, withBackup } from "./open-backup.js";
+import { type BackupOptions, isGraphModel, withBackup } from "./open-backup.js";
 
 export interface RestoreOptions extends BackupOptions {
   readonly at?: number | undefined;
   readonly position?: number | undefined;
   readonly before?: number | undefined;
+  readonly ignoreDigests?: boolean | undefined;
   readonly force?: boolean | undefined;
   readonly newCluster?: string | undefined;
 }
@@ -31,7 +35,6 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
     const others = catalog.histories.length - 1;
     const source = {
       clusterId,
-      model,
       history: history.log,
       details: {
         from: url,
@@ -40,8 +43,28 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
         ...(others > 0 && { others: `${others}; nornicctl backup list shows these histories` }),
       },
     };
+    const { ignoreDigests } = options;
+    if (!isGraphModel(model)) {
+      const content = await backupContent(plan, repository, {
+        ignoreDigests,
+        onProgress: io.progress,
+      });
+      return restoreNode({
+        source: { ...source, ...content, application: model },
+        loaded,
+        force,
+        newCluster,
+      });
+    }
+    if (ignoreDigests)
+      throw new Failure(
+        EXIT.usage,
+        "USAGE",
+        "--ignore-digests does not apply to a graph",
+        "omit it",
+      );
     const load = (storage: Parameters<typeof replay>[2]) =>
       replay(plan, repository, storage, { onProgress: io.progress });
-    return restoreNode({ source: { ...source, load }, loaded, force, newCluster });
+    return restoreNode({ source: { ...source, model, load }, loaded, force, newCluster });
   });
 }

@@ -14,10 +14,11 @@ import {
   damageText,
   isValidContent,
 } from "../../../../pkg/replication/ports/index.js";
+import { backupContent } from "../../../../pkg/wiring/restore/stage-application.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table, timeText } from "../../output.js";
-import { type BackupOptions, withBackup, withTemporaryStore } from "./open-backup.js";
+import { type BackupOptions, isGraphModel, withBackup, withTemporaryStore } from "./open-backup.js";
 
 export interface VerifyOptions extends BackupOptions {
   readonly latest?: boolean | undefined;
@@ -35,13 +36,12 @@ export function backupVerify(options: VerifyOptions, io: Io): Promise<CommandRes
     const plans = snapshots.map(({ index }, at) =>
       planRecovery(history, snapshots[at + 1]?.index ?? end.index, index),
     );
-    let last: Restored | undefined;
-    for (const plan of plans) last = await restoreAndCheck(plan, repository, last?.digest, io);
-    const { nodes, edges } = (last as Restored).counts;
+    const { model } = await originOf(plans[0] as RecoveryPlan, repository);
+    const found = await (isGraphModel(model) ? replayAll : readAll)(plans, repository, io);
     const segments = new Set(plans.flatMap((plan) => plan.segments)).size;
     const first = (plans[0] as RecoveryPlan).snapshot.index;
     const time = timeText(end.timeMs);
-    const counts = { snapshots: plans.length, segments, nodes, relationships: edges };
+    const counts = { snapshots: plans.length, segments, ...found };
     return {
       exit: EXIT.ok,
       json: { url, timeline: history.id, first, last: end.index, time, ...counts, valid: true },
@@ -55,6 +55,25 @@ export function backupVerify(options: VerifyOptions, io: Io): Promise<CommandRes
       ]),
     };
   });
+}
+
+async function replayAll(plans: readonly RecoveryPlan[], repository: Repository, io: Io) {
+  let last: Restored | undefined;
+  for (const plan of plans) last = await restoreAndCheck(plan, repository, last?.digest, io);
+  const { nodes, edges } = (last as Restored).counts;
+  return { nodes, relationships: edges };
+}
+
+/** Without the application's code, only the completeness and the checksums can be verified. */
+async function readAll(plans: readonly RecoveryPlan[], repository: Repository, io: Io) {
+  for (const plan of plans) {
+    const { snapshot, segments } = await backupContent(plan, repository, {
+      onProgress: io.progress,
+    });
+    for await (const _ of snapshot?.chunks() ?? []);
+    for await (const _ of segments?.() ?? []);
+  }
+  return { replayed: "no: restore into a spare directory and start the application on it" };
 }
 
 interface Restored {

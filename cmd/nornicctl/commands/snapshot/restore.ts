@@ -20,6 +20,11 @@ import {
   type StageOptions,
   stageNode,
 } from "../../../../pkg/wiring/index.js";
+import { type ApplicationKind, SNAPSHOT_FORMATS } from "../../../../pkg/wiring/node-identity.js";
+import {
+  type ApplicationSource,
+  stageApplication,
+} from "../../../../pkg/wiring/restore/stage-application.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
@@ -29,7 +34,7 @@ import { verifySnapshotFile } from "./info.js";
 import { readSnapshotInput } from "./input.js";
 
 export interface RestoreOptions {
-  readonly source: RestoreSource;
+  readonly source: RestoreSource | ApplicationSource;
   readonly loaded: LoadedConfig;
   /** Replace existing data, which is moved aside. */
   readonly force: boolean;
@@ -57,9 +62,10 @@ export async function snapshotRestore(
 }
 
 /** Verifies a snapshot file. */
-export async function snapshotSource(file: string, io: Io): Promise<RestoreSource> {
+export async function snapshotSource(file: string, io: Io): Promise<RestoreOptions["source"]> {
   const { manifest } = await verifySnapshotFile(file, io);
-  if (manifest.storage !== "sqlite") throw foreign(manifest);
+  if (manifest.storage !== "sqlite")
+    return applicationSource(manifest, () => readSnapshotInput(file, io));
   const { clusterId, position, history } = manifest;
   const load = async (storage: SqliteStorage) => {
     io.progress(`restoring ${file}`);
@@ -73,14 +79,32 @@ export async function snapshotSource(file: string, io: Io): Promise<RestoreSourc
   return { clusterId, history, load };
 }
 
+function applicationSource(
+  manifest: SnapshotManifest,
+  read: () => AsyncIterable<Uint8Array>,
+): ApplicationSource {
+  const { clusterId, position, history, storage } = manifest;
+  const source = { clusterId, position, history };
+  // The snapshot of `defineStateMachine` is itself a snapshot file.
+  if (storage.startsWith("state-machine-"))
+    return { ...source, application: "defined", snapshot: { position, chunks: read } };
+  const [kind] = Object.entries(SNAPSHOT_FORMATS).find(([, format]) => format === storage) ?? [];
+  if (kind === undefined) throw foreign(manifest);
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    yield* (await decodeSnapshot(read())).chunks();
+  }
+  return { ...source, application: kind as ApplicationKind, snapshot: { position, chunks } };
+}
+
 /**
  * Restores into the data directory of a stopped node. The existing contents stay untouched until
  * the new ones are durable and verified.
  */
 export async function restoreNode(options: RestoreOptions): Promise<CommandResult> {
-  const { loaded, newCluster } = options;
+  const { loaded, newCluster, source } = options;
   if (newCluster !== undefined) checkNewCluster(newCluster, loaded);
-  const target = new RestoreTarget(directoriesOf(loaded), nodeFileSystem());
+  const application = "application" in source ? source.application : undefined;
+  const target = new RestoreTarget(directoriesOf(loaded), nodeFileSystem(), application);
   const removeTraces = target.rememberAbsent();
   const lock = await target.lock();
   let done: Restored | undefined;
@@ -105,8 +129,11 @@ export async function restoreLocked(
     await target.clearStage();
     const joins = newCluster === undefined && joinsOthers(loaded);
     const bootstrap = newCluster === undefined ? undefined : newClusterOf(newCluster, loaded);
-    const stageOptions = { source, stage: target.stage, wanted, joins, bootstrap };
-    const built = await buildEither(loaded, stageOptions, target);
+    const stageOptions = { stage: target.stage, wanted, joins, bootstrap };
+    const built =
+      "application" in source
+        ? await stageApplication({ ...stageOptions, source })
+        : await buildEither(loaded, { ...stageOptions, source }, target);
     const stamp = new Date(systemClock.wallMs()).toISOString().replace(/[-:]/g, "");
     return { ...built, kept: await target.swap(built.nodeId, stamp) };
   } finally {
@@ -192,7 +219,9 @@ function restored(
     ...(loaded.config.mode === "raft" && newCluster === undefined
       ? ["if no other member of the cluster is left, run nornicctl recover --yes"]
       : []),
-    "start the node",
+    "application" in source
+      ? "start the application, which loads the restored state"
+      : "start the node",
     ...(loaded.config.mode === "raft" && newCluster !== undefined
       ? [
           "start each other node on an empty directory; unless it joins by itself, run nornicctl member add ID HOST:PORT",
@@ -210,7 +239,7 @@ function foreign(manifest: SnapshotManifest): Failure {
   return new Failure(
     EXIT.failed,
     "SNAPSHOT_INVALID",
-    `the snapshot has the format ${JSON.stringify(manifest.storage)}; only sqlite can be restored`,
+    `the snapshot has the unknown format ${JSON.stringify(manifest.storage)}`,
     "use the nornicctl version that saved it",
   );
 }

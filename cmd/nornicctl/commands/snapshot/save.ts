@@ -19,6 +19,7 @@ import type { Io } from "../../io.js";
 import { bytesText, type CommandResult } from "../../output.js";
 import { directoriesOf } from "../../settings.js";
 import { snapshotResult, verifySnapshotFile, verifySnapshotStream } from "./info.js";
+import { withApplicationSnapshot } from "./stopped-application.js";
 
 /**
  * Downloads a snapshot from the running node. `file` is created or replaced atomically, after the
@@ -38,6 +39,10 @@ export async function snapshotSaveOffline(
   const fileSystem = nodeFileSystem();
   const path = databaseFile(directories);
   if (!fileSystem.exists(path)) {
+    const saved = await withApplicationSnapshot(directories, (chunks) =>
+      save(async () => chunks, file, io),
+    );
+    if (saved !== undefined) return saved;
     const next = "pass the node's data directory with --data-dir";
     throw new Failure(EXIT.failed, "NO_DATA", `${path} does not exist`, next);
   }

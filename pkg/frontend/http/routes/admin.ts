@@ -2,7 +2,8 @@ import type { FastifyInstance } from "fastify";
 import type { JsonValue } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
 import { ADMIN_COMMANDS, type AdminAction, routesOf } from "../../../replication/admin/commands.js";
-import type { HttpContext } from "../context.js";
+import type { AdminContext } from "../context.js";
+import { objectBody, rejectUnknownFields } from "../object-body.js";
 import { principalOf, revocationOf } from "../principal.js";
 import { stringParam } from "../query-string.js";
 import { idempotencyKey } from "../request-options.js";
@@ -10,7 +11,6 @@ import { sendJson } from "../response.js";
 import { ResponseStream } from "../response-stream.js";
 import { addRoute } from "../route.js";
 import { ANY, object, type Schema, WRITE_HEADERS } from "../schemas.js";
-import { objectBody, rejectUnknownFields } from "./graph-writes.js";
 import { clusterStatus, members, raftState, replicationLag } from "./health-body.js";
 
 const string: Schema = { type: "string" };
@@ -20,7 +20,11 @@ const READ_ROUTE = { method: "GET", role: "read", responses: { 200: ANY } } as c
  * Registers the operator routes: cluster status, WAL position, verification, snapshots and admin
  * commands.
  */
-export function addAdminRoutes(app: FastifyInstance, context: HttpContext): void {
+export function addAdminRoutes(
+  app: FastifyInstance,
+  context: AdminContext,
+  { hasDatabase }: { readonly hasDatabase: boolean },
+): void {
   const { service } = context;
   const addStatusRoute = (url: string, summary: string, body: () => Promise<unknown>) =>
     addRoute(app, context, {
@@ -84,29 +88,41 @@ export function addAdminRoutes(app: FastifyInstance, context: HttpContext): void
       ]),
     );
   });
-  addWhoamiRoute(app, context);
+  addWhoamiRoute(app, context, hasDatabase);
   addClusterHealthRoute(app, context);
   addVerifyAndSnapshotRoutes(app, context);
   addAdminCommandRoutes(app, context);
   addMetricsRoute(app, context);
 }
 
-function addWhoamiRoute(app: FastifyInstance, context: HttpContext): void {
+function addWhoamiRoute(app: FastifyInstance, context: AdminContext, hasDatabase: boolean): void {
   addRoute(app, context, {
     ...READ_ROUTE,
     role: "monitor",
     tag: "admin",
     url: "/whoami",
     summary: "The name and role that the credentials belong to",
-    responses: { 200: object({ name: string, role: string, authenticated: { type: "boolean" } }) },
+    responses: {
+      200: object({
+        name: string,
+        role: string,
+        authenticated: { type: "boolean" },
+        admin_listener: { type: "boolean" },
+      }),
+    },
     handle: ({ request, reply }) => {
       const { name, role } = principalOf(request)!;
-      sendJson(reply, 200, { name, role, authenticated: context.service.authenticator.required });
+      sendJson(reply, 200, {
+        name,
+        role,
+        authenticated: context.service.authenticator.required,
+        ...(!hasDatabase && { admin_listener: true }),
+      });
     },
   });
 }
 
-function addClusterHealthRoute(app: FastifyInstance, context: HttpContext): void {
+function addClusterHealthRoute(app: FastifyInstance, context: AdminContext): void {
   addRoute(app, context, {
     ...READ_ROUTE,
     role: "monitor",
@@ -123,7 +139,7 @@ function addClusterHealthRoute(app: FastifyInstance, context: HttpContext): void
   });
 }
 
-function addVerifyAndSnapshotRoutes(app: FastifyInstance, context: HttpContext): void {
+function addVerifyAndSnapshotRoutes(app: FastifyInstance, context: AdminContext): void {
   addRoute(app, context, {
     method: "POST",
     tag: "admin",
@@ -190,7 +206,7 @@ function addVerifyAndSnapshotRoutes(app: FastifyInstance, context: HttpContext):
   });
 }
 
-function addAdminCommandRoutes(app: FastifyInstance, context: HttpContext): void {
+function addAdminCommandRoutes(app: FastifyInstance, context: AdminContext): void {
   const actions = Object.keys(ADMIN_COMMANDS) as AdminAction[];
   const routes = actions.flatMap((action) => routesOf(action).map((one) => ({ ...one, action })));
   for (const { method, url, action } of routes) {
@@ -227,7 +243,7 @@ function addAdminCommandRoutes(app: FastifyInstance, context: HttpContext): void
   }
 }
 
-function addMetricsRoute(app: FastifyInstance, context: HttpContext): void {
+function addMetricsRoute(app: FastifyInstance, context: AdminContext): void {
   addRoute(app, context, {
     ...READ_ROUTE,
     role: "monitor",

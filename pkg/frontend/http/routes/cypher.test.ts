@@ -4,7 +4,8 @@ import { createTestService } from "../../../../test/support/service.js";
 import { silentLogger } from "../../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
 import { parseTokens } from "../../../service/index.js";
-import { createHttpServer, type HttpServer } from "../server.js";
+import type { HttpServer } from "../listener.js";
+import { createHttpServer } from "../server.js";
 
 let fixture: QueryFixture;
 let server: HttpServer;

@@ -3,17 +3,17 @@ import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { stringifyJson } from "../../../base/index.js";
 import { type Principal, ReplicationError } from "../../../service/index.js";
-import type { HttpContext } from "../context.js";
+import type { AdminContext } from "../context.js";
 import { toProblem, toReplicationError } from "../problem.js";
 import { authenticate } from "../route.js";
 import { replicationHealth } from "./health-body.js";
 
 /** Serves `WS /events`: the node's current state, then one JSON message per event. */
 export class EventSockets {
-  readonly #context: HttpContext;
+  readonly #context: AdminContext;
   readonly #server = new WebSocketServer({ noServer: true, maxPayload: 1024 });
 
-  constructor(context: HttpContext) {
+  constructor(context: AdminContext) {
     this.#context = context;
   }
 
@@ -77,7 +77,7 @@ export class EventSockets {
   }
 }
 
-function refuse(socket: Duplex, context: HttpContext, thrown: unknown): void {
+function refuse(socket: Duplex, context: AdminContext, thrown: unknown): void {
   const problem = toProblem(toReplicationError(thrown, false), context.httpOf);
   const body = JSON.stringify(problem);
   socket.end(

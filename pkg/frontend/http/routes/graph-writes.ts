@@ -1,8 +1,8 @@
-import type { FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyReply } from "fastify";
 import { type Precondition, ReplicationError, type WriteResult } from "../../../service/index.js";
 import type { HttpContext } from "../context.js";
 import { toStoredData } from "../plain-data.js";
-import { booleanParam, invalid, jsonFormatParam } from "../query-string.js";
+import { booleanParam, jsonFormatParam } from "../query-string.js";
 import { parsePrecondition, toETag, writeOptions } from "../request-options.js";
 import { receiptText, redirectFromFollower, redirectToLeader, sendJsonText } from "../response.js";
 import type { RouteCall } from "../route.js";
@@ -110,30 +110,4 @@ function setWriteHeaders(context: HttpContext, reply: FastifyReply, written: Wri
   reply
     .header("nornic-bookmark", written.bookmark)
     .header("nornic-served-by", context.service.nodeId);
-}
-
-/** @returns the body as an object; `{}` if it is absent and `optional` is set */
-export function objectBody(
-  request: FastifyRequest,
-  optional = false,
-): Readonly<Record<string, unknown>> {
-  const body: unknown = request.body;
-  if (body === undefined && optional) return {};
-  if (typeof body === "object" && body !== null && !Array.isArray(body)) {
-    return body as Record<string, unknown>;
-  }
-  throw invalid("body", "must be a JSON object");
-}
-
-/** Rejects unknown fields, so that none is silently ignored. */
-export function rejectUnknownFields(
-  body: Readonly<Record<string, unknown>>,
-  known: readonly string[],
-): void {
-  for (const field in body) {
-    if (!known.includes(field)) {
-      const fields = known.length > 0 ? `expected ${known.join(", ")}` : "this body has no fields";
-      throw invalid(field.slice(0, 64), `unknown field; ${fields}`);
-    }
-  }
 }

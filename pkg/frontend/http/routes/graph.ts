@@ -8,6 +8,7 @@ import {
 } from "../../../service/index.js";
 import { plainName } from "../../../values/index.js";
 import type { HttpContext } from "../context.js";
+import { objectBody, rejectUnknownFields } from "../object-body.js";
 import {
   booleanParam,
   conditions,
@@ -33,7 +34,7 @@ import {
   WRITE_HEADERS,
   WRITE_QUERY,
 } from "../schemas.js";
-import { objectBody, rejectUnknownFields, writeBatch, writeOne } from "./graph-writes.js";
+import { writeBatch, writeOne } from "./graph-writes.js";
 
 const BOUND = { type: "string", description: "KEY is a property name." } as const;
 /** Filter and ordering parameters of `GET /nodes`. */

@@ -6,7 +6,7 @@ import {
   type Health,
   toCheckName,
 } from "../../../service/index.js";
-import type { HttpContext } from "../context.js";
+import type { AdminContext } from "../context.js";
 import { booleanParam, integerParam } from "../query-string.js";
 import { sendJson } from "../response.js";
 import { addRoute, type RouteCall } from "../route.js";
@@ -26,7 +26,7 @@ const verbose: Readonly<Record<string, Schema>> = { verbose: { type: "boolean" }
 /**
  * Registers the health probes for orchestrators and load balancers. None requires authentication.
  */
-export function addHealthRoutes(app: FastifyInstance, context: HttpContext): void {
+export function addHealthRoutes(app: FastifyInstance, context: AdminContext): void {
   addRoute(app, context, {
     ...open,
     url: "/health",
@@ -84,7 +84,7 @@ export function addHealthRoutes(app: FastifyInstance, context: HttpContext): voi
   addBalancerRoutes(app, context);
 }
 
-function addBalancerRoutes(app: FastifyInstance, context: HttpContext): void {
+function addBalancerRoutes(app: FastifyInstance, context: AdminContext): void {
   const serves = ({ state, catchingUp }: Health) =>
     (state === "ready" || state === "read_only") && !catchingUp;
   const roles: readonly {
@@ -132,7 +132,7 @@ function addBalancerRoutes(app: FastifyInstance, context: HttpContext): void {
 }
 
 async function sendChecks(
-  context: HttpContext,
+  context: AdminContext,
   { reply, query }: RouteCall,
   names: readonly CheckName[],
   closing = false,

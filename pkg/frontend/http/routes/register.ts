@@ -1,4 +1,4 @@
-import type { FastifyInstance, FastifyServerOptions } from "fastify";
+import type { FastifyInstance } from "fastify";
 import type { Queries } from "../../../session/index.js";
 import type { HttpContext } from "../context.js";
 import { addNeo4jRoutes } from "../neo4j/routes.js";
@@ -11,17 +11,6 @@ import { addHealthRoutes } from "./health.js";
 import { addTransactionRoutes } from "./transactions.js";
 import { addUserRoutes } from "./users.js";
 
-/**
- * No-op schema compilers, which keep Fastify from loading its default ones. Requests are validated
- * by the service layer instead.
- */
-export const NO_SCHEMAS = {
-  compilersFactory: {
-    buildValidator: () => () => () => true,
-    buildSerializer: () => () => JSON.stringify,
-  },
-} as unknown as NonNullable<FastifyServerOptions["schemaController"]>;
-
 export function addRoutes(app: FastifyInstance, context: HttpContext, queries?: Queries): void {
   addGraphRoutes(app, context);
   if (queries !== undefined) {
@@ -31,7 +20,7 @@ export function addRoutes(app: FastifyInstance, context: HttpContext, queries?: 
   addChangeRoutes(app, context);
   if (context.dump !== undefined) addExportRoute(app, context, context.dump);
   addHealthRoutes(app, context);
-  addAdminRoutes(app, context);
+  addAdminRoutes(app, context, { hasDatabase: true });
   addUserRoutes(app, context);
   if (context.registry !== undefined) addTransactionRoutes(app, context, context.registry);
 }

@@ -1,13 +1,13 @@
 import type { FastifyInstance } from "fastify";
 import { ROLES, type UserInfo, type UserRequest } from "../../../service/index.js";
 import type { HttpContext } from "../context.js";
+import { objectBody, rejectUnknownFields } from "../object-body.js";
 import { principalOf } from "../principal.js";
 import { invalid } from "../query-string.js";
 import { idempotencyKey } from "../request-options.js";
 import { sendJson } from "../response.js";
 import { addRoute, type Route, type RouteCall } from "../route.js";
 import { ANY, listOf, object, type Schema } from "../schemas.js";
-import { objectBody, rejectUnknownFields } from "./graph-writes.js";
 
 type Body = Readonly<Record<string, unknown>>;
 

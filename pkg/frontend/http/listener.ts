@@ -1,0 +1,420 @@
+import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
+import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
+import type { Duplex } from "node:stream";
+import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
+import { type Awaitable, deferred } from "../../base/index.js";
+import type { Address, Logger, Random, Timers } from "../../runtime/index.js";
+import { ReplicationError } from "../../service/index.js";
+import type { AdminService } from "../../service/service.js";
+import { isBrowserNavigation, OriginGuard, type OriginPolicy } from "../socket/index.js";
+import { clientAddresses } from "./client-address.js";
+import { ConnectionSignals } from "./connection-signals.js";
+import { ConsoleFiles } from "./console-files.js";
+import type { AdminContext } from "./context.js";
+import { Cors } from "./cors.js";
+import { dialectOf } from "./dialect.js";
+import { readJsonBody } from "./json-body.js";
+import { HTTP_LIMITS, type HttpLimits } from "./limits.js";
+import { OpenSockets } from "./open-sockets.js";
+import { PathTable } from "./path-table.js";
+import { declarePrincipal } from "./principal.js";
+import { HttpError, toProblem, toReplicationError } from "./problem.js";
+import { sendJson, sendProblem } from "./response.js";
+import { type HttpApi, NO_SCHEMAS } from "./route.js";
+import { EventSockets } from "./routes/events.js";
+
+/** PEM-encoded TLS material. With `ca`, clients must present a certificate signed by it. */
+export interface HttpTls {
+  readonly cert: string;
+  readonly key: string;
+  readonly ca?: string | undefined;
+  readonly minVersion?: "TLSv1.2" | "TLSv1.3" | undefined;
+}
+
+export interface ListenerDeps extends OriginPolicy {
+  readonly service: AdminService;
+  /** The listen address. Port 0 selects a free port. */
+  readonly address: Address;
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly tls?: HttpTls | undefined;
+  /** Renders the body of `/metrics`. */
+  readonly metricsText: () => Awaitable<string>;
+  /** Returns the HTTP URL of a node (`http://host:port`), for redirects and errors. */
+  readonly httpOf?: ((nodeId: string) => string | undefined) | undefined;
+  /** Like `httpOf`, but queries the node if its URL is not known yet. */
+  readonly findHttp?: ((nodeId: string) => Awaitable<string | undefined>) | undefined;
+  readonly limits?: Partial<HttpLimits> | undefined;
+  /** Addresses or CIDR ranges of proxies whose `X-Forwarded-For` is trusted. */
+  readonly trustedProxies?: readonly string[] | undefined;
+  /** Serves the web console to browsers at `/`. */
+  readonly servesConsole?: boolean | undefined;
+}
+
+export interface HttpServer {
+  /** @throws the operating system's error, such as `EADDRINUSE` */
+  listen(): Promise<Address>;
+  /**
+   * Replaces the TLS certificate and key for new connections. Open connections are not affected.
+   */
+  reloadTls(tls: HttpTls): void;
+  /**
+   * Shuts down gracefully: stops accepting connections, refuses new requests with `SHUTTING_DOWN`,
+   * ends streams, and lets requests in flight finish. After `drainMs`, pending writes fail with
+   * `COMMIT_UNKNOWN`, and shortly afterwards the remaining sockets are destroyed. Idempotent.
+   */
+  close(): Promise<void>;
+}
+
+const DRAIN_STEP_MS = 20;
+/** The error code for a plaintext HTTP request on a TLS port. */
+const NOT_ENCRYPTED = "ERR_SSL_HTTP_REQUEST";
+/** Parsing a body of this size blocks the event loop long enough to delay other requests. */
+const LARGE_BODY_BYTES = 1024 * 1024;
+
+/** The discovery document served at `/`. */
+const DISCOVERY = {
+  name: "nornic-replication",
+  routes: "/openapi.json",
+  health: "/health",
+  metrics: "/metrics",
+};
+
+export async function createListener(deps: ListenerDeps, api: HttpApi): Promise<HttpServer> {
+  const server = new FastifyHttpServer(deps);
+  await server.prepare(api);
+  return server;
+}
+
+class FastifyHttpServer implements HttpServer {
+  readonly #deps: ListenerDeps;
+  readonly #context: AdminContext;
+  readonly #closing = new AbortController();
+  readonly #server: Server | TlsServer;
+  readonly #sockets: OpenSockets;
+  readonly #app: FastifyInstance;
+  readonly #events: EventSockets;
+  #closed: Promise<void> | undefined;
+
+  constructor(deps: ListenerDeps) {
+    const { service, timers, random, logger, metricsText } = deps;
+    const limits = { ...HTTP_LIMITS, ...deps.limits };
+    const guard = new OriginGuard(deps, deps.address.host, service.authenticator);
+    this.#deps = deps;
+    this.#context = {
+      service,
+      timers,
+      random,
+      logger,
+      metricsText,
+      limits,
+      signals: new ConnectionSignals(service.authenticator),
+      closing: this.#closing.signal,
+      paths: new PathTable(),
+      guard,
+      cors: new Cors(guard),
+      addressOf: clientAddresses(deps.trustedProxies ?? []),
+      httpOf: deps.httpOf ?? (() => undefined),
+      findHttp: deps.findHttp ?? deps.httpOf ?? (() => undefined),
+    };
+    this.#events = new EventSockets(this.#context);
+    let listener: RequestListener = () => {};
+    this.#server = makeServer((request, response) => listener(request, response), limits, deps.tls);
+    this.#sockets = new OpenSockets(this.#server);
+    this.#app = fastify({
+      logger: false,
+      bodyLimit: limits.bodyBytesMax,
+      return503OnClosing: false,
+      exposeHeadRoutes: true,
+      schemaController: NO_SCHEMAS,
+      routerOptions: {
+        maxParamLength: limits.pathParameterCharsMax,
+        ignoreTrailingSlash: true,
+      },
+      frameworkErrors: (error, request, reply) =>
+        sendProblem(this.#context, request, reply as FastifyReply, error, false),
+      clientErrorHandler: (error, socket) =>
+        handleClientError(
+          this.#context,
+          error,
+          String(error.code) === NOT_ENCRYPTED ? this.#sockets.underlying(socket) : socket,
+        ),
+      serverFactory: (handler) => {
+        listener = handler;
+        return this.#server as Server;
+      },
+    });
+    this.#server.on("upgrade", (request, socket, head) =>
+      this.#events.onUpgrade(request, socket, head),
+    );
+  }
+
+  /** Registers the parsers, hooks and routes. Call before `listen`. */
+  async prepare(api: HttpApi): Promise<void> {
+    const app = this.#app;
+    const context = this.#context;
+    app.removeAllContentTypeParsers();
+    const scheduler = new BodyScheduler(context.timers);
+    for (const type of [
+      "application/json",
+      ...(api.jsonTypes ?? []),
+      /^application\/[\w.-]+\+json(;|$)/i,
+    ]) {
+      app.addContentTypeParser(type, { parseAs: "buffer" }, (request, body, done) => {
+        const read = () => readBody(context, request, body as Buffer, done);
+        if (body.length < LARGE_BODY_BYTES) scheduler.batch(read);
+        else scheduler.runExclusive(read);
+      });
+    }
+    declarePrincipal(app);
+    app.addHook("onRequest", (request, reply, done) => {
+      if (context.guard.hasOrigins) context.cors.addHeaders(request, reply);
+      const rejection = context.guard.check(request.raw.headers);
+      if (rejection === undefined) done();
+      else sendProblem(context, request, reply, rejection, false);
+    });
+    app.setErrorHandler((error, request, reply) =>
+      sendProblem(context, request, reply, error, false),
+    );
+    app.setNotFoundHandler((request, reply) => handleUnmatched(context, request, reply));
+    api.addRoutes(app, context);
+    this.#addRootRoutes(api);
+    context.paths.add("GET", "/openapi.json");
+    let description: Promise<unknown> | undefined;
+    app.get("/openapi.json", async (_request, reply) => {
+      description ??= import("./openapi.js").then(({ describeApi }) => describeApi(context, api));
+      sendJson(reply, 200, await description);
+      return reply;
+    });
+    await app.ready();
+  }
+
+  /** Serves the discovery document at `/`, or the console if a browser opens that address. */
+  #addRootRoutes(api: HttpApi): void {
+    const { servesConsole } = this.#deps;
+    const files = servesConsole ? new ConsoleFiles() : undefined;
+    this.#app.get("/", async (request, reply) => {
+      const isPage = isBrowserNavigation(request.raw.headers);
+      if (isPage && (await files?.send("index.html", request, reply))) return reply;
+      sendJson(reply, 200, { ...DISCOVERY, ...api.discovery?.(request) });
+      return reply;
+    });
+    if (files === undefined) return;
+    this.#app.get<{ Params: { file: string } }>("/console/:file", async (request, reply) => {
+      const { file } = request.params;
+      // The page's relative URLs resolve only from `/`.
+      const isSent = file !== "index.html" && (await files.send(file, request, reply));
+      if (!isSent) handleUnmatched(this.#context, request, reply);
+      return reply;
+    });
+  }
+
+  async listen(): Promise<Address> {
+    const { host, port } = this.#deps.address;
+    const listening = deferred();
+    this.#server.once("error", listening.reject);
+    this.#server.listen({ host, port }, () => listening.resolve());
+    await listening.promise;
+    this.#server.off("error", listening.reject);
+    this.#server.on("error", (error) =>
+      this.#context.logger.log("error", "http_server_error", "The HTTP listener failed", {
+        reason: error.message,
+      }),
+    );
+    const bound = this.#server.address();
+    if (bound === null || typeof bound === "string") throw new Error("the server has no port");
+    return { host, port: bound.port };
+  }
+
+  reloadTls(tls: HttpTls): void {
+    if ("setSecureContext" in this.#server) this.#server.setSecureContext(tlsOptions(tls));
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async #close(): Promise<void> {
+    const { limits, signals, timers } = this.#context;
+    this.#closing.abort(new Error("the node is shutting down"));
+    this.#events.close();
+    if (this.#server.listening) {
+      const stopped = deferred();
+      this.#server.close(() => stopped.resolve());
+      const cancels = [
+        timers.after(limits.drainMs, () =>
+          signals.abortAll(new Error("the node is shutting down")),
+        ),
+        timers.after(limits.drainMs + limits.forceCloseMs, () => {
+          this.#events.terminate();
+          this.#sockets.destroyAll();
+        }),
+        this.#closeIdle(),
+      ];
+      await stopped.promise;
+      for (const cancel of cancels) cancel();
+    }
+    await this.#app.close();
+  }
+
+  /** During shutdown, repeatedly closes the connections that have no response pending. */
+  #closeIdle(): () => void {
+    const { timers } = this.#context;
+    let cancel = () => {};
+    const step = () => {
+      this.#server.closeIdleConnections();
+      this.#sockets.closeUnused();
+      cancel = timers.after(DRAIN_STEP_MS, step);
+    };
+    step();
+    return () => cancel();
+  }
+}
+
+function makeServer(listener: RequestListener, limits: HttpLimits, tls?: HttpTls) {
+  const options: ServerOptions = {
+    headersTimeout: limits.headersTimeoutMs,
+    requestTimeout: limits.requestTimeoutMs,
+    keepAliveTimeout: limits.keepAliveTimeoutMs,
+    connectionsCheckingInterval: Math.min(5000, limits.headersTimeoutMs),
+    noDelay: true,
+    keepAlive: true,
+  };
+  const server = tls
+    ? createTlsServer({ ...options, ...tlsOptions(tls) }, listener)
+    : createServer(options, listener);
+  server.maxConnections = limits.connectionsMax;
+  server.timeout = limits.connectionTimeoutMs;
+  return server;
+}
+
+function tlsOptions({ cert, key, ca, minVersion }: HttpTls) {
+  return {
+    cert,
+    key,
+    minVersion: minVersion ?? "TLSv1.2",
+    ...(ca === undefined ? {} : { ca, requestCert: true, rejectUnauthorized: true }),
+  };
+}
+
+/**
+ * Parses a request body and passes the result to `done`: synchronously if the body is uncompressed,
+ * otherwise after decompression on the thread pool.
+ */
+function readBody(
+  { limits }: AdminContext,
+  request: FastifyRequest,
+  bytes: Buffer,
+  done: (error: Error | null, body?: unknown) => void,
+): void {
+  try {
+    const body = readJsonBody(request.raw.headers, bytes, limits, dialectOf(request)?.parseBody);
+    if (body instanceof Promise) body.then((read) => done(null, read), done);
+    else done(null, body);
+  } catch (error) {
+    done(error as Error);
+  }
+}
+
+/** Schedules the parsing and handling of received request bodies on the event loop. */
+class BodyScheduler {
+  readonly #timers: Timers;
+  readonly #small: (() => void)[] = [];
+  #last: Promise<void> = Promise.resolve();
+
+  constructor(timers: Timers) {
+    this.#timers = timers;
+  }
+
+  /**
+   * Queues a small request body. The queued bodies are handled together, in order, at the end of
+   * this event loop iteration. Handling many requests with no system call in between saves about 10
+   * % of this thread's time.
+   */
+  batch(read: () => void): void {
+    if (this.#small.push(read) > 1) return;
+    this.#timers.soon(() => {
+      for (const next of this.#small.splice(0)) next();
+    });
+  }
+
+  /**
+   * Parses at most one large body per event loop iteration, so that health checks and small
+   * requests are not starved.
+   */
+  runExclusive(read: () => void): void {
+    const next = () => new Promise<void>((go) => this.#timers.soon(go));
+    this.#last = this.#last.then(read).then(next, next);
+  }
+}
+
+/** Handles requests that match no route: 405, 404 and `OPTIONS`. */
+function handleUnmatched(
+  context: AdminContext,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): void {
+  const path = (request.raw.url ?? "/").split("?", 1)[0]!;
+  const isRoot = path === "/" || path === "*";
+  const methods = isRoot ? ["GET", "HEAD", "OPTIONS"] : context.paths.methodsOf(path);
+  const allow = methods.join(", ");
+  if (request.method === "OPTIONS" && methods.length > 0) {
+    context.cors.addPreflightHeaders(request, reply, methods);
+    reply.code(204).header("allow", allow).send();
+    return;
+  }
+  const allowedHint = `use ${methods.filter((one) => one !== "HEAD" && one !== "OPTIONS").join(", ")}`;
+  const what = `${request.method} ${path.slice(0, 200)}`;
+  const error =
+    methods.length > 0 && !isRoot
+      ? new HttpError(405, "NOT_FOUND", `${what}: method not allowed`, { hint: allowedHint }, allow)
+      : new ReplicationError("NOT_FOUND", `${what}: no such route`, {
+          hint: "GET /openapi.json lists all routes",
+        });
+  sendProblem(context, request, reply, error, false);
+}
+
+/** Responds to errors from Node's HTTP parser: bad syntax, oversized headers and timeouts. */
+function handleClientError(
+  context: AdminContext,
+  error: NodeJS.ErrnoException,
+  socket: Duplex,
+): void {
+  if (error.code === "ECONNRESET" || !socket.writable) {
+    socket.destroy();
+    return;
+  }
+  const cause = toClientError(error.code);
+  const problem = toProblem(toReplicationError(cause, false), context.httpOf);
+  const body = JSON.stringify(problem);
+  socket.end(
+    `HTTP/1.1 ${problem.status} Refused\r\nconnection: close\r\n` +
+      `content-type: application/problem+json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
+  );
+}
+
+function toClientError(code: string | undefined): ReplicationError {
+  switch (code) {
+    case "HPE_HEADER_OVERFLOW":
+      return new HttpError(431, "TOO_LARGE", "the headers are too large");
+    case "ERR_HTTP_REQUEST_TIMEOUT":
+      return new HttpError(408, "INVALID", "the request did not arrive in time");
+    case NOT_ENCRYPTED:
+      return new ReplicationError("INVALID", "this port requires TLS", {
+        hint: "use an https:// URL",
+      });
+    case "HPE_INVALID_URL":
+      return new ReplicationError(
+        "INVALID",
+        "path: contains characters that are not allowed in a URL",
+        {
+          field: "path",
+          hint: "percent-encode the path and the query as UTF-8",
+        },
+      );
+    default:
+      return new ReplicationError("INVALID", "the request is not valid HTTP");
+  }
+}

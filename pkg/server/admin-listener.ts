@@ -1,0 +1,99 @@
+import { once } from "../base/index.js";
+import type { Config } from "../config/index.js";
+import type { Receipt, ReplicatorClient } from "../replication/index.js";
+import type { StateMachine } from "../replication/ports/index.js";
+import type { Logger, Metrics } from "../runtime/index.js";
+import { systemClock, systemRandom, systemTimers } from "../runtime/node/index.js";
+import { NodeAdminService } from "../service/admin-service.js";
+import type { ServiceStorage } from "../service/service-storage.js";
+import type { StateKind } from "../wiring/node-identity.js";
+import { FrontEndAddresses } from "./front-end-addresses.js";
+import { authenticationOf } from "./listeners/authentication.js";
+import { clientTlsOf } from "./listeners/client-tls.js";
+import { listenAdmin } from "./listeners/listen-http.js";
+import { Monitoring } from "./monitoring.js";
+import { nodeServiceDeps } from "./service-deps.js";
+
+export interface AdminListenerDeps {
+  readonly config: Config;
+  readonly nodeId: string;
+  readonly replicator: ReplicatorClient;
+  readonly stateMachine: StateMachine;
+  readonly kind: StateKind;
+  readonly logger: Logger;
+}
+
+export interface AdminListener {
+  readonly url: string | null;
+  /** The registry of this thread, which `/metrics` serves. */
+  readonly metrics: Metrics;
+  observeWrite(write: Promise<Receipt>): Promise<Receipt>;
+  /** Call when the replicator has started. */
+  onStarted(): void;
+  /** Idempotent. */
+  close(): Promise<void>;
+}
+
+/** Opens the admin listener of a replicator that runs without the database's server. */
+export async function openAdminListener(node: AdminListenerDeps): Promise<AdminListener> {
+  const { config, nodeId, replicator, logger } = node;
+  const tls = clientTlsOf(config);
+  const monitoring = new Monitoring();
+  const service = await openService(node, monitoring.metrics);
+  const monitor = monitoring.start(config, replicator, nodeId);
+  const addresses = new FrontEndAddresses(replicator, systemTimers);
+  const release = (): void => {
+    addresses.close();
+    service.close();
+    monitor.stop();
+  };
+  try {
+    const http = await listenAdmin(config, {
+      service,
+      addresses,
+      logger,
+      tls,
+      metricsText: monitor.readText,
+    });
+    return {
+      url: http?.url ?? null,
+      metrics: monitoring.metrics,
+      observeWrite: (write) => service.observeWrite(write),
+      onStarted() {
+        if (config.mode !== "standalone")
+          addresses.start({ http: http?.advertisedUrl ?? null, bolt: null });
+      },
+      close: once(async () => {
+        release();
+        await http?.close();
+      }),
+    };
+  } catch (error) {
+    release();
+    throw error;
+  }
+}
+
+async function openService(
+  { config, stateMachine, kind, ...node }: AdminListenerDeps,
+  metrics: Metrics,
+) {
+  const deps = {
+    ...node,
+    ...nodeServiceDeps(config, node.replicator, stateMachine, kind),
+    authentication: authenticationOf(config),
+    clock: systemClock,
+    timers: systemTimers,
+    metrics,
+  };
+  if (!isGraph(stateMachine)) return new NodeAdminService({ ...deps, storage: stateMachine });
+  // The graph adds stored users, conflicts between regions and a check of every row.
+  const { createService } = await import("../service/create-service.js");
+  const service = createService({ ...deps, storage: stateMachine, random: systemRandom });
+  service.watchUsers();
+  return service;
+}
+
+function isGraph(stateMachine: StateMachine): stateMachine is StateMachine & ServiceStorage {
+  return "getNode" in stateMachine;
+}

@@ -1,0 +1,77 @@
+import { formatHostPort, isLoopback } from "../../config/address.js";
+import type { Config } from "../../config/index.js";
+import type { HttpServer, ListenerDeps } from "../../frontend/http/listener.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { systemRandom, systemTimers } from "../../runtime/node/index.js";
+import type { FrontEndAddresses } from "../front-end-addresses.js";
+import { advertised } from "./advertised.js";
+import { originPolicyOf } from "./origin-policy.js";
+
+const NAMES = { http: "HTTP", admin: "The admin listener" } as const;
+const ADDRESS_ERRORS: readonly unknown[] = ["EADDRINUSE", "EACCES", "EADDRNOTAVAIL"];
+
+export interface HttpListener extends Pick<HttpServer, "reloadTls" | "close"> {
+  readonly url: string;
+  readonly advertisedUrl: string;
+}
+
+interface NodeDeps extends Pick<ListenerDeps, "service" | "logger" | "tls" | "metricsText"> {
+  readonly addresses: FrontEndAddresses;
+}
+
+/** @returns null if the listener is disabled */
+export async function listenHttp(
+  config: Config,
+  name: keyof typeof NAMES,
+  { addresses, ...deps }: NodeDeps,
+  createServer: (deps: ListenerDeps) => Promise<HttpServer>,
+): Promise<HttpListener | null> {
+  const endpoint = config[name];
+  if (!endpoint?.enabled) return null;
+  const server = await createServer({
+    ...deps,
+    ...originPolicyOf(config),
+    address: endpoint.address,
+    trustedProxies: config.http.trustedProxies,
+    servesConsole: config.http.console,
+    timers: systemTimers,
+    random: systemRandom,
+    httpOf: (nodeId) => addresses.of(nodeId),
+    findHttp: (nodeId) => addresses.find(nodeId),
+  });
+  const bound = await server.listen().catch((cause: NodeJS.ErrnoException) => {
+    if (!ADDRESS_ERRORS.includes(cause.code)) throw cause;
+    throw new ReplicationError("INVALID", `${NAMES[name]} cannot listen: ${cause.message}`, {
+      field: `NORNICDB_${name.toUpperCase()}_ADDR`,
+      hint: "choose another address, or port 0 for a free one",
+    });
+  });
+  const scheme = deps.tls ? "https" : "http";
+  return {
+    url: `${scheme}://${formatHostPort(bound)}`,
+    advertisedUrl: `${scheme}://${advertised(config, endpoint, bound.port)}`,
+    reloadTls: (renewed) => server.reloadTls(renewed),
+    close: () => server.close(),
+  };
+}
+
+/** @returns null unless `admin.addr` is set */
+export async function listenAdmin(config: Config, deps: NodeDeps): Promise<HttpListener | null> {
+  const listener = await listenHttp(config, "admin", deps, async (common) => {
+    // `loadConfig` checks this too, but a program can change the configuration that it returns.
+    if (!isLoopback(common.address.host) && !deps.service.authenticator.required) {
+      throw new ReplicationError(
+        "INVALID",
+        "the admin listener would accept remote connections without authentication",
+        {
+          field: "NORNICDB_ADMIN_ADDR",
+          hint: "set NORNICDB_AUTH or NORNICDB_AUTH_TOKENS_FILE, or listen on 127.0.0.1",
+        },
+      );
+    }
+    return (await import("../../frontend/http/admin-server.js")).createAdminServer(common);
+  });
+  if (listener !== null)
+    deps.logger.log("info", "admin_listening", "The admin listener is open", { url: listener.url });
+  return listener;
+}

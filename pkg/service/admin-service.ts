@@ -1,0 +1,244 @@
+import type { Awaitable, JsonValue, Position } from "../base/index.js";
+import { messageOf } from "../base/message-of.js";
+import type { AdminAction } from "../replication/admin/commands.js";
+import { sendAdminCommand } from "../replication/admin/send.js";
+import type { ReplicatorClient } from "../replication/client/replicator-client.js";
+import {
+  type Health,
+  type Receipt,
+  ReplicationError,
+  type Replicator,
+} from "../replication/index.js";
+import { isValidContent } from "../replication/ports/content.js";
+import type { SnapshotReader } from "../replication/ports/index.js";
+import type { Clock, Logger, Metrics, Timers } from "../runtime/index.js";
+import { Admission } from "./admission.js";
+import { type AuthenticationPolicy, Authenticator } from "./auth/authentication.js";
+import { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
+import { EventBroadcaster } from "./monitoring/event-broadcaster.js";
+import {
+  CHECK_NAMES,
+  type CheckName,
+  runChecks,
+  withCheckTimeout,
+} from "./monitoring/health-checks.js";
+import { History } from "./monitoring/history.js";
+import { countLeaderChanges } from "./monitoring/leader-changes.js";
+import { ReplicationGauges } from "./monitoring/replication-gauges.js";
+import { WriteMetrics } from "./monitoring/write-metrics.js";
+import type { AdminService, ReplicasReport, ServiceEvent, VerifyReport } from "./service.js";
+import type { ServiceStorage } from "./service-storage.js";
+import type { UserDirectory } from "./users/user-directory.js";
+import { VerificationRunner } from "./verification-runner.js";
+
+export interface AdminServiceDeps {
+  readonly replicator: Replicator & Pick<ReplicatorClient, "order">;
+  /** Needed if the replicator learns its id only when it starts. */
+  readonly nodeId?: string | undefined;
+  readonly storage: Pick<
+    ServiceStorage,
+    "getWALPosition" | "durablePosition" | "digest" | "snapshot" | "content" | "conflictNews"
+  >;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  readonly authentication: AuthenticationPolicy;
+  readonly limits?: Partial<ServiceLimits> | undefined;
+  /** Returns the free bytes on the data volume, for the `disk` health check. */
+  readonly freeBytes?: (() => Awaitable<number>) | undefined;
+  /** The threads that run statements, for the `queries` health check. */
+  readonly workers?: { stuckReason(): string | null } | undefined;
+  /** Opens a snapshot for a backup. Defaults to the storage's `snapshot` method. */
+  readonly snapshot?: (() => Promise<SnapshotReader>) | undefined;
+  /** Compares this region with the others. Present only in mode `multi_region`. */
+  readonly verifyRegions?: (() => Promise<ReplicasReport>) | undefined;
+  /** Compares the replicas of all members. Absent on a standalone node. */
+  readonly verifyReplicas?: (() => Promise<ReplicasReport>) | undefined;
+  /**
+   * Role changes of this node, oldest first, persisted across restarts. Absent if none are
+   * persisted.
+   */
+  readonly failovers?: (() => Promise<JsonValue>) | undefined;
+  /** Fetches the leader's health report, which covers all members. */
+  readonly leaderHealth?: (() => Promise<Health>) | undefined;
+}
+
+/** Health, metrics, authentication and admin commands, for a node of any state machine. */
+export class NodeAdminService implements AdminService {
+  readonly admission: Admission;
+  readonly authenticator: Authenticator;
+  readonly limits: ServiceLimits;
+  readonly nodeId: string;
+  protected readonly writeMetrics: WriteMetrics;
+  readonly #deps: AdminServiceDeps;
+  readonly #history: History;
+  readonly #events: EventBroadcaster;
+  readonly #gauges: ReplicationGauges;
+  readonly #verifications: VerificationRunner;
+  readonly #stopRecording: readonly (() => void)[];
+
+  /** @param users - the users in the replicated state, which only the graph has */
+  constructor(deps: AdminServiceDeps, users?: UserDirectory) {
+    const { replicator, clock, metrics } = deps;
+    const limits = { ...SERVICE_LIMITS, ...deps.limits };
+    this.limits = limits;
+    this.#deps = deps;
+    this.nodeId = deps.nodeId ?? replicator.nodeId();
+    this.admission = new Admission({
+      requestsMax: limits.requestsInFlightMax,
+      bytesMax: limits.bytesInFlightMax,
+    });
+    this.authenticator = new Authenticator(deps.authentication, clock, deps.logger, users);
+    this.#history = new History(limits.historyEventsMax);
+    this.#events = new EventBroadcaster(deps, limits);
+    this.#verifications = new VerificationRunner(
+      clock,
+      (read) => this.#verifyAll(read),
+      () => this.countRecords(),
+    );
+    this.#gauges = new ReplicationGauges(metrics);
+    this.writeMetrics = new WriteMetrics(metrics, clock);
+    this.#stopRecording = [
+      this.#history.record(replicator),
+      countLeaderChanges(replicator, metrics),
+    ];
+  }
+
+  /** Counts a write that the application has passed directly to the replicator. */
+  async observeWrite(write: Promise<Receipt>): Promise<Receipt> {
+    const startedMs = this.writeMetrics.now();
+    try {
+      const receipt = await write;
+      this.writeMetrics.acknowledged(startedMs, receipt.replayed);
+      return receipt;
+    } catch (error) {
+      this.writeMetrics.failed(error);
+      throw error;
+    }
+  }
+
+  onEvent(listener: (event: ServiceEvent) => void): () => void {
+    return this.#events.add(listener);
+  }
+
+  health() {
+    return this.#deps.replicator.health();
+  }
+
+  async clusterHealth(): Promise<Health> {
+    const own = await this.health();
+    const { leaderHealth, logger } = this.#deps;
+    if (!leaderHealth || own.leaderId === null || own.leaderId === own.nodeId) return own;
+    try {
+      return await leaderHealth();
+    } catch (error) {
+      const reason = messageOf(error);
+      logger.log("debug", "leader_silent", "The leader did not return its health report", {
+        reason,
+      });
+      return own;
+    }
+  }
+
+  checks(names: readonly CheckName[] = CHECK_NAMES) {
+    return runChecks(names, { ...this.#deps, limits: this.limits });
+  }
+
+  async refreshMetrics(): Promise<void> {
+    this.writeMetrics.publish();
+    const checkTimeoutMs = this.limits.scrapeWaitMs;
+    const sources = { ...this.#deps, limits: { ...this.limits, checkTimeoutMs } };
+    const [health, checks] = await Promise.all([
+      withCheckTimeout(() => sources.replicator.health(), sources).catch(() => undefined),
+      runChecks(CHECK_NAMES, sources),
+    ]);
+    this.#gauges.set(health, checks);
+    const isStorageHealthy = checks.every(({ name, ok }) => ok || name !== "storage");
+    if (isStorageHealthy) await this.refreshStorageMetrics();
+  }
+
+  history() {
+    return this.#history.entries();
+  }
+
+  async failovers() {
+    return (await this.#deps.failovers?.()) ?? [];
+  }
+
+  async walPosition(): Promise<{ applied: Position; durable: Position }> {
+    const { storage } = this.#deps;
+    return {
+      applied: await storage.getWALPosition(),
+      durable: await storage.durablePosition(),
+    };
+  }
+
+  verify(): Promise<VerifyReport> {
+    return this.#verifications.join();
+  }
+
+  verification() {
+    return this.#verifications.state();
+  }
+
+  async #verifyAll(read: Int32Array): Promise<VerifyReport> {
+    // Compare from the outside in: each comparison may repair what the next one reads.
+    const regions = await this.#compare(this.#deps.verifyRegions);
+    const replicas = await this.#compare(this.#deps.verifyReplicas);
+    const own = await this.verifyStorage(read);
+    const unequal = [regions, replicas].filter((one) => one?.equal === false);
+    const compared = unequal.every((one) => one?.result === "unknown") ? "unknown" : "different";
+    const result = !own.equal ? "different" : unequal.length > 0 ? compared : "equal";
+    const report = { ...own, equal: result === "equal", result } as const;
+    return { ...report, ...(replicas && { replicas }), ...(regions && { regions }) };
+  }
+
+  async #compare(verify: AdminServiceDeps["verifyReplicas"]): Promise<ReplicasReport | undefined> {
+    try {
+      return await verify?.();
+    } catch (error) {
+      if (!(error instanceof ReplicationError)) throw error;
+      return { equal: false, result: "unknown", reason: error.message };
+    }
+  }
+
+  /** Checks the local state against its own checksums. `shards` is 0 if it keeps none. */
+  protected async verifyStorage(_read: Int32Array): Promise<Omit<VerifyReport, "result">> {
+    const { storage } = this.#deps;
+    const found = await storage.content?.check?.();
+    if (found === undefined)
+      return { equal: true, position: await storage.getWALPosition(), shards: 0, differing: [] };
+    const { shards } = await storage.digest();
+    return {
+      equal: isValidContent(found),
+      position: found.position,
+      shards: shards.length,
+      differing: found.shards,
+    };
+  }
+
+  /** The total for the progress of `verifyStorage`; 0 if it reports none. */
+  protected async countRecords(): Promise<number> {
+    return 0;
+  }
+
+  protected async refreshStorageMetrics(): Promise<void> {}
+
+  snapshot() {
+    return this.#deps.snapshot?.() ?? this.#deps.storage.snapshot();
+  }
+
+  administer(
+    action: AdminAction,
+    args: { readonly [name: string]: JsonValue },
+  ): Promise<JsonValue> {
+    return sendAdminCommand(this.#deps.replicator, action, args);
+  }
+
+  close(): void {
+    this.admission.close();
+    this.#events.close();
+    for (const stop of this.#stopRecording) stop();
+  }
+}

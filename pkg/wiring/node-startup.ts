@@ -1,0 +1,112 @@
+import { closeAllInOrder } from "../base/index.js";
+import type { Config } from "../config/index.js";
+import {
+  describeFailure,
+  type FromNode,
+  type NodeChannel,
+  type OpenChannel,
+  type ReplicatorClient,
+} from "../replication/index.js";
+import type { StateMachine } from "../replication/ports/index.js";
+import type { Logger } from "../runtime/index.js";
+import type { AdminListener } from "../server/admin-listener.js";
+import { PENDING_RESTORE } from "./data-layout.js";
+import { loadOrCreateIdentity, type StateKind, type StoredIdentity } from "./node-identity.js";
+import type { NodeSystem } from "./node-system.js";
+import { checkStateKind } from "./state-kind.js";
+
+interface StartupDeps {
+  readonly system: NodeSystem;
+  readonly config: Config;
+  readonly stateMachine: StateMachine;
+  readonly kind: StateKind;
+  readonly logger: Logger;
+  readonly servesAdmin: boolean;
+}
+
+/** The steps of `Replicator.start` before the log opens: identity, admin listener, staged restore. */
+export class NodeStartup {
+  readonly #deps: StartupDeps;
+  #admin: AdminListener | undefined;
+
+  constructor(deps: StartupDeps) {
+    this.#deps = deps;
+  }
+
+  get admin(): AdminListener | undefined {
+    return this.#admin;
+  }
+
+  /** Runs the steps, then opens the message channel to the replication node. */
+  open(
+    replicator: ReplicatorClient,
+    deliver: (message: FromNode) => void,
+    openNode: (identity: StoredIdentity) => Promise<OpenChannel>,
+  ): NodeChannel {
+    let channel: NodeChannel | undefined;
+    const onMessage = (message: FromNode): void => {
+      deliver(message);
+      if (message.kind === "started") this.#admin?.onStarted();
+      else if (message.kind === "start_failed") this.#closeAdmin();
+    };
+    void this.#prepare(replicator)
+      .then(openNode)
+      .then((openChannel) => {
+        channel = openChannel(onMessage);
+      })
+      .catch(async (error: unknown) => {
+        onMessage({ kind: "start_failed", error: describeFailure(error) });
+        // Startup failed before the node took ownership of the storage, so close it here.
+        await closeAllInOrder([() => this.#deps.stateMachine.close()]).catch(() => {});
+        deliver({ kind: "stopped" });
+      });
+    return {
+      send: (message) => {
+        if (message.kind === "stop") this.#closeAdmin();
+        channel?.send(message);
+      },
+      close: () => closeAllInOrder([() => channel?.close(), () => this.#admin?.close()]),
+    };
+  }
+
+  /** The channel's `close` waits for the listener, and reports its error. */
+  #closeAdmin(): void {
+    this.#admin?.close().catch(() => {});
+  }
+
+  async #prepare(replicator: ReplicatorClient): Promise<StoredIdentity> {
+    const { system, config, stateMachine, kind, logger, servesAdmin } = this.#deps;
+    const { clusterId, dataDir: replicationDir } = config.cluster;
+    // `openStateMachine` has checked before it created the snapshot directory.
+    if (kind !== "defined") checkStateKind(config, kind, system.fileSystem);
+    if (kind !== "graph" && config.backup.restoreIfEmpty === true) {
+      const { stageRestoreIfEmpty } = await import("./restore/restore-if-empty.js");
+      await stageRestoreIfEmpty(config, kind, stateMachine, logger);
+    }
+    const wanted = { nodeId: config.nodeId, clusterId, state: kind };
+    const identity = {
+      ...(await loadOrCreateIdentity(wanted, replicationDir, system)),
+      state: kind,
+    };
+    if (servesAdmin) {
+      const { openAdminListener } = await import("../server/admin-listener.js");
+      this.#admin = await openAdminListener({
+        config,
+        stateMachine,
+        kind,
+        logger,
+        replicator,
+        nodeId: identity.nodeId,
+      });
+    }
+    if (
+      Object.values(PENDING_RESTORE).some((name) =>
+        system.fileSystem.exists(`${replicationDir}/${name}`),
+      )
+    ) {
+      const { completeRestore } = await import("./restore/complete-restore.js");
+      await completeRestore({ ...system, replicationDir, identity, stateMachine, logger });
+    }
+    return identity;
+  }
+}

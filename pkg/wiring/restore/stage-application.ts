@@ -1,0 +1,118 @@
+/**
+ * Restores an application's state machine without its code: the snapshot and the entries after it
+ * are staged beside an empty log, and `completeRestore` applies them when the node starts.
+ */
+
+import { join } from "node:path";
+import { type RecoveryPlan, readSegments } from "../../backup/recovery/plan.js";
+import type { Repository, SegmentContent } from "../../backup/repository.js";
+import { type Position, toLogIndex, toTerm } from "../../base/index.js";
+import type { History } from "../../replication/history/index.js";
+import { encodeSnapshot } from "../../replication/snapshot/container.js";
+import { writeChunks } from "../../replication/snapshot/snapshot-file.js";
+import { PENDING_RESTORE } from "../data-layout.js";
+import { type ApplicationKind, SNAPSHOT_FORMATS } from "../node-identity.js";
+import { nodeSystem } from "../node-system.js";
+import { encodeSegment, PENDING_LOG_FORMAT } from "./pending-log.js";
+import {
+  type ReplicationOptions,
+  type StagedNode,
+  type StageSystem,
+  stageReplication,
+} from "./stage-replication.js";
+
+export interface ApplicationContent {
+  /** The input of `StateMachine.restore`; undefined for the empty state. */
+  readonly snapshot:
+    | { readonly position: Position; chunks(): AsyncIterable<Uint8Array> }
+    | undefined;
+  /** The entries after the snapshot. */
+  segments?(): AsyncIterable<SegmentContent>;
+  /** The position of the restored state. */
+  readonly position: Position;
+}
+
+export interface ApplicationSource extends ApplicationContent {
+  readonly application: ApplicationKind;
+  readonly clusterId: string;
+  readonly history: History | undefined;
+  /** Additional fields for the command's result. */
+  readonly details?: Readonly<Record<string, string>> | undefined;
+}
+
+export async function stageApplication(
+  options: ReplicationOptions & { readonly source: ApplicationSource },
+  system: StageSystem = nodeSystem(),
+): Promise<StagedNode> {
+  const { source, stage } = options;
+  const { fileSystem, clock } = system;
+  const { snapshot, clusterId } = source;
+  const write = (
+    name: string,
+    storage: string,
+    position: Position,
+    body: AsyncIterable<Uint8Array>,
+  ) => {
+    const manifest = { clusterId, nodeId: "", createdAt: clock.wallMs(), storage, position };
+    return writeChunks(
+      fileSystem,
+      join(stage.replicationDir, name),
+      encodeSnapshot(manifest, body),
+    );
+  };
+  async function* log(): AsyncGenerator<Uint8Array> {
+    for await (const segment of source.segments?.() ?? []) yield encodeSegment(segment);
+  }
+  await fileSystem.makeDirectory(stage.replicationDir);
+  if (snapshot !== undefined)
+    await write(
+      PENDING_RESTORE.snapshot,
+      SNAPSHOT_FORMATS[source.application],
+      snapshot.position,
+      snapshot.chunks(),
+    );
+  await write(PENDING_RESTORE.log, PENDING_LOG_FORMAT, source.position, log());
+  return stageReplication(options, source.position, system);
+}
+
+interface ContentOptions {
+  readonly ignoreDigests?: boolean | undefined;
+  readonly onProgress?: ((text: string) => void) | undefined;
+}
+
+/** The part of a continuous backup that a plan covers. Reading it verifies its checksums. */
+export async function backupContent(
+  plan: RecoveryPlan,
+  repository: Repository,
+  { ignoreDigests, onProgress }: ContentOptions = {},
+): Promise<ApplicationContent> {
+  const { name, index, term } = plan.snapshot;
+  const { isEmpty } = await repository.readOrigin(name);
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    let bytes = 0;
+    for await (const chunk of (await repository.open(name)).body) {
+      bytes += chunk.length;
+      onProgress?.(`read ${Math.round(bytes / 2 ** 20)} MiB of the snapshot`);
+      yield chunk;
+    }
+  }
+  async function* segments(): AsyncGenerator<SegmentContent> {
+    let last = index;
+    for await (const { segment, entries, digest } of readSegments(plan.segments, repository)) {
+      const due = entries.slice(last + 1 - segment.first, plan.position + 1 - segment.first);
+      last += due.length;
+      onProgress?.(`read the log to position ${last} of ${plan.position}`);
+      const isChecked = last === segment.index && !ignoreDigests;
+      if (due.length > 0) yield { entries: due, digest: isChecked ? digest : undefined };
+    }
+  }
+  const position = { index: toLogIndex(index), term: toTerm(term) };
+  return {
+    snapshot: isEmpty ? undefined : { position, chunks },
+    segments,
+    position: {
+      index: toLogIndex(plan.position),
+      term: toTerm(plan.segments.at(-1)?.term ?? term),
+    },
+  };
+}

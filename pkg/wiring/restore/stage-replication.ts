@@ -1,0 +1,99 @@
+import { type NodeId, type Position, termOfNewHistory, toLogIndex } from "../../base/index.js";
+import { type History, historyUpTo, writeStoredHistory } from "../../replication/history/index.js";
+import { forceSingleVoter } from "../../replication/raft/index.js";
+import { noMetrics, silentLogger } from "../../runtime/index.js";
+import { openSegmentedLog } from "../../wal/index.js";
+import { type DataDirectories, walDirectory } from "../data-layout.js";
+import type { ApplicationKind } from "../node-identity.js";
+import { loadOrCreateIdentity } from "../node-identity.js";
+import type { NodeSystem } from "../node-system.js";
+import { writeRestoredFrom } from "./restored-from.js";
+
+/** The bootstrap parameters of `--new-cluster`. */
+export interface NewCluster {
+  readonly name: string;
+  /** The advertised address of the new cluster's only voter; null unless the mode is `raft`. */
+  readonly address: string | null;
+}
+
+export interface ReplicationOptions {
+  readonly source: {
+    readonly clusterId: string;
+    readonly history: History | undefined;
+    readonly application?: ApplicationKind;
+  };
+  readonly stage: DataDirectories;
+  /** The node id; null generates one. */
+  readonly wanted: string | null;
+  /**
+   * True if the restored node will join a running cluster, in which case the snapshot only shortens
+   * its catch-up.
+   */
+  readonly joins: boolean;
+  readonly bootstrap: NewCluster | undefined;
+}
+
+export interface StagedNode {
+  readonly nodeId: NodeId;
+  readonly position: Position;
+}
+
+export type StageSystem = Pick<NodeSystem, "fileSystem" | "clock" | "random">;
+
+/** Builds the replication directory for a store that has been restored to `position`. */
+export async function stageReplication(
+  options: ReplicationOptions,
+  position: Position,
+  system: StageSystem,
+): Promise<StagedNode> {
+  const { source, stage, wanted, joins, bootstrap } = options;
+  const { fileSystem, clock } = system;
+  const clusterId = bootstrap?.name ?? source.clusterId;
+  await fileSystem.makeDirectory(stage.replicationDir);
+  await seedHistory(options, position, system);
+  const identity = await loadOrCreateIdentity(
+    { nodeId: wanted, clusterId, ...(source.application && { state: source.application }) },
+    stage.replicationDir,
+    system,
+  );
+  const log = await openSegmentedLog({
+    directory: walDirectory(stage),
+    fileSystem,
+    clock,
+    logger: silentLogger,
+    metrics: noMetrics,
+    clusterId,
+  });
+  try {
+    const term = joins ? position.term : termOfNewHistory(position.term, clock.wallMs());
+    log.saveHardState({ term, votedFor: null, commit: toLogIndex(0), epoch: 0 });
+    await log.sync();
+    if (position.index > 0) await log.reset(position);
+    if (bootstrap?.address != null) {
+      const self = { id: identity.nodeId, address: bootstrap.address, disk: identity.diskId };
+      await forceSingleVoter(log, self, clock.wallMs());
+    }
+  } finally {
+    await log.close();
+  }
+  return { nodeId: identity.nodeId, position };
+}
+
+/** A new cluster inherits no history, so its first leader draws a new origin. */
+async function seedHistory(
+  { source, stage, bootstrap }: ReplicationOptions,
+  { index, term }: Position,
+  { fileSystem, random }: StageSystem,
+): Promise<void> {
+  const directory = stage.replicationDir;
+  const byTerm: History = {
+    origin: null,
+    timelines: [{ first: Math.max(1, index), term, id: null, writer: null, cause: "unknown" }],
+    last: index,
+  };
+  const history = historyUpTo(source.history ?? byTerm, index);
+  const id = Buffer.from(random.bytes(8)).toString("hex");
+  await writeRestoredFrom(fileSystem, directory, { id, clusterId: source.clusterId, history });
+  if (bootstrap === undefined && history.origin !== null)
+    await writeStoredHistory({ fileSystem, directory }, history);
+}

@@ -1,0 +1,255 @@
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+import { describe, expect, it, onTestFinished } from "vitest";
+import type { ApplyContext } from "../../../pkg/api/index.js";
+import { testDirectory } from "../../harness/access.js";
+import { clusterEnvironments, type Environment } from "../../harness/embedded-cluster.js";
+import {
+  createReplicator,
+  loadConfig,
+  openReplicator,
+  openStateMachine,
+} from "../../harness/library.js";
+import { CounterMachine, increment } from "../../support/counter-machine.js";
+import { run } from "../../support/nornicctl.js";
+
+const WAIT = { timeout: 30_000, interval: 20 };
+const SINGLE = { NORNICDB_CLUSTER_THREADS: "single" };
+
+/** Records the context too, so that equal states prove a replay with the original entries. */
+const journal = {
+  initial: () => [] as { key: string; index: number; timestampMs: number }[],
+  apply: (
+    state: { key: string; index: number; timestampMs: number }[],
+    key: string,
+    { index, timestampMs }: ApplyContext,
+  ) => state.push({ key, index, timestampMs }),
+};
+
+const newNode = (settings: Environment = {}) => ({
+  NORNICDB_DATA_DIR: testDirectory(),
+  ...SINGLE,
+  ...settings,
+});
+const newBackup = () => ({
+  NORNICDB_BACKUP_URL: pathToFileURL(testDirectory()).href,
+  NORNICDB_BACKUP_INTERVAL: "100ms",
+});
+
+async function ctl(env: Environment, ...args: (string | number)[]): Promise<string> {
+  const { exit, out, err } = await run(args.map(String), env);
+  if (exit !== 0) throw new Error(err + out);
+  return out;
+}
+
+async function openDefined(env: Environment, definition = journal) {
+  const node = await openStateMachine(definition, { env });
+  onTestFinished(() => node.close());
+  return {
+    replicator: node.replicator,
+    write: (key: string) => node.apply(key, { requestId: key }),
+    read: (): Promise<unknown> => node.read((state) => structuredClone(state)),
+    close: () => node.close(),
+  };
+}
+
+async function openCustom(env: Environment, machine = new CounterMachine()) {
+  const replicator = createReplicator(loadConfig({ env }).config, machine);
+  onTestFinished(() => replicator.shutdown());
+  await replicator.start();
+  return {
+    replicator,
+    write: (key: string) => replicator.apply({ ...increment(key), requestId: key as never }),
+    read: async (): Promise<unknown> => ({ ...machine.state.counters }),
+    close: () => replicator.shutdown(),
+  };
+}
+
+type Open = (env: Environment) => ReturnType<typeof openCustom>;
+
+async function stateAfter(opening: ReturnType<Open>, ...keys: string[]): Promise<unknown> {
+  const node = await opening;
+  for (const key of keys) await node.write(key);
+  return node.read().finally(node.close);
+}
+
+describe.each<[string, Open]>([
+  ["defineStateMachine", openDefined],
+  ["a custom StateMachine", openCustom],
+])("%s", (_, open) => {
+  it("restores a saved snapshot, with its request ids, over newer data", async () => {
+    const env = newNode();
+    const node = await open({ ...env, NORNICDB_ADMIN_ADDR: "127.0.0.1:0" });
+    await node.write("a");
+    const saved = await node.read();
+    const files = ["online", "library"].map((name) => path.join(testDirectory(), name));
+    await ctl({}, "snapshot", "save", files[0]!, "--endpoint", node.replicator.adminUrl()!);
+    await node.replicator.saveSnapshot(files[1]!);
+    await expect(ctl(env, "snapshot", "restore", files[0]!, "--force")).rejects.toThrow("LOCKED");
+    await node.write("b");
+    await node.close();
+    for (const file of files) {
+      await expect(ctl(env, "snapshot", "restore", file)).rejects.toThrow("NOT_EMPTY");
+      await ctl(env, "snapshot", "restore", file, "--force");
+      await expect(openReplicator({ env })).rejects.toThrow("not a graph");
+      expect(await stateAfter(open(env), "a")).toEqual(saved);
+      const continued = await stateAfter(open(env), "c");
+      expect(await stateAfter(open(env))).toEqual(continued);
+    }
+  });
+
+  it.each(["the empty state", "a snapshot"])(
+    "restores every position and time of a backup that begins with %s",
+    async (start) => {
+      const backup = { ...newBackup(), NORNICDB_BACKUP_ENCRYPTION_KEY: "k".repeat(32) };
+      const env = newNode();
+      if (start === "a snapshot") await stateAfter(open(env), "earlier");
+      const node = await open({
+        ...env,
+        ...backup,
+        ...(start === "a snapshot" && { NORNICDB_CLUSTER_THREADS: "worker" }),
+      });
+      if (start === "a snapshot")
+        await expect
+          .poll(async () => (await node.replicator.health()).backup?.state, WAIT)
+          .toBe("archiving");
+      const points = [];
+      for (const key of ["first", "second", "third"]) {
+        const { index } = await node.write(key);
+        points.push({ index, state: await node.read(), time: new Date().toISOString() });
+        await sleep(3);
+      }
+      await node.close();
+      expect(await ctl(backup, "backup", "verify")).toMatch(/valid +yes/);
+      expect(await ctl(backup, "backup", "log", "--limit", 2)).toMatch(
+        new RegExp(`command\n${points[1]!.index} .*second.*\n.*third.*\nearlier`),
+      );
+      for (const { index, state, time } of points) {
+        for (const target of [
+          ["--position", index],
+          ["--at", time],
+        ]) {
+          const restored = newNode();
+          await ctl({ ...restored, ...backup }, "restore", ...target);
+          expect(await stateAfter(open(restored))).toEqual(state);
+        }
+      }
+    },
+  );
+
+  it("restores an empty node at its start, and continues the backup", async () => {
+    const backup = { ...newBackup(), NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" };
+    await stateAfter(open(newNode(backup)), "a");
+    const state = await stateAfter(open(newNode(backup)), "b");
+    expect(Object.keys(state as object)).toHaveLength(2);
+    expect(await stateAfter(open(newNode(backup)))).toEqual(state);
+    await expect(openReplicator({ env: newNode(backup) })).rejects.toThrow("not a graph");
+  });
+});
+
+it("restores the chunks of replicator.snapshot(), and the snapshot of a stopped node", async () => {
+  const env = newNode();
+  const node = await openDefined(env);
+  await node.write("a");
+  const files = ["chunks", "offline"].map((name) => path.join(testDirectory(), name));
+  await writeFile(files[0]!, (await node.replicator.snapshot()).chunks());
+  const state = await node.read().finally(node.close);
+  await ctl(env, "snapshot", "save", files[1]!, "--offline");
+  for (const file of files) {
+    const restored = newNode();
+    await ctl(restored, "snapshot", "restore", file);
+    expect(await stateAfter(openDefined(restored))).toEqual(state);
+    expect(readdirSync(path.join(restored.NORNICDB_DATA_DIR, "replication")).join()).not.toContain(
+      "pending",
+    );
+  }
+});
+
+it("repeats a restore that failed, and refuses a corrupt one or another state", async () => {
+  const backup = newBackup();
+  const state = await stateAfter(openDefined(newNode(backup)), "a", "b");
+  const env = newNode();
+  await ctl({ ...env, ...backup }, "restore");
+  const withKey = (change: (key: string) => string): typeof journal => ({
+    ...journal,
+    apply: (all, key, context) => journal.apply(all, change(key), context),
+  });
+  const changed = withKey((key) => key.toUpperCase());
+  await expect(
+    openDefined(
+      env,
+      withKey((key) => (key === "a" ? key : JSON.parse(key))),
+    ),
+  ).rejects.toThrow("restore cannot be completed");
+  for (const _ of [1, 2])
+    await expect(openDefined(env, changed)).rejects.toThrow("differs from what the leader had");
+  const log = path.join(env.NORNICDB_DATA_DIR, "replication", "pending-restore.log");
+  const bytes = readFileSync(log);
+  writeFileSync(log, bytes.subarray(0, -60));
+  await expect(openDefined(env)).rejects.toThrow("truncated");
+  writeFileSync(log, bytes);
+  expect(await stateAfter(openDefined(env))).toEqual(state);
+
+  await ctl({ ...env, ...backup }, "restore", "--force", "--ignore-digests");
+  expect(await stateAfter(openDefined(env, changed))).toMatchObject([{ key: "A" }, { key: "B" }]);
+});
+
+it("keeps the old state of a state machine that has its own files", async () => {
+  const env = newNode();
+  const file = path.join(testDirectory(), "saved");
+  const old = new CounterMachine();
+  const node = await openCustom(env, old);
+  await node.write("a");
+  await node.replicator.saveSnapshot(file);
+  await node.write("b").finally(node.close);
+  await ctl(env, "snapshot", "restore", file, "--force");
+  expect(
+    await stateAfter(openCustom(env, Object.assign(new CounterMachine(), { state: old.state }))),
+  ).toEqual({ a: 1 });
+  const directory = path.join(env.NORNICDB_DATA_DIR, "replication");
+  const kept = readdirSync(directory).find((name) => /^before-restore.*snapshot$/.test(name))!;
+  await ctl(env, "snapshot", "restore", path.join(directory, kept), "--force");
+  expect(await stateAfter(openCustom(env))).toEqual({ a: 1, b: 1 });
+});
+
+it.each(["raft", "ha_standby"] as const)(
+  "restores a %s cluster to a position after a change of leader",
+  async (mode) => {
+    const settings = { ...newBackup(), ...SINGLE };
+    const nodes = await Promise.all(
+      (await clusterEnvironments(mode, settings)).map((env) => openDefined(env)),
+    );
+    const write = async (node: Awaited<ReturnType<Open>>, key: string) => {
+      await expect.poll(() => node.write(key), WAIT).toBeDefined();
+      return (await node.replicator.read("LEADER")).index;
+    };
+    await write(nodes[0]!, "a");
+    const next = nodes.find(({ replicator }) => !replicator.isLeader())!;
+    const { replicator } = next;
+    if (replicator.kind === "standalone") throw new Error("not a cluster");
+    await expect
+      .poll(() => replicator.transferLeadership({ target: replicator.nodeId() }), WAIT)
+      .toBeDefined();
+    const index = await write(next, "b");
+    const state = await next.read();
+    const last = await write(next, "mistake");
+    await expect
+      .poll(async () => (await replicator.health()).backup?.archivedIndex, WAIT)
+      .toBeGreaterThanOrEqual(last);
+    await Promise.all(nodes.map(({ close }) => close()));
+
+    const environments = await clusterEnvironments(mode, {
+      ...settings,
+      ...(mode === "raft" && { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "once" }),
+    });
+    await ctl(environments[0]!, "restore", "--position", index);
+    if (mode === "raft") await ctl(environments[0]!, "recover", "--yes");
+    const restored = await Promise.all(environments.map((env) => openDefined(env)));
+    for (const node of restored) await expect.poll(node.read, WAIT).toEqual(state);
+    await write(restored[1]!, "c");
+    await Promise.all(restored.map(({ close }) => close()));
+  },
+);
