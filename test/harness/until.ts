@@ -12,10 +12,15 @@ export async function until<T>(
   probe: () => Promise<T | undefined | false>,
   pollsMax = POLLS_MAX,
 ) {
+  let lastError: unknown;
   for (let polls = 0; polls < pollsMax; polls += 1) {
-    const found = await probe().catch(() => undefined);
+    const found = await probe().catch((error: unknown) => {
+      lastError = error;
+      return undefined;
+    });
     if (found !== undefined && found !== false) return found;
     await sleep(POLL_MS);
   }
-  throw new Error(`timed out waiting until ${what}`);
+  const detail = lastError === undefined ? "" : `; last error: ${lastError}`;
+  throw new Error(`timed out waiting until ${what}${detail}`, { cause: lastError });
 }

@@ -1,4 +1,5 @@
 import { randomInt } from "node:crypto";
+import { createSocket, type Socket } from "node:dgram";
 import { createServer, type Server } from "node:net";
 
 /**
@@ -8,19 +9,40 @@ import { createServer, type Server } from "node:net";
 const PORT_MIN = 15_000;
 const PORT_END = 32_000;
 
+/** Beyond this number, a process releases its oldest reservation. */
+const RESERVATIONS_MAX = 256;
+const reservations: Socket[] = [];
+
 /**
- * Returns distinct ports that were free a moment ago. Port 0 is not used, because a concurrent
- * test's outgoing connection could take that ephemeral port before the server listens on it.
+ * Returns free TCP ports that no other caller on this machine gets, even while their server is
+ * stopped. Port 0 is not used, because a concurrent test's outgoing connection could take that
+ * ephemeral port before the server listens on it.
  */
 export async function freePorts(count: number): Promise<readonly number[]> {
-  const held = new Map<number, Server>();
-  while (held.size < count) {
+  const ports = new Set<number>();
+  while (ports.size < count) {
     const port = randomInt(PORT_MIN, PORT_END);
-    const server = held.has(port) ? undefined : await listenOn(port);
-    if (server !== undefined) held.set(port, server);
+    if ((await reserve(port)) && (await isFree(port))) ports.add(port);
   }
-  await Promise.all([...held.values()].map((server) => new Promise((done) => server.close(done))));
-  return [...held.keys()];
+  return [...ports];
+}
+
+/**
+ * The UDP port of the same number serves as a lock, which ends with this process.
+ * @returns false if the port is already reserved; true also if the system forbids UDP
+ */
+function reserve(port: number): Promise<boolean> {
+  const socket = createSocket("udp4").unref();
+  return new Promise((resolve) => {
+    socket.once("error", (error: NodeJS.ErrnoException) => {
+      socket.close();
+      resolve(error.code !== "EADDRINUSE");
+    });
+    socket.bind({ port, address: "127.0.0.1", exclusive: true }, () => {
+      if (reservations.push(socket) > RESERVATIONS_MAX) reservations.shift()?.close();
+      resolve(true);
+    });
+  });
 }
 
 /** @returns undefined if the port is in use */
