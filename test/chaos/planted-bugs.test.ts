@@ -1,82 +1,41 @@
-import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { transformSync } from "esbuild";
 import { expect, it, onTestFinished } from "vitest";
 import { testDirectory } from "../harness/access.js";
-import { NORNICD } from "../harness/nornicd.js";
+import { NORNICD, ROOT } from "../harness/nornicd.js";
 import { PostgresProcess } from "../harness/peers/postgres-process.js";
+import { bundle } from "../harness/released.js";
 import { checkSchedule } from "../support/schedules/check.js";
 import { ClusterDatabase } from "../support/schedules/cluster-database.js";
 import { LockModel } from "../support/schedules/lock-model.js";
 import { selectSchedules } from "../support/schedules/options.js";
+import { BUGS, type Bug } from "../support/schedules/planted-bugs.js";
 import { PostgresDatabase } from "../support/schedules/postgres-database.js";
-import type { Database, Language, Topology } from "../support/schedules/schedule.js";
+import type { Database, Language } from "../support/schedules/schedule.js";
 
 const SCHEDULES_MAX = 300;
-const ROOT = path.resolve(NORNICD, "../../../..");
 
-interface Bug {
-  readonly name: string;
-  readonly language: Language;
-  readonly topology: Topology;
-  /** Pairs of a text in the server's bundles and its replacement. */
-  readonly edits: readonly (readonly [string, string])[];
-}
-
-const BUGS: readonly Bug[] = [
-  {
-    name: "a statement that waited for a lock keeps its stale result",
-    language: "sql",
-    topology: "one-node",
-    edits: [['if (retry === "none" || change === "none")', "if (true)"]],
-  },
-  {
-    name: "read sets are not validated",
-    language: "sql",
-    topology: "one-node",
-    edits: [["if (claim.reads !== void 0) {", "if (false) {"]],
-  },
-  {
-    name: "locks exclude only the transactions of one node",
-    language: "sql",
-    topology: "two-nodes",
-    edits: [["await this.isClusterWide() ? this.#leader : this.#local", "this.#local"]],
-  },
-  {
-    name: "MERGE does not lock its pattern",
-    language: "cypher",
-    topology: "two-nodes",
-    edits: [["onMerge: (entity2) => locks.onMerge(entity2),", ""]],
-  },
-  {
-    name: "a transaction commits after it has lost its locks",
-    language: "sql",
-    topology: "leader-change",
-    edits: [
-      ["this.#isLost ||= hadLocks;", ""],
-      ["if (name.term === void 0) return false;", "return false;"],
-    ],
-  },
-];
-
-/** Copies the build and applies the edits. Returns the path of its server. */
-function buildWith(edits: Bug["edits"]): string {
+/** Builds an edited copy of the sources. Returns the path of its server. */
+async function buildWith(edits: Bug["edits"]): Promise<string> {
   const root = testDirectory();
-  for (const part of ["dist/cmd", "dist/lib", "package.json"])
+  for (const part of [
+    "cmd",
+    "console",
+    "examples",
+    "pkg",
+    "test",
+    "tools",
+    "package.json",
+    "package-lock.json",
+    "tsconfig.json",
+  ])
     cpSync(path.join(ROOT, part), path.join(root, part), { recursive: true });
   symlinkSync(path.join(ROOT, "node_modules"), path.join(root, "node_modules"));
-  const lib = path.join(root, "dist/lib");
-  const files = readdirSync(lib).flatMap((name) =>
-    /\.js$/.test(name) ? path.join(lib, name) : [],
-  );
-  // Restores the whitespace that the build removes.
-  for (const file of files) writeFileSync(file, transformSync(readFileSync(file)).code);
-  for (const [text, replacement] of edits) {
-    const affected = files.filter((file) => readFileSync(file, "utf8").includes(text));
-    expect(affected, `the build contains ${text}`).not.toEqual([]);
-    for (const file of affected)
-      writeFileSync(file, readFileSync(file, "utf8").replaceAll(text, replacement));
+  for (const [name, text, replacement] of edits) {
+    const file = path.join(root, name);
+    writeFileSync(file, readFileSync(file, "utf8").replace(text, replacement));
   }
+  await bundle(root);
   return path.join(root, path.relative(ROOT, NORNICD));
 }
 
@@ -88,7 +47,7 @@ async function referenceFor(language: Language): Promise<Database> {
 }
 
 it.each(BUGS)("the schedule checker finds that $name", async ({ language, topology, edits }) => {
-  const program = buildWith(edits);
+  const program = await buildWith(edits);
   const reference = await referenceFor(language);
   const cluster = await ClusterDatabase.start("raft", program);
   onTestFinished(() => cluster.close());

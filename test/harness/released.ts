@@ -12,8 +12,12 @@ import {
 import path from "node:path";
 import { promisify } from "node:util";
 import { build } from "esbuild";
+import { takeKernelLock } from "../../pkg/runtime/node/kernel-lock.js";
 import { ROOT } from "./nornicd.js";
 import { LAYOUT_1_RELEASES, type Release } from "./released-files.js";
+import { until } from "./until.js";
+
+const BUILD_POLLS_MAX = 12_000;
 
 /**
  * Builds a release from the git history, against the packages installed in this checkout. The build
@@ -26,6 +30,17 @@ export async function buildReleased(release: Release, root: string = ROOT): Prom
   const program = path.join(folder, "dist/cmd/nornicd/main.js");
   if (existsSync(program)) return program;
   mkdirSync(path.dirname(folder), { recursive: true });
+  const tryLock = async () => takeKernelLock(`${folder}.lock`);
+  const lock = await until(`another process has built ${release}`, tryLock, BUILD_POLLS_MAX);
+  try {
+    if (!existsSync(program)) await buildInto(folder, release, root);
+  } finally {
+    lock.release();
+  }
+  return program;
+}
+
+async function buildInto(folder: string, release: Release, root: string): Promise<void> {
   const staging = mkdtempSync(`${folder}-`);
   try {
     const input = execFileSync("git", ["-C", root, "archive", release], { maxBuffer: 2 ** 28 });
@@ -37,12 +52,9 @@ export async function buildReleased(release: Release, root: string = ROOT): Prom
       if (name !== "dist" && name !== "package.json")
         rmSync(path.join(staging, name), { recursive: true });
     renameSync(staging, folder);
-  } catch (error) {
+  } finally {
     rmSync(staging, { recursive: true, force: true });
-    // A concurrent test file may have finished the same build first.
-    if (!existsSync(program)) throw error;
   }
-  return program;
 }
 
 async function transpile(folder: string): Promise<void> {
@@ -56,8 +68,8 @@ async function transpile(folder: string): Promise<void> {
   copyFileSync(path.join(folder, "package.json"), path.join(outdir, "package.json"));
 }
 
-/** Runs the release's own bundler. */
-async function bundle(cwd: string): Promise<void> {
+/** Runs the bundler of a copy of the sources. */
+export async function bundle(cwd: string): Promise<void> {
   const script = 'import("./tools/bundle.mjs").then(({ bundle }) => bundle(process.cwd()))';
   await promisify(execFile)(process.execPath, ["--eval", script], { cwd });
 }

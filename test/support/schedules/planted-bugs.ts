@@ -1,0 +1,64 @@
+/** Edits of the transaction layer's sources that the schedule checker must detect. */
+
+import type { Language, Topology } from "./schedule.js";
+
+export interface Bug {
+  readonly name: string;
+  readonly language: Language;
+  readonly topology: Topology;
+  readonly edits: readonly (readonly [file: string, text: string, replacement: string])[];
+}
+
+export const BUGS: readonly Bug[] = [
+  {
+    name: "a statement that waited for a lock keeps its stale result",
+    language: "sql",
+    topology: "one-node",
+    edits: [["pkg/txn/transaction.ts", 'if (retry === "none" || change === "none")', "if (true)"]],
+  },
+  {
+    name: "read sets are not validated",
+    language: "sql",
+    topology: "one-node",
+    edits: [
+      ["pkg/txn/coordinator/coordinator.ts", "if (claim.reads !== undefined) {", "if (false) {"],
+    ],
+  },
+  {
+    name: "locks exclude only the transactions of one node",
+    language: "sql",
+    topology: "two-nodes",
+    edits: [
+      [
+        "pkg/txn/manager.ts",
+        "(await this.isClusterWide()) ? this.#leader : this.#local",
+        "this.#local",
+      ],
+    ],
+  },
+  {
+    name: "MERGE does not lock its pattern",
+    language: "cypher",
+    topology: "two-nodes",
+    edits: [
+      [
+        "pkg/session/cypher/hosted-transaction.ts",
+        "onMerge: (entity) => locks.onMerge(entity),",
+        "",
+      ],
+    ],
+  },
+  {
+    name: "a transaction commits after it has lost its locks",
+    language: "sql",
+    topology: "leader-change",
+    edits: [
+      ["pkg/txn/locks/lock-owner.ts", "this.#isLost ||= hadLocks;", ""],
+      [
+        "pkg/txn/coordinator/coordinator.ts",
+        "if (name.term === undefined) return false;",
+        "return false;",
+      ],
+    ],
+  },
+];
