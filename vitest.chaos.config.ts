@@ -6,6 +6,7 @@ export default defineConfig({
     name: "chaos",
     include: ["test/chaos/**/*.test.ts"],
     reporters: ["default", "./tools/summary-reporter.mjs"],
+    env: { TEST_SCALE: "full" },
     testTimeout: 3_600_000,
     hookTimeout: 120_000,
     fileParallelism: false,

@@ -1,83 +1,85 @@
+import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
+import { BaseSequencer, type ProjectConfig, type TestSpecification } from "vitest/node";
 import { nativeSources } from "./tools/native-sources.mjs";
+import {
+  LONGEST,
+  PROJECT_FILES,
+  QUICK_INTEGRATION,
+  QUICK_SIMULATIONS,
+  SLOW_UNITS,
+} from "./tools/test-lanes.js";
 
 /** Coverage and watch mode need the sources in Vite's module graph. */
 const isPlainRun = process.argv.includes("run") && !process.argv.includes("--coverage");
 const plugins = isPlainRun ? [await nativeSources(import.meta.dirname)] : [];
 
-/** Detects hangs only: on a loaded machine a test can take many times longer than usual. */
-const TIMEOUTS = { testTimeout: 300_000, hookTimeout: 300_000 };
+const COMMON: ProjectConfig = {
+  setupFiles: ["test/harness/file-setup.ts"],
+  // These detect hangs only: on a loaded machine a test can take many times longer than usual.
+  testTimeout: 300_000,
+  hookTimeout: 300_000,
+  expect: { poll: { timeout: 60_000 } },
+  server: { deps: { external: [/\/dist\//] } },
+  // Files share a worker process and its module cache, so they must restore global state. Starting
+  // a process and importing the sources costs more than most files take to run.
+  isolate: false,
+  restoreMocks: true,
+  unstubEnvs: true,
+};
 
-/** Bundles are loaded natively, because transforming them again takes longer than the tests. */
-const BUILT = { server: { deps: { external: [/\/dist\//] } } };
-
-/**
- * Files share a worker process and its module cache. Starting a process and importing the sources
- * for every file costs more than most files take to run. These tests must restore global state.
- */
-const SHARED_WORKERS = { isolate: false, restoreMocks: true, unstubEnvs: true };
-
-const lane = (name: string, include: string[], extra: Record<string, unknown> = {}) => ({
+const project = (name: keyof typeof PROJECT_FILES, options: ProjectConfig = {}) => ({
   plugins,
-  test: {
-    name,
-    include,
-    setupFiles: ["test/harness/file-setup.ts"],
-    ...TIMEOUTS,
-    ...BUILT,
-    ...extra,
-  },
+  test: { ...COMMON, name, include: PROJECT_FILES[name], ...options },
 });
 
-const units = lane(
-  "unit",
-  ["pkg/**/*.test.ts", "cmd/**/*.test.ts", "console/**/*.test.ts", "tools/**/*.test.ts"],
-  SHARED_WORKERS,
-);
-const contracts = lane(
-  "contract",
-  ["test/contract/**/*.test.ts", "test/compat/formats/*.test.ts"],
-  SHARED_WORKERS,
-);
-const scenarios = lane("scenario", ["test/scenario/**/*.test.ts"]);
-const simulations = lane(
-  "simulation",
-  ["test/simulation/**/*.test.ts", "test/support/**/*.test.ts"],
-  // CI runs this lane at the lowest priority, where it may get a tenth of a core.
-  { ...SHARED_WORKERS, testTimeout: 1_200_000 },
-);
-const processes = (include: string[], exclude: string[] = []) =>
-  lane("process", include, { exclude });
+const simulations = (options: ProjectConfig = {}) =>
+  project("simulation", {
+    // CI runs them at low priority, where they may get a tenth of a core.
+    testTimeout: 1_200_000,
+    // They allocate many short-lived objects, and other workers occupy the remaining cores.
+    execArgv: ["--max-semi-space-size=64", "--single-threaded-gc"],
+    ...options,
+  });
 
-/** Integration tests that need no cluster. */
-const ONE_NODE = [
-  "docs",
-  "limits-page",
-  "operations/monitoring",
-  "cli/nornicctl",
-  "frontend/server",
-  "storage/storage-worker",
-  "library/wiring",
-].map((name) => `test/integration/${name}.test.ts`);
-/** The quick lane runs only a sample of the storage contract on worker threads. */
-const QUICK_ONLY = ONE_NODE.filter((file) => !file.includes("storage-worker"));
-const PROCESSES = ["test/integration/**/*.test.ts", "test/compat/*.test.ts"];
+const scenarios = [
+  // One file counts function calls, which V8 does not do for code that it has already optimized.
+  project("scenario", { isolate: true, env: { SCENARIO_THREADS: "single" } }),
+  project("scenario", { name: "scenario-threads", exclude: ["**/one-write.test.ts"] }),
+];
 
-/**
- * `npm test` runs the quick lane, with an eighth of the simulation seeds. `npm run test:slow` runs
- * the remaining files and all seeds. Without `LANE`, everything runs.
- */
+/** `npm test` runs the quick lane and `npm run test:slow` the rest. Without `LANE`, all files run. */
 const LANES = {
-  quick: [units, contracts, simulations, processes(ONE_NODE)],
-  slow: [scenarios, simulations, processes(PROCESSES, QUICK_ONLY)],
-  all: [units, contracts, scenarios, simulations, processes(PROCESSES)],
+  quick: [
+    project("unit", { exclude: SLOW_UNITS }),
+    simulations({ include: QUICK_SIMULATIONS }),
+    project("integration", { include: QUICK_INTEGRATION }),
+  ],
+  slow: [
+    project("unit", { include: SLOW_UNITS }),
+    simulations({ exclude: QUICK_SIMULATIONS }),
+    project("integration", { exclude: QUICK_INTEGRATION }),
+    project("compat"),
+    ...scenarios,
+  ],
+  all: [project("unit"), simulations(), project("integration"), project("compat"), ...scenarios],
 };
+
+/** A fresh clone has no recorded durations, and vitest then orders the files by their size. */
+class LongestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number =>
+      LONGEST.some((file) => moduleId.endsWith(file)) ? 0 : 1;
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+  }
+}
 
 export default defineConfig({
   test: {
     // By default vitest leaves one core unused, which halves the throughput on two cores.
-    maxWorkers: "100%",
+    maxWorkers: availableParallelism(),
     globalSetup: "test/harness/global-setup.ts",
+    sequence: { sequencer: LongestFirst },
     reporters: ["default", "./tools/summary-reporter.mjs"],
     projects: LANES[(process.env.LANE ?? "all") as keyof typeof LANES],
     coverage: {

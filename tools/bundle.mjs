@@ -43,6 +43,7 @@ const UNPUBLISHED = {
   "own-key-value-load": "test/harness/workloads/key-value-load.ts",
   "own-launcher": "cmd/testing/launcher/index.ts",
   "own-people": "examples/people/main.ts",
+  "own-server": "test/harness/server-program.ts",
   "own-transport-peer": "test/harness/peers/transport-peer-process.ts",
 };
 

@@ -1,72 +1,126 @@
-// Runs every check that main must pass, and continues after a failure. Ends with the result of each
-// step, the failed tests, and the line `N passed, N failed, N skipped`.
-import { spawn } from "node:child_process";
+// Runs named steps, and continues after a failure. Ends with the result and the time of each step,
+// the failed tests, and the line `N passed, N failed, N skipped`.
+import { spawn, spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import os from "node:os";
 import path from "node:path";
+import { fileURLToPath } from "node:url";
 import { npmCommand } from "./programs.mjs";
 
-/** npm commands, run in order. The test commands are those of the README and of docs/contributing.md. */
-const STEPS = [
-  { name: "lint", command: "run lint" },
-  { name: "quick tests", command: "test", flags: ["--project=!simulation"] },
-  { name: "slow tests", command: "run test:slow", flags: ["--project=!simulation"] },
-  { name: "package", command: "run package -- --from file" },
-];
-
-/**
- * Simulations use virtual time, so they run in the background at low priority. Their seeds include
- * those of the quick lane.
- */
-const SIMULATIONS = {
-  name: "simulations",
-  command: "run test:slow",
-  flags: ["--project=simulation"],
-  isBackground: true,
-};
-
-const REPORTERS = ["default", "json", "./tools/summary-reporter.mjs"];
+const SUMMARY_REPORTER = fileURLToPath(new URL("./summary-reporter.mjs", import.meta.url));
+const REPORTERS = ["default", "json", SUMMARY_REPORTER].map((name) => `--reporter=${name}`);
+const EXIT_USAGE = 64;
 
 const print = (line) => process.stdout.write(`${line}\n`);
+const readJson = (file) => (existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : undefined);
+const secondsSince = (startMs) => Math.round((performance.now() - startMs) / 1000);
 
-/** @param root - the checkout @returns the exit code */
-export async function check(root) {
-  const results = mkdtempSync(path.join(os.tmpdir(), "nornic-check-"));
-  const simulations = runStep(SIMULATIONS, { root, results });
-  const counts = [];
-  for (const step of STEPS) counts.push(await runStep(step, { root, results }));
-  counts.push(await simulations);
-  rmSync(results, { recursive: true });
-  for (const { summary } of counts) print(summary);
-  for (const { failures } of counts) for (const name of failures) print(`FAILED ${name}`);
-  const sum = (key) => counts.reduce((total, count) => total + count[key], 0);
+/** `chaos` selects every step `chaos/…`. */
+const selects = (word, { name }) => name === word || name.startsWith(`${word}/`);
+
+/**
+ * @param {import("./check-steps.mjs").Step[]} all
+ * @param {string[]} args - names of steps, `--list`, or `--resume` to skip the steps that have passed
+ * @param {{ root: string, results: string }} folders - the checkout, and where results are kept
+ * @returns {Promise<number>} the exit code
+ */
+export async function check(all, args, { root, results }) {
+  const names = args.filter((arg) => arg !== "--list" && arg !== "--resume");
+  const unknown = names.find((word) => !all.some((step) => selects(word, step)));
+  if (unknown !== undefined) {
+    const known = all.map(({ name }) => name).join(", ");
+    process.stderr.write(`Unknown step ${unknown}. Options: --list, --resume. Steps: ${known}\n`);
+    return EXIT_USAGE;
+  }
+  const steps = all.filter((step) => names.length === 0 || names.some((w) => selects(w, step)));
+  if (args.includes("--list")) {
+    for (const { name } of steps) print(name);
+    return 0;
+  }
+  const startMs = performance.now();
+  const run = { root, results, revision: revisionOf(root), resumes: args.includes("--resume") };
+  const foreground = steps.filter((step) => !step.isBackground || steps.length === 1);
+  const background = steps.filter((step) => !foreground.includes(step));
+  const outcomes = new Map();
+  await Promise.all(
+    [foreground, background].map(async (queue) => {
+      for (const step of queue)
+        outcomes.set(step, await outcomeOf({ ...step, isBackground: queue === background }, run));
+    }),
+  );
+  print(`\nFinished after ${secondsSince(startMs)} s. The time of each file is in ${results}.`);
+  return summarize(steps.map((step) => outcomes.get(step)));
+}
+
+function summarize(outcomes) {
+  for (const { summary } of outcomes) print(summary);
+  for (const { failures } of outcomes) for (const name of failures) print(`FAILED ${name}`);
+  const sum = (key) => outcomes.reduce((total, outcome) => total + outcome[key], 0);
   print(`${sum("passed")} passed, ${sum("failed")} failed, ${sum("skipped")} skipped`);
   return sum("failed") === 0 ? 0 : 1;
 }
 
-/**
- * A foreground step streams its output. The output of a background step is printed when it ends.
- */
-async function runStep({ name, command, flags, isBackground }, { root, results }) {
+/** Identifies the commit and the uncommitted changes. Undefined outside a git repository. */
+function revisionOf(root) {
+  const git = (args, input) => spawnSync("git", args, { cwd: root, input, maxBuffer: 2 ** 28 });
+  const commit = git(["rev-parse", "HEAD"]);
+  if (commit.status !== 0) return undefined;
+  const untracked = git(["ls-files", "--others", "--exclude-standard"]).stdout;
+  return createHash("sha256")
+    .update(commit.stdout)
+    .update(git(["diff", "HEAD"]).stdout)
+    .update(git(["hash-object", "--stdin-paths"], untracked).stdout)
+    .digest("hex");
+}
+
+async function outcomeOf(step, { root, results, revision, resumes }) {
+  const folder = path.join(results, step.name);
+  const record = path.join(folder, "outcome.json");
+  const earlier = resumes && revision !== undefined ? readJson(record) : undefined;
+  if (earlier?.failed === 0 && earlier.revision === revision)
+    return { ...earlier, summary: `${earlier.summary}, in an earlier run` };
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder, { recursive: true });
+  const outcome = await runStep(step, root, folder);
+  writeFileSync(record, JSON.stringify({ ...outcome, revision }));
+  print(`== ${outcome.summary}`);
+  return outcome;
+}
+
+/** A foreground step streams its output. That of a background step is printed when it ends. */
+async function runStep({ name, command, flags, environment, isBackground }, root, folder) {
   const startMs = performance.now();
-  const file = path.join(results, name.replaceAll(" ", "-"));
-  const report = `${file}.json`;
-  const reporters = [...REPORTERS.map((name) => `--reporter=${name}`), `--outputFile=${report}`];
+  const label = isBackground ? `${name} (in the background)` : name;
+  print(`== ${label}: npm ${command}${flags?.length ? ` -- ${flags.join(" ")}` : ""}`);
+  const report = path.join(folder, "tests.json");
   const [program, args] = npmCommand([
     ...command.split(" "),
-    ...(flags ? ["--", ...flags, ...reporters] : []),
+    ...(flags ? ["--", ...flags, ...REPORTERS, `--outputFile=${report}`] : []),
   ]);
-  const printed = `${file}.txt`;
-  const out = isBackground ? openSync(printed, "w") : "inherit";
-  const child = spawn(program, args, { cwd: root, stdio: ["ignore", out, out] });
-  if (isBackground) os.setPriority(child.pid, os.constants.priority.PRIORITY_LOW);
+  const output = path.join(folder, "output.txt");
+  const out = isBackground ? openSync(output, "w") : "inherit";
+  const env = { ...process.env, ...environment, TEST_TIMES: path.join(folder, "times.tsv") };
+  const child = spawn(program, args, { cwd: root, env, stdio: ["ignore", out, out] });
+  if (isBackground) {
+    closeSync(out);
+    const low = Math.max(os.getPriority(), os.constants.priority.PRIORITY_BELOW_NORMAL);
+    os.setPriority(child.pid, low);
+  }
   const [status] = await once(child, "exit");
-  if (isBackground) process.stdout.write(readFileSync(printed));
-  const tests = existsSync(report) ? JSON.parse(readFileSync(report, "utf8")) : undefined;
+  if (isBackground) process.stdout.write(readFileSync(output));
+  const tests = readJson(report);
   const counts = countTests(tests, status);
-  const seconds = Math.round((performance.now() - startMs) / 1000);
-  const summary = `${name}: ${counts.failed === 0 ? "ok" : "failed"} after ${seconds} s`;
+  const summary = `${label}: ${counts.failed === 0 ? "ok" : "failed"} after ${secondsSince(startMs)} s`;
   return { ...counts, summary, failures: failedTests(tests, root) };
 }
 

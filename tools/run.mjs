@@ -12,6 +12,7 @@ import {
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { check } from "./check.mjs";
+import { CHECK_STEPS, releaseSteps } from "./check-steps.mjs";
 import { npmCommand, toolScript } from "./programs.mjs";
 import { keepPublicDeclarations } from "./public-declarations.mjs";
 import { SQLITE_FOLDER, sqliteCommands } from "./sqlite-binary.mjs";
@@ -145,7 +146,8 @@ const COMMANDS = {
   "example:world": (args) => runBuilt("examples/world/main.js", args),
   test: async (args) => testLane(namesFiles(args) ? "all" : "quick", args),
   slow: async (args) => testLane("slow", args),
-  check: async () => process.exit(await check(root)),
+  check: (args) => runSteps(CHECK_STEPS, args, "dist/check"),
+  "release-check": (args) => runSteps(releaseSteps(root), args, "dist/release-check"),
   coverage: async (args) => vitest("--coverage", ...args),
   format: async () => runTool("biome", ["check", "--write", "."]),
   lint: async () => {
@@ -169,6 +171,10 @@ const COMMANDS = {
   accidents: (args) => runChecker("accidents", "test/simulation/accidents/main.ts", args),
   chaos: async (args) => vitest("--config", "vitest.chaos.config.ts", ...args),
 };
+
+async function runSteps(steps, args, results) {
+  process.exitCode = await check(steps, args, { root, results: at(results) });
+}
 
 async function runBench(args) {
   runTool("tsc", ["-p", "tsconfig.bench.json"]);
@@ -205,7 +211,7 @@ function runSimulation(args) {
 function runScenarios(args) {
   const environment = { SCENARIO: args.join(" ") };
   const flags = ["--reporter", "verbose", "--passWithNoTests"];
-  runTool("vitest", ["run", "--project", "scenario", ...flags], environment);
+  runTool("vitest", ["run", "--project", "scenario*", ...flags], environment);
 }
 
 const [name, ...args] = process.argv.slice(2);

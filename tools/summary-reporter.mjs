@@ -1,4 +1,6 @@
 // A vitest reporter that ends a run with the slowest files and the skipped tests, by reason.
+// It writes the time of every file to `TEST_TIMES`, if that is set.
+import { writeFileSync } from "node:fs";
 import path from "node:path";
 
 const SLOWEST_FILES = 10;
@@ -12,16 +14,25 @@ function skipReasonOf(test) {
   return reason;
 }
 
-function slowestFiles(files) {
-  const timed = files.map(({ name, module }) => {
+/** Slowest first. The CPU time comes from test/harness/file-setup.ts. */
+function timesOf(files) {
+  const times = files.map(({ name, module }) => {
     const { collectDuration, duration } = module.diagnostic();
-    return { name, seconds: (collectDuration + duration) / 1000 };
+    const seconds = ((collectDuration + duration) / 1000).toFixed(1);
+    const cpu = module.meta().cpuSeconds?.toFixed(1) ?? "-";
+    return { seconds, cpu, project: module.project.name, name };
   });
-  const slowest = timed.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_FILES);
-  return [
-    "Slowest files, imports included:",
-    ...slowest.map(({ name, seconds }) => `${seconds.toFixed(1).padStart(7)} s  ${name}`),
-  ];
+  return times.sort((a, b) => b.seconds - a.seconds);
+}
+
+function slowestFiles(times) {
+  const line = ({ seconds, cpu, name }) => `${seconds.padStart(7)} s ${cpu.padStart(6)} s  ${name}`;
+  return ["Slowest files, elapsed and CPU time:", ...times.slice(0, SLOWEST_FILES).map(line)];
+}
+
+function recordTimes(file, times) {
+  const rows = [Object.keys(times[0]), ...times.map(Object.values)];
+  writeFileSync(file, rows.map((row) => `${row.join("\t")}\n`).join(""));
 }
 
 function skippedTests(files) {
@@ -49,7 +60,9 @@ export default class SummaryReporter {
   onTestRunEnd(modules) {
     if (modules.length === 0) return;
     const files = modules.map((module) => ({ name: path.relative(".", module.moduleId), module }));
-    const timing = files.length > 1 ? [...slowestFiles(files), ""] : [];
+    const times = timesOf(files);
+    if (process.env.TEST_TIMES) recordTimes(process.env.TEST_TIMES, times);
+    const timing = files.length > 1 ? [...slowestFiles(times), ""] : [];
     process.stdout.write(`${[...timing, ...skippedTests(files)].join("\n")}\n`);
   }
 }

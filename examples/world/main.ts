@@ -13,6 +13,7 @@ import { tour } from "./tour.js";
 
 const HELP = `Loads countries, borders and cities into a node, then runs sample queries.
   --endpoint URL  the node's HTTP address (default: http://127.0.0.1:7474)
+  --cities N      only the first N cities
   --small         countries and borders only`;
 const BATCH_COMMANDS = 2000;
 
@@ -20,6 +21,7 @@ async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
       endpoint: { type: "string", default: "http://127.0.0.1:7474" },
+      cities: { type: "string" },
       small: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
     },
@@ -28,11 +30,14 @@ async function main(): Promise<void> {
     process.stdout.write(`${HELP}\n`);
     return;
   }
+  if (values.cities !== undefined && !/^\d+$/.test(values.cities))
+    throw new Error(`--cities: expected a number, got ${values.cities}`);
+  const citiesMax = Number(values.cities ?? Infinity);
   const client = new WorldClient(values.endpoint);
   const countries = readCountries();
   const nodes = [...countryCommands(countries)];
   const borders = [...borderCommands(countries)];
-  const cities = values.small ? [] : [...cityCommands(readCities(), countries)];
+  const cities = values.small ? [] : [...cityCommands(readCities().slice(0, citiesMax), countries)];
   const before = await client.counts();
 
   let changed = await load(client, "indexes", INDEXES);

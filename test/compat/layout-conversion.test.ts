@@ -16,12 +16,13 @@ import {
 import { ROOT } from "../harness/nornicd.js";
 import { LAYOUT_1_RELEASES, unpackReleased } from "../harness/released-files.js";
 import { seededRandom } from "../support/index.js";
+import { scaled } from "../support/lane-sampling.js";
 import { storeFormat, storeRows } from "../support/store-rows.js";
 
 type Opener = (options: { path: string; threads: "single" }) => Promise<SqliteStorage>;
 
-/** Per store, which makes 20 for each release. */
-const KILLS = 5;
+/** Per store. */
+const KILLS = scaled(1, 5);
 /** The first file was killed, and has committed data in its -wal file. */
 const STORES = ["standalone-killed", "raft-n1", "pair-p1", "regions-eu1"];
 /** Opening a store may start background work, which changes these. */
@@ -80,7 +81,7 @@ describe.each(LAYOUT_1_RELEASES)("a store of %s", (release) => {
       const random = seededRandom(Number(process.env.SIM_SEED ?? 1) + STORES.indexOf(name));
       let spanMs = await killConversion(copyStore(dataDir), open.name);
       for (let interrupted = 0, tries = 0; interrupted < KILLS; tries += 1) {
-        expect(tries, "kills keep missing the conversion").toBeLessThan(20 * KILLS);
+        expect(tries, "kills keep missing the conversion").toBeLessThan(100);
         const file = copyStore(dataDir);
         await killConversion(file, open.name, (spanMs * random.below(1_000)) / 1_000);
         if (Number(storeFormat(copyStore(path.dirname(file)))) < 200) interrupted += 1;

@@ -19,9 +19,10 @@ import { RaftCluster } from "../harness/raft-cluster.js";
 import { buildReleased } from "../harness/released.js";
 import { until } from "../harness/until.js";
 import { seededRandom } from "../support/index.js";
+import { scaled } from "../support/lane-sampling.js";
 
 const IDS = ["released", "current1", "current2"];
-const ROUNDS = 12;
+const ROUNDS = scaled(6, 12);
 const ACCOUNTS = [0, 1, 2, 3];
 const ATTEMPTS_MAX = 200;
 

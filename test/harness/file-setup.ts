@@ -1,4 +1,4 @@
-/** Runs before each test file: seeds the property tests, and measures the file's CPU time. */
+/** For each test file: seeds the property tests, restores the environment, and measures CPU time. */
 
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
@@ -24,6 +24,12 @@ function cpuSeconds(): number {
 }
 
 fc.configureGlobal({ seed: Number(process.env.SIM_SEED ?? 1) });
+
+const environment = { ...process.env };
+afterAll(() => {
+  for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name];
+  Object.assign(process.env, environment);
+});
 
 const before = cpuSeconds();
 // biome-ignore lint/correctness/noEmptyPattern: vitest requires a pattern, in which it looks for fixtures

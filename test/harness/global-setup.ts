@@ -2,6 +2,7 @@
 
 import { chmodSync, mkdtempSync, readFileSync, rmSync, statfsSync } from "node:fs";
 import path from "node:path";
+import { scaled } from "../support/lane-sampling.js";
 
 const TMPFS = "/dev/shm";
 const TMPFS_BYTES_MIN = 6 * 2 ** 30;
@@ -16,14 +17,14 @@ function isTmpfsUsable(): boolean {
 }
 
 /**
- * Unless `TMPDIR` is set, data directories are on tmpfs, where fsync takes no time. Killing a
- * process has the same effect there. Simulations and chaos tests cover power failures.
+ * Data directories are on tmpfs, where fsync takes no time, except at full scale or if `TMPDIR` is
+ * set. Killing a process has the same effect there. Simulations and chaos tests cover power failures.
  * @returns the teardown
  */
 export function setup(): (() => void) | undefined {
   // Tests trust only their own certificates, and Node.js 20 parses this file at every start.
   delete process.env.NODE_EXTRA_CA_CERTS;
-  if (process.env.TMPDIR !== undefined || !isTmpfsUsable()) return undefined;
+  if (process.env.TMPDIR !== undefined || !scaled(isTmpfsUsable(), false)) return undefined;
   const directory = mkdtempSync(path.join(TMPFS, "nornic-"));
   // PostgreSQL and nginx run as other users.
   chmodSync(directory, 0o1777);

@@ -46,6 +46,7 @@ const PREREQUISITES = {
   curl: program("curl", "curl"),
   etcd: program("etcd-server", "etcd"),
   ext4: program("e2fsprogs", "mkfs.ext4", "-V"),
+  git: program("git", "git"),
   haproxy: program("haproxy", "haproxy", "-v"),
   ip: program("iproute2", "ip", "-V"),
   nginx: program("nginx", "nginx", "-v"),

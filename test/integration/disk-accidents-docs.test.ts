@@ -10,13 +10,16 @@ import { httpRequest } from "../harness/http-request.js";
 import { NORNICD, ROOT } from "../harness/nornicd.js";
 import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
 import { until } from "../harness/until.js";
+import { scaled } from "../support/lane-sampling.js";
 
+const ALL_CITIES = 171_075;
+const CITIES = scaled(3_075, ALL_CITIES);
 const POLLS_MAX = 6_000;
 const TIMEOUT_MS = 1_200_000;
 /** `npm run --silent SCRIPT -- ARGS` without the installation and the build, which are done. */
 const NPM = `script=$3; shift 4
 [ "$script" = nornicctl ] && exec nornicctl "$@"
-exec "${process.execPath}" "${ROOT}/dist/examples/\${script#example:}/main.js" "$@"`;
+exec "${process.execPath}" "${ROOT}/dist/examples/\${script#example:}/main.js" --cities ${CITIES} "$@"`;
 const CLUSTER = `import(${JSON.stringify(path.join(ROOT, "tools/cluster.mjs"))}).then(async ({ runCluster }) => process.exit(await runCluster(${JSON.stringify(NORNICD)}, process.argv.slice(1))))`;
 
 const cwd = mkdtempSync(path.join(tmpdir(), "disk-accidents-"));
@@ -76,6 +79,8 @@ it("docs/operations/disk-accidents.md brings every city back", {
   const substitutions = [
     ...httpPorts.map((port, at) => [`:${7474 + at}`, `:${port}`] as const),
     ...clusterPorts.map((port, at) => [`:${7688 + at}`, `:${port}`] as const),
+    // The page's counts of cities, nodes and edges.
+    ...[0, 250, 325].map((more) => [`${ALL_CITIES + more}`, `${CITIES + more}`] as const),
   ];
   const page = new Runbook("docs/operations/disk-accidents.md", {
     cwd,
@@ -97,7 +102,7 @@ it("docs/operations/disk-accidents.md brings every city back", {
   }
 
   const expected = new Map<string, string[]>();
-  for (const { country, name } of readCities()) {
+  for (const { country, name } of readCities().slice(0, CITIES)) {
     if (!expected.has(country)) expected.set(country, []);
     expected.get(country)?.push(name);
   }

@@ -10,6 +10,7 @@ import { OBJECT_LIMITS } from "../../pkg/storage/objects/limits.js";
 import { NORNICCTL, NORNICD, ROOT } from "../harness/nornicd.js";
 import { runNode } from "../harness/run-program.js";
 import { anchors, commandTexts } from "../harness/runbooks/markdown.js";
+import { run } from "../support/nornicctl.js";
 
 const read = (file: string): string => readFileSync(path.join(ROOT, file), "utf8");
 
@@ -100,7 +101,8 @@ async function subcommands(
   program: string,
   below: readonly string[],
 ): Promise<ReadonlySet<string>> {
-  const { out } = await runNode([program, ...below, "--help"]);
+  const args = [...below, "--help"];
+  const { out } = await (program === NORNICCTL ? run(args) : runNode([program, ...args]));
   const [, list = ""] = out.split(/^Commands:$/m);
   const names = [...list.matchAll(/^ {2}(\w+)/gm)].map(([, name]) => name as string);
   return new Set(names.filter((name) => name !== "help"));

@@ -7,8 +7,8 @@ import { systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
 import { Links } from "./links.js";
 import { Member } from "./member.js";
 
-const WAIT_TIMEOUT_MS = 15_000;
-const POLL_INTERVAL_MS = 10;
+const WAIT_TIMEOUT_MS = 60_000;
+const POLL_INTERVAL_MS = 25;
 const CONNECTIONS_MAX = 128;
 
 export interface NodeResponse {

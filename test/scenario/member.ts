@@ -1,16 +1,15 @@
 import path from "node:path";
-import { startWitness } from "../../cmd/nornicd/witness.js";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { loadConfig } from "../../pkg/config/index.js";
 import type { LogFields, Logger, LogLevel } from "../../pkg/runtime/index.js";
-import { type RunningServer, startServer } from "../../pkg/server/index.js";
+import type { RunningServer } from "../../pkg/server/index.js";
 import type { Links } from "./links.js";
+import { program, THREAD_SETTINGS } from "./program.js";
 
 /** Short timeouts for a cluster on loopback. */
 const FAST: Readonly<Record<string, string>> = {
-  NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "300ms",
-  NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT: "50ms",
-  NORNICDB_CLUSTER_RAFT_LEADER_LEASE_TIMEOUT: "150ms",
+  NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "1s",
+  NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT: "100ms",
+  NORNICDB_CLUSTER_RAFT_LEADER_LEASE_TIMEOUT: "500ms",
   NORNICDB_CLUSTER_CROSS_REGION_BATCH_TIMEOUT: "20ms",
   NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "100",
   NORNICDB_CLUSTER_HA_FAILOVER_TIMEOUT: "1500ms",
@@ -70,20 +69,20 @@ export class Member {
   /** @throws ReplicationError when the node refuses to start */
   async start(): Promise<void> {
     const given = Object.entries({ ...FAST, ...this.#environment });
-    const { config } = loadConfig({
+    const { config } = program.loadConfig({
       env: {
         ...Object.fromEntries(given.filter(([, value]) => value !== "")),
         NORNICDB_CLUSTER_NODE_ID: this.id,
         NORNICDB_CLUSTER_BIND_ADDR: `127.0.0.1:${this.#listenPort}`,
         NORNICDB_CLUSTER_ADVERTISE_ADDR: this.address,
-        NORNICDB_CLUSTER_THREADS: "single",
+        ...THREAD_SETTINGS,
         NORNICDB_DATA_DIR: this.folder,
         NORNICDB_CLUSTER_DATA_DIR: path.join(this.folder, "replication"),
         NORNICDB_HTTP_ADDR: "127.0.0.1:0",
         NORNICDB_BOLT_ENABLED: "false",
       },
     });
-    const start = config.witness ? startWitness : startServer;
+    const start = config.witness ? program.startWitness : program.startServer;
     this.#server = await start(config, collectInto(this.lines));
   }
 

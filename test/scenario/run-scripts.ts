@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Arguments } from "./arguments.js";
 import { COMMANDS } from "./commands/index.js";
 import { ScenarioContext } from "./context.js";
+import { IS_SINGLE_THREADED } from "./program.js";
 import {
   parseScript,
   renderScript,
@@ -31,18 +32,22 @@ interface ScriptFile {
   readonly script: Script;
 }
 
-/** Registers a suite for each script in the folder that matches the filters. */
+/**
+ * Registers a suite for each script in the folder that matches the filters. Only suites A to D
+ * also run on the default threads.
+ */
 export function runScripts(folder: string): void {
   const expected = findScripts().filter((one) => FILTERS.every((word) => matchesFilter(word, one)));
   if (expected.length === 0) throw new Error(`no suite matches "${FILTERS.join(" ")}"`);
   for (const { name, script } of expected.filter((one) => one.folder === folder)) {
+    if (!IS_SINGLE_THREADED && !/_[A-D]_/.test(script.suite)) continue;
     describe(script.suite, () => {
       const seen = new Map<Step, string>();
       const context = new ScenarioContext();
       beforeAll(() => runSteps(context, setUpOf(script), seen), SCENARIO_MS_MAX);
       afterAll(async () => {
         await context.close();
-        if (UPDATES) writeFileSync(name, renderScript(script, seen));
+        if (UPDATES && IS_SINGLE_THREADED) writeFileSync(name, renderScript(script, seen));
       });
       for (const scenario of scenariosOf(script)) {
         it(scenario.name, () => runSteps(context, scenario.steps, seen), SCENARIO_MS_MAX);

@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
 import type { NodeId } from "../../pkg/base/index.js";
-import { someOf } from "../support/lane-sampling.js";
 import { ROTS } from "./rot.js";
 import { BitRotCluster, type Corruption, type InjectedBug, SCRUBBED_MS } from "./rot-cluster.js";
 
@@ -10,7 +9,7 @@ const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);
 const REGRESSION_SEEDS = [3, 45, 74, 425, 427];
 const ALL_SEEDS = new Set([
   ...Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at),
-  ...someOf(REGRESSION_SEEDS),
+  ...REGRESSION_SEEDS,
 ]);
 
 /** Only guards against hangs. A seed takes 1 to 2 s, and much longer on a busy machine. */

@@ -10,6 +10,7 @@ import { listSetAside } from "../../pkg/replication/set-aside/index.js";
 import { decodeSnapshot, readChunks } from "../../pkg/replication/snapshot/index.js";
 import { toStream } from "../../pkg/state-machine/snapshot-codec.js";
 import { createMemoryStorage, openSqliteStorage } from "../../pkg/storage/index.js";
+import { scaled } from "../support/lane-sampling.js";
 import { VerificationSimulation } from "./verification-simulation.js";
 
 /** Records that the log never wrote, used to make a replica diverge. */
@@ -255,7 +256,7 @@ test("rounds that exceed the interval do not run back to back (FC-128)", async (
 });
 
 test("VF-11 every replica converges to the log's state after divergence, message loss and outages", async () => {
-  for (let seed = 100; seed < 112; seed += 1) {
+  for (let seed = 100; seed < 100 + scaled(3, 12); seed += 1) {
     const simulation = await VerificationSimulation.make({
       seed,
       nodes: seed % 3 === 0 ? 5 : 3,

@@ -1,13 +1,13 @@
-/** The quick lane runs one in this many seeds and planted bugs. The slow lane runs all. */
-const SAMPLE_INTERVAL = process.env.LANE === "quick" ? 8 : 1;
+/** `npm run release-check` sets `TEST_SCALE=full`. Other runs use fewer seeds and less data. */
+const IS_FULL_SCALE = process.env.TEST_SCALE === "full";
+const SEED_DIVISOR = 8;
 
-/** The number of simulation runs in the current lane. `SIM_COUNT` overrides it. */
-export const runsOf = (all: number): number =>
-  Number(process.env.SIM_COUNT ?? Math.ceil(all / SAMPLE_INTERVAL));
+/** Selects a size, or a list of equivalent cases, for the scale of this run. */
+export const scaled = <Size>(reduced: Size, full: Size): Size => (IS_FULL_SCALE ? full : reduced);
 
-/** Samples equivalent test cases for the current lane. */
-export const someOf = <Case>(all: readonly Case[]): readonly Case[] =>
-  all.filter((_, at) => at % SAMPLE_INTERVAL === 0);
+/** The number of simulation runs, given that of the full scale. `SIM_COUNT` overrides it. */
+export const runsOf = (full: number): number =>
+  Number(process.env.SIM_COUNT ?? scaled(Math.ceil(full / SEED_DIVISOR), full));
 
 /** Splits `count` seeds, starting at `first`, into at most `parts` chunks of equal size. */
 export function partsOf(

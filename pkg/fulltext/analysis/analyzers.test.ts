@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { requires } from "../../../test/harness/prerequisites.js";
 import { TextGenerator } from "../../../test/support/fulltext/generator.js";
 import { luceneTerms } from "../../../test/support/fulltext/lucene.js";
+import { scaled } from "../../../test/support/lane-sampling.js";
 import { ANALYZER_NAMES } from "../../storage/index/index-config.js";
 import { ANALYZERS, type Analyzer, termsOf } from "./analyzers.js";
 
@@ -59,12 +60,14 @@ function sampleTexts(): readonly string[] {
   const join = (length: number, items: readonly string[]): string =>
     Array.from({ length }, () => generator.pick(items)).join("");
   const words = Array.from(
-    { length: 10_000 },
+    { length: scaled(2_500, 10_000) },
     () => join(1, STEMS) + join(generator.below(3), SUFFIXES),
   );
   const pages = new URL("../../../docs/architecture/", import.meta.url);
   return [
-    ...Array.from({ length: 10_000 }, () => join(1 + generator.below(10), CHARACTERS)),
+    ...Array.from({ length: scaled(2_500, 10_000) }, () =>
+      join(1 + generator.below(10), CHARACTERS),
+    ),
     ...words.filter((word) => !DOUBLE_Y.test(word)),
     ...["a", "1", "_", "カ", "ภ", "a.", "𝒜"].map((part) => `${part.repeat(600)}b`),
     ...EMOJI,

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
 import { seededRandom } from "../../../test/support/index.js";
+import { scaled } from "../../../test/support/lane-sampling.js";
 import {
   naiveViolations,
   randomDefinition,
@@ -32,7 +33,7 @@ async function unconstrained(commands: readonly (readonly Operation[])[]) {
   return { isApplied: results.at(-1)?.ok === true, entities };
 }
 
-test.each([1, 2, 3])(
+test.each(scaled([1], [1, 2, 3]))(
   "ST-65 both stores reject exactly the commands that violate a constraint, seed %i",
   async (seed) => {
     const random = seededRandom(Number(process.env.SIM_SEED ?? seed));

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { httpRequest } from "../http-request.js";
 import { until } from "../until.js";
+import { pace } from "./pace.js";
 
 const PAUSE_MS = 20;
 
@@ -43,6 +44,7 @@ export class CounterWorkload {
     for (let step = 0; this.#isRunning; step += 1) {
       await this.#count(`${this.#node}-${at}-${step}`);
       this.#steps[at] = step + 1;
+      await pace();
     }
   }
 

@@ -1,5 +1,7 @@
 import { type Dispatcher, getGlobalDispatcher, request } from "undici";
+import { scaled } from "../../support/lane-sampling.js";
 import { until } from "../until.js";
+import { pace } from "./pace.js";
 
 /**
  * A client that writes continuously, fails over to the next server, and records its longest
@@ -37,10 +39,13 @@ export class Writer {
     this.#token = token;
   }
 
-  /** Waits for 20 more acknowledged writes. */
+  /** Waits for several more acknowledged writes. */
   async more(): Promise<void> {
     const before = this.acknowledged;
-    await until("more writes are acknowledged", async () => this.acknowledged > before + 20);
+    await until(
+      "more writes are acknowledged",
+      async () => this.acknowledged > before + scaled(4, 20),
+    );
   }
 
   stop(): Promise<void> {
@@ -52,6 +57,7 @@ export class Writer {
     let sinceMs = performance.now();
     let at = 0;
     while (!this.#stopping) {
+      await pace();
       const failure = await this.#write(this.#urls[at % this.#urls.length] as string);
       if (failure !== undefined) {
         this.failures.set(failure, (this.failures.get(failure) ?? 0) + 1);

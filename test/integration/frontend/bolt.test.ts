@@ -10,6 +10,7 @@ import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
 import { startNornicd } from "../../harness/nornicd.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { until } from "../../harness/until.js";
+import { scaled } from "../../support/lane-sampling.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "bolt-"));
 const BOLT = { NORNICDB_BOLT_ENABLED: "true", NORNICDB_BOLT_ADDR: "127.0.0.1:0" };
@@ -101,27 +102,28 @@ it("HTTP and Bolt serve renewed certificates after SIGHUP, and keep the old ones
   await node.kill("SIGTERM");
 });
 
-it("streams a million rows without buffering them in the server", async () => {
+it("streams 500 MB of rows without buffering them in the server", async () => {
   const node = await startNornicd({ dataDir: path.join(folder, "rows"), environment: BOLT });
   const session = (await driverOf(node)).session({ fetchSize: -1 });
   const memory = () => {
     const status = readFileSync(`/proc/${node.process.pid}/status`, "utf8");
     return Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1]) / 1024;
   };
-  const query = "UNWIND range(1, 1000) AS i UNWIND range(1, 1000) AS j RETURN i, j, $text AS text";
+  const count = scaled(100_000, 1_000_000);
+  const query = `UNWIND range(1, ${count / 1000}) AS i UNWIND range(1, 1000) AS j RETURN i, j, $text AS text`;
   const megabytes: number[] = [];
   let rows = 0;
   await new Promise<void>((resolve, reject) => {
-    session.run(query, { text: "x".repeat(500) }).subscribe({
+    session.run(query, { text: "x".repeat(500e6 / count) }).subscribe({
       onNext: () => {
         rows += 1;
-        if (rows % 250_000 === 0) megabytes.push(memory());
+        if (rows % (count / 4) === 0) megabytes.push(memory());
       },
       onCompleted: () => resolve(),
       onError: reject,
     });
   });
-  expect(rows).toBe(1_000_000);
+  expect(rows).toBe(count);
   const [first = 0, ...others] = megabytes;
   expect(Math.max(...others) - first, "the rows have 500 MB").toBeLessThan(150);
   await node.kill("SIGTERM");

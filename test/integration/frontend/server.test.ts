@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { httpRequest, readChanges } from "../../harness/http-request.js";
 import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { documentedMetrics, exposedMetrics } from "../../harness/runbooks/metrics.js";
+import { scaled } from "../../support/lane-sampling.js";
 
 interface Change {
   readonly index: number;
@@ -112,7 +113,7 @@ describe("a server", () => {
 
   it("streams changes under load exactly once and in order, also across disconnects (FC-157)", async () => {
     const from = (await httpRequest(`${url}/health`)).body.replication.applied_index as number;
-    const [writers, each] = [16, 60];
+    const [writers, each] = [16, scaled(20, 60)];
     const sent = new Set<string>();
     const write = async (writer: number) => {
       for (let n = 0; n < each; n += 1) {

@@ -5,13 +5,8 @@ import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, it } from "vitest";
 import { runNode } from "../../harness/run-program.js";
 
-/** How long the other thread is kept continuously busy. */
-const BUSY_MS = 5_000;
-/**
- * An event loop blocked by the busy thread stalls for all of `BUSY_MS`; ordinary load stalls it for
- * less than half.
- */
-const STALL_MS = BUSY_MS / 2;
+/** How long the other thread is kept busy, in successive attempts. */
+const BUSY_MS = [1_000, 4_000, 16_000];
 const application = fileURLToPath(
   new URL("../../harness/workloads/busy-application.mjs", import.meta.url),
 );
@@ -23,30 +18,31 @@ interface Report {
   readonly loopDelay: { readonly maxMs: number };
 }
 
-async function run(what: string, threads = "worker"): Promise<Report> {
-  const dataDir = path.join(folder, `${what}-${threads}`);
-  const ended = await runNode([application, dataDir, what, String(BUSY_MS), threads]);
-  if (ended.code !== 0) throw new Error(ended.err);
-  return JSON.parse(ended.out) as Report;
+/**
+ * A blocked event loop stalls for as long as the other thread is busy, however long that is. A stall
+ * that the machine's load causes does not grow with it.
+ */
+async function isBlocked(what: string, threads = "worker"): Promise<boolean> {
+  for (const busyMs of BUSY_MS) {
+    const dataDir = path.join(folder, `${what}-${threads}-${busyMs}`);
+    const ended = await runNode([application, dataDir, what, String(busyMs), threads]);
+    if (ended.code !== 0) throw new Error(ended.err);
+    const { longestMs, loopDelay } = JSON.parse(ended.out) as Report;
+    if (loopDelay.maxMs < longestMs / 2) return false;
+  }
+  return true;
 }
 
-/** These tests measure the event loop delay of one thread while another is busy. */
 describe("the replication thread", () => {
   it("WI-3 is not blocked by a CPU-bound application (FC-178)", async () => {
-    const { longestMs, loopDelay } = await run("main");
-    expect(longestMs).toBeGreaterThanOrEqual(BUSY_MS);
-    expect(loopDelay.maxMs).toBeLessThan(STALL_MS);
+    expect(await isBlocked("main")).toBe(false);
   });
 
   it("WI-3 is not blocked by a long command in the SQLite writer (FC-060, FC-178)", async () => {
-    const { longestMs, loopDelay } = await run("writer");
-    expect(longestMs).toBeGreaterThanOrEqual(BUSY_MS);
-    expect(loopDelay.maxMs).toBeLessThan(STALL_MS);
+    expect(await isBlocked("writer")).toBe(false);
   });
 });
 
 it("replication on the application's thread is not blocked by a long command in the SQLite writer (FC-060)", async () => {
-  const { longestMs, loopDelay } = await run("writer", "storage");
-  expect(longestMs).toBeGreaterThanOrEqual(BUSY_MS);
-  expect(loopDelay.maxMs).toBeLessThan(STALL_MS);
+  expect(await isBlocked("writer", "storage")).toBe(false);
 });

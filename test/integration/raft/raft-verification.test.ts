@@ -8,6 +8,7 @@ import { NORNICCTL } from "../../harness/nornicd.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { runNode } from "../../harness/run-program.js";
 import { until } from "../../harness/until.js";
+import { pace } from "../../harness/workloads/pace.js";
 
 const IDS = ["n1", "n2", "n3"];
 const ROWS = 200;
@@ -29,6 +30,7 @@ async function write(): Promise<number> {
       ),
     ).catch(() => []);
     written += answers.filter(({ status }) => status < 300).length;
+    await pace();
   }
   return written;
 }

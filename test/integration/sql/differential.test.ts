@@ -2,6 +2,7 @@
  * Generated statements on a node and on PostgreSQL. `SQL_STATEMENTS` sets their number and
  * `SQL_SEED` the seed; `SQL_REPORT` names a file for all differences and unsupported statements.
  */
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import pg from "pg";
@@ -11,15 +12,16 @@ import { seededRandom } from "../../../pkg/simulation/index.js";
 import { startNornicd } from "../../harness/nornicd.js";
 import { PostgresProcess } from "../../harness/peers/postgres-process.js";
 import { requires } from "../../harness/prerequisites.js";
+import { scaled } from "../../support/lane-sampling.js";
 import { isFoldedAway, judge, outcomeOf } from "../../support/sql/differential/compare.js";
 import { TIME_ZONES } from "../../support/sql/differential/grammar.js";
 import { StatementGenerator } from "../../support/sql/differential/statements.js";
 import { schema } from "../../support/sql/differential/values.js";
 
-const COUNT = Number(process.env.SQL_STATEMENTS ?? 2_000);
+const COUNT = Number(process.env.SQL_STATEMENTS ?? scaled(800, 2_000));
 const SEED = process.env.SQL_SEED ?? "1";
 /** Each round has its own rows and time zone. */
-const ROUND = 500;
+const ROUND = Math.min(500, Math.ceil(COUNT / 4));
 
 async function connect(port: number | undefined, database: string): Promise<pg.Client> {
   const client = new pg.Client({ host: "127.0.0.1", port, user: "postgres", database });

@@ -12,6 +12,7 @@ import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { PYTHON, requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { until } from "../../harness/until.js";
+import { scaled } from "../../support/lane-sampling.js";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "postgres-"));
@@ -139,22 +140,23 @@ describe("pg", () => {
     await Promise.all([client.end(), other.end()]);
   });
 
-  it("streams a million rows without buffering them in the server", async () => {
+  it("streams 500 MB of rows without buffering them in the server", async () => {
     const client = await connected();
     const memory = () => {
       const status = readFileSync(`/proc/${server.process.pid}/status`, "utf8");
       return Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1]) / 1024;
     };
-    const text = "select n, repeat('x', 500) as x from generate_series(1, 1000000) n";
+    const count = scaled(100_000, 1_000_000);
+    const text = `select n, repeat('x', ${500e6 / count}) as x from generate_series(1, ${count}) n`;
     const megabytes: number[] = [];
     let rows = 0;
     const query = client.query(new pg.Query(text));
     query.on("row", () => {
       rows += 1;
-      if (rows % 250_000 === 0) megabytes.push(memory());
+      if (rows % (count / 4) === 0) megabytes.push(memory());
     });
     await new Promise((resolve, reject) => query.on("end", resolve).on("error", reject));
-    expect(rows).toBe(1_000_000);
+    expect(rows).toBe(count);
     const [first = 0, ...others] = megabytes;
     expect(Math.max(...others) - first, "the rows have 500 MB").toBeLessThan(150);
     await client.end();

@@ -9,7 +9,6 @@ import { deferred, parseRegionId, type RegionId, toLogIndex } from "../../../pkg
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
 import { Entries } from "../../contract/entries.js";
 import { storageContract } from "../../contract/storage-contract.js";
-import { someOf } from "../../support/lane-sampling.js";
 
 type StorageRoom = typeof import("../../../pkg/api/storage.js");
 
@@ -58,9 +57,8 @@ describe.each([
   ["sqlite", () => open()],
   ["a region's", () => openRegion()],
 ])("storage contract: %s in threads", (_name, openIt) => {
-  test.each(someOf(storageContract(openIt)).map((one) => [one.title, one] as const))(
-    "%s",
-    (_title, one) => one.run(),
+  test.each(storageContract(openIt).map((one) => [one.title, one] as const))("%s", (_title, one) =>
+    one.run(),
   );
 });
 

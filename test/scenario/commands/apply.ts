@@ -1,13 +1,9 @@
-import {
-  CommandType,
-  ReplicationError,
-  type Command as Write,
-} from "../../../pkg/replication/index.js";
-import { systemClock } from "../../../pkg/runtime/node/index.js";
+import { CommandType, type Command as Write } from "../../../pkg/replication/index.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import type { Command } from "../command.js";
 import type { ScenarioContext } from "../context.js";
-import { checkBounds, toBounds } from "../duration-bounds.js";
+import { checkBounds, startTimer, toBounds } from "../duration-bounds.js";
+import { program } from "../program.js";
 
 export const apply: Command = {
   usage:
@@ -27,17 +23,17 @@ export const apply: Command = {
         : encodeOperations([
             { op: "put_node", id: fixed ?? context.nextId(), properties: { value } },
           ]);
-    const sinceMs = systemClock.monotonicMs();
+    const stopTimer = startTimer();
     const outcomes = await Promise.all(
       names.flatMap((name) =>
         Array.from({ length: count }, () => applyOne(context, name, make, timeoutMs)),
       ),
     );
-    const tookMs = systemClock.monotonicMs() - sinceMs;
+    const duration = stopTimer();
     const kinds = [...new Set(outcomes)].sort();
     return [
       ...kinds.map((kind) => `${outcomes.filter((outcome) => outcome === kind).length} ${kind}`),
-      ...checkBounds({ tookMs, count: outcomes.length }, bounds),
+      ...checkBounds({ ...duration, count: outcomes.length }, bounds),
     ].join(", ");
   },
 };
@@ -52,7 +48,7 @@ async function applyOne(
     const { durability } = await context.library(name).apply(make(), { timeoutMs });
     return `acknowledged (${durability})`;
   } catch (error) {
-    if (!(error instanceof ReplicationError)) throw error;
+    if (!(error instanceof program.ReplicationError)) throw error;
     return `refused ${error.code} ${error.outcome}`;
   }
 }

@@ -1,29 +1,27 @@
 import path from "node:path";
-import { loadConfig } from "../../../pkg/config/index.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
-import { openSqliteStorage } from "../../../pkg/storage/index.js";
-import { createReplicator } from "../../../pkg/wiring/index.js";
 import type { Command } from "../command.js";
+import { IS_SINGLE_THREADED, program, THREAD_SETTINGS } from "../program.js";
 
 export const open: Command = {
   usage: "open NAME: opens an embedded standalone replicator on the data directory of node NAME",
   async run(context, args) {
     const name = args.word(0, "the name");
     const directory = path.join(context.home, name);
-    const { config } = loadConfig({
+    const { config } = program.loadConfig({
       env: {
         NORNICDB_CLUSTER_NODE_ID: name,
         NORNICDB_DATA_DIR: directory,
         NORNICDB_CLUSTER_DATA_DIR: path.join(directory, "replication"),
-        NORNICDB_CLUSTER_THREADS: "single",
+        ...THREAD_SETTINGS,
       },
     });
-    const storage = await openSqliteStorage({
+    const storage = await program.openSqliteStorage({
       path: path.join(directory, "graph.db"),
-      threads: "single",
+      threads: IS_SINGLE_THREADED ? "single" : "worker",
       timers: systemTimers,
     });
-    context.libraries.set(name, createReplicator(config, storage));
+    context.libraries.set(name, program.createReplicator(config, storage));
     return "opened";
   },
 };

@@ -1,10 +1,9 @@
 import { peerList } from "../../../cmd/testing/launcher/index.js";
-import { ConfigError } from "../../../pkg/config/index.js";
-import { ReplicationError } from "../../../pkg/replication/index.js";
 import type { Arguments } from "../arguments.js";
 import type { Command } from "../command.js";
 import type { ScenarioContext } from "../context.js";
 import type { Member } from "../member.js";
+import { program } from "../program.js";
 
 const SETTING_ALIASES: Readonly<Record<string, string>> = {
   mode: "NORNICDB_CLUSTER_MODE",
@@ -83,8 +82,8 @@ async function startOne(context: ScenarioContext, member: Member): Promise<strin
     await member.start();
     return "started";
   } catch (error) {
-    if (error instanceof ConfigError) return `refused: ${error.message.split("\n")[1]}`;
-    if (!(error instanceof ReplicationError)) throw error;
+    if (error instanceof program.ConfigError) return `refused: ${error.message.split("\n")[1]}`;
+    if (!(error instanceof program.ReplicationError)) throw error;
     const { field, hint } = error.details;
     const message = [`refused: ${error.code} ${field ?? "-"}: ${error.message}`, hint].join("; ");
     return message.replaceAll(context.home, "").replace(/epoch \d+/g, "epoch N");

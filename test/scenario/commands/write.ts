@@ -1,7 +1,6 @@
-import { systemClock } from "../../../pkg/runtime/node/index.js";
 import type { Command } from "../command.js";
 import type { ScenarioContext } from "../context.js";
-import { checkBounds, toBounds } from "../duration-bounds.js";
+import { checkBounds, startTimer, toBounds } from "../duration-bounds.js";
 
 export const write: Command = {
   usage:
@@ -38,13 +37,13 @@ export const write: Command = {
         outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
       }
     };
-    const sinceMs = systemClock.monotonicMs();
+    const stopTimer = startTimer();
     await Promise.all(Array.from({ length: parallel }, writer));
-    const tookMs = systemClock.monotonicMs() - sinceMs;
+    const duration = stopTimer();
     const seen = [...outcomes].sort(([a], [b]) => (a < b ? -1 : 1));
     return [
       ...seen.map(([outcome, times]) => `${times} ${outcome}`),
-      ...checkBounds({ tookMs, count }, bounds),
+      ...checkBounds({ ...duration, count }, bounds),
     ].join(", ");
   },
 };

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { runsOf, someOf } from "../../support/lane-sampling.js";
+import { runsOf } from "../../support/lane-sampling.js";
 import { CONFIGURATIONS } from "./layout.js";
 import { MUTATIONS } from "./mutations.js";
 import { runSeed } from "./run.js";
@@ -44,7 +44,7 @@ it.each([
 });
 
 describe("identity checks", () => {
-  it.each(someOf(MUTATIONS))("removing $rule violates an invariant", async (mutation) => {
+  it.each(MUTATIONS)("removing $rule violates an invariant", async (mutation) => {
     const restore = mutation.plant();
     onTestFinished(restore);
     for (let seed = mutation.seed; seed < mutation.seed + SEARCH_SEEDS; seed += 1) {

@@ -2,12 +2,11 @@ import { beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { BACKUP_RULES, requestReplacement } from "../../../pkg/backup/index.js";
 import { MODES, type ModeName } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { someOf } from "../../support/lane-sampling.js";
 import { LIMIT, SharedBucket } from "./shared-bucket.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = Number(process.env.SIM_COUNT ?? 1);
-const RUNS = someOf(MODES).flatMap((mode, at) =>
+const RUNS = MODES.flatMap((mode, at) =>
   Array.from({ length: COUNT }, (_, run) => ({ mode, seed: FIRST + at + run })),
 );
 const DAY_MS = 86_400_000;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { RULES } from "../../../pkg/replication/ha-standby/core/index.js";
-import { partsOf, runsOf, someOf } from "../../support/lane-sampling.js";
+import { partsOf, runsOf } from "../../support/lane-sampling.js";
 import { findMutation } from "./find-mutations.js";
 import { MUTATIONS } from "./mutations.js";
 import { runAdminCommands, runSeed } from "./run.js";
@@ -93,7 +93,7 @@ describe("simulated primaries and standbys", () => {
 });
 
 describe("the checkers find planted bugs", () => {
-  it.each(someOf(MUTATIONS))(
+  it.each(MUTATIONS)(
     "HA-29 $name",
     (mutation) => {
       const from = searchAll ? 1 : mutation.seed;

@@ -6,7 +6,7 @@ import { WriteHistory } from "../../../pkg/txn/coordinator/write-history.js";
 import { NO_SNAPSHOT, type Propose } from "../../../pkg/txn/index.js";
 import { LockOwner } from "../../../pkg/txn/locks/lock-owner.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { runsOf, someOf } from "../../support/lane-sampling.js";
+import { runsOf } from "../../support/lane-sampling.js";
 import { LOCK_MODES, LockCluster, type Running, running } from "./cluster.js";
 import { openSession, runSeed } from "./workload.js";
 
@@ -142,7 +142,7 @@ const PLANTED_BUGS = {
 const SEARCHED_MAX = 40;
 
 describe("the simulation detects a planted bug", () => {
-  it.each(someOf(Object.entries(PLANTED_BUGS)))("%s", async (_, plant) => {
+  it.each(Object.entries(PLANTED_BUGS))("%s", async (_, plant) => {
     plant();
     for (let seed = 1; seed <= SEARCHED_MAX; seed += 1)
       if ((await runSeed("raft", seed)).problems.length > 0) return;

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import { MODES } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { runsOf, someOf } from "../../support/lane-sampling.js";
+import { runsOf } from "../../support/lane-sampling.js";
 import { PLANTED_BUGS } from "./planted-bugs.js";
 import { runSeed } from "./run.js";
 
@@ -64,7 +64,7 @@ const CASES = PLANTED_BUGS.flatMap((bug) =>
 const SEARCHED_MAX = 40;
 
 describe("detects a planted bug", () => {
-  it.each(someOf(CASES))("%s in %s", async (bug, mode, seed) => {
+  it.each(CASES)("%s in %s", async (bug, mode, seed) => {
     for (let at = seed; at < seed + SEARCHED_MAX; at += 1)
       if ((await runSeed(mode, at, bug)).problems.length > 0) return;
     expect.unreachable(`${SEARCHED_MAX} seeds do not notice it`);

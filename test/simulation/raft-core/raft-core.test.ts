@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { partsOf, runsOf, someOf } from "../../support/lane-sampling.js";
+import { partsOf, runsOf } from "../../support/lane-sampling.js";
 import { findMutation } from "./find-mutations.js";
 import { MUTATIONS } from "./mutations.js";
 import { runSeed } from "./run.js";
@@ -39,7 +39,7 @@ describe("a simulated raft cluster", () => {
 });
 
 describe("the checkers find planted bugs", () => {
-  it.each(someOf(MUTATIONS))(
+  it.each(MUTATIONS)(
     "RA-31 $name",
     (mutation) => {
       const from = searchAll ? 1 : mutation.seed;

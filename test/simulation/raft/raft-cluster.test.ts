@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { runsOf, someOf } from "../../support/lane-sampling.js";
+import { runsOf } from "../../support/lane-sampling.js";
 import { type Report, runSeed } from "./run.js";
 
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);
@@ -58,7 +58,7 @@ describe("a simulated cluster of complete nodes", () => {
     for (const name of expected) expect(totals.get(name) ?? 0, name).toBeGreaterThan(0);
   }, 3_600_000);
 
-  it.each(someOf(REGRESSION_SEEDS))(
+  it.each(REGRESSION_SEEDS)(
     "RA-29 seed $seed: $reason",
     async ({ seed }) => {
       expect((await runSeed(seed)).steps).toBeGreaterThan(0);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { partsOf, runsOf, someOf } from "../../support/lane-sampling.js";
+import { partsOf, runsOf } from "../../support/lane-sampling.js";
 import { findMutation } from "./find-mutations.js";
 import { MUTATIONS } from "./mutations.js";
 import { runSeed } from "./run.js";
@@ -63,7 +63,7 @@ const WANTED = [
 ];
 
 describe("the checkers detect injected bugs", () => {
-  it.each(someOf(MUTATIONS))(
+  it.each(MUTATIONS)(
     "$name",
     (mutation) => {
       const from = searchAll ? 1 : mutation.seed;

@@ -1,6 +1,6 @@
 import { afterAll, expect, it } from "vitest";
 import type { Operation, WriteIntent } from "../../../pkg/storage/index.js";
-import { runsOf, someOf } from "../../support/lane-sampling.js";
+import { runsOf } from "../../support/lane-sampling.js";
 import { SerialOracle, Violation } from "./oracle.js";
 import type { PlantedBug } from "./replica.js";
 
@@ -44,7 +44,7 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
 };
 
-it.each(someOf(Object.keys(BUGS)))(
+it.each(Object.keys(BUGS))(
   "finds the planted bug: %s",
   (name) => {
     let seed = 0;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
-import { runsOf, someOf } from "../../support/lane-sampling.js";
+import { runsOf } from "../../support/lane-sampling.js";
 import { type CommandOptions, CommandSimulation, LARGEST } from "./command-simulation.js";
 
 /** Histories per strategy. The full run uses 10000. */
@@ -68,7 +68,7 @@ const INJECTED_BUGS: readonly (readonly [string, Partial<RegionRules>])[] = [
   ["MR-14 a tombstone that goes while a region has not seen it", { mayForget: () => true }],
 ];
 
-it.each(someOf(INJECTED_BUGS))(
+it.each(INJECTED_BUGS)(
   "detects: %s",
   (name, rules) => {
     for (let run = 0; run < 500; run += 1) {

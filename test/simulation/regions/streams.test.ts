@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { join } from "../../../pkg/replication/multi-region/core/vectors.js";
-import { runsOf, someOf } from "../../support/lane-sampling.js";
+import { runsOf } from "../../support/lane-sampling.js";
 import { type StreamOptions, StreamSimulation } from "./stream-simulation.js";
 
 /** Seeds per strategy and region count. The full run uses 350. */
@@ -54,7 +54,7 @@ const INJECTED_BUGS: readonly (readonly [string, Partial<StreamOptions>])[] = [
   ],
 ];
 
-it.each(someOf(INJECTED_BUGS))(
+it.each(INJECTED_BUGS)(
   "detects: %s",
   (name, injected) => {
     for (let run = 0; run < 500; run += 1) {

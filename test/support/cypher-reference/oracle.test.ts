@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { RULE_NAMES } from "../../../pkg/cypher/index.js";
 import { CACHES } from "../cypher/test-graph.js";
-import { runsOf, someOf } from "../lane-sampling.js";
+import { runsOf } from "../lane-sampling.js";
 import { check, QUERIES_PER_SEED } from "./check.js";
 import { findDifference, rowCountOf } from "./compare.js";
 import { ENGINE_BUGS } from "./engine-bugs.js";
@@ -132,7 +132,7 @@ describe("planted bugs", () => {
     expect(failure).toMatch(/^CYPHER_SEED=/);
   });
 
-  it.each(someOf(Object.entries(PLANTED_BUGS)))("detects that %s", async (_, plant) => {
+  it.each(Object.entries(PLANTED_BUGS))("detects that %s", async (_, plant) => {
     const open = async () => plant(await openSqliteSubject());
     const [failure] = await check({ open, seed: 1, queries: 2000, features: [], failuresMax: 1 });
     // A wrong result, not a query that the bug has made invalid.

@@ -1,6 +1,7 @@
 import { afterEach, expect, test } from "vitest";
 import { closeAll, exchange, link, type Node, pair, put } from "../../../../test/support/crdt.js";
 import { seededRandom } from "../../../../test/support/index.js";
+import { scaled } from "../../../../test/support/lane-sampling.js";
 import {
   naiveViolations,
   randomDefinition,
@@ -44,7 +45,7 @@ async function expectNaiveViolations(node: Node): Promise<readonly string[]> {
   return listed;
 }
 
-test.each([1, 2])(
+test.each(scaled([1], [1, 2]))(
   "MR-27 regions list exactly the violations of the merged graph, seed %i",
   async (seed) => {
     const random = seededRandom(Number(process.env.SIM_SEED ?? seed));

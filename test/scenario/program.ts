@@ -1,0 +1,9 @@
+/** Scenarios run twice: from the sources on one thread, and from the build on the default threads. */
+
+export const IS_SINGLE_THREADED = process.env.SCENARIO_THREADS === "single";
+
+export const THREAD_SETTINGS = IS_SINGLE_THREADED ? { NORNICDB_CLUSTER_THREADS: "single" } : {};
+
+export const program: typeof import("../harness/server-program.js") = IS_SINGLE_THREADED
+  ? await import("../harness/server-program.js")
+  : await import(new URL("../../dist/lib/own-server.js", import.meta.url).href);

@@ -1,0 +1,94 @@
+/** Assigns every test file to one project of the quick lane or of the slow lane. */
+
+const testFiles = (folder: string, names: readonly string[]): string[] =>
+  names.map((name) => `${folder}/${name}.test.ts`);
+
+export const PROJECT_FILES = {
+  unit: [
+    "{pkg,cmd,console,tools}/**/*.test.ts",
+    "test/contract/**/*.test.ts",
+    "test/compat/formats/*.test.ts",
+  ],
+  simulation: ["test/simulation/**/*.test.ts", "test/support/**/*.test.ts"],
+  scenario: ["test/scenario/*.test.ts"],
+  compat: ["test/compat/*.test.ts"],
+  integration: ["test/integration/**/*.test.ts"],
+};
+
+/** Unit tests are in the quick lane, except for these, which take several seconds each. */
+export const SLOW_UNITS = [
+  "cmd/nornicctl/commands/offline.test.ts",
+  "cmd/testing/simulate.test.ts",
+  "pkg/cypher/executor/memory.test.ts",
+  "pkg/cypher/functions/fulltext.test.ts",
+  "pkg/cypher/graph/write-set.test.ts",
+  "pkg/cypher/tck.test.ts",
+  "pkg/frontend/bolt/query-sessions.test.ts",
+  "pkg/frontend/http/routes/cypher.test.ts",
+  "pkg/fulltext/analysis/analyzers.test.ts",
+  "pkg/replication/snapshot/core/transfer.test.ts",
+  "pkg/runtime/node/network.test.ts",
+  "pkg/session/cypher/apoc.test.ts",
+  "pkg/session/cypher/error-causes.test.ts",
+  "pkg/session/cypher/fulltext-lucene.test.ts",
+  "pkg/session/cypher/fulltext.test.ts",
+  "pkg/session/cypher/locking.test.ts",
+  "pkg/session/cypher/queries.test.ts",
+  "pkg/session/cypher/read-recorder.test.ts",
+  "pkg/session/cypher/relationship-schema.test.ts",
+  "pkg/session/cypher/schema-commands.test.ts",
+  "pkg/session/cypher/vector-search.test.ts",
+  "pkg/session/sql/memory.test.ts",
+  "pkg/sql/graph/index-scan.test.ts",
+  "pkg/sql/tables/postgres-15.test.ts",
+  "pkg/state-machine/idempotency-cache.test.ts",
+  "pkg/storage/cache/cached-vectors.test.ts",
+  "pkg/storage/cache/read-cache.test.ts",
+  "pkg/storage/crdt/apply/region-operations.test.ts",
+  "pkg/storage/crdt/apply/user-replication.test.ts",
+  "pkg/storage/crdt/conflicts/constraint-violations.test.ts",
+  "pkg/storage/crdt/region-storage.test.ts",
+  "pkg/storage/index/constraint-check.test.ts",
+  "pkg/storage/sqlite/fulltext/fulltext-indexes.test.ts",
+  "pkg/storage/sqlite/integrity/content.test.ts",
+  "pkg/threads/pool.test.ts",
+  "test/compat/formats/refusals.test.ts",
+  "test/contract/storage.test.ts",
+  "tools/packaging.test.ts",
+  "tools/tidy/limits.test.ts",
+];
+
+/** Together, these simulate every mode. */
+export const QUICK_SIMULATIONS = testFiles("test/simulation", [
+  "defined-state-machine",
+  "ha-peers",
+  "queries/replicas",
+  "raft/binding",
+  "regions/stored-regions",
+  "standalone-node",
+  "transport-links",
+]);
+
+/** These run the built programs, and need no cluster. */
+export const QUICK_INTEGRATION = testFiles("test/integration", [
+  "cli/sql-subcommand",
+  "cypher/neo4j-conventions",
+  "docs",
+  "library/wiring",
+  "limits-page",
+  "operations/monitoring",
+]);
+
+/** These start first, so that a run does not end with one busy worker. */
+export const LONGEST = [
+  ...testFiles("test/compat", ["upgrade-round-trip", "released-stores", "mixed-transactions"]),
+  ...testFiles("test/integration", [
+    "cluster-docs",
+    "disk-accidents-docs",
+    "ha-docs",
+    "live-changes-docs",
+    "operations/rejoin",
+    "regions-docs",
+    "transactions/schedules",
+  ]),
+];
