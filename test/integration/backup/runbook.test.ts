@@ -10,6 +10,7 @@ import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { installPrograms, Runbook } from "../../harness/runbooks/runbook.js";
 import { until } from "../../harness/until.js";
+import { scaled } from "../../support/lane-sampling.js";
 import { run } from "../../support/nornicctl.js";
 
 const PAGE = "docs/operations/backup-restore.md";
@@ -17,11 +18,13 @@ const IDS = ["a", "b", "c"];
 /** The position that the page shows for the mistake. */
 const SHOWN_POSITION = "48213";
 
-/** A chain of 10,000 customers, each also connected to a shop that the mistake spares. */
+const COUNT = scaled(1_000, 10_000);
+
+/** A chain of customers, each also connected to a shop that the mistake spares. */
 const LOAD = `CREATE (s:Shop {name: 'before'}) WITH s
-  UNWIND range(1, 10000) AS i
+  UNWIND range(1, ${COUNT}) AS i
   CREATE (c:Customer {number: i, since: date('2020-01-01') + duration({days: i})})-[:BUYS_AT {visits: i}]->(s)
-  WITH collect(c) AS customers UNWIND range(1, 9999) AS i
+  WITH collect(c) AS customers UNWIND range(1, ${COUNT - 1}) AS i
   WITH customers[i - 1] AS a, customers[i] AS b CREATE (a)-[:REFERRED]->(b)`;
 const CUSTOMERS = `MATCH (c:Customer)-[r]->(o)
   RETURN elementId(c), properties(c), elementId(r), type(r), properties(r), elementId(o) ORDER BY c.number, type(r)`;
@@ -57,7 +60,7 @@ it(
     };
     await query(LOAD);
     const customers = await query(CUSTOMERS);
-    expect(customers).toHaveLength(19_999);
+    expect(customers).toHaveLength(2 * COUNT - 1);
     await query("MATCH (c:Customer) DETACH DELETE c");
     await query(`MATCH (s:Shop) SET s.name = 'after' WITH s
     UNWIND range(1, 100) AS i CREATE (s)-[:SELLS]->(:Product {number: i})`);
@@ -68,6 +71,7 @@ it(
     const substitutions = [
       [`--before ${SHOWN_POSITION}`, `--before ${position}`],
       [`\n${SHOWN_POSITION}  `, `\n${position}  `],
+      ["10000 nodes, 19999 relationships", `${COUNT} nodes, ${2 * COUNT - 1} relationships`],
       ["/var/backups", backups],
       ["127.0.0.1:7475", `127.0.0.1:${(await freePorts(1))[0]}`],
     ] as const;
@@ -79,7 +83,7 @@ it(
     for (const id of IDS) {
       const node = cluster.node(id);
       const count = async () => (await query("MATCH ()-[r]->() RETURN count(r)", node))[0][0];
-      await until(`${id} has applied the import`, async () => (await count()) === 20_099);
+      await until(`${id} has applied the import`, async () => (await count()) === 2 * COUNT + 99);
       expect(await query(CUSTOMERS, node)).toEqual(customers);
       expect(await query(LATER, node)).toEqual([["after", 100]]);
     }
