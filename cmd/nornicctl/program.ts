@@ -45,6 +45,7 @@ import {
   salvageReplay,
   salvageShow,
 } from "./commands/salvage.js";
+import type { SkipEntryOptions } from "./commands/skip-entry.js";
 import { failoverPause, failoverResume, promote, switchOver } from "./commands/standby.js";
 import { history, lag, status, verify } from "./commands/status.js";
 import { signalTransaction, transactionList } from "./commands/transactions.js";
@@ -591,6 +592,22 @@ function addSetAsideCommands(program: Command, io: Io, print: Print): void {
     .action(async (options: RejoinOptions, command: Command) => {
       const { rejoinNode, loaded } = await local(command);
       print(await rejoinNode(loaded, options));
+    });
+  withSettings(program.command("skip-entry"))
+    .description("makes every member skip an entry at which the application's state machine fails")
+    .argument("<index>", "from the event node_failed or apply_stalled", count)
+    .option(
+      "--force",
+      "skip even if a member is unreachable; one that applied the entry then differs",
+    )
+    .option(
+      "--wait <duration>",
+      "time for the members to respond; default 15s, with --force 3s",
+      durationMs,
+    )
+    .action(async (index: number, options: SkipEntryOptions, command: Command) => {
+      const { skipFailedEntry, loaded } = await local(command);
+      print(await skipFailedEntry(loaded, index, options));
     });
   const setAside = program
     .command("set-aside")

@@ -57,6 +57,8 @@ export interface ErrorDetails {
    * at or after this index.
    */
   readonly index?: number | undefined;
+  /** `STORAGE_FAILED` only: a batch failed at an unknown entry from `index` to this one. */
+  readonly lastIndex?: number | undefined;
   /** `STORAGE_FAILED` only: the stack trace of an exception in the application's state machine. */
   readonly stack?: string | undefined;
   /** The invalid request field. */

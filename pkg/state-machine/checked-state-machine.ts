@@ -57,7 +57,7 @@ export class CheckedStateMachine extends ForwardingStateMachine {
     };
     const onError = (error: unknown) => {
       const context = `applyBatch() threw at ${describeRange(entries)}`;
-      const described = describe(context, error, entries[0]?.index);
+      const described = describe(context, error, entries);
       if (!(described instanceof StateMachineError)) this.#failure ??= described;
       return described;
     };
@@ -167,12 +167,12 @@ export class CheckedStateMachine extends ForwardingStateMachine {
  * Wraps an exception of the application with its context. Errors that replication acts on, such as
  * `STORAGE_FULL`, are returned unchanged.
  */
-function describe(context: string, error: unknown, index?: number): Error {
+function describe(context: string, error: unknown, batch: readonly Entry[] = []): Error {
   if (error instanceof StateMachineError && error.code !== "STORAGE_FAILED") return error;
   const isDescribed =
     error instanceof ReplicationError &&
     (error.code === "CLOSED" || (error.code === "STORAGE_FAILED" && "hint" in error.details));
-  return isDescribed ? error : userCodeError(context, error, index);
+  return isDescribed ? error : userCodeError(context, error, batch[0]?.index, batch.at(-1)?.index);
 }
 
 function checkPosition(method: string, returned: Position | undefined): Position {

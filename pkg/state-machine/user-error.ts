@@ -7,14 +7,19 @@ const HINT = "fix the state machine and restart the node; the log holds every ac
  * it survives being posted to the replication thread and back.
  * @param context - such as `apply() threw at entry 7`
  */
-export function userCodeError(context: string, cause: unknown, index?: number): ReplicationError {
+export function userCodeError(
+  context: string,
+  cause: unknown,
+  index?: number,
+  lastIndex?: number,
+): ReplicationError {
   const { name, message, stack } = Object(cause) as Partial<Error>;
   const summary = typeof message === "string" ? `${name}: ${message}` : String(cause);
   const frame = /^\s+at (.+)$/m.exec(stack ?? "")?.[1];
   return new ReplicationError(
     "STORAGE_FAILED",
     `the state machine's ${context}: ${summary}${frame === undefined ? "" : `, in ${frame}`}`,
-    { index, stack, hint: HINT },
+    { index, ...(lastIndex && { lastIndex }), stack, hint: HINT },
     { cause },
   );
 }

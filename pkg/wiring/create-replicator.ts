@@ -89,8 +89,9 @@ const loadHost = once(() => import("./open-host.js"));
  * import takes real time, during which simulated time would advance.
  */
 export async function preloadModes(): Promise<void> {
-  const { loadBackup, loadGraphRules, loadHaMode, loadRaftMode } = await loadHost();
+  const { loadBackup, loadGraphRules, loadHaMode, loadRaftMode, loadSkipping } = await loadHost();
   await Promise.all([loadBackup(), loadGraphRules(), loadHaMode(), loadRaftMode()]);
+  await (await loadSkipping()).loadWithMembers();
 }
 
 /**
@@ -289,6 +290,7 @@ async function openOn(
   const setup = {
     ...ofMode,
     hasOwnCommands: stateMachine.commandRules === "none",
+    canSkip: stateMachine instanceof CheckedStateMachine && config.mode !== "multi_region",
     forwardsMetrics: options.metrics !== undefined,
   };
   // An application-supplied network object cannot be passed to another thread.

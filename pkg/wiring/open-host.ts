@@ -31,6 +31,7 @@ import type { NodeSetup } from "./modes/node-setup.js";
 import { refuseEarlierReleases, SNAPSHOT_FORMATS } from "./node-identity.js";
 import type { NodeSystem } from "./node-system.js";
 import { holdsState, toRejoiningSetup } from "./rejoin.js";
+import type { Skipping } from "./skip/open-skipping.js";
 
 export interface OpenHostDeps {
   readonly setup: NodeSetup;
@@ -54,6 +55,7 @@ export interface Host {
 export const loadHaMode = once(() => import("./modes/open-ha-mode.js"));
 export const loadGraphRules = once(async () => (await import("./graph-rules.js")).GRAPH_RULES);
 export const loadBackup = once(() => import("./backup/prepare-archive.js"));
+export const loadSkipping = once(() => import("./skip/open-skipping.js"));
 export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));
 
 /**
@@ -64,15 +66,17 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
   const { logger } = deps;
   const { fileSystem, clock, timers } = deps.system;
   const log = await openLog(deps);
+  let skipping: Skipping | undefined;
   try {
     const setup = await toRejoiningSetup(deps.setup, log.last.index === 0, { fileSystem, logger });
     checkModeChange(setup, log, fileSystem);
-    const watchdog = openWatchdog(deps);
-    const watched = watchdog ?? deps.stateMachine;
+    if (setup.canSkip) skipping = await (await loadSkipping()).openSkipping(deps, log);
+    const watchdog = openWatchdog(deps, skipping);
+    const watched = watchdog ?? skipping?.stateMachine ?? deps.stateMachine;
     const setAside = openSetAside(deps, watched);
     const stateMachine = await withReplicas(deps, watched, log, setAside);
     const level = await openLevel(deps, stateMachine);
-    const links = new ClusterTransports();
+    const links = new ClusterTransports(skipping?.member);
     const histories = openHistory(deps, log, level);
     const graphRules = setup.hasOwnCommands ? undefined : await loadGraphRules();
     const levelled = {
@@ -80,6 +84,8 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       ...histories,
       evidence: await openEvidence(deps, histories.history, level),
       graphRules,
+      skips: skipping?.member.skips,
+      suspects: skipping?.failed,
       setup,
       setAside,
       stateMachine,
@@ -126,6 +132,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
         : await openRegionMode(levelled, setup.raft, region, log);
     return new NodeHost({ ...common, identity, mode: bound });
   } catch (error) {
+    skipping?.progress.close();
     await log.close();
     throw error;
   }
@@ -222,10 +229,19 @@ function openHistory(
   return { history, historyGate };
 }
 
-function openWatchdog({ stateMachine, limits, system, logger }: OpenHostDeps) {
+function openWatchdog(
+  { stateMachine, limits, system, logger }: OpenHostDeps,
+  skipping: Skipping | undefined,
+) {
   const timeoutMs = limits.applyTimeoutMs;
   if (timeoutMs === 0) return undefined;
-  return new ApplyWatchdog(stateMachine, { ...system, logger, timeoutMs });
+  const onStall = () => skipping?.stateMachine.onStall();
+  return new ApplyWatchdog(skipping?.stateMachine ?? stateMachine, {
+    ...system,
+    logger,
+    timeoutMs,
+    onStall,
+  });
 }
 
 /**

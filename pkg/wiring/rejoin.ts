@@ -16,6 +16,7 @@ import {
   SET_ASIDE_DIRECTORY,
   unusedName,
 } from "../replication/set-aside/inventory.js";
+import { APPLY_DIRECTORY } from "../replication/skip/skip-list.js";
 import { readChunks, writeChunks } from "../replication/snapshot/snapshot-file.js";
 import type { FileSystem, Logger } from "../runtime/index.js";
 import { type DataDirectories, PENDING_RESTORE } from "./data-layout.js";
@@ -30,7 +31,7 @@ const IN_PROGRESS = "a rejoin is in progress";
 
 /** Only these are moved: the directories may also hold the operator's settings and certificates. */
 const STATE_FILES = ["graph.db", "graph.db-wal", "graph.db-shm", "snapshots"];
-const APPLY_RECORDS = [OUTCOMES_DIRECTORY];
+const APPLY_RECORDS = [OUTCOMES_DIRECTORY, APPLY_DIRECTORY];
 const REPLICATION_FILES = [
   "wal",
   "history.json",

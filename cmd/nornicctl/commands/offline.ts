@@ -9,6 +9,7 @@ export { regionRevert } from "./region-revert.js";
 export { rejoinNode } from "./rejoin/rejoin.js";
 export { report } from "./report.js";
 export { setAsideDiscard, setAsideExtract, setAsideList } from "./set-aside.js";
+export { skipFailedEntry } from "./skip-entry.js";
 export { snapshotInfo } from "./snapshot/info.js";
 export { snapshotRestore } from "./snapshot/restore.js";
 export { snapshotSave, snapshotSaveOffline } from "./snapshot/save.js";

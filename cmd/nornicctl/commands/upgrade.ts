@@ -23,6 +23,15 @@ export async function upgradeFinish(client: Client): Promise<CommandResult> {
   return { ...status, text: `${did}\n${status.text}` };
 }
 
+/** The version of an application's state machine: the one in force, and each member's. */
+function versionRows({ version, members }: Json): string[][] {
+  if (typeof version !== "number") return [];
+  const supported = list(members).map(
+    (one) => `${show(one.node)} has ${show(one.newestVersion ?? "unknown")}`,
+  );
+  return [["state machine version", `${version} (${supported.join(", ")})`]];
+}
+
 function toResult(client: Client, result: Json): CommandResult {
   const { level, newest } = result;
   if (typeof level !== "number" || typeof newest !== "number") {
@@ -43,6 +52,6 @@ function toResult(client: Client, result: Json): CommandResult {
   return {
     exit: isReady ? EXIT.ok : EXIT.problemFound,
     json: { endpoint: client.endpoint, ...result },
-    text: `${table([["format level", show(level)], ...inactiveRows(result)])}\n${table([["member", "applies up to", "state"], ...rows])}${reasons.join("")}${next}`,
+    text: `${table([["format level", show(level)], ...versionRows(result), ...inactiveRows(result)])}\n${table([["member", "applies up to", "state"], ...rows])}${reasons.join("")}${next}`,
   };
 }

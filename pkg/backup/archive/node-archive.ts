@@ -2,6 +2,7 @@ import { type LogIndex, toLogIndex } from "../../base/index.js";
 import type { History, NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, BackupHealth, LogArchive } from "../../replication/index.js";
 import type { Digest, LogStore, StateMachine } from "../../replication/ports/index.js";
+import type { SkipList } from "../../replication/skip/skip-list.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import { commandOf, digestHash, packEntries } from "../entry-codec.js";
 import { BACKUP_LIMITS } from "../limits.js";
@@ -19,6 +20,8 @@ export interface NodeArchiveDeps {
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly history: Pick<NodeHistory, "withOpenTimeline">;
+  /** A skipped entry is archived without its command, so that a restore does not fail at it. */
+  readonly skips?: Pick<SkipList, "filter"> | undefined;
   readonly url: string;
   readonly logBytesMax: number;
   /** Whether the store had no data when the node started. */
@@ -164,7 +167,8 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     const { log } = this.#open();
     if (log.termAt(toLogIndex(after.index)) !== after.term) return undefined;
     const first = toLogIndex(after.index + 1);
-    const read = log.read(first, toLogIndex(upTo), BACKUP_LIMITS.readBytes);
+    const logged = log.read(first, toLogIndex(upTo), BACKUP_LIMITS.readBytes);
+    const read = this.#deps.skips?.filter(logged) ?? logged;
     const term = read[0]?.term;
     if (term === undefined) return undefined;
     const entries = read.at(-1)?.term === term ? read : read.filter((one) => one.term === term);

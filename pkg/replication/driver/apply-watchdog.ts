@@ -13,6 +13,8 @@ export interface ApplyWatchdogDeps {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly timeoutMs: number;
+  /** Returns a further hint for the log, if it has one. */
+  readonly onStall?: (() => string | undefined) | undefined;
 }
 
 /** State machine calls that block applying: no entry is applied while one of them is pending. */
@@ -114,9 +116,10 @@ export class ApplyWatchdog extends ForwardingStateMachine {
       return;
     }
     this.#stall = `the state machine is stalled: ${oldest.description} has made no progress for ${timeoutMs / 1_000} s`;
+    const advice = this.#deps.onStall?.();
     logger.log("error", "apply_stalled", `[replication] This node is not ready: ${this.#stall}`, {
       index: oldest.index,
-      hint: "fix the state machine and restart; a long operation must call reportProgress(), or raise NORNICDB_CLUSTER_APPLY_TIMEOUT",
+      hint: `fix the state machine and restart; a long operation must call reportProgress(), or raise NORNICDB_CLUSTER_APPLY_TIMEOUT${advice ? `; ${advice}` : ""}`,
     });
   }
 }

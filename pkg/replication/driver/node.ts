@@ -19,6 +19,7 @@ import type { ReplicationLimits } from "../limits.js";
 import { type Entry, type LogStore, type StateMachine, StateMachineError } from "../ports/index.js";
 import type { Health, Mode as ModeName, ReplicatorEvent } from "../replicator.js";
 import type { SetAside } from "../set-aside/index.js";
+import type { FailedRange } from "../skip/apply-progress.js";
 import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
 import type { ApplyWatchdog } from "./apply-watchdog.js";
 import { Compactor } from "./compactor.js";
@@ -62,6 +63,7 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> {
   readonly historyGate?: HistoryGate | undefined;
   /** Detects a stalled state machine. If undefined, applies have no timeout. */
   readonly watchdog?: Pick<ApplyWatchdog, "stall"> | undefined;
+  readonly suspects?: FailedRange | undefined;
   readonly setAside?: Pick<SetAside, "health"> | undefined;
   readonly fileSystem: FileSystem;
   /** The WAL directory. The node monitors the free space of the volume that holds it. */

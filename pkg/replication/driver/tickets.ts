@@ -68,7 +68,9 @@ export class TicketBook {
     for (const { first, term, tickets } of pending) {
       const end = Math.min(first + tickets.length, firstIndex + entries.length);
       for (let index = Math.max(first, firstIndex); index < end; index += 1) {
-        if (entries[index - firstIndex]?.term !== term) continue;
+        const entry = entries[index - firstIndex];
+        // A skipped command reaches the state machine as a `noop`, which has no result there.
+        if (entry?.term !== term || entry.kind === "noop") continue;
         calls[index - firstIndex] = this.#calls.get(tickets[index - first] as number) ?? 0;
       }
     }

@@ -14,6 +14,7 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
+import type { FailedRange } from "../skip/apply-progress.js";
 import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
 import { ApplyBatchSize } from "./apply-batch-size.js";
 import type { Input } from "./effects.js";
@@ -36,6 +37,8 @@ export interface WalApplierDeps {
    * applied). Undefined if the state machine has no format levels.
    */
   readonly level?: FormatLevelCache | undefined;
+  /** Entries that failed as a batch before this start. Applying them singly identifies the cause. */
+  readonly suspects?: FailedRange | undefined;
 }
 
 /**
@@ -166,7 +169,7 @@ export class WalApplier {
       !this.#host.hasFailed()
     ) {
       const from = (this.#submitted + 1) as LogIndex;
-      const to = Math.min(this.#applyUpTo, this.#submitted + this.#batchSize.entries) as LogIndex;
+      const to = Math.min(this.#applyUpTo, this.#batchEnd(from)) as LogIndex;
       const entries = this.#upToBarrier(log.read(from, to, limits.applyBatchBytesMax));
       const last = entries.at(-1);
       invariant(last !== undefined, "committed entries must be readable from the log");
@@ -183,6 +186,13 @@ export class WalApplier {
    */
   #isBarrier({ kind }: Entry): boolean {
     return kind === "level" || (kind === "marker" && this.#deps.atMarker !== undefined);
+  }
+
+  #batchEnd(from: LogIndex): number {
+    const { suspects } = this.#deps;
+    const end = from - 1 + this.#batchSize.entries;
+    if (suspects === undefined || from > suspects.to) return end;
+    return Math.max(from, Math.min(end, suspects.from - 1));
   }
 
   #upToBarrier(entries: readonly Entry[]): readonly Entry[] {

@@ -10,6 +10,7 @@ import {
 import type { NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, LogArchive } from "../../replication/index.js";
 import type { LogStore, StateMachine } from "../../replication/ports/index.js";
+import type { SkipList } from "../../replication/skip/skip-list.js";
 import type { Logger } from "../../runtime/index.js";
 import { databaseFile, STATE_DIRECTORIES } from "../data-layout.js";
 import type { NodeSetup } from "../modes/node-setup.js";
@@ -23,6 +24,7 @@ interface ArchiveDeps {
   readonly setup: NodeSetup;
   readonly stateMachine: StateMachine;
   readonly history: NodeHistory;
+  readonly skips?: SkipList | undefined;
   readonly system: NodeSystem;
   readonly logger: Logger;
 }
@@ -54,6 +56,7 @@ export async function prepareArchive(
       host,
       log,
       history: deps.history,
+      skips: deps.skips,
       stateMachine,
       logger,
       url: backup.location.url,

@@ -1,4 +1,5 @@
 import type { PeerCredentials } from "../../replication/index.js";
+import type { SkipMember } from "../../replication/skip/skip-member.js";
 import type { TlsOptions } from "../../runtime/index.js";
 import {
   type ClusterTransport,
@@ -11,7 +12,13 @@ import {
  */
 export class ClusterTransports {
   readonly #opened: ClusterTransport[] = [];
+  readonly #member: SkipMember | undefined;
   #tls: TlsOptions | undefined;
+
+  /** @param member - exchanges skipped entries with the peers, even after the node has failed */
+  constructor(member?: SkipMember) {
+    this.#member = member;
+  }
 
   /** The TLS options of the last reload; undefined before the first. */
   get renewedTls(): TlsOptions | undefined {
@@ -19,7 +26,13 @@ export class ClusterTransports {
   }
 
   open(options: TransportOptions): ClusterTransport {
-    const transport = createTransport(options);
+    const member = this.#member;
+    const gate = member && options.gate ? member.gate(options.gate, options.logger) : options.gate;
+    const transport = createTransport({ ...options, gate });
+    if (member !== undefined) {
+      const listen = transport.listen.bind(transport);
+      transport.listen = (handler) => listen(member.handler(handler));
+    }
     this.#opened.push(transport);
     return transport;
   }

@@ -57,6 +57,8 @@ export interface NodeSetup {
   readonly hasOwnCommands?: boolean | undefined;
   /** The application has a metrics registry in another thread. */
   readonly forwardsMetrics?: boolean | undefined;
+  /** True for an application's state machine, whose failed entries an operator can skip. */
+  readonly canSkip?: boolean | undefined;
 }
 
 /**

@@ -125,15 +125,18 @@ it("examples/key-value serves HTTP, also after a restart", async () => {
   });
 });
 
-it("docs/guides/state-machines.md is one program, which prints what the page shows", async () => {
-  const [env] = await clusterEnvironments("standalone");
-  const blocks = codeBlocks(readFileSync(path.join(ROOT, "docs/guides/state-machines.md"), "utf8"));
-  const texts = (language: string) =>
-    blocks.filter((block) => block.language === language).map(({ text }) => `${text}\n`);
-  // Inside the package, so that the program can import it by name.
-  const program = path.join(ROOT, "dist", `state-machines-page-${process.pid}.mjs`);
-  writeFileSync(program, texts("js").join(""));
-  onTestFinished(() => rmSync(program));
-  const output = await promisify(execFile)(process.execPath, [program], { env });
-  expect(output).toEqual({ stdout: texts("text").join(""), stderr: "" });
-});
+it.each(["state-machines.md", "state-machine-upgrades.md"])(
+  "docs/guides/%s is one program, which prints what the page shows",
+  async (page) => {
+    const [env] = await clusterEnvironments("standalone");
+    const blocks = codeBlocks(readFileSync(path.join(ROOT, "docs/guides", page), "utf8"));
+    const texts = (language: string) =>
+      blocks.filter((block) => block.language === language).map(({ text }) => `${text}\n`);
+    // Inside the package, so that the program can import it by name.
+    const program = path.join(ROOT, "dist", `state-machines-page-${process.pid}.mjs`);
+    writeFileSync(program, texts("js").join(""));
+    onTestFinished(() => rmSync(program));
+    const output = await promisify(execFile)(process.execPath, [program], { env });
+    expect(output).toEqual({ stdout: texts("text").join(""), stderr: "" });
+  },
+);

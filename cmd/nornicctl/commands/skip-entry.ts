@@ -1,0 +1,42 @@
+import type { LoadedConfig } from "../../../pkg/config/index.js";
+import { decodeLoggedCommand } from "../../../pkg/state-machine/decode-entry.js";
+import { nodeSystem } from "../../../pkg/wiring/node-system.js";
+import { skipEntry } from "../../../pkg/wiring/skip/skip-entry.js";
+import { EXIT } from "../../exit-codes.js";
+import { type CommandResult, table } from "../output.js";
+import { nodeDirectories } from "./set-aside.js";
+
+const WAIT_MS = 15_000;
+const FORCED_WAIT_MS = 3_000;
+const COMMAND_BYTES_SHOWN = 200;
+
+export interface SkipEntryOptions {
+  readonly force?: boolean;
+  /** In milliseconds. */
+  readonly wait?: number;
+}
+
+export async function skipFailedEntry(
+  loaded: LoadedConfig,
+  index: number,
+  { force = false, wait }: SkipEntryOptions,
+): Promise<CommandResult> {
+  nodeDirectories(loaded);
+  const waitMs = wait ?? (force ? FORCED_WAIT_MS : WAIT_MS);
+  const { entry, unconfirmed } = await skipEntry(nodeSystem(), loaded.config, index, {
+    force,
+    waitMs,
+  });
+  const decoded = decodeLoggedCommand(entry);
+  const command = decoded?.data.toString("utf8", 0, COMMAND_BYTES_SHOWN) ?? null;
+  const rows = [
+    ["skipped", `entry ${index}`],
+    ["command", command ?? "a migration; start the previous release, or it is tried again"],
+    ...unconfirmed.map((name) => [name, "not confirmed; start it after this node"]),
+  ];
+  return {
+    exit: EXIT.ok,
+    json: { index, request_id: decoded?.requestId ?? null, command, unconfirmed },
+    text: `${table(rows)}next: restart the nodes that failed or stalled\n`,
+  };
+}

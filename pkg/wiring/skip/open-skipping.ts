@@ -1,0 +1,62 @@
+import { isNoSpace, once } from "../../base/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { LogStore, StateMachine } from "../../replication/ports/index.js";
+import {
+  type FailedRange,
+  ProgressFile,
+  readProgress,
+} from "../../replication/skip/apply-progress.js";
+import { awaitSkip, isResolved } from "../../replication/skip/decide-skip.js";
+import { APPLY_DIRECTORY } from "../../replication/skip/skip-list.js";
+import { SkipMember } from "../../replication/skip/skip-member.js";
+import { SkippingStateMachine } from "../../replication/skip/skipping-state-machine.js";
+import type { Logger } from "../../runtime/index.js";
+import type { NodeSetup } from "../modes/node-setup.js";
+import type { NodeSystem } from "../node-system.js";
+
+export interface Skipping {
+  readonly member: SkipMember;
+  readonly stateMachine: SkippingStateMachine;
+  readonly progress: ProgressFile;
+  readonly failed: FailedRange | undefined;
+}
+
+interface SkippingDeps {
+  readonly setup: NodeSetup;
+  readonly system: NodeSystem;
+  readonly stateMachine: StateMachine;
+  readonly logger: Logger;
+}
+
+export const loadWithMembers = once(() => import("./with-members.js"));
+
+/** Lets an operator skip entries of an application's state machine. Call before the mode opens. */
+export async function openSkipping(
+  { setup, system, stateMachine, logger }: SkippingDeps,
+  log: LogStore,
+): Promise<Skipping> {
+  const { fileSystem } = system;
+  const { directory } = setup;
+  await fileSystem.makeDirectory(`${directory}/${APPLY_DIRECTORY}`);
+  const member = new SkipMember(fileSystem, directory);
+  const { applied: recorded = 0, failed } = readProgress(fileSystem, directory) ?? {};
+  const port = (setup.raft ?? setup.ha)?.port;
+  if (failed !== undefined && port !== undefined && !isResolved(member, failed)) {
+    const { withMembers } = await loadWithMembers();
+    const deps = { setup, system, log, local: member, port };
+    await withMembers(deps, (members) => awaitSkip(members, failed)).catch((error: unknown) => {
+      // An interrupted snapshot install hides the members, and only the start can finish it.
+      if (!(error instanceof ReplicationError) && !isNoSpace(error)) throw error;
+    });
+  }
+  const { index } = await stateMachine.getWALPosition();
+  const applied = Math.max(index, Math.min(recorded, log.last.index));
+  const progress = new ProgressFile(fileSystem, directory, { applied, failed });
+  const { skips } = member;
+  return {
+    member,
+    failed,
+    progress,
+    stateMachine: new SkippingStateMachine(stateMachine, { skips, progress, logger }),
+  };
+}

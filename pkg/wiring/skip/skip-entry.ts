@@ -1,0 +1,82 @@
+import { toLogIndex } from "../../base/index.js";
+import type { Config } from "../../config/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { decodeLevel } from "../../replication/ports/format-level.js";
+import type { Entry } from "../../replication/ports/index.js";
+import {
+  alreadyApplied,
+  decideSkip,
+  type SkipOptions,
+} from "../../replication/skip/decide-skip.js";
+import { APPLY_DIRECTORY, skipOf } from "../../replication/skip/skip-list.js";
+import { SkipMember } from "../../replication/skip/skip-member.js";
+import { readLog } from "../../wal/index.js";
+import { toHaSetup } from "../modes/ha-setup.js";
+import { hasRunInPair } from "../modes/mode-change.js";
+import { toNodeSetup, toPort } from "../modes/node-setup.js";
+import { IDENTITY_FILE, readIdentity } from "../node-identity.js";
+import type { NodeSystem } from "../node-system.js";
+import { withMembers } from "./with-members.js";
+
+export interface SkippedEntry {
+  readonly entry: Entry;
+  /** The members that did not confirm the decision. They learn it from the others. */
+  readonly unconfirmed: readonly string[];
+}
+
+/**
+ * Makes the cluster of the configured node skip an entry. The node may be running or stopped.
+ * @throws ReplicationError if nothing was skipped
+ */
+export async function skipEntry(
+  system: NodeSystem,
+  config: Config,
+  index: number,
+  options: SkipOptions,
+): Promise<SkippedEntry> {
+  const { fileSystem } = system;
+  const directory = config.cluster.dataDir;
+  const identity = readIdentity(fileSystem, `${directory}/${IDENTITY_FILE}`);
+  if (!fileSystem.exists(`${directory}/${APPLY_DIRECTORY}`)) {
+    throw refusal(
+      `no application's state machine has run in ${directory} with this release`,
+      "start the application once; entries of the built-in graph cannot be skipped",
+    );
+  }
+  const setup = (config.mode === "ha_standby" ? toHaSetup : toNodeSetup)(config, identity);
+  const log = readLog({ directory: setup.logDirectory, fileSystem });
+  if (setup.ha === undefined && setup.raft === undefined && hasRunInPair(log) && !options.force) {
+    throw refusal(
+      "the node has run in a pair, but the settings name no peer",
+      "run the command with the node's environment or --config FILE; if it has no peer now, add --force",
+    );
+  }
+  const [entry] = log.read(toLogIndex(index), toLogIndex(index), 1);
+  if (entry === undefined || !runsApplicationCode(entry)) {
+    throw refusal(
+      `the log of ${identity.nodeId} has no command or migration at index ${index}`,
+      "run the command on a node that failed, with the index of its event node_failed or apply_stalled",
+    );
+  }
+  const local = new SkipMember(fileSystem, directory);
+  const skip = skipOf(entry);
+  // Checked before connecting, which would displace the connections of a healthy node.
+  if (local.report(index).state === "applied") {
+    if (local.skips.has(skip)) return { entry, unconfirmed: [] };
+    throw alreadyApplied(index, identity.nodeId);
+  }
+  const deps = { setup, system, log, local, port: toPort(config) };
+  return {
+    entry,
+    unconfirmed: await withMembers(deps, (members) => decideSkip(members, skip, options)),
+  };
+}
+
+function runsApplicationCode({ kind, payload }: Entry): boolean {
+  const raised = kind === "level" ? decodeLevel(payload) : undefined;
+  return kind === "command" || (raised?.command ?? raised?.version) !== undefined;
+}
+
+function refusal(cause: string, hint: string): ReplicationError {
+  return new ReplicationError("INVALID", `nothing was skipped: ${cause}`, { hint });
+}

@@ -1,0 +1,72 @@
+import type { PeerAddress } from "../../replication/ports/index.js";
+import { readRecoveryInfo } from "../../replication/raft/force-recovery.js";
+import type { SkipDeps } from "../../replication/skip/decide-skip.js";
+import type { SkipMember } from "../../replication/skip/skip-member.js";
+import { noMetrics, silentLogger } from "../../runtime/index.js";
+import { createTransport } from "../../transport/tcp/tcp-transport.js";
+import type { ClusterPort, NodeSetup } from "../modes/node-setup.js";
+import type { NodeSystem } from "../node-system.js";
+
+export interface MembersDeps {
+  readonly setup: NodeSetup;
+  readonly system: NodeSystem;
+  readonly log: Parameters<typeof readRecoveryInfo>[0]["log"];
+  readonly local: SkipMember;
+  readonly port: ClusterPort;
+}
+
+/** No entry is applied over these connections, so peers of any format level may accept them. */
+const ANY_FORMAT = { current: { level: 1, newest: 2 ** 31 } };
+
+/**
+ * Runs `use` with connections to the other members, outside any replication protocol. Meanwhile it
+ * answers them on the node's cluster port, unless the node runs and does so itself.
+ */
+export async function withMembers<T>(
+  deps: MembersDeps,
+  use: (deps: SkipDeps) => Promise<T>,
+): Promise<T> {
+  const { setup, system, local, port } = deps;
+  const { nodeId, clusterId } = setup.identity;
+  const peers = peersOf(deps).filter(({ id }) => id !== nodeId);
+  const transport = createTransport({
+    ...system,
+    ...port,
+    nodeId,
+    clusterId,
+    logger: silentLogger,
+    metrics: noMetrics,
+    format: ANY_FORMAT,
+    limits: { backoffMinMs: 50, backoffMaxMs: 200 },
+  });
+  try {
+    const refuse = () => Promise.reject(new Error("this node has stopped at an entry"));
+    // Only a cluster mode's settings are validated for listening.
+    if (setup.raft ?? setup.ha) await transport.listen(local.handler(refuse)).catch(() => {});
+    const others = peers.map((peer) => ({
+      name: peer.id ?? peer.address,
+      connection: transport.connect(peer),
+    }));
+    return await use({ ...system, self: nodeId, local, others });
+  } finally {
+    await transport.close();
+  }
+}
+
+function peersOf({
+  setup: { ha, directory },
+  system: { fileSystem },
+  log,
+}: MembersDeps): PeerAddress[] {
+  if (ha !== undefined) {
+    return ha.settings.peers.map(({ id, address }) =>
+      ha.settings.named ? { id, address } : { address },
+    );
+  }
+  const { members } = readRecoveryInfo({ fileSystem, directory, log });
+  const { voters = [], outgoing = [], learners = [] } = members?.membership ?? {};
+  const addresses = new Map(
+    [...outgoing, ...voters, ...learners].map(({ id, address }) => [id, address]),
+  );
+  return Array.from(addresses, ([id, address]) => ({ id, address }));
+}

@@ -1,0 +1,48 @@
+import { expect, it } from "vitest";
+import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
+import { OutcomeLog } from "../../../pkg/replication/outcomes/outcome-log.js";
+import { decodeLevel, encodeVersion } from "../../../pkg/replication/ports/format-level.js";
+import { filesUnder } from "../../../pkg/replication/set-aside/inventory.js";
+import { ProgressFile } from "../../../pkg/replication/skip/apply-progress.js";
+import { SkipList, skipOf } from "../../../pkg/replication/skip/skip-list.js";
+import { readChunks } from "../../../pkg/replication/snapshot/snapshot-file.js";
+import { silentLogger } from "../../../pkg/runtime/index.js";
+import { refuseEarlierReleases, writeIdentity } from "../../../pkg/wiring/node-identity.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../support/index.js";
+import { expectFixture, readFixture } from "./fixture.js";
+
+it("version entries, recorded outcomes and skips keep their bytes", async () => {
+  const time = new VirtualTime();
+  const fileSystem = new SimDisk({ time, random: seededRandom(1) });
+  const index = toLogIndex(1);
+  const payload = Buffer.from('{"Type":128,"Data":"MQ==","RequestID":"r"}');
+  const entry = { index, term: toTerm(2), kind: "command", payload } as const;
+  const write = async () => {
+    const outcomes = await OutcomeLog.open({
+      fileSystem,
+      replicationDir: "/r",
+      isStandalone: false,
+      logger: silentLogger,
+    });
+    outcomes.clear(7);
+    outcomes.record(entry, { index, replayed: false, ok: true, value: "1" });
+    outcomes.write();
+    await new SkipList(fileSystem, "/r").add(skipOf(entry));
+    new ProgressFile(fileSystem, "/r", { applied: 3, failed: { from: 4, to: 6 } }).close();
+    await writeIdentity(fileSystem, "/r", { nodeId: "a" as never, clusterId: "c", diskId: "d" });
+    await refuseEarlierReleases(fileSystem, "/r");
+  };
+  await time.run(write(), { ticksMax: 1_000 });
+  const files = filesUnder(fileSystem, "/r").map((path) => [
+    path,
+    Buffer.concat([...readChunks(fileSystem, path)]),
+  ]);
+  expectFixture("state-machine-upgrades", {
+    ...Object.fromEntries(files),
+    version: encodeVersion(8, 2),
+  });
+  expect(decodeLevel(readFixture("state-machine-upgrades").get("version") as Buffer)).toEqual({
+    level: 8,
+    version: 2,
+  });
+});

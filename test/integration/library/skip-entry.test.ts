@@ -1,0 +1,101 @@
+import { expect, it, onTestFinished } from "vitest";
+import type { RequestId } from "../../../pkg/base/index.js";
+import type { Entry } from "../../../pkg/replication/ports/index.js";
+import { decodeEntry } from "../../../pkg/state-machine/decode-entry.js";
+import {
+  clusterEnvironments,
+  type Environment,
+  type LogLine,
+  recordingLogger,
+} from "../../harness/embedded-cluster.js";
+import { createReplicator, loadConfig, openStateMachine } from "../../harness/library.js";
+import { NORNICCTL } from "../../harness/nornicd.js";
+import { runNode } from "../../harness/run-program.js";
+import { CounterMachine, increment } from "../../support/counter-machine.js";
+import { set, store } from "../../support/release-cluster.js";
+
+const WAIT = { timeout: 60_000, interval: 50 };
+
+/** Runs the command that the log suggests. */
+async function followHint(lines: readonly LogLine[], env: Environment): Promise<string> {
+  const index = () => /nornicctl skip-entry (\d+)/.exec(JSON.stringify(lines))?.[1];
+  await expect.poll(index, WAIT).toBeDefined();
+  const { code, out, err } = await runNode([NORNICCTL, "skip-entry", index() as string], env);
+  expect(code, err).toBe(0);
+  return out;
+}
+
+it("SM-12 nornicctl takes a cluster past a command that throws", async () => {
+  const environments = await clusterEnvironments("raft", {
+    NORNICDB_CLUSTER_SECRET: "0123456789abcdef".repeat(2),
+  });
+  const lines: LogLine[] = [];
+  const logger = recordingLogger(lines);
+  const start = () =>
+    Promise.all(environments.map((env) => openStateMachine(store, { env }, { logger })));
+  let nodes = await start();
+  const close = async () => void (await Promise.allSettled(nodes.map((node) => node.close())));
+  onTestFinished(close);
+  await expect.poll(() => nodes[0]?.apply(set("before")), WAIT).toBeDefined();
+  const leader = nodes.findIndex(({ replicator }) => replicator.isLeader());
+  await expect(nodes[leader]?.apply(set(5 as never))).rejects.toThrow("toLowerCase");
+  expect(await followHint(lines, environments[leader] as Environment)).toContain('"key":5');
+  await close();
+  nodes = await start();
+  await expect.poll(() => nodes[0]?.apply(set("after")), WAIT).toBeDefined();
+  for (const node of nodes)
+    await expect
+      .poll(() => node.read(({ values }) => [...values.keys()]), WAIT)
+      .toEqual(["before", "after"]);
+});
+
+class HangingMachine extends CounterMachine {
+  abort = () => {};
+
+  override applyBatch(entries: readonly Entry[]) {
+    if (!entries.some((entry) => decodeEntry(entry)?.requestId === "hang"))
+      return super.applyBatch(entries);
+    return new Promise<never>((_resolve, reject) => {
+      this.abort = () => reject(new Error("aborted"));
+    });
+  }
+}
+
+it("SM-12 a restart identifies the stalled entry of any state machine's batch, which is then skipped", async () => {
+  const [env = {}] = await clusterEnvironments("standalone", {
+    NORNICDB_CLUSTER_APPLY_TIMEOUT: "1s",
+  });
+  const open = () => {
+    const lines: LogLine[] = [];
+    const machine = new HangingMachine();
+    const replicator = createReplicator(loadConfig({ env }).config, machine, {
+      logger: recordingLogger(lines),
+    });
+    const started = replicator.start().catch(() => {});
+    const send = (key: string) =>
+      replicator.apply({ ...increment(key), requestId: key as RequestId });
+    const stop = async () => {
+      machine.abort();
+      await started;
+      await replicator.shutdown().catch(() => {});
+    };
+    onTestFinished(stop);
+    return { lines, machine, started, send, stop };
+  };
+  const first = open();
+  await first.started;
+  void Promise.allSettled(["a", "hang", "b"].map(first.send));
+  await expect.poll(() => JSON.stringify(first.lines), WAIT).toContain("a restart identifies");
+  await first.stop();
+  const second = open();
+  await expect.poll(() => JSON.stringify(second.lines), WAIT).toContain("skip-entry 2");
+  await followHint(
+    second.lines.filter(({ index }) => index === 2),
+    env,
+  );
+  await second.stop();
+  const third = open();
+  await third.started;
+  await expect(third.send("hang")).rejects.toThrow("an operator skipped");
+  expect(third.machine.state.counters).toEqual({ a: 1, b: 1 });
+});
