@@ -95,6 +95,11 @@ export class ApplicationState<State extends object> {
     return { kind: OutcomeKind.unavailable, text: `${problem}, and results must be JSON` };
   }
 
+  /** The application may have changed the state outside `apply`. */
+  invalidateHash(): void {
+    this.#hash = undefined;
+  }
+
   hash(): number {
     this.#hash ??= hashApplication(this.#definition, this.value);
     return this.#hash;

@@ -197,6 +197,10 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     return state.digest();
   }
 
+  invalidateDigest(): void {
+    this.#state.application.invalidateHash();
+  }
+
   async snapshot(): Promise<SnapshotReader> {
     const image = await this.#capture();
     const parts = await this.#encode(image);

@@ -1,5 +1,7 @@
 import { isSafeCount, type JsonValue, type Position } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
+import type { Entry } from "../replication/ports/entry.js";
+import { decodeLevel } from "../replication/ports/format-level.js";
 import type { Replicator } from "../replication/replicator.js";
 import type { CommandFeed } from "./command-feed.js";
 import { type DecodedEntry, decodeLoggedCommand } from "./decode-entry.js";
@@ -25,9 +27,9 @@ export interface WatchOptions<State, View> {
 /**
  * `start`: the stream begins. `snapshot`: a snapshot replaced the state. `behind`: the commands
  * after the last event are no longer retained. `history`: that event was lost in a failover or
- * restore.
+ * restore. `migration`: a new version changed the state; only streams with `read` get it.
  */
-type ResetReason = "start" | "snapshot" | "behind" | "history";
+type ResetReason = "start" | "snapshot" | "behind" | "history" | "migration";
 
 export type WatchEvent<Command, Result, View = undefined> = Cursor &
   (
@@ -170,6 +172,10 @@ class Watcher<State, Command, Result, View>
     while (this.#cursor.index < feed.position.index) {
       const { entry, result } = feed.at(this.#cursor.index + 1);
       this.#cursor = entry;
+      if (this.#options.read && isMigration(entry)) {
+        this.#isEnded = feed.isClosed;
+        return feed.isClosed ? undefined : this.#reset("migration");
+      }
       if (
         result === undefined ||
         result.replayed ||
@@ -211,4 +217,9 @@ class Watcher<State, Command, Result, View>
       signal?.addEventListener("abort", wake);
     });
   }
+}
+
+function isMigration({ kind, payload }: Entry): boolean {
+  const raised = kind === "level" ? decodeLevel(payload) : undefined;
+  return (raised?.version ?? 1) > 1;
 }

@@ -205,6 +205,23 @@ describe("watch", () => {
     expect(mirror).toEqual([..."abcd"]);
   });
 
+  it("SM-22 a migration resets the watchers that mirror the state", async () => {
+    const definition = { ...journal };
+    const cluster = await MachineCluster.start(definition, "ha_standby");
+    await cluster.run(cluster.leader.node.apply("a"));
+    Object.assign(definition, { version: 2, migrate: () => [{ command: "migrated" }] });
+    const { node } = await cluster.open(cluster.kill(cluster.follower));
+    const mirror = collect(node.watch({ read: commandsOf }));
+    const commands = collect(node.watch());
+    await cluster.open(cluster.kill(cluster.leader));
+    await cluster.time.advance(5_000);
+    expect(mirror.seen).toMatchObject([
+      { state: ["a"] },
+      { reason: "migration", state: ["migrated"] },
+    ]);
+    expect(commands.seen).toEqual([]);
+  });
+
   it("SM-22 a consumer that falls too far behind gets a reset, and others are not affected", async () => {
     const cluster = await MachineCluster.start(journal, "standalone");
     const { node } = cluster.leader;

@@ -117,6 +117,8 @@ export interface StateMachine {
   /** Free space inside the state machine's files, which new data uses first. Defaults to 0. */
   reusableBytes?(): Awaitable<number>;
   digest(): Awaitable<Digest>;
+  /** Discards a cached digest. Called before a full verification. */
+  invalidateDigest?(): Awaitable<void>;
   snapshot(): Promise<SnapshotReader>;
   /**
    * Atomically replaces the state with a snapshot: after a crash it is either the old state or the
@@ -142,6 +144,7 @@ export const OPTIONAL_METHODS: {
   >;
 } = {
   format: undefined,
+  invalidateDigest: undefined,
   lastTimestampMs: undefined,
   reusableBytes: 0,
 };

@@ -7,6 +7,9 @@ import type { Marker } from "./core/messages.js";
 import type { MarkerRequest } from "./rounds.js";
 import { encodeMarker } from "./wire.js";
 
+/** Ends the id of a full comparison's marker. Earlier releases treat the whole id as opaque. */
+export const FULL_SUFFIX = "f";
+
 export interface MarkersDeps {
   readonly self: NodeId;
   readonly clock: Clock;
@@ -34,11 +37,11 @@ export class Markers {
    * Resolves with the marker's index when this node has applied it.
    * @throws ReplicationError if the marker is refused or times out; it may still be applied later
    */
-  async propose(request: MarkerRequest): Promise<LogIndex> {
+  async propose(request: MarkerRequest, isFull = false): Promise<LogIndex> {
     const { self, clock, timers } = this.#deps;
     this.#checkLeads();
     this.#last += 1;
-    const id = `${self}-${clock.wallMs()}-${this.#last}`;
+    const id = `${self}-${clock.wallMs()}-${this.#last}${isFull ? FULL_SUFFIX : ""}`;
     const marked = deferred<LogIndex>();
     this.#open.set(id, marked);
     const onAnswer = (answer: WriteResult) => {

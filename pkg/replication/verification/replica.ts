@@ -17,6 +17,7 @@ import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker, VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
 import { DivergenceDiagnosis } from "./divergence-diagnosis.js";
 import { type EvidenceDeps, readEvidence } from "./evidence.js";
+import { FULL_SUFFIX } from "./markers.js";
 import { decodeMarker } from "./wire.js";
 
 /** The membership used to compute majorities. */
@@ -190,6 +191,7 @@ export class Replica {
     if (marker === undefined) return;
     const isTarget = marker.action !== "compare" && marker.node === this.#deps.host.self;
     if (isTarget) this.#progress = { index: entry.index, state: "running" };
+    if (marker.id.endsWith(FULL_SUFFIX)) await this.#deps.stateMachine.invalidateDigest?.();
     await this.#pin(entry.index);
     this.onMarker(marker.id, entry.index);
     if (marker.action === "sync" && marker.source === this.#deps.host.self) {

@@ -40,7 +40,7 @@ export interface RoundsHost extends Pick<ReplicaHost, "self" | "members" | "ask"
    * Proposes a marker, and resolves when this node has applied it.
    * @throws ReplicationError
    */
-  mark(request: MarkerRequest): Promise<LogIndex>;
+  mark(request: MarkerRequest, isFull?: boolean): Promise<LogIndex>;
   readonly review: OutcomeReview;
   /** Transfers leadership to another node. */
   handOver(): void;
@@ -108,15 +108,15 @@ export class Rounds {
    * stored data.
    */
   async full(): Promise<RoundReport> {
-    const { members, index } = await this.#mark();
+    const { members, index } = await this.#mark(true);
     return this.#full(members, index);
   }
 
-  async #mark(): Promise<{ readonly members: Members; readonly index: LogIndex }> {
+  async #mark(isFull = false): Promise<{ readonly members: Members; readonly index: LogIndex }> {
     this.#planned = undefined;
     this.#ends = [];
     this.#review = undefined;
-    const index = await this.#host.mark({ action: "compare" });
+    const index = await this.#host.mark({ action: "compare" }, isFull);
     this.#lastMark = index;
     return { members: this.#host.members(), index };
   }

@@ -180,7 +180,7 @@ export class Verification {
         resultsShard: () => this.#replica.resultsShard,
         logger: deps.logger,
       }),
-      mark: (request) => this.#markers.propose(request),
+      mark: (request, isFull) => this.#markers.propose(request, isFull),
       handOver: () => {
         this.#replica.quarantine();
         host.handOver();
