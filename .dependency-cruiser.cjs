@@ -102,6 +102,7 @@ module.exports = {
 
       "^pkg/threads/",
     ]),
+    layer("sqlite", "^pkg/sqlite/", [base, "^pkg/runtime/", replication, "^pkg/(state-machine|threads)/"]),
     layer("simulation", "^pkg/simulation/", [base, runtime, replication, "^pkg/transport/"]),
     layer("transport", "^pkg/transport/", [base, runtime, ports]),
     layer("service", "^pkg/service/", [base, runtime, replication, storage, txn]),
@@ -140,8 +141,8 @@ module.exports = {
     {
       name: "only-storage-opens-sqlite",
       severity: "error",
-      comment: "Data goes through storage/sqlite; kernel-lock only locks an empty file.",
-      from: { pathNot: "^(pkg/storage/sqlite/|pkg/runtime/node/(kernel-lock|sqlite)|test/)" },
+      comment: "Data goes through storage/sqlite or sqlite/connection; kernel-lock only locks an empty file.",
+      from: { pathNot: "^(pkg/storage/sqlite/|pkg/sqlite/connection|pkg/runtime/node/(kernel-lock|sqlite)|test/)" },
       to: { path: "node_modules/better-sqlite3" },
     },
     {

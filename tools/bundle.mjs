@@ -16,6 +16,7 @@ import { sbomOf } from "./sbom.mjs";
 const PUBLISHED = {
   index: "pkg/api/index.ts",
   storage: "pkg/api/storage.ts",
+  sqlite: "pkg/api/sqlite.ts",
   contract: "test/contract/index.ts",
   testing: "cmd/testing/index.ts",
   "serve-node": "cmd/testing/serve-node.ts",

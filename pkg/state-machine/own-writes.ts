@@ -27,6 +27,10 @@ export class OwnWrites {
     if (isBefore(this.#last, receipt)) this.#last = receipt;
   }
 
+  get areApplied(): boolean {
+    return !isBefore(this.#applied(), this.#last);
+  }
+
   async barrier(options: ReadOptions & { readonly level?: ReadLevel | undefined }): Promise<void> {
     const { level = this.#level, timeoutMs } = options;
     if (!READ_LEVELS.includes(level)) {

@@ -162,7 +162,7 @@ export class StateMachineNode<State extends object, Command, Result>
     options: WatchOptions<Readonly<State>, View> = {},
   ): AsyncIterableIterator<WatchEvent<Command, Result, View>> {
     return this.#watchers.open(options, {
-      state: () => this.#machine.state,
+      read: (read) => ({ view: read(this.#machine.state) }),
       command: ({ type, data }) =>
         type === JSON_COMMAND ? JSON.parse(data.toString()) : undefined,
       result: (text) => (text === "" ? undefined : JSON.parse(text as string)),

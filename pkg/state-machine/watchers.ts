@@ -46,10 +46,13 @@ export type WatchEvent<Command, Result, View = undefined> = Cursor &
 
 /** Converts a state machine's entries and results to what its users see. */
 export interface WatchCodec<State, Command, Result> {
-  state(): State;
+  /** Runs `read` on the state. A state that another thread writes may be ahead of the feed. */
+  read<View>(read: (state: State) => View): { readonly view: View; readonly position?: Position };
+  /** Defined while the state cannot be read. */
+  unavailable?(): Promise<void> | undefined;
   /** @returns undefined for a command that watchers do not see */
-  command(entry: DecodedEntry): Command | undefined;
-  result(value: JsonValue): Result;
+  command(entry: DecodedEntry, value: JsonValue | undefined): Command | undefined;
+  result(value: JsonValue, command: Command): Result;
 }
 
 /** SM-22: the `watch` streams of one node. */
@@ -117,6 +120,7 @@ class Watcher<State, Command, Result, View>
   async next(): Promise<IteratorResult<WatchEvent<Command, Result, View>>> {
     const { feed } = this.#node;
     while (!this.#isEnded && !this.#options.signal?.aborted) {
+      while (this.#codec.unavailable?.()) await this.#codec.unavailable();
       if (this.#node.failure !== undefined) throw this.#node.failure;
       const reason = this.#resetReason();
       if (reason !== undefined && feed.isClosed) break;
@@ -159,10 +163,12 @@ class Watcher<State, Command, Result, View>
   }
 
   #reset(reason: ResetReason): WatchEvent<Command, Result, View> {
-    const { position, generation } = this.#node.feed;
-    const state = this.#options.read?.(this.#codec.state()) as View;
+    const { feed } = this.#node;
+    const read = this.#options.read && this.#codec.read(this.#options.read);
+    const position = read?.position ?? feed.position;
+    const state = read?.view as View;
     this.#cursor = position;
-    this.#generation = generation;
+    this.#generation = feed.generation;
     return { kind: "reset", ...this.#toCursor(position), reason, state };
   }
 
@@ -183,10 +189,10 @@ class Watcher<State, Command, Result, View>
       )
         continue;
       const decoded = decodeLoggedCommand(entry) as DecodedEntry;
-      const command = this.#codec.command(decoded);
+      const command = this.#codec.command(decoded, result.ok ? result.value : undefined);
       if (command === undefined) continue;
       const { timestampMs, requestId } = decoded;
-      const value = result.ok ? this.#codec.result(result.value) : (undefined as Result);
+      const value = result.ok ? this.#codec.result(result.value, command) : (undefined as Result);
       return {
         kind: "command",
         ...this.#toCursor(entry),

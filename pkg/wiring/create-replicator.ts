@@ -267,6 +267,7 @@ function warnOfSnapshotSettings({ logKeeping }: Config, logger: Logger | undefin
 
 function kindOf(storage: StateMachine): StateKind {
   if (storage instanceof DefinedStateMachine) return "defined";
+  if ("stateKind" in storage && storage.stateKind === "sqlite") return "sqlite";
   return "getNode" in storage ? "graph" : "custom";
 }
 

@@ -14,6 +14,10 @@ export interface DataDirectories {
 export const databaseFile = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
   path.join(dataDir, "graph.db");
 
+/** The replica of `openSqlite`. */
+export const sqliteFile = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
+  path.join(dataDir, "sqlite", "main.db");
+
 export const walDirectory = ({ replicationDir }: Pick<DataDirectories, "replicationDir">): string =>
   path.join(replicationDir, "wal");
 

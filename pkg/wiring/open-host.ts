@@ -24,7 +24,7 @@ import { ReplaceableState } from "../replication/verification/index.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { LeaderClock } from "../state-machine/leader-clock.js";
 import { openSegmentedLog } from "../wal/index.js";
-import { databaseFile } from "./data-layout.js";
+import { databaseFile, sqliteFile } from "./data-layout.js";
 import { ClusterTransports } from "./modes/cluster-transports.js";
 import { checkModeChange } from "./modes/mode-change.js";
 import type { NodeSetup } from "./modes/node-setup.js";
@@ -203,7 +203,9 @@ function openSetAside(
       storage: SNAPSHOT_FORMATS[identity.state ?? "graph"],
     },
     stateMachine,
-    storeFile: databaseFile({ dataDir }),
+    storeFile: system.fileSystem.exists(sqliteFile({ dataDir }))
+      ? sqliteFile({ dataDir })
+      : databaseFile({ dataDir }),
     bytesMax: setup.setAsideBytesMax,
     reserveBytes: limits.freeBytesMin,
     logger,

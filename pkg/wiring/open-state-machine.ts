@@ -57,12 +57,32 @@ export async function openStateMachine<State extends object, Command, Result, Sn
   source: Config | ConfigSources,
   given: WithAnyLogger<CreateReplicatorOptions> = {},
 ): Promise<ReplicatedStateMachine<State, Command, Result>> {
+  const definition = defineStateMachine(members);
+  return openApplicationNode("defineStateMachine", source, given, (system, config, options) =>
+    openStateMachineOn(system, definition, config, options),
+  );
+}
+
+/**
+ * Loads the settings and locks the data directory for `open`. Its state machine calls `onClosed`,
+ * which releases the lock.
+ * @param feature - the name of the public function, for error messages
+ */
+export async function openApplicationNode<Node>(
+  feature: string,
+  source: Config | ConfigSources,
+  given: WithAnyLogger<CreateReplicatorOptions>,
+  open: (
+    system: NodeSystem,
+    config: Config,
+    options: Parameters<typeof openStateMachineOn>[3],
+  ) => Promise<Node>,
+): Promise<Node> {
   const options = { ...given, logger: toLogger(given.logger) };
   const config = toConfig(source, options.logger);
   const system = nodeSystem();
   const { logger = errorsAsWarnings, network = system.network } = options;
-  checkConfig(config, system);
-  const definition = defineStateMachine(members);
+  checkConfig(feature, config, system);
   const directories = { dataDir: config.dataDir, replicationDir: config.cluster.dataDir };
   const lock = await openDirectories(directories, system.fileSystem, logger);
   let isLocked = true;
@@ -73,7 +93,7 @@ export async function openStateMachine<State extends object, Command, Result, Sn
   try {
     await rejoinIfPending(directories, system, logger);
     const all = { ...options, logger, onClosed };
-    return await openStateMachineOn({ ...system, network }, definition, config, all);
+    return await open({ ...system, network }, config, all);
   } catch (error) {
     onClosed();
     throw error;
@@ -148,23 +168,26 @@ export async function openStateMachineOn<State extends object, Command, Result, 
   }
 }
 
-function checkConfig(config: Config, { fileSystem }: NodeSystem): void {
+export function checkMode(feature: string, mode: unknown): void {
+  if (mode !== "multi_region") return;
+  throw new ReplicationError(
+    "INVALID",
+    `${feature} does not support multi_region: regions apply concurrent writes in different orders, so the state needs conflict resolution, which only the built-in graph has`,
+    {
+      field: "NORNICDB_CLUSTER_MODE",
+      hint: "use raft with members in several regions, or openGraph",
+    },
+  );
+}
+
+function checkConfig(feature: string, config: Config, { fileSystem }: NodeSystem): void {
   if (config.witness) {
     throw new ReplicationError("INVALID", "a witness stores no data and has no state machine", {
       field: "NORNICDB_WITNESS",
       hint: "run it with nornicd --witness",
     });
   }
-  if (config.mode === "multi_region") {
-    throw new ReplicationError(
-      "INVALID",
-      "defineStateMachine does not support multi_region: regions apply concurrent writes in different orders, so the state needs conflict resolution, which only the built-in graph has",
-      {
-        field: "NORNICDB_CLUSTER_MODE",
-        hint: "use raft with members in several regions, or openGraph",
-      },
-    );
-  }
+  checkMode(feature, config.mode);
   if (fileSystem.exists(databaseFile(config))) {
     throw new ReplicationError("INVALID", `${config.dataDir} holds a graph, not a state machine`, {
       field: "NORNICDB_DATA_DIR",

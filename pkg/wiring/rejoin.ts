@@ -30,7 +30,7 @@ export const REJOINING = "rejoining";
 const IN_PROGRESS = "a rejoin is in progress";
 
 /** Only these are moved: the directories may also hold the operator's settings and certificates. */
-const STATE_FILES = ["graph.db", "graph.db-wal", "graph.db-shm", "snapshots"];
+const STATE_FILES = ["graph.db", "graph.db-wal", "graph.db-shm", "snapshots", "sqlite"];
 const APPLY_RECORDS = [OUTCOMES_DIRECTORY, APPLY_DIRECTORY];
 const REPLICATION_FILES = [
   "wal",

@@ -12,6 +12,7 @@ import { IDENTITY_FILE, readIdentity, type StateKind } from "./node-identity.js"
 export const STATE_NAMES: Readonly<Record<StateKind, string>> = {
   graph: "a graph",
   defined: "a state machine of defineStateMachine",
+  sqlite: "a database of openSqlite",
   custom: "an application's own state machine",
   sqlite: "a database of openSqlite",
 };
@@ -58,7 +59,8 @@ function isWrappedGraph(
   fileSystem: FileSystem,
 ): boolean {
   const file = databaseFile(config);
-  if (wanted === "defined" || found === "defined" || !fileSystem.exists(file)) return false;
+  if ([wanted, found].some((kind) => kind === "defined" || kind === "sqlite")) return false;
+  if (!fileSystem.exists(file)) return false;
   if (wanted === "graph") return commandTypes(config, fileSystem).some(isGraphCommand);
   // A wrapper has opened the storage by now, which holds this lock.
   try {

@@ -18,6 +18,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   backup: () => import("./backup.js"),
   console: () => import("./console.js"),
   transfer: () => import("./transfer.js"),
+  sqlite: () => import("./sqlite.js"),
   users: () => import("./users.js"),
 };
 

@@ -96,6 +96,11 @@ const PREREQUISITES = {
     isMet: () =>
       ["cd62eb7", "12f5ee3", "20ce6cc"].every((id) => succeeds("git", "cat-file", "-e", id)),
   },
+  chinook: {
+    description:
+      "CHINOOK_FILE, the path of Chinook_Sqlite.sqlite from the GitHub repository lerocha/chinook-database",
+    isMet: () => existsSync(process.env.CHINOOK_FILE ?? ""),
+  },
   tck: {
     description: `the openCypher TCK in ${TCK_DIRECTORY} (clone the GitHub repository opencypher/openCypher, and set TCK_DIR to its folder tck)`,
     isMet: () => existsSync(path.join(TCK_DIRECTORY, "features")),

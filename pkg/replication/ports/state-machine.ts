@@ -119,6 +119,11 @@ export interface StateMachine {
   digest(): Awaitable<Digest>;
   /** Discards a cached digest. Called before a full verification. */
   invalidateDigest?(): Awaitable<void>;
+  /**
+   * True if `digest` reads all data. Verification then uses only `content`, for which apply does not
+   * pause. Defaults to false.
+   */
+  digestScans?(): Awaitable<boolean>;
   snapshot(): Promise<SnapshotReader>;
   /**
    * Atomically replaces the state with a snapshot: after a crash it is either the old state or the
@@ -143,6 +148,7 @@ export const OPTIONAL_METHODS: {
     Name
   >;
 } = {
+  digestScans: false,
   format: undefined,
   invalidateDigest: undefined,
   lastTimestampMs: undefined,

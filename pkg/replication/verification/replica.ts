@@ -12,7 +12,7 @@ import {
   StateMachineError,
 } from "../ports/index.js";
 import type { KeptCopy, SetAside } from "../set-aside/index.js";
-import { majorityChecksums, placeholderChecksum } from "./core/judge.js";
+import { majorityChecksums, NO_CHECKSUM, placeholderChecksum } from "./core/judge.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker, VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
 import { DivergenceDiagnosis } from "./divergence-diagnosis.js";
@@ -235,7 +235,11 @@ export class Replica {
    */
   async #digest(): Promise<Digest | undefined> {
     try {
-      return await this.#deps.stateMachine.digest();
+      const { stateMachine } = this.#deps;
+      if (stateMachine.content === undefined || !(await stateMachine.digestScans?.()))
+        return await stateMachine.digest();
+      const shards = new Array<number>(VERIFY_LIMITS.shards).fill(NO_CHECKSUM);
+      return { position: await stateMachine.getWALPosition(), shards };
     } catch (error) {
       this.#logFailure("digest_failed", error);
       return undefined;

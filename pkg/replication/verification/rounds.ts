@@ -6,6 +6,7 @@ import {
   differences,
   diffKeys,
   type Mismatch,
+  NO_CHECKSUM,
   placeholderChecksum,
   type ReplicaChecksums,
   sampleShards,
@@ -138,7 +139,7 @@ export class Rounds {
       const isLost = sums.result.sums.every((sum) => sum === placeholderChecksum(node));
       const isVoter = !isLost && members.voters.includes(node);
       if (isLost && members.voters.includes(node)) votersCount -= 1;
-      nodes.push({ node, isVoter, incremental: digest.result.shards, stored: sums.result.sums });
+      nodes.push({ node, isVoter, ...toChecksums(digest.result.shards, sums.result.sums) });
     }
     this.#review = await this.#host.review.judge(index, votersCount, nodes);
     const { verdict, postponed } = this.#review;
@@ -406,6 +407,13 @@ export class Rounds {
     const result = differs ? "different" : isEqual ? "equal" : "unknown";
     return { result, depth, index, undecided, nodes, dump: null };
   }
+}
+
+function toChecksums(
+  incremental: readonly number[],
+  stored: readonly number[],
+): Pick<ReplicaChecksums, "incremental" | "stored"> {
+  return { incremental: incremental[0] === NO_CHECKSUM ? stored : incremental, stored };
 }
 
 /** Whether any two responding replicas differ. */

@@ -4,6 +4,9 @@ import { VERIFY_LIMITS } from "./limits.js";
 
 const MILLION = 1_000_000;
 
+/** Reported by a state machine that has no incremental checksums. No real checksum is this large. */
+export const NO_CHECKSUM = 2 ** 48;
+
 /**
  * Returns the shards (hash partitions of the keys) whose records are sampled in one round of
  * comparing replicas. Each round takes the next consecutive range, a fraction `ratio` of all

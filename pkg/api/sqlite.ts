@@ -1,0 +1,22 @@
+/** The entry point `nornic-replication/sqlite`. */
+
+export { ReplicationError } from "../replication/errors.js";
+export type { StatementResult } from "../sqlite/command.js";
+export { SqliteError } from "../sqlite/errors.js";
+export { drizzleCallbacks } from "../sqlite/orm/drizzle.js";
+export { kyselyDialect } from "../sqlite/orm/kysely.js";
+export type { OrmOptions } from "../sqlite/orm/route.js";
+export type { Transaction, TransactionFunctions } from "../sqlite/transactions.js";
+export type {
+  ExecuteOptions,
+  ExecuteResult,
+  QueryOptions,
+  SqliteChange,
+  SqliteDatabase,
+  SqliteDefinition,
+  SqliteWrites,
+  SqlStatement,
+  WriteReceipt,
+} from "../sqlite/types.js";
+export type { Row, SqlParam, SqlParams, SqlValue } from "../sqlite/values.js";
+export { openSqlite, type SqliteOptions } from "../wiring/open-sqlite.js";

@@ -1,0 +1,44 @@
+import type { Position } from "../base/index.js";
+import type { WatchCodec } from "../state-machine/watchers.js";
+import { decodeCommand, type PackedResult, unpackResult } from "./command.js";
+import type { SqliteMachine } from "./machine.js";
+import { readMetadata } from "./metadata.js";
+import type { Transaction } from "./transactions.js";
+import type { SqliteChange } from "./types.js";
+import { parse, type SqlParams } from "./values.js";
+
+type State = Pick<Transaction, "query">;
+
+/** Turns log entries into the events of `watch`. */
+export function changeCodec(machine: SqliteMachine): WatchCodec<State, SqliteChange, unknown> {
+  const resultOf = (value: unknown): unknown => (parse(value as string) as unknown[])[1];
+  return {
+    unavailable: () => machine.replacing,
+    read<View>(read: (state: State) => View): { position: Position; view: View } {
+      const { reader } = machine;
+      const query = <R>(sql: string, params?: SqlParams): R[] =>
+        reader.query(sql, params, false) as R[];
+      return reader.connection.transaction(() => ({
+        position: readMetadata(reader.connection).position,
+        view: read({ query }),
+      }))();
+    },
+    command({ type, data }, value) {
+      const body = decodeCommand(type, data)?.body;
+      if (value === undefined) return undefined;
+      if (body?.[0] === "call") return { kind: "transaction", name: body[1], args: body[2] };
+      if (body?.[0] === "sql") {
+        return {
+          kind: "statements",
+          statements: body[1].map(([sql, params]) => ({ sql, params })),
+        };
+      }
+      if (body?.[0] !== "migrate" || resultOf(value) !== true) return undefined;
+      return { kind: "migration", number: body[1], sql: body[2] };
+    },
+    result(value, { kind }) {
+      if (kind !== "statements") return kind === "transaction" ? resultOf(value) : undefined;
+      return (resultOf(value) as PackedResult[]).map((packed) => unpackResult(packed));
+    },
+  };
+}

@@ -1,0 +1,107 @@
+/**
+ * The format of log entries. The data of a command is a random seed, the sender's SQLite version in
+ * four bytes, and the body as JSON. A chunk of an adopted file follows after a newline.
+ */
+
+import { crc32 } from "node:zlib";
+import { isSafeCount } from "../base/index.js";
+import { parse, type Row, type SqlParams, type SqlValue, stringify } from "./values.js";
+
+export const SQLITE_COMMAND = 129;
+export const SEED_BYTES = 16;
+const HEADER_BYTES = SEED_BYTES + 4;
+
+export type CommandBody =
+  | readonly [kind: "sql", statements: readonly (readonly [sql: string, params: SqlParams])[]]
+  | readonly [kind: "call", name: string, args: unknown]
+  | readonly [kind: "migrate", number: number, script: string]
+  | readonly [kind: "declare", version: number, functions: readonly string[], replaces: boolean]
+  | readonly [kind: "chunk", checksum: string, number: number]
+  | readonly [kind: "adopt", checksum: string, chunks: number];
+
+export interface SqliteCommand {
+  readonly body: CommandBody;
+  readonly data: Buffer;
+  readonly chunk: Buffer | undefined;
+}
+
+/** The result of one statement, as it is sent and cached. */
+export type PackedResult = readonly [
+  changes: number,
+  lastInsertRowid: number | bigint,
+  columns?: readonly string[],
+  rows?: SqlValue[][],
+];
+
+export interface StatementResult<R = Row> {
+  /** The rows that the statement inserted, updated or deleted, without those of triggers. */
+  readonly changes: number;
+  /** The value of `last_insert_rowid()` after the statement. */
+  readonly lastInsertRowid: number | bigint;
+  /** The rows of `RETURNING` or `SELECT`. */
+  readonly rows: R[];
+}
+
+export function unpackResult<R>(packed: PackedResult, asArrays = false): StatementResult<R> {
+  const [changes, lastInsertRowid, columns = [], values = []] = packed;
+  const rows = asArrays
+    ? values
+    : values.map((row) => Object.fromEntries(columns.map((name, at) => [name, row[at]])));
+  return { changes, lastInsertRowid, rows: rows as R[] };
+}
+
+/** @param sqliteVersion - such as `3.53.2` */
+export function commandHeader(seed: Uint8Array, sqliteVersion: string): Buffer {
+  const version = sqliteVersion.split(".").slice(0, 3).map(Number);
+  return Buffer.from([...seed, 0, ...version]);
+}
+
+export function senderVersion(data: Buffer): string {
+  return `${data[SEED_BYTES + 1]}.${data[SEED_BYTES + 2]}.${data[SEED_BYTES + 3]}`;
+}
+
+export function encodeCommand(header: Buffer, body: CommandBody, chunk?: Uint8Array): Buffer {
+  const json = stringify(body);
+  if (chunk !== undefined) return Buffer.concat([header, Buffer.from(`${json}\n`), chunk]);
+  const data = Buffer.allocUnsafe(HEADER_BYTES + Buffer.byteLength(json));
+  data.set(header);
+  data.write(json, HEADER_BYTES);
+  return data;
+}
+
+/** Equal for a retry through another node, whose header differs. */
+export function commandChecksum(data: Buffer): number {
+  return crc32(data.subarray(HEADER_BYTES));
+}
+
+/** @returns undefined if the command is malformed */
+export function decodeCommand(type: number, data: Buffer): SqliteCommand | undefined {
+  if (type !== SQLITE_COMMAND) return undefined;
+  const end = data.indexOf(0x0a, HEADER_BYTES);
+  const chunk = end < 0 ? undefined : data.subarray(end + 1);
+  try {
+    const body = parse(data.toString("utf8", HEADER_BYTES, end < 0 ? data.length : end));
+    return isBody(body, chunk !== undefined) ? { body, data, chunk } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function isBody(body: unknown, hasChunk: boolean): body is CommandBody {
+  const [kind, first, second] = Array.isArray(body) ? (body as unknown[]) : [];
+  switch (kind) {
+    case "sql":
+      return Array.isArray(first) && first.every(Array.isArray);
+    case "call":
+      return typeof first === "string";
+    case "migrate":
+      return isSafeCount(first) && first > 0 && typeof second === "string";
+    case "declare":
+      return isSafeCount(first) && Array.isArray(second);
+    case "chunk":
+    case "adopt":
+      return typeof first === "string" && isSafeCount(second) && hasChunk === (kind === "chunk");
+    default:
+      return false;
+  }
+}

@@ -1,0 +1,284 @@
+import { deferred } from "../base/index.js";
+import type { AnyReplicator } from "../replication/client/index.js";
+import { ReplicationError } from "../replication/errors.js";
+import type { ApplyOptions, Health, ReadLevel } from "../replication/replicator.js";
+import type { Clock, Logger, Random, Timers } from "../runtime/index.js";
+import { LeaderTasks } from "../state-machine/leader-tasks.js";
+import { OwnWrites } from "../state-machine/own-writes.js";
+import type { CommandOptions } from "../state-machine/replicated-state-machine.js";
+import { Watchers } from "../state-machine/watchers.js";
+import { changeCodec } from "./changes.js";
+import {
+  type CommandBody,
+  commandHeader,
+  type PackedResult,
+  SEED_BYTES,
+  unpackResult,
+} from "./command.js";
+import { libraryVersion } from "./connection.js";
+import type { CheckedDefinition } from "./definition.js";
+import { invalid } from "./errors.js";
+import { SQLITE_LIMITS } from "./limits.js";
+import type { SqliteMachine } from "./machine.js";
+import { Sender } from "./sender.js";
+import { Setup } from "./setup.js";
+import { classifyWrite } from "./sql/classify.js";
+import type {
+  ExecuteOptions,
+  ExecuteResult,
+  QueryOptions,
+  SqliteDatabase,
+  SqlStatement,
+  WriteReceipt,
+} from "./types.js";
+import { checkParams, type SqlParams } from "./values.js";
+
+export interface SqliteNodeDeps {
+  readonly replicator: AnyReplicator;
+  readonly machine: SqliteMachine;
+  readonly definition: CheckedDefinition;
+  readonly readLevel: ReadLevel;
+  readonly hasLagLimit: boolean;
+  readonly commitTimeoutMs: number;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+const CALL_OPTIONS = ["requestId", "timeoutMs", "signal", "durability", "term"];
+const WRITE_OPTIONS = [...CALL_OPTIONS, "rowMode"];
+const READ_OPTIONS = ["level", "after", "maxLagEntries", "timeoutMs", "rowMode"];
+
+export class SqliteNode implements SqliteDatabase {
+  readonly replicator: AnyReplicator;
+  readonly path: string;
+  readonly #deps: SqliteNodeDeps;
+  readonly #ownWrites: OwnWrites;
+  readonly #sender: Sender;
+  readonly #setup: Setup;
+  readonly #tasks: LeaderTasks;
+  readonly #watchers: Watchers;
+  readonly #ready = deferred();
+  /** Calls that wait for the setup, in call order. Undefined once it has succeeded. */
+  #waiting: Set<() => void> | undefined = new Set();
+  #setupError: Error | undefined;
+  #isServing = true;
+
+  constructor(deps: SqliteNodeDeps) {
+    const { replicator, machine } = deps;
+    const header = commandHeader(
+      deps.random.bytes(SEED_BYTES),
+      libraryVersion(),
+    );
+    this.replicator = replicator;
+    this.path = machine.file;
+    this.#deps = deps;
+    this.#ownWrites = new OwnWrites(replicator, deps.readLevel, () => machine.getWALPosition());
+    this.#sender = new Sender(replicator, this.#ownWrites, header);
+    this.#setup = new Setup({ ...deps, sender: this.#sender });
+    this.#tasks = new LeaderTasks(replicator, deps);
+    this.#watchers = new Watchers(replicator, machine.feed);
+    replicator.onEvent((event) => {
+      if (event.kind === "state") this.#isServing = event.state === "ready";
+    });
+  }
+
+  /** Waits for the setup unless there is no leader, because the caller may start the other nodes next. */
+  async start(): Promise<void> {
+    await this.#setup.prepare();
+    await this.replicator.start();
+    void this.#runSetup();
+    const leaderless = deferred();
+    const check = (): void => {
+      if (this.replicator.leaderId() === null || this.#setup.lacksPeers) leaderless.resolve();
+      else cancel = this.#deps.timers.after(SQLITE_LIMITS.openWaitMs, check);
+    };
+    let cancel = this.#deps.timers.after(SQLITE_LIMITS.openWaitMs, check);
+    await Promise.race([this.#ready.promise, leaderless.promise]).finally(() => cancel());
+    this.#ready.promise.catch(({ code, message }: ReplicationError) => {
+      if (code === "CLOSED" || code === "SHUTTING_DOWN") return;
+      this.#deps.logger.log(
+        "error",
+        "sqlite_setup_failed",
+        `[sqlite] Every statement on this node fails: ${message}`,
+      );
+    });
+  }
+
+  get version(): number {
+    return this.#deps.machine.format().version;
+  }
+
+  ready(): Promise<void> {
+    return this.#ready.promise;
+  }
+
+  async query<R>(sql: string, params?: SqlParams, options: QueryOptions = {}): Promise<R[]> {
+    const { machine } = this.#deps;
+    const asArrays = checkOptions(options, READ_OPTIONS);
+    if (this.#waiting !== undefined || !this.#isLocal(options) || machine.replacing) {
+      const copied = checkParams(params);
+      await this.#afterSetup(options, () => this.#ownWrites.barrier(options));
+      while (machine.replacing !== undefined) await machine.replacing;
+      return machine.reader.query(sql, copied, asArrays) as R[];
+    }
+    return machine.reader.query(sql, params, asArrays) as R[];
+  }
+
+  async execute<R>(
+    sql: string,
+    params?: SqlParams,
+    options?: ExecuteOptions,
+  ): Promise<ExecuteResult<R>> {
+    return (await this.batch<R>([{ sql, params }], options))[0] as ExecuteResult<R>;
+  }
+
+  async batch<R>(
+    statements: readonly (SqlStatement | string)[],
+    options: ExecuteOptions = {},
+  ): Promise<ExecuteResult<R>[]> {
+    const asArrays = checkOptions(options, WRITE_OPTIONS);
+    if (!Array.isArray(statements)) throw invalid("batch() takes an array of { sql, params }");
+    const receipt = await this.#write<PackedResult[]>(
+      ["sql", statements.map(checkStatement)],
+      options,
+    );
+    const { index, term, durability, replayed } = receipt;
+    return receipt.result.map((packed) => {
+      const { changes, lastInsertRowid, rows } = unpackResult<R>(packed, asArrays);
+      return { changes, lastInsertRowid, rows, index, term, durability, replayed };
+    });
+  }
+
+  async transaction<T>(
+    name: string,
+    args?: unknown,
+    options: CommandOptions = {},
+  ): Promise<WriteReceipt & { readonly result: T }> {
+    checkOptions(options, CALL_OPTIONS);
+    if (typeof name !== "string" || !Object.hasOwn(this.#deps.definition.transactions, name)) {
+      const problem =
+        typeof name === "string"
+          ? `${name} is not defined`
+          : "there are no interactive transactions";
+      throw invalid(
+        `${problem}: pass the name of a function in the option "transactions", or use batch()`,
+      );
+    }
+    return this.#write(["call", name, args], options);
+  }
+
+  readonly watch: SqliteDatabase["watch"] = (options = {}) =>
+    this.#watchers.open(options, changeCodec(this.#deps.machine));
+
+  whileLeader(task: Parameters<SqliteDatabase["whileLeader"]>[0]): () => void {
+    if (typeof task !== "function") throw invalid("task must be a function");
+    return this.#tasks.add(({ term, signal }) =>
+      task({
+        term,
+        signal,
+        execute: (sql, params, options) => this.execute(sql, params, { ...options, term }),
+        batch: (statements, options) => this.batch(statements, { ...options, term }),
+        transaction: (name, args, options) => this.transaction(name, args, { ...options, term }),
+      }),
+    );
+  }
+
+  async health(): Promise<Health> {
+    const health = await this.replicator.health();
+    const pending = this.#waiting && (this.#setupError ?? this.#notReady()).message;
+    const reason = health.reason ?? pending ?? this.#deps.machine.defect ?? null;
+    return { ...health, healthy: health.healthy && pending === undefined, reason };
+  }
+
+  close(): Promise<void> {
+    this.#tasks.close();
+    return this.replicator.shutdown();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** True if the read needs no round trip to the replication thread. */
+  #isLocal({ level, after, maxLagEntries }: QueryOptions): boolean {
+    const { readLevel, hasLagLimit } = this.#deps;
+    const effective = level ?? readLevel;
+    if (effective !== "ONE" && effective !== "LOCAL_ONE") return false;
+    if (after !== undefined || maxLagEntries !== undefined || hasLagLimit) return false;
+    return this.#isServing && this.#ownWrites.areApplied;
+  }
+
+  #write<T>(
+    body: CommandBody,
+    options: CommandOptions,
+  ): Promise<WriteReceipt & { readonly result: T }> {
+    const data = this.#sender.encode(body);
+    return this.#afterSetup(options, () => this.#sender.send<T>(data, options));
+  }
+
+  async #runSetup(): Promise<void> {
+    const waiting = this.#waiting ?? [];
+    try {
+      await this.#setup.run();
+      this.#waiting = undefined;
+      this.#ready.resolve();
+    } catch (error) {
+      this.#setupError = error as Error;
+      this.#ready.reject(error);
+    }
+    for (const resume of waiting) resume();
+  }
+
+  #afterSetup<T>(options: ApplyOptions, call: () => Promise<T>): Promise<T> {
+    const waiting = this.#waiting;
+    if (waiting === undefined) return call();
+    if (this.#setupError !== undefined) return Promise.reject(this.#setupError);
+    if (waiting.size >= SQLITE_LIMITS.waitingCallsMax) return Promise.reject(this.#notReady());
+    return new Promise((resolve, reject) => {
+      const resume = (): void => {
+        cancel();
+        waiting.delete(resume);
+        options.signal?.removeEventListener("abort", resume);
+        if (this.#waiting === undefined) resolve(call());
+        else reject(this.#setupError ?? this.#notReady());
+      };
+      const cancel = this.#deps.timers.after(
+        options.timeoutMs || this.#deps.commitTimeoutMs,
+        resume,
+      );
+      options.signal?.addEventListener("abort", resume);
+      waiting.add(resume);
+    });
+  }
+
+  #notReady(): ReplicationError {
+    const message = `no statement runs until the database is set up: ${this.#setup.reason}`;
+    return new ReplicationError("NO_LEADER", message, {
+      hint: "start the other nodes, and await ready()",
+    });
+  }
+}
+
+function checkStatement(statement: SqlStatement | string): readonly [string, SqlParams] {
+  if (typeof statement === "string") return [classifyWrite(statement).sql, []];
+  checkKeys(statement, ["sql", "params"]);
+  return [classifyWrite(statement.sql).sql, checkParams(statement.params)];
+}
+
+function checkKeys(object: object, keys: readonly string[]): void {
+  if (typeof object !== "object" || object === null)
+    throw invalid(`expected an object with ${keys.join(", ")}`);
+  for (const key in object) {
+    if (!keys.includes(key)) throw invalid(`${key} is not one of ${keys.join(", ")}`);
+  }
+}
+
+/** @returns true if rows are wanted as arrays */
+function checkOptions(options: QueryOptions | ExecuteOptions, keys: readonly string[]): boolean {
+  checkKeys(options, keys);
+  const { rowMode = "object" } = options;
+  if (rowMode !== "object" && rowMode !== "array") throw invalid("rowMode must be object or array");
+  return rowMode === "array";
+}

@@ -1,0 +1,45 @@
+import { isSafeCount } from "../base/index.js";
+import { ReplicationError } from "../replication/errors.js";
+import { invalid, SqliteError } from "./errors.js";
+import { parseMigration } from "./sql/migration-script.js";
+import type { TransactionFunctions } from "./transactions.js";
+import type { SqliteDefinition } from "./types.js";
+
+export interface CheckedDefinition {
+  readonly migrations: readonly string[];
+  readonly from: string | undefined;
+  readonly transactions: TransactionFunctions;
+  readonly version: number;
+}
+
+/** @throws ReplicationError `INVALID` */
+export function checkDefinition(definition: SqliteDefinition): CheckedDefinition {
+  const { migrations = [], from, transactions = {}, version = 1 } = definition;
+  if (!isSafeCount(version) || version === 0) throw invalid("version must be a positive integer");
+  if (from !== undefined && (typeof from !== "string" || from === "")) {
+    throw invalid("from must be the path of a SQLite file");
+  }
+  if (typeof transactions !== "object" || transactions === null || Array.isArray(transactions)) {
+    throw invalid("transactions must be an object of functions");
+  }
+  for (const [name, run] of Object.entries(transactions)) {
+    if (typeof run !== "function" || Symbol.toStringTag in run) {
+      throw invalid(`transactions.${name} must be a synchronous function`);
+    }
+  }
+  if (!Array.isArray(migrations)) throw invalid("migrations must be an array of SQL scripts");
+  for (const [at, script] of migrations.entries()) {
+    try {
+      parseMigration(script);
+    } catch (error) {
+      throw migrationError(at + 1, error);
+    }
+  }
+  return { migrations: [...migrations], from, transactions: { ...transactions }, version };
+}
+
+export function migrationError(number: number, error: unknown): unknown {
+  const message = `migration ${number} was not applied: ${(error as Error).message}`;
+  if (error instanceof SqliteError) return new SqliteError(error.code, message);
+  return error instanceof ReplicationError && error.code === "INVALID" ? invalid(message) : error;
+}

@@ -1,0 +1,67 @@
+import { type ErrorCode, ReplicationError } from "../replication/errors.js";
+
+/** SQLite failed a statement. The call had no effect. */
+export class SqliteError extends Error {
+  override readonly name = "SqliteError";
+  readonly outcome = "not_applied";
+  constructor(
+    /** SQLite's extended result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
+    readonly code: string,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+/** An error that every replica gives for a log entry. */
+export interface Rejection {
+  readonly code: ErrorCode;
+  readonly message: string;
+}
+
+/**
+ * The result codes that depend only on the statement and the data. Any other code describes this
+ * machine. FTS5 gives `SQLITE_CORRUPT_VTAB` for an external content table that is out of step.
+ */
+const DETERMINISTIC = /^SQLITE_(ERROR|CONSTRAINT|MISMATCH|RANGE|TOOBIG|LOCKED|CORRUPT_VTAB)/;
+
+export function sqliteCodeOf(error: unknown): string | undefined {
+  const { code } = Object(error) as { readonly code?: unknown };
+  return typeof code === "string" && code.startsWith("SQLITE_") ? code : undefined;
+}
+
+/** Converts better-sqlite3's error for a faulty statement. Other errors are returned unchanged. */
+export function toStatementError(error: unknown): unknown {
+  if (!(error instanceof Error)) return error;
+  const code = sqliteCodeOf(error);
+  if (code !== undefined && DETERMINISTIC.test(code)) return new SqliteError(code, error.message);
+  const isBinding = /^(Too (few|many) parameter|Missing named parameter)/.test(error.message);
+  if (isBinding) return new SqliteError("SQLITE_RANGE", error.message);
+  return error.message.startsWith("The supplied SQL string") ? invalid(error.message) : error;
+}
+
+/** @returns undefined if the error is local to this node, and so must not become a result */
+export function toRejection(thrown: unknown): Rejection | undefined {
+  const error = toStatementError(thrown);
+  if (error instanceof SqliteError) {
+    const code = error.code.startsWith("SQLITE_CONSTRAINT") ? "CONSTRAINT_VIOLATED" : "INVALID";
+    return { code, message: `${error.code}: ${error.message}` };
+  }
+  if (!(error instanceof ReplicationError) || error.code === "STORAGE_FAILED") return undefined;
+  return { code: error.code, message: error.message };
+}
+
+export function fromRejection(rejection: Rejection): Error {
+  const [prefix, code] = /^(SQLITE_[A-Z_]+): /.exec(rejection.message) ?? [""];
+  if (code !== undefined) return new SqliteError(code, rejection.message.slice(prefix.length));
+  if (rejection instanceof Error) return rejection;
+  return new ReplicationError(rejection.code, rejection.message);
+}
+
+export function invalid(message: string): ReplicationError {
+  return new ReplicationError("INVALID", message);
+}
+
+export function notReplicable(feature: string, remedy: string): ReplicationError {
+  return invalid(`${feature} is not supported in a replicated database: ${remedy}`);
+}

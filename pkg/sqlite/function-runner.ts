@@ -1,0 +1,111 @@
+import { isPromiseLike } from "../base/index.js";
+import { ReplicationError } from "../replication/errors.js";
+import { REJECTION_CODES, reject, rejectionOf } from "../state-machine/definition.js";
+import { type BlockingPort, receive, send } from "./blocking-port.js";
+import { type PackedResult, type StatementResult, unpackResult } from "./command.js";
+import { fromRejection, invalid, type Rejection, SqliteError, toRejection } from "./errors.js";
+import { SQLITE_LIMITS } from "./limits.js";
+import type { Completion, ToWriter } from "./messages.js";
+import type { FunctionCall, Transaction, TransactionFunctions } from "./transactions.js";
+import { checkParams, parse, type SqlParams, stringify } from "./values.js";
+
+interface Attempt {
+  state: "running" | "waiting" | "differs" | "ended";
+  statements: number;
+}
+
+/**
+ * Runs one call of a transaction function. The function is a closure of the application's thread,
+ * and its statements run in the writer thread. If one is slow, the function is unwound to free the
+ * event loop. It is deterministic, so it can later run again from the recorded responses.
+ */
+export class FunctionRunner {
+  readonly #port: BlockingPort;
+  readonly #call: FunctionCall;
+  readonly #function: TransactionFunctions[string] | undefined;
+  readonly #statements: string[] = [];
+  readonly #responses: Completion[] = [];
+
+  constructor(port: BlockingPort, functions: TransactionFunctions, call: FunctionCall) {
+    this.#port = port;
+    this.#call = call;
+    this.#function = Object.hasOwn(functions, call.name) ? functions[call.name] : undefined;
+  }
+
+  /** @param response - to the statement at which the function was unwound */
+  run(response?: Completion): void {
+    if (response !== undefined) this.#responses.push(response);
+    const attempt: Attempt = { state: "running", statements: 0 };
+    let completion = this.#invoke(attempt);
+    if (attempt.state === "waiting") return;
+    if (attempt.state === "differs" || attempt.statements < this.#statements.length) {
+      completion = this.#failure("is not deterministic: a second run gave other statements");
+    }
+    attempt.state = "ended";
+    send<ToWriter>(this.#port, { kind: "return", completion });
+  }
+
+  #invoke(attempt: Attempt): Completion {
+    const run = this.#function;
+    if (run === undefined) return this.#failure("is missing from this program");
+    const execute = <R>(sql: string, params?: SqlParams): StatementResult<R> =>
+      unpackResult(this.#execute(attempt, stringify([sql, checkParams(params)])));
+    const tx: Transaction = {
+      ...this.#call.context,
+      execute,
+      query: <R>(sql: string, params?: SqlParams) => execute<R>(sql, params).rows,
+      reject,
+    };
+    try {
+      const result = run(tx, parse(this.#call.args) as never);
+      if (!isPromiseLike(result)) return stringify(result);
+      result.then(undefined, () => {});
+      throw invalid(`transaction function ${this.#call.name} must be synchronous`);
+    } catch (error) {
+      return this.#toRejection(error);
+    }
+  }
+
+  #execute(attempt: Attempt, text: string): PackedResult {
+    const at = attempt.statements;
+    attempt.statements += 1;
+    if (attempt.state === "running" && at === this.#statements.length) {
+      this.#statements.push(text);
+      send<ToWriter>(this.#port, { kind: "statement", text });
+      const next = receive<{ completion: Completion }>(this.#port, SQLITE_LIMITS.functionWaitMs);
+      if (next === undefined) attempt.state = "waiting";
+      else this.#responses.push(next.completion);
+    }
+    if (attempt.state === "running" && this.#statements[at] !== text) attempt.state = "differs";
+    if (attempt.state !== "running")
+      throw invalid("this run of the transaction function has ended");
+    const response = this.#responses[at] as Completion;
+    if (typeof response !== "string") throw fromRejection(response);
+    return parse(response) as PackedResult;
+  }
+
+  #toRejection(error: unknown): Rejection {
+    const isOwn = error instanceof SqliteError || error instanceof ReplicationError;
+    const rejection = isOwn ? toRejection(error) : rejectionOf(error);
+    if (rejection !== undefined && REJECTION_CODES.some((code) => code === rejection.code)) {
+      return { code: rejection.code, message: String(rejection.message) };
+    }
+    const { name, message = String(error) } = Object(error) as Partial<Error>;
+    if (name === "RangeError" && /call stack|allocation failed/.test(message)) {
+      return this.#failure(`exceeded a limit of this node: ${message}`);
+    }
+    const thrown = name === undefined ? message : `${name}: ${message}`;
+    return {
+      code: "INVALID",
+      message: `transaction function ${this.#call.name} was rolled back: ${thrown}`,
+    };
+  }
+
+  /** Other replicas may succeed, so this stops the node and is not a result. */
+  #failure(problem: string): Rejection {
+    return {
+      code: "STORAGE_FAILED",
+      message: `transaction function ${this.#call.name} ${problem}`,
+    };
+  }
+}

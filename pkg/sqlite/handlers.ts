@@ -1,0 +1,64 @@
+/** The calls that the writer thread and the scan threads serve. */
+
+import type { MessagePort } from "node:worker_threads";
+import type { Position } from "../base/index.js";
+import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
+import { nodeFileSystem } from "../runtime/node/file-system.js";
+import { systemClock } from "../runtime/node/time.js";
+import { type PackedEntries, unpackEntries } from "../state-machine/packed-entries.js";
+import { packResults } from "../state-machine/packed-results.js";
+import { sendProgress } from "../threads/thread-calls.js";
+import type { BlockingPort } from "./blocking-port.js";
+import { SQLITE_LIMITS } from "./limits.js";
+import type { Slice } from "./scan/checksums.js";
+import { copySource } from "./scan/copy-source.js";
+import { Scanner } from "./scan/scanner.js";
+import { callbacksOver } from "./writer/callbacks.js";
+import { Writer } from "./writer/writer.js";
+
+export interface WriterSetup {
+  readonly file: string;
+  readonly newestVersion: number;
+  /** Where outcomes are recorded. Undefined when the state machine runs without a node. */
+  readonly node?: { readonly replicationDir: string; readonly isStandalone: boolean } | undefined;
+}
+
+export function writerHandlers(port: MessagePort) {
+  let writer: Writer;
+  let reportedMs = 0;
+  const reportProgress = (): void => {
+    const nowMs = systemClock.monotonicMs();
+    if (nowMs - reportedMs < SQLITE_LIMITS.progressMs) return;
+    reportedMs = nowMs;
+    sendProgress(port);
+  };
+  return {
+    open: async ({ node, ...setup }: WriterSetup, blocking: BlockingPort) => {
+      const callbacks = callbacksOver(blocking);
+      const { logger } = callbacks;
+      const outcomes =
+        node && (await OutcomeLog.open({ ...node, logger, fileSystem: nodeFileSystem() }));
+      writer = new Writer({ ...setup, callbacks, outcomes });
+      return writer.status();
+    },
+    applyBatch: (packed: PackedEntries) => {
+      const results = packResults(writer.applyBatch(unpackEntries(packed), reportProgress));
+      return { results, status: writer.status() };
+    },
+    flush: () => writer.flush(),
+    restore: (file: string, expected: Position | undefined) => writer.restore(file, expected),
+    close: () => writer.close(),
+  };
+}
+
+export function scanHandlers() {
+  const scanner = new Scanner();
+  return {
+    pin: (file: string) => scanner.pin(file),
+    release: () => scanner.release(),
+    checksums: (slices: readonly Slice[] | undefined) => scanner.checksums(slices),
+    findCorruption: () => scanner.findCorruption(),
+    copy: (target: string) => scanner.copy(target),
+    copySource,
+  };
+}

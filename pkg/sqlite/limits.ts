@@ -1,0 +1,42 @@
+const MIB = 1024 * 1024;
+
+/** These limits decide the results of log entries, so they are formats and never change. */
+export const ENTRY_LIMITS = {
+  /** The idempotency window, in log entries. */
+  requestsMax: 200_000,
+  /** A result up to this length is cached for the whole idempotency window. */
+  shortResultCharsMax: 256,
+  /** Total length of the longer results that are cached. */
+  longResultCharsMax: 32 * MIB,
+  /** Size of the result of one write, and of the rows of one statement in it. */
+  resultBytesMax: 16 * MIB,
+  randomBlobBytesMax: 256 * MIB,
+  /** An adoption without a new chunk for this long no longer blocks other writes. */
+  adoptionIdleMs: 60_000,
+  adoptionChunkBytes: MIB,
+  /** A table up to this size is compared whole in every verification round. */
+  smallTableRowsMax: 2_000,
+} as const;
+
+export const SQLITE_LIMITS = {
+  /** Entries in each cache of statements. The oldest is evicted. */
+  cachedStatementsMax: 500,
+  cachedSqlCharsMax: 20_000,
+  /** How long a transaction function blocks the event loop for one statement. */
+  functionWaitMs: 100,
+  /** How long `openSqlite` waits for a leader before it continues in the background. */
+  openWaitMs: 3_000,
+  /** Calls that wait for the setup. A further one fails with `NO_LEADER`. */
+  waitingCallsMax: 10_000,
+  retryMs: 200,
+  /** How long a follower leaves it to another node to send the file that both have. */
+  senderWaitMs: 2_000,
+  /** How long a node without the file waits for another node to send it. */
+  sourceWaitMs: 60_000,
+  /** A statement that ran longer before `SQLITE_FULL` may not fit in memory, and is not run there. */
+  inMemoryRetryMsMax: 5_000,
+  progressMs: 100,
+  busyMs: 5_000,
+  checkpointPages: 4_000,
+  walBytesKept: 64 * MIB,
+} as const;

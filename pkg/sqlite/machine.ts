@@ -1,0 +1,222 @@
+import { writeFile } from "node:fs/promises";
+import { type Deferred, deferred, type Position } from "../base/index.js";
+import type {
+  ApplyResult,
+  Digest,
+  Entry,
+  SnapshotReader,
+  StateMachine,
+} from "../replication/ports/index.js";
+import type { Logger } from "../runtime/index.js";
+import { CommandFeed } from "../state-machine/command-feed.js";
+import { packEntries } from "../state-machine/packed-entries.js";
+import { unpackResults } from "../state-machine/packed-results.js";
+import type { VersionedFormat } from "../state-machine/versions.js";
+import { type BlockingPort, blockingChannel, send } from "./blocking-port.js";
+import { selectColumn } from "./connection.js";
+import { removeDatabase, temporaryFile, toStorageError } from "./files.js";
+import { FunctionRunner } from "./function-runner.js";
+import type { WriterSetup } from "./handlers.js";
+import type { FromWriter, ToWriter } from "./messages.js";
+import { Reader } from "./reader.js";
+import { Scans } from "./scan/scans.js";
+import { closedError, startSqliteThread, type Thread } from "./thread.js";
+import type { TransactionFunctions } from "./transactions.js";
+import type { WriterStatus } from "./writer/writer.js";
+
+export interface SqliteMachineDeps extends WriterSetup {
+  /** The bundle of `sqlite-worker.ts`. */
+  readonly program: URL;
+  readonly functions: TransactionFunctions;
+  readonly logger: Logger;
+  readonly onClosed?: (() => void) | undefined;
+}
+
+/** The `StateMachine` of a SQLite file. It runs in the application's thread, and delegates all slow work. */
+export class SqliteMachine implements StateMachine {
+  readonly stateKind = "sqlite";
+  readonly commandRules = "none";
+  readonly applyAheadMax = 2;
+  readonly file: string;
+  readonly content: Scans;
+  readonly feed: CommandFeed;
+  readonly #deps: SqliteMachineDeps;
+  readonly #writer: Thread<"writer">;
+  readonly #port: BlockingPort;
+  #status: WriterStatus;
+  #reader: Reader | undefined;
+  #runner: FunctionRunner | undefined;
+  #replacing: Deferred<void> | undefined;
+  #closing: Promise<void> | undefined;
+
+  private constructor(
+    deps: SqliteMachineDeps,
+    writer: Thread<"writer">,
+    port: BlockingPort,
+    status: WriterStatus,
+  ) {
+    this.file = deps.file;
+    this.content = new Scans({ ...deps, replacing: () => this.replacing });
+    this.feed = new CommandFeed(status.position, status.commandIndex);
+    this.#deps = deps;
+    this.#writer = writer;
+    this.#port = port;
+    this.#status = status;
+    port.port.on("message", (message: FromWriter) => this.#onMessage(message));
+    port.port.on("close", () => this.#resume());
+  }
+
+  static async open(deps: SqliteMachineDeps): Promise<SqliteMachine> {
+    const { file, newestVersion, node } = deps;
+    const writer = startSqliteThread(deps.program, "writer");
+    const [own, other] = blockingChannel();
+    try {
+      const status = await writer.calls.call(
+        "open",
+        [{ file, newestVersion, node }, other],
+        [other.port],
+      );
+      return new SqliteMachine(deps, writer, own, status);
+    } catch (error) {
+      await writer.stop();
+      throw error;
+    }
+  }
+
+  /** Defined while the file is being replaced. `reader` must not be used then. */
+  get replacing(): Promise<void> | undefined {
+    return this.#replacing?.promise;
+  }
+
+  get reader(): Reader {
+    if (this.#closing !== undefined) throw closedError();
+    this.#reader ??= new Reader(this.file);
+    return this.#reader;
+  }
+
+  get defect(): string | undefined {
+    if (!this.content.isSuspect) return undefined;
+    return `another program has written to ${this.file}, or truncated its WAL file; such a write is not replicated`;
+  }
+
+  async applyBatch(
+    entries: readonly Entry[],
+    reportProgress?: () => void,
+  ): Promise<readonly ApplyResult[]> {
+    if (this.#closing !== undefined) throw closedError();
+    const { calls } = this.#writer;
+    calls.onProgress = reportProgress;
+    const packed = packEntries(entries);
+    const response = await calls.call("applyBatch", [packed], [packed.bytes.buffer as ArrayBuffer]);
+    const results = unpackResults(response.results);
+    const hasAdopted = response.status.adopted !== this.#status.adopted;
+    this.#status = response.status;
+    if (hasAdopted) this.feed.reset(this.#status.position);
+    else this.feed.publish(entries, results);
+    return results;
+  }
+
+  format(): VersionedFormat {
+    return this.#status.format;
+  }
+
+  lastTimestampMs(): number {
+    return this.#status.timestampMs;
+  }
+
+  getWALPosition(): Position {
+    return this.#status.position;
+  }
+
+  /** The node asks about once per second, which is often enough to sync. */
+  durablePosition(): Promise<Position> {
+    return this.flush();
+  }
+
+  flush(): Promise<Position> {
+    return this.#writer.calls.call("flush", []);
+  }
+
+  reusableBytes(): number {
+    if (this.#replacing !== undefined || this.#closing !== undefined) return 0;
+    const sql = "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size";
+    return selectColumn<number>(this.reader.connection, sql)[0] as number;
+  }
+
+  digestScans(): boolean {
+    return true;
+  }
+
+  digest(): Promise<Digest> {
+    return this.content.digest();
+  }
+
+  snapshot(): Promise<SnapshotReader> {
+    return this.content.snapshot();
+  }
+
+  async restore(chunks: AsyncIterable<Uint8Array>, expected?: Position): Promise<Position> {
+    const received = temporaryFile(this.file);
+    try {
+      await writeFile(received, chunks, { flush: true });
+      this.#status = await this.#writer.calls.call("restore", [received, expected]);
+      this.content.isSuspect = false;
+      this.feed.reset(this.#status.position);
+      return this.#status.position;
+    } catch (error) {
+      throw toStorageError(error, this.file);
+    } finally {
+      await removeDatabase(received);
+    }
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    this.feed.close();
+    this.#closeReader();
+    try {
+      await this.content.close();
+      await this.#writer.calls.call("close", []);
+    } finally {
+      await this.#writer.stop();
+      this.#deps.onClosed?.();
+    }
+  }
+
+  #onMessage(message: FromWriter): void {
+    const { logger, functions } = this.#deps;
+    if (message.kind === "call") {
+      this.#runner = new FunctionRunner(this.#port, functions, message);
+      this.#runner.run();
+    } else if (message.kind === "response") this.#runner?.run(message.completion);
+    else if (message.kind === "suspend") void this.#suspend();
+    else if (message.kind === "resume") this.#resume();
+    else if (message.kind === "log") logger.log(...message.record);
+    else if (!this.content.isSuspect) {
+      this.content.isSuspect = true;
+      const hint = "open the file read-only; in a cluster, the next verification compares all rows";
+      logger.log("error", "sqlite_file_modified", `[sqlite] ${this.defect}`, { hint });
+    }
+  }
+
+  async #suspend(): Promise<void> {
+    this.#replacing = deferred();
+    this.#closeReader();
+    await this.content.interrupt();
+    send<ToWriter>(this.#port, { kind: "suspended" });
+  }
+
+  #resume(): void {
+    this.#replacing?.resolve();
+    this.#replacing = undefined;
+  }
+
+  #closeReader(): void {
+    this.#reader?.connection.close();
+    this.#reader = undefined;
+  }
+}

@@ -1,0 +1,75 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Position } from "../../base/index.js";
+import { type ContentSums, StateMachineError } from "../../replication/ports/index.js";
+import { findCorruption } from "../catalog.js";
+import { type Connection, connect, withConnection } from "../connection.js";
+import { toStorageError } from "../files.js";
+import { readMetadata } from "../metadata.js";
+import { checksums, type Slice } from "./checksums.js";
+
+const CACHE_KIB = 2_000;
+const COPY_STEP_PAGES = 2_000;
+
+/** Long reads of the database at one log position, while the writer continues. */
+export class Scanner {
+  #connection: Connection | undefined;
+  #scan: Generator<void, unknown> | undefined;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  pin(file: string): Position {
+    this.release();
+    try {
+      this.#connection = connect(file, "read");
+      this.#connection.exec(`PRAGMA cache_size = -${CACHE_KIB}; BEGIN`);
+      return readMetadata(this.#connection).position;
+    } catch (error) {
+      throw toStorageError(error, file);
+    }
+  }
+
+  release(): void {
+    this.#scan?.return(undefined);
+    this.#connection?.close();
+    this.#connection = undefined;
+  }
+
+  checksums(slices: readonly Slice[] | undefined): Promise<ContentSums> {
+    const connection = this.#pinned();
+    const result = this.#queue.then(async () => {
+      const scan = checksums(connection, slices);
+      this.#scan = scan;
+      while (connection.open) {
+        const step = scan.next();
+        if (step.done) return step.value;
+        await nextTurn();
+      }
+      throw new Error("the content was released during the scan");
+    });
+    this.#queue = result.catch(() => {});
+    return result;
+  }
+
+  findCorruption(): string | undefined {
+    return findCorruption(this.#pinned());
+  }
+
+  /** Copies page by page: `VACUUM INTO` may renumber rowids. */
+  async copy(target: string): Promise<void> {
+    try {
+      await this.#pinned().backup(target, { progress: () => COPY_STEP_PAGES });
+      this.release();
+      const corruption = withConnection(target, (copy) => {
+        copy.exec(`PRAGMA cache_size = -${CACHE_KIB}; PRAGMA journal_mode = DELETE`);
+        return findCorruption(copy);
+      });
+      if (corruption !== undefined) throw new StateMachineError("STORAGE_DAMAGED", corruption);
+    } catch (error) {
+      throw toStorageError(error, target);
+    }
+  }
+
+  #pinned(): Connection {
+    if (this.#connection === undefined) throw new Error("no content is pinned");
+    return this.#connection;
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * Decides where a statement may run. The sender calls it before the log, and the writer again,
+ * because a transaction function creates its statements there.
+ */
+
+import { invalid, notReplicable } from "../errors.js";
+import { wellFormed } from "../values.js";
+import {
+  findLocalCall,
+  findLocalTable,
+  INSPECTING_PRAGMAS,
+  REPORTING_PRAGMAS,
+  SCHEMA_PRAGMAS,
+} from "./local-state.js";
+import { StatementCache } from "./statement-cache.js";
+import {
+  closingParenthesis,
+  leadingWords,
+  splitStatements,
+  type Token,
+  tokenize,
+} from "./tokens.js";
+
+export interface StatementInfo {
+  readonly sql: string;
+  /** `unknown` is left to SQLite, which reports the syntax error. */
+  readonly kind: "select" | "dml" | "ddl" | "pragma" | "unknown";
+  readonly isReadOnly: boolean;
+  /** Why the statement cannot be part of a log entry. */
+  readonly writeError: Error | undefined;
+  /** The tables that it inserts into or updates. */
+  readonly targets: readonly string[];
+  readonly callsChanges: boolean;
+  /** True if time functions in it are evaluated for an index, a constraint or a generated column. */
+  readonly forbidsClock: boolean;
+}
+
+export const NO_INTERACTIVE_TRANSACTIONS =
+  "there are no interactive transactions; use batch(), or a transaction function to read and then write";
+
+const UNSUPPORTED = new Map<string, string>([
+  ...["begin", "commit", "end", "rollback", "savepoint", "release"].map(
+    (verb) => [verb, NO_INTERACTIVE_TRANSACTIONS] as const,
+  ),
+  ["attach", "only one file is replicated"],
+  ["detach", "only one file is replicated"],
+  ["vacuum", "it cannot run in a transaction; free pages are reused, and a snapshot gives a copy"],
+]);
+
+const DML = ["insert", "replace", "update", "delete"];
+const DDL = ["create", "alter", "drop", "analyze", "reindex"];
+const SELECT = ["select", "values", "explain"];
+const REPLICATED_PRAGMAS = ["user_version", "application_id", "defer_foreign_keys"];
+
+const cache = new StatementCache<StatementInfo>();
+
+/** @throws ReplicationError `INVALID` for a statement that can run neither as read nor as write */
+export function classify(sql: string): StatementInfo {
+  const cached = cache.get(sql);
+  if (cached !== undefined) return cached;
+  const [tokens, ...others] = statementsOf(sql);
+  if (tokens === undefined) throw invalid("the SQL contains no statement");
+  const info = describe(wellFormed(sql), tokens);
+  if (others.length > 0) throw invalid("the SQL contains more than one statement: use batch()");
+  return cache.add(sql, info);
+}
+
+export function classifyWrite(sql: string): StatementInfo {
+  const info = classify(sql);
+  if (info.writeError !== undefined) throw invalid(info.writeError.message);
+  return info;
+}
+
+export function statementsOf(sql: string): Token[][] {
+  if (typeof sql !== "string") throw invalid("the SQL must be a string");
+  if (sql.includes("\0")) throw invalid("the SQL contains a NUL character: use a parameter");
+  return splitStatements(tokenize(sql));
+}
+
+function describe(sql: string, tokens: readonly Token[]): StatementInfo {
+  const verb = verbOf(tokens);
+  const words = leadingWords(tokens);
+  const remedy = UNSUPPORTED.get(verb);
+  if (remedy !== undefined) throw notReplicable(verb.toUpperCase(), remedy);
+  if (verb === "create" && isTemporary(tokens)) {
+    throw notReplicable(
+      "a temporary (TEMP) table, view or trigger",
+      "it would be lost at a restart; use an ordinary one, or WITH",
+    );
+  }
+  // SQLite executes many pragmas while it compiles them, even under EXPLAIN.
+  if (/^explain (query plan )?pragma/.test(words)) {
+    throw notReplicable("EXPLAIN PRAGMA", "run the pragma itself");
+  }
+  const kind = kindOf(verb);
+  return {
+    sql,
+    kind,
+    isReadOnly: kind === "select" || kind === "unknown",
+    writeError:
+      verb === "explain"
+        ? notReplicable("EXPLAIN in a write", "use query()")
+        : (findLocalTable(tokens) ?? findLocalCall(tokens)),
+    targets: kind === "dml" ? targetsOf(tokens) : [],
+    callsChanges: callsChanges(tokens),
+    forbidsClock: /^(alter|reindex|create (unique )?index)/.test(words),
+    ...(kind === "pragma" && describePragma(tokens)),
+  };
+}
+
+function kindOf(verb: string): StatementInfo["kind"] {
+  if (DML.includes(verb)) return "dml";
+  if (DDL.includes(verb)) return "ddl";
+  if (SELECT.includes(verb)) return "select";
+  return verb === "pragma" ? verb : "unknown";
+}
+
+/** The first keyword, or the one after the common table expressions. */
+function verbOf(tokens: readonly Token[]): string {
+  const first = tokens[0]?.word ?? "";
+  for (let at = 1; first === "with" && at < tokens.length; at += 1) {
+    if (tokens[at]?.word !== "(") continue;
+    at = closingParenthesis(tokens, at);
+    const next = tokens[at + 1]?.word ?? "";
+    if (next !== "," && next !== "as") return next;
+  }
+  return first;
+}
+
+function isTemporary(tokens: readonly Token[]): boolean {
+  if (/^create temp(orary)? /.test(leadingWords(tokens))) return true;
+  const end = tokens.findIndex(({ word }) => [".", "(", "as", "on"].includes(word));
+  return tokens[end]?.word === "." && tokens[end - 1]?.name === "temp";
+}
+
+export interface Pragma {
+  readonly schema: string;
+  readonly name: string;
+  readonly argument: string | undefined;
+}
+
+export function pragmaOf(tokens: readonly Token[]): Pragma {
+  const names = tokens.map(({ name }) => name);
+  const qualified = tokens[2]?.word === "." ? names.slice(1) : ["main", ".", ...names.slice(1)];
+  const [schema = "", , name = "", , argument] = qualified;
+  return { schema, name, argument };
+}
+
+function describePragma(tokens: readonly Token[]): Partial<StatementInfo> {
+  const { schema, name, argument } = pragmaOf(tokens);
+  const feature = `PRAGMA ${name}`;
+  if (schema !== "main") throw notReplicable(`${feature} on ${schema}`, "only main is replicated");
+  if (REPLICATED_PRAGMAS.includes(name)) return { isReadOnly: argument === undefined };
+  if (SCHEMA_PRAGMAS.has(name)) return { isReadOnly: true };
+  if (INSPECTING_PRAGMAS.has(name) || (REPORTING_PRAGMAS.has(name) && argument === undefined)) {
+    return { isReadOnly: true, writeError: notReplicable(`${feature} in a write`, "use query()") };
+  }
+  throw notReplicable(
+    feature,
+    name === "foreign_keys"
+      ? "foreign keys are always enforced; rebuild a table in a migration"
+      : `only ${REPLICATED_PRAGMAS.join(", ")} can be set`,
+  );
+}
+
+/** The names after `INTO` and `UPDATE`, in a statement or a trigger. Some may not be tables. */
+export function targetsOf(tokens: readonly Token[]): string[] {
+  return tokens.flatMap(({ word }, at) => {
+    if (word !== "into" && word !== "update") return [];
+    const first = tokens[at + 1]?.word === "or" ? at + 3 : at + 1;
+    return tokens[tokens[first + 1]?.word === "." ? first + 2 : first]?.name ?? [];
+  });
+}
+
+export function callsChanges(tokens: readonly Token[]): boolean {
+  return tokens.some(({ name }, at) => name === "changes" && tokens[at + 1]?.word === "(");
+}

@@ -1,0 +1,45 @@
+import { createHash } from "node:crypto";
+import { ReplicationError } from "../../replication/errors.js";
+import { classifyWrite, pragmaOf, type StatementInfo, statementsOf } from "./classify.js";
+import { leadingWords, textOf } from "./tokens.js";
+
+export interface MigrationScript {
+  readonly steps: readonly (StatementInfo | { readonly legacyAlterTable: boolean })[];
+  /**
+   * True if foreign keys are checked once at the end, and their actions do not run. Otherwise the
+   * `DROP TABLE` of a table rebuild would cascade to the rows that reference the table.
+   */
+  readonly suspendsForeignKeys: boolean;
+}
+
+/** @throws ReplicationError `INVALID` for a statement that cannot be replicated */
+export function parseMigration(script: string): MigrationScript {
+  const steps: MigrationScript["steps"][number][] = [];
+  let suspendsForeignKeys = false;
+  for (const tokens of statementsOf(script)) {
+    const words = leadingWords(tokens);
+    // The whole script is one transaction already.
+    if (/^(begin( deferred| immediate| exclusive)?|commit|end)( transaction)?$/.test(words))
+      continue;
+    const pragma = words.startsWith("pragma ") ? pragmaOf(tokens) : undefined;
+    const isOn = /^(on|yes|true|[1-9]\d*)$/.test(pragma?.argument ?? "");
+    const setting = pragma?.argument === undefined ? undefined : pragma.name;
+    if (setting === "foreign_keys") suspendsForeignKeys ||= !isOn;
+    else if (setting === "legacy_alter_table") steps.push({ legacyAlterTable: isOn });
+    else steps.push(classifyWrite(textOf(script, tokens)));
+    suspendsForeignKeys ||= words.startsWith("drop table");
+  }
+  return { steps, suspendsForeignKeys };
+}
+
+/** Ignores line endings, which a checkout on another system changes. */
+export function migrationChecksum(script: string): string {
+  return createHash("sha256").update(script.replaceAll("\r\n", "\n")).digest("hex");
+}
+
+export function editedMigration(number: number): ReplicationError {
+  return new ReplicationError(
+    "CONFLICT",
+    `migration ${number} was edited after it was applied; the database is unchanged: restore its text, and add the change as a new migration`,
+  );
+}

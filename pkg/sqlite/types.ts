@@ -1,0 +1,98 @@
+import type { AnyReplicator } from "../replication/client/index.js";
+import type { Health, Receipt } from "../replication/index.js";
+import type { Leadership } from "../state-machine/leader-tasks.js";
+import type {
+  CommandOptions,
+  StateReadOptions,
+} from "../state-machine/replicated-state-machine.js";
+import type { WatchEvent, WatchOptions } from "../state-machine/watchers.js";
+import type { StatementResult } from "./command.js";
+import type { Transaction, TransactionFunctions } from "./transactions.js";
+import type { Row, SqlParams } from "./values.js";
+
+/** What an application adds to its database. It must be the same on all nodes of one release. */
+export interface SqliteDefinition<Functions extends TransactionFunctions = TransactionFunctions> {
+  /** SQL scripts. Each runs once in the cluster, in order, as one transaction. */
+  readonly migrations?: readonly string[] | undefined;
+  /** The path of a SQLite file from which a new database starts. The file is not modified. */
+  readonly from?: string | undefined;
+  readonly transactions?: Functions | undefined;
+  /** The version of `transactions`. Raise it to add or change a function. Default: 1. */
+  readonly version?: number | undefined;
+}
+
+export interface SqlStatement {
+  readonly sql: string;
+  readonly params?: SqlParams | undefined;
+}
+
+interface RowOptions {
+  /** `array` returns each row as an array, which keeps columns of the same name. */
+  readonly rowMode?: "object" | "array" | undefined;
+}
+
+export interface QueryOptions extends StateReadOptions, RowOptions {}
+export interface ExecuteOptions extends CommandOptions, RowOptions {}
+
+/** The log position of a write. Pass it as `after` to read the write on another node. */
+export type WriteReceipt = Omit<Receipt, "result">;
+export type ExecuteResult<R = Row> = StatementResult<R> & WriteReceipt;
+
+export interface SqliteWrites<Functions extends TransactionFunctions = TransactionFunctions> {
+  /**
+   * Runs one statement on all replicas.
+   * @throws SqliteError if the statement fails; ReplicationError `COMMIT_UNKNOWN` if it may have
+   * been applied, and with any other code if it was not
+   */
+  execute<R = Row>(
+    sql: string,
+    params?: SqlParams,
+    options?: ExecuteOptions,
+  ): Promise<ExecuteResult<R>>;
+  /** Runs the statements as one transaction, and returns a result for each. */
+  batch<R = Row>(
+    statements: readonly (SqlStatement | string)[],
+    options?: ExecuteOptions,
+  ): Promise<ExecuteResult<R>[]>;
+  /** Runs one of the `transactions` as one transaction. */
+  transaction<Name extends keyof Functions & string>(
+    name: Name,
+    args?: Parameters<Functions[Name]>[1],
+    options?: CommandOptions,
+  ): Promise<WriteReceipt & { readonly result: ReturnType<Functions[Name]> }>;
+}
+
+/** A committed write. The result of `statements` is a `StatementResult` for each of them. */
+export type SqliteChange =
+  | { readonly kind: "statements"; readonly statements: readonly SqlStatement[] }
+  | { readonly kind: "transaction"; readonly name: string; readonly args: unknown }
+  | { readonly kind: "migration"; readonly number: number; readonly sql: string };
+
+/** One running node of a replicated SQLite database; see `openSqlite`. */
+export interface SqliteDatabase<Functions extends TransactionFunctions = TransactionFunctions>
+  extends SqliteWrites<Functions>,
+    AsyncDisposable {
+  /** The underlying replicator, which exposes leadership, membership and events. */
+  readonly replicator: AnyReplicator;
+  /** This node's SQLite file. Other programs may read it, and must not write it. */
+  readonly path: string;
+  /** The version of the transaction functions that is in force. */
+  readonly version: number;
+  /** Runs a read-only statement on this node's file, in the calling thread. */
+  query<R = Row>(sql: string, params?: SqlParams, options?: QueryOptions): Promise<R[]>;
+  /** Resolves when `from` and `migrations` are applied on this node. Statements wait for it. */
+  ready(): Promise<void>;
+  /** Streams the committed writes. Pass the last event as `after` to resume, on any node. */
+  watch<View = undefined>(
+    options?: WatchOptions<Pick<Transaction, "query">, View>,
+  ): AsyncIterableIterator<WatchEvent<SqliteChange, unknown, View>>;
+  /**
+   * Starts `task` whenever this node becomes the leader. Its writes fail once that term has ended.
+   * @returns a function that aborts and removes the task
+   */
+  whileLeader(task: (leader: Leadership & SqliteWrites<Functions>) => unknown): () => void;
+  /** As `Replicator.health`; `reason` also reports a write by another program. */
+  health(): Promise<Health>;
+  /** Finishes the writes in flight and stops the node. Idempotent. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,82 @@
+/**
+ * Adoption sends an existing file through the log in chunks, so that it reaches every replica and
+ * every backup like any other write. The chunks wait in a table until the last entry installs them.
+ */
+
+import { appendFileSync } from "node:fs";
+import { ReplicationError } from "../../replication/errors.js";
+import { schemaObjects } from "../catalog.js";
+import { type Connection, withConnection } from "../connection.js";
+import { ENTRY_LIMITS } from "../limits.js";
+import { appliedMigrations, createInternalTables, type Metadata } from "../metadata.js";
+
+/** Rejects a write during an adoption, or discards an adoption that its sender has abandoned. */
+export function checkNoUpload(metadata: Metadata, nowMs: number): void {
+  if (metadata.upload !== null && nowMs - metadata.upload.atMs < ENTRY_LIMITS.adoptionIdleMs) {
+    throw new ReplicationError(
+      "OVERLOADED",
+      "an existing file is being adopted, and the write was not applied: retry later",
+    );
+  }
+  metadata.upload = null;
+}
+
+export function isAdoptable(connection: Connection): boolean {
+  return schemaObjects(connection).length + appliedMigrations(connection).length === 0;
+}
+
+export function adoptionConflict(isAdopted: boolean): ReplicationError {
+  const state = isAdopted ? "was started from another file" : "is not empty";
+  return new ReplicationError(
+    "CONFLICT",
+    `the file was not adopted, because the replicated database ${state}: remove the option "from", or start all nodes with it on new data directories`,
+  );
+}
+
+/** @returns the number of the next chunk that is needed; null if the file has been adopted */
+export function addChunk(
+  connection: Connection,
+  metadata: Metadata,
+  chunk: { checksum: string; number: number; bytes: Buffer | undefined; atMs: number },
+): number | null {
+  const { checksum, number, bytes, atMs } = chunk;
+  if (metadata.adopted === checksum) return null;
+  if (metadata.adopted !== null || !isAdoptable(connection))
+    throw adoptionConflict(metadata.adopted !== null);
+  if (metadata.upload?.checksum !== checksum) checkNoUpload(metadata, atMs);
+  const chunks = metadata.upload?.chunks ?? 0;
+  if (number !== chunks || bytes === undefined) return chunks;
+  if (number === 0) connection.exec("DELETE FROM _nornic_chunks");
+  connection.prepare("INSERT INTO _nornic_chunks VALUES (?, ?)").run(number, bytes);
+  metadata.upload = { checksum, chunks: chunks + 1, atMs };
+  return chunks + 1;
+}
+
+/** Writes the uploaded file to `target`, with this database's position and idempotency cache. */
+export function assemble(
+  connection: Connection,
+  metadata: Metadata,
+  target: string,
+  reportProgress: () => void,
+): void {
+  const chunks = connection.prepare("SELECT bytes FROM _nornic_chunks ORDER BY number").pluck();
+  for (const bytes of chunks.iterate()) {
+    appendFileSync(target, bytes as Buffer);
+    reportProgress();
+  }
+  withConnection(target, (adopted) => {
+    adopted.exec("BEGIN");
+    createInternalTables(adopted);
+    // ATTACH would fail for a file in UTF-16.
+    for (const table of ["_nornic_requests", "_nornic_results"]) {
+      const select = connection.prepare(`SELECT * FROM ${table}`).raw();
+      const insert = adopted.prepare(
+        `INSERT INTO ${table} VALUES (${select.columns().map(() => "?")})`,
+      );
+      for (const row of select.iterate()) insert.run(row);
+    }
+    const json = JSON.stringify({ ...metadata, upload: null, adopted: metadata.upload?.checksum });
+    adopted.prepare("UPDATE _nornic_state SET json = ?").run(json);
+    adopted.exec("COMMIT");
+  });
+}

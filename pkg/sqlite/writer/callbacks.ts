@@ -1,0 +1,39 @@
+import type { Logger } from "../../runtime/index.js";
+import { type BlockingPort, receive, send } from "../blocking-port.js";
+import type { Completion, FromWriter, ToWriter } from "../messages.js";
+import type { FunctionCall } from "../transactions.js";
+
+/** The writer's synchronous calls to the application's thread. */
+export interface WriterCallbacks {
+  readonly logger: Logger;
+  callFunction(call: FunctionCall, execute: (statement: string) => Completion): Completion;
+  /** Runs `replace` while no other thread has the database open. */
+  withoutReaders(replace: () => void): void;
+  onModified(): void;
+}
+
+export function callbacksOver(port: BlockingPort): WriterCallbacks {
+  const post = (message: FromWriter): void => send(port, message);
+  const logger: Logger = { log: (...record) => post({ kind: "log", record }), child: () => logger };
+  return {
+    logger,
+    onModified: () => post({ kind: "modified" }),
+    callFunction(call, execute) {
+      post({ kind: "call", ...call });
+      for (;;) {
+        const next = receive<ToWriter>(port);
+        if (next?.kind === "return") return next.completion;
+        if (next?.kind === "statement") post({ kind: "response", completion: execute(next.text) });
+      }
+    },
+    withoutReaders(replace) {
+      post({ kind: "suspend" });
+      receive(port);
+      try {
+        replace();
+      } finally {
+        post({ kind: "resume" });
+      }
+    },
+  };
+}

@@ -1,0 +1,68 @@
+/**
+ * SQLite fails `date('now')` in an index, a CHECK constraint or a generated column, also if 'now' is
+ * a column's value. A replaced function cannot see where it is called, and would corrupt the index.
+ * Temporary triggers on the few tables with such expressions restore the check.
+ */
+
+import { type ColumnInfo, describeObject, type SchemaObject } from "../catalog.js";
+import { type Connection, selectColumn } from "../connection.js";
+import { TIME_FUNCTIONS } from "../sql/local-state.js";
+import { closingParenthesis, quoteName, type Token, textOf } from "../sql/tokens.js";
+
+export interface ParsedObject extends SchemaObject {
+  readonly tokens: readonly Token[];
+}
+
+const PLACES = new Map([
+  ["check", "a CHECK constraint"],
+  ["as", "a generated column"],
+]);
+
+export function dropClockGuards(connection: Connection): void {
+  for (const name of selectColumn<string>(connection, "SELECT name FROM temp.sqlite_schema")) {
+    connection.exec(`DROP TRIGGER IF EXISTS temp.${quoteName(name)}`);
+  }
+}
+
+export function createClockGuards(connection: Connection, objects: readonly ParsedObject[]): void {
+  const byTable = new Map<string, string[]>();
+  for (const object of objects) {
+    const checks = byTable.get(object.tableName) ?? [];
+    if (object.type === "table") checks.unshift(...checksOf(object));
+    else checks.push(...checksOf(object));
+    if (checks.length > 0) byTable.set(object.tableName, checks);
+  }
+  for (const [table, checks] of byTable) {
+    const row = describeObject<ColumnInfo>(connection, "table_xinfo", table)
+      .map(({ name }) => `new.${quoteName(name)} AS ${quoteName(name)}`)
+      .join();
+    for (const event of ["INSERT", "UPDATE"]) {
+      connection.exec(
+        `CREATE TEMP TRIGGER ${quoteName(`_nornic_${event}_${table}`)}
+         AFTER ${event} ON main.${quoteName(table)} WHEN _nornic_has_read_clock()
+         BEGIN SELECT ${checks.join()} FROM (SELECT ${row}) AS ${quoteName(table)}; END`,
+      );
+    }
+  }
+}
+
+function checksOf({ type, sql, tokens }: ParsedObject): string[] {
+  if (type === "index") {
+    return checksIn(sql, tokens.slice(tokens.findIndex(({ word }) => word === "(")), "an index");
+  }
+  if (type !== "table" || tokens[1]?.word === "virtual") return [];
+  return tokens.flatMap(({ word }, at) => {
+    const place = PLACES.get(word);
+    if (place === undefined || tokens[at + 1]?.word !== "(") return [];
+    return checksIn(sql, tokens.slice(at, closingParenthesis(tokens, at + 1)), place);
+  });
+}
+
+function checksIn(sql: string, tokens: readonly Token[], place: string): string[] {
+  return tokens.flatMap(({ name }, at) => {
+    if (!TIME_FUNCTIONS.has(name) || tokens[at + 1]?.word !== "(") return [];
+    const args = textOf(sql, tokens.slice(at + 2, closingParenthesis(tokens, at + 1)));
+    const list = args === "" || args === "*" ? "" : `, ${args.replace(/^(distinct|all)\s/i, "")}`;
+    return `_nornic_forbid_clock('${place}', '${name}'${list})`;
+  });
+}

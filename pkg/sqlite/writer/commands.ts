@@ -1,0 +1,100 @@
+import { crc32 } from "node:zlib";
+import { ReplicationError } from "../../replication/errors.js";
+import type { CommandBody, SqliteCommand } from "../command.js";
+import type { Connection } from "../connection.js";
+import { invalid, toRejection } from "../errors.js";
+import type { Completion } from "../messages.js";
+import type { Metadata } from "../metadata.js";
+import { classifyWrite } from "../sql/classify.js";
+import { parse, type SqlParams, stringify } from "../values.js";
+import { addChunk, checkNoUpload } from "./adopt.js";
+import type { WriterCallbacks } from "./callbacks.js";
+import type { EntryContext } from "./entry-functions.js";
+import { checkResultSize, type Executor } from "./executor.js";
+import { migrate } from "./migrate.js";
+
+export interface CommandDeps {
+  readonly connection: Connection;
+  readonly executor: Executor;
+  readonly metadata: Metadata;
+  readonly callbacks: WriterCallbacks;
+}
+
+/** True for a command that changes only rows, and so can share a transaction with others. */
+export function isPlainWrite(body: CommandBody): boolean {
+  try {
+    return (
+      body[0] === "sql" && body[1].every(([sql]) => /dml|select/.test(classifyWrite(sql).kind))
+    );
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Runs a command in the open transaction. The caller rolls back if it throws.
+ * @returns the encoded result
+ */
+export function runCommand(
+  deps: CommandDeps,
+  { body, chunk }: SqliteCommand,
+  entry: EntryContext,
+): string {
+  const { connection, executor, metadata } = deps;
+  executor.functions.begin(entry);
+  if (body[0] === "declare") {
+    const [, version, names, replaces] = body;
+    const { functions } = metadata;
+    metadata.functions = replaces
+      ? { ...functions, [version]: names }
+      : { [version]: names, ...functions };
+    return "null";
+  }
+  if (body[0] === "chunk" || body[0] === "adopt") {
+    const part = { checksum: body[1], number: body[2], bytes: chunk, atMs: entry.timestampMs };
+    return stringify(addChunk(connection, metadata, part));
+  }
+  checkNoUpload(metadata, entry.timestampMs);
+  if (body[0] === "migrate") return stringify(migrate(connection, executor, body[1], body[2]));
+  if (body[0] === "call") return callFunction(deps, body[1], body[2], entry);
+  let results = "";
+  for (const [sql, params] of body[1]) {
+    results += (results && ",") + stringify(executor.run(classifyWrite(sql), params));
+    checkResultSize(results.length);
+  }
+  return `[${results}]`;
+}
+
+function callFunction(deps: CommandDeps, name: string, args: unknown, entry: EntryContext): string {
+  const { connection, executor, metadata, callbacks } = deps;
+  const { version, functions } = metadata;
+  if (functions[version]?.includes(name) !== true) {
+    throw invalid(
+      `transaction function ${name} does not exist in version ${version}, which is in force, and was not run: raise the option "version" and deploy that release to every member`,
+    );
+  }
+  // An error that the function cannot cancel by catching it.
+  let abort: unknown;
+  const execute = (statement: string): Completion => {
+    try {
+      if (abort !== undefined) throw abort;
+      metadata.trace = crc32(statement, metadata.trace);
+      const [sql, params] = parse(statement) as [string, SqlParams];
+      return executor.atomically(() => stringify(executor.run(classifyWrite(sql), params)));
+    } catch (error) {
+      const rejection = toRejection(error);
+      if (rejection === undefined || !connection.inTransaction) abort = error;
+      return rejection ?? { code: "STORAGE_FAILED", message: String(error) };
+    }
+  };
+  const { index, term, timestampMs, requestId } = entry;
+  const context = { version, index, term, timestampMs, requestId };
+  const completion = callbacks.callFunction({ name, args: stringify(args), context }, execute);
+  if (abort !== undefined) throw abort;
+  if (typeof completion !== "string") {
+    const hint = `fix the program and restart the node, or run nornicctl skip-entry ${index}`;
+    throw new ReplicationError(completion.code, completion.message, { index, hint });
+  }
+  checkResultSize(completion.length);
+  return completion;
+}

@@ -1,0 +1,170 @@
+import { type Cipher, createCipheriv, createHash } from "node:crypto";
+import { SEED_BYTES } from "../command.js";
+import { type Connection, connect, type Statement } from "../connection.js";
+import { notReplicable, SqliteError } from "../errors.js";
+import { ENTRY_LIMITS } from "../limits.js";
+import {
+  LOCAL_FUNCTIONS,
+  localValueError,
+  TIME_FUNCTIONS,
+  timeZoneError,
+} from "../sql/local-state.js";
+
+export interface EntryContext {
+  readonly index: number;
+  readonly term: number;
+  readonly timestampMs: number;
+  readonly requestId: string;
+  readonly data: Buffer;
+}
+
+const NOW = /^(now|subsec|subsecond)$/;
+/** SQLite 3.54 added these modifiers, and changed the meaning of hour 24. */
+const NEWER_MODIFIER = /^(end of |weekday \s*-)/;
+const HOUR_24 = /^(-?\d{4}-\d\d-\d\d[\st]*|[+-]?([\d-]+\s)?)24:\d\d/;
+const RANDOM_POOL_BYTES = 512;
+
+/**
+ * Replaces SQLite's time and random functions on the writer's connection, which covers defaults,
+ * triggers and views. SQLite still does the date arithmetic, on a second connection.
+ */
+export class EntryFunctions {
+  /** Set when a function reads the entry's time. The executor clears it. */
+  hasReadClock = false;
+  /** While set, reading the time is an error, as it is for SQLite's own functions in an index. */
+  forbidsClock = false;
+  readonly #builtIn = connect(":memory:", "write");
+  readonly #expressions = new Map<string, Statement>();
+  #entry: EntryContext = {
+    index: 0,
+    term: 0,
+    timestampMs: 0,
+    requestId: "",
+    data: Buffer.alloc(0),
+  };
+  #keystream: Cipher | undefined;
+  #pool: Buffer = Buffer.alloc(0);
+
+  constructor(connection: Connection) {
+    const exact = { safeIntegers: true };
+    const pure = { ...exact, deterministic: true };
+    for (const name of TIME_FUNCTIONS) {
+      if (name === "timediff") connection.function(name, pure, (a, b) => this.#time(name, [a, b]));
+      else connection.function(name, { ...pure, varargs: true }, (...all) => this.#time(name, all));
+    }
+    connection.function("current_date", () => this.#time("date", []));
+    connection.function("current_time", () => this.#time("time", []));
+    connection.function("current_timestamp", () => this.#time("datetime", []));
+    connection.function("random", () => this.#randomInteger());
+    connection.function("randomblob", exact, (size) => this.#randomBlob(size));
+    for (const name of LOCAL_FUNCTIONS) {
+      connection.function(name, { varargs: true }, () => {
+        throw localValueError(`${name}()`);
+      });
+    }
+    connection.function("_nornic_has_read_clock", () => Number(this.hasReadClock));
+    connection.function("_nornic_forbid_clock", { varargs: true }, (place, name, ...args) => {
+      const { times } = splitArguments(name as string, args);
+      if (times.some(isNow)) throw clockError(name as string, place as string);
+    });
+  }
+
+  begin(entry: EntryContext): void {
+    this.#entry = entry;
+    this.#keystream = undefined;
+  }
+
+  close(): void {
+    this.#builtIn.close();
+  }
+
+  #time(name: string, args: readonly unknown[]): unknown {
+    const { format, times, modifiers } = splitArguments(name, args);
+    checkPortable(times.map(textOf), modifiers.map(textOf));
+    if (times.some(isNow)) {
+      if (this.forbidsClock) throw clockError(name, "an index");
+      this.hasReadClock = true;
+      if (name !== "timediff" && textOf(times[0]) !== "now") modifiers.push("subsec");
+    }
+    const now = (): string => new Date(this.#entry.timestampMs).toISOString();
+    const all = [...format, ...times.map((time) => (isNow(time) ? now() : time)), ...modifiers];
+    return this.#evaluate(`${name}(${all.map(() => "?").join()})`, all);
+  }
+
+  #evaluate(expression: string, args: readonly unknown[]): unknown {
+    let statement = this.#expressions.get(expression);
+    if (statement === undefined) {
+      statement = this.#builtIn.prepare(`SELECT ${expression}`).pluck().safeIntegers();
+      this.#expressions.set(expression, statement);
+    }
+    return statement.get(args);
+  }
+
+  /** Like SQLite, never returns -2^63, for which `abs()` fails. */
+  #randomInteger(): bigint {
+    const value = this.#nextBytes(8).readBigInt64BE();
+    return value < 0n ? -BigInt.asUintN(63, value) : value;
+  }
+
+  #randomBlob(size: unknown): Buffer {
+    const bytes = Math.max(1, Number(this.#evaluate("CAST(? AS INTEGER)", [size])));
+    if (bytes <= ENTRY_LIMITS.randomBlobBytesMax) return this.#nextBytes(bytes);
+    throw new SqliteError("SQLITE_TOOBIG", "string or blob too big");
+  }
+
+  /** The key includes the sender's secret seed, so that a client cannot predict tokens. */
+  #nextBytes(count: number): Buffer {
+    if (this.#keystream === undefined) {
+      const { data, index, timestampMs, requestId } = this.#entry;
+      const key = createHash("sha256").update(data.subarray(0, SEED_BYTES));
+      key.update(`${index} ${timestampMs} ${requestId}`);
+      this.#keystream = createCipheriv("aes-256-ctr", key.digest(), Buffer.alloc(16));
+      this.#pool = Buffer.alloc(0);
+    }
+    if (this.#pool.length < count) {
+      this.#pool = this.#keystream.update(Buffer.alloc(Math.max(count, RANDOM_POOL_BYTES)));
+    }
+    const bytes = this.#pool.subarray(0, count);
+    this.#pool = this.#pool.subarray(count);
+    return bytes;
+  }
+}
+
+function splitArguments(
+  name: string,
+  args: readonly unknown[],
+): Record<"format" | "times" | "modifiers", unknown[]> {
+  if (name === "timediff") return { format: [], times: [...args], modifiers: [] };
+  const format = name === "strftime" ? [args[0] ?? null] : [];
+  const [time = "now", ...modifiers] = args.slice(format.length);
+  return { format, times: [time], modifiers };
+}
+
+/** SQLite reads a blob as text, ignores case, and stops at a NUL character. */
+function textOf(value: unknown): string {
+  if (typeof value !== "string" && !Buffer.isBuffer(value)) return "";
+  return (value.toString().split("\0", 1)[0] as string).toLowerCase();
+}
+
+function isNow(value: unknown): boolean {
+  return NOW.test(textOf(value));
+}
+
+function checkPortable(times: readonly string[], modifiers: readonly string[]): void {
+  if (modifiers.includes("localtime")) throw timeZoneError("localtime");
+  // 'utc' has no effect on a time that is known to be UTC.
+  const isUtc = times.every((time) => NOW.test(time) || time.endsWith("z"));
+  if (modifiers.includes("utc") && !isUtc) throw timeZoneError("utc");
+  const changed =
+    modifiers.find((text) => NEWER_MODIFIER.test(text)) ??
+    [...times, ...modifiers].find((text) => HOUR_24.test(text));
+  if (changed === undefined) return;
+  throw notReplicable(
+    `'${changed}' in a time function of a write`,
+    "its result depends on the SQLite version; use modifiers such as 'start of month' and '+1 day'",
+  );
+}
+
+function clockError(name: string, place: string): SqliteError {
+  return new SqliteError("SQLITE_ERROR", `non-deterministic use of ${name}() in ${place}`);
+}

@@ -1,0 +1,203 @@
+import { ReplicationError } from "../../replication/errors.js";
+import type { PackedResult } from "../command.js";
+import type { Connection, Statement } from "../connection.js";
+import { SqliteError, sqliteCodeOf } from "../errors.js";
+import { ENTRY_LIMITS } from "../limits.js";
+import type { StatementInfo } from "../sql/classify.js";
+import { StatementCache } from "../sql/statement-cache.js";
+import { checkParams, narrow, type SqlParams, type SqlValue } from "../values.js";
+import { createClockGuards, dropClockGuards } from "./clock-guards.js";
+import { EntryFunctions } from "./entry-functions.js";
+import { SchemaInfo } from "./schema-info.js";
+
+/** The values of `last_insert_rowid()` and `changes()`. They are replicated state. */
+export interface Session {
+  readonly lastInsertRowid: bigint;
+  readonly changes: number;
+}
+
+interface Prepared {
+  readonly statement: Statement;
+  readonly checkRowids: (() => void) | undefined;
+}
+
+/** Executes single statements so that the result does not depend on the connection's history. */
+export class Executor {
+  readonly functions: EntryFunctions;
+  session: Session = { lastInsertRowid: 0n, changes: 0 };
+  readonly #connection: Connection;
+  readonly #prepared = new StatementCache<Prepared>();
+  readonly #savepoint: Statement;
+  readonly #release: Statement;
+  readonly #readRowid: Statement;
+  readonly #readChanges: Statement;
+  readonly #clearSession: Statement;
+  readonly #writeSession: Statement;
+  #schema: SchemaInfo | undefined;
+  #hasChangedSchema = false;
+  #isInMemory = false;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+    this.functions = new EntryFunctions(connection);
+    this.#savepoint = connection.prepare("SAVEPOINT work");
+    this.#release = connection.prepare("RELEASE work");
+    this.#readRowid = connection.prepare("SELECT last_insert_rowid()").pluck().safeIntegers();
+    this.#readChanges = connection.prepare("SELECT changes()").pluck();
+    this.#clearSession = connection.prepare("DELETE FROM _nornic_session");
+    this.#writeSession = connection.prepare(
+      `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?)
+       REPLACE INTO _nornic_session SELECT ? FROM n`,
+    );
+  }
+
+  get schema(): SchemaInfo {
+    if (this.#schema === undefined) {
+      const schema = new SchemaInfo(this.#connection);
+      dropClockGuards(this.#connection);
+      createClockGuards(this.#connection, schema.objects);
+      this.#schema = schema;
+    }
+    return this.#schema;
+  }
+
+  invalidateSchema(): void {
+    this.#schema = undefined;
+    this.#prepared.clear();
+    this.#hasChangedSchema = true;
+  }
+
+  /**
+   * Call between transactions. A schema that was altered in memory can have other statistics, and so
+   * other query plans, than the same schema on a node that has restarted.
+   */
+  reloadChangedSchema(): SchemaInfo {
+    if (this.#hasChangedSchema) {
+      this.invalidateSchema();
+      this.#connection.pragma("writable_schema = RESET");
+      this.#hasChangedSchema = false;
+    }
+    return this.schema;
+  }
+
+  /** Runs `work` in a savepoint. If it throws, SQLite may have ended the whole transaction. */
+  atomically<T>(work: () => T): T {
+    const { hasVirtualTables } = this.schema;
+    const { session } = this;
+    this.#savepoint.run();
+    try {
+      const result = work();
+      // A savepoint flushes full-text indexes, which must not fail during a later entry.
+      if (hasVirtualTables) this.#connection.exec("SAVEPOINT flush");
+      this.#release.run();
+      return result;
+    } catch (error) {
+      this.session = session;
+      if (this.#connection.inTransaction) this.#connection.exec("ROLLBACK TO work; RELEASE work");
+      throw error;
+    }
+  }
+
+  /**
+   * SQLite reports an exhausted AUTOINCREMENT sequence as `SQLITE_FULL`. During `work`, statements
+   * write nothing to disk before the commit, so that code cannot mean a full disk.
+   */
+  withoutDiskWrites<T>(work: () => T): T {
+    this.#setInMemory(true);
+    try {
+      return work();
+    } finally {
+      if (this.#connection.inTransaction) this.#connection.exec("ROLLBACK");
+      this.#setInMemory(false);
+    }
+  }
+
+  #setInMemory(isInMemory: boolean): void {
+    this.#isInMemory = isInMemory;
+    this.#connection.pragma(`temp_store = ${isInMemory ? "MEMORY" : "DEFAULT"}`);
+    this.#connection.pragma(`cache_spill = ${isInMemory ? "OFF" : "ON"}`);
+    this.invalidateSchema();
+  }
+
+  /** The caller rolls back if it throws. */
+  run(info: StatementInfo, params: SqlParams): PackedResult {
+    try {
+      return this.#run(info, params);
+    } catch (error) {
+      if (!this.#isInMemory || sqliteCodeOf(error) !== "SQLITE_FULL") throw error;
+      throw new SqliteError("SQLITE_FULL", "an AUTOINCREMENT sequence is exhausted");
+    }
+  }
+
+  #run(info: StatementInfo, given: SqlParams): PackedResult {
+    const params = checkParams(given);
+    const isDdl = info.kind === "ddl";
+    this.#restoreSession(isDdl || info.callsChanges || this.schema.callsChanges);
+    if (isDdl) {
+      this.invalidateSchema();
+      dropClockGuards(this.#connection);
+    }
+    this.functions.forbidsClock = info.forbidsClock;
+    const { statement, checkRowids } = this.#prepared.get(info.sql) ?? this.#prepare(info);
+    this.functions.hasReadClock = false;
+    const rows = statement.reader ? readRows(statement, params) : undefined;
+    const { changes, lastInsertRowid } = rows ? this.#counters(info) : statement.run(params);
+    checkRowids?.();
+    this.session = {
+      lastInsertRowid: lastInsertRowid as bigint,
+      changes: info.kind === "dml" ? changes : this.session.changes,
+    };
+    if (rows === undefined) return [changes, narrow(lastInsertRowid)];
+    return [changes, narrow(lastInsertRowid), statement.columns().map(({ name }) => name), rows];
+  }
+
+  #counters({ kind }: StatementInfo): Session {
+    const changes = kind === "dml" ? (this.#readChanges.get() as number) : 0;
+    return { changes, lastInsertRowid: this.#readRowid.get() as bigint };
+  }
+
+  #prepare({ sql, kind, targets }: StatementInfo): Prepared {
+    const checkRowids = kind === "dml" ? this.schema.rowidCheck(targets) : undefined;
+    this.functions.hasReadClock = false;
+    const statement = this.#connection.prepare(sql).safeIntegers();
+    if (statement.reader) statement.raw();
+    // After ANALYZE, the planner evaluates `date('now')`: such a plan is valid for this entry only.
+    const isReusable = (kind === "dml" || kind === "select") && !this.functions.hasReadClock;
+    const prepared = { statement, checkRowids };
+    return isReusable ? this.#prepared.add(sql, prepared) : prepared;
+  }
+
+  /**
+   * Sets the connection's counters, which restarts and internal writes disturb, by writing to a
+   * scratch table. Replacing the two functions instead would break their scoping in triggers.
+   */
+  #restoreSession(withChanges: boolean): void {
+    const { lastInsertRowid, changes } = this.session;
+    const hasChanges = !withChanges || this.#readChanges.get() === changes;
+    if (hasChanges && this.#readRowid.get() === lastInsertRowid) return;
+    this.#clearSession.run();
+    this.#writeSession.run(withChanges ? changes : 1, lastInsertRowid);
+    if (withChanges && changes === 0) this.#connection.exec("DELETE FROM _nornic_session WHERE 0");
+  }
+}
+
+function readRows(statement: Statement, params: SqlParams): SqlValue[][] {
+  const rows: SqlValue[][] = [];
+  let bytes = 0;
+  for (const row of statement.iterate(params) as Iterable<SqlValue[]>) {
+    for (const value of row) {
+      bytes += 8 + (typeof value === "string" || Buffer.isBuffer(value) ? value.length : 0);
+    }
+    checkResultSize(bytes);
+    rows.push(row.map(narrow));
+  }
+  return rows;
+}
+
+export function checkResultSize(bytes: number): void {
+  if (bytes <= ENTRY_LIMITS.resultBytesMax) return;
+  throw new ReplicationError(
+    "TOO_LARGE",
+    `the result exceeds ${ENTRY_LIMITS.resultBytesMax / 2 ** 20} MiB and the write was rolled back: return fewer rows, and read the others with query()`,
+  );
+}

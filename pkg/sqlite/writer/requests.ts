@@ -1,0 +1,114 @@
+import type { ErrorCode } from "../../replication/errors.js";
+import { IdempotencyCache } from "../../state-machine/idempotency-cache.js";
+import type { Connection, Statement } from "../connection.js";
+import { ENTRY_LIMITS } from "../limits.js";
+import type { Metadata } from "../metadata.js";
+
+const { requestsMax, shortResultCharsMax, longResultCharsMax } = ENTRY_LIMITS;
+
+/** Without a code, `text` is the encoded result. Otherwise it is the error message. */
+export interface Outcome {
+  readonly code: ErrorCode | null;
+  readonly text: string;
+}
+
+interface RequestRow {
+  readonly id: string;
+  readonly atMs: number;
+  readonly code: ErrorCode | null;
+  /** The outcome's text, or its key in `_nornic_results`. */
+  readonly result: string | number;
+}
+
+/**
+ * The idempotency cache. New rows stay in memory until `write`, because `OR ROLLBACK` in a later
+ * entry can undo the open transaction.
+ */
+export class Requests {
+  readonly #metadata: Metadata;
+  readonly #rows = new Map<number, RequestRow>();
+  readonly #longResults = new Map<number, string>();
+  readonly #lookup = new IdempotencyCache({ window: requestsMax, idAt: (at) => this.#row(at)?.id });
+  readonly #requests: Record<"select" | "insert" | "prune", Statement>;
+  readonly #results: Record<"select" | "insert" | "prune", Statement>;
+
+  constructor(connection: Connection, metadata: Metadata) {
+    this.#metadata = metadata;
+    const prepare = (sql: string): Statement => connection.prepare(sql);
+    this.#requests = {
+      select: prepare("SELECT id, code, result FROM _nornic_requests WHERE log_index = ?"),
+      insert: prepare("INSERT INTO _nornic_requests VALUES (?, ?, ?, ?, ?)"),
+      prune: prepare("DELETE FROM _nornic_requests WHERE log_index <= ?"),
+    };
+    this.#results = {
+      select: prepare("SELECT result FROM _nornic_results WHERE end_offset = ?").pluck(),
+      insert: prepare("INSERT INTO _nornic_results VALUES (?, ?)"),
+      prune: prepare("DELETE FROM _nornic_results WHERE end_offset <= ?"),
+    };
+    const stored = prepare(
+      `SELECT log_index AS "index", at_ms AS timestampMs, id AS requestId
+       FROM _nornic_requests ORDER BY log_index`,
+    ).iterate();
+    this.#lookup.reload(metadata.horizonMs, stored as Parameters<IdempotencyCache["reload"]>[1]);
+  }
+
+  find(requestId: string, index: number): Outcome | "evicted" | undefined {
+    const first = this.#lookup.find(requestId, index);
+    if (first === undefined) return undefined;
+    const { code, result } = this.#row(first) as RequestRow;
+    if (typeof result === "string") return { code, text: result };
+    if (result <= this.#metadata.resultChars - longResultCharsMax) return "evicted";
+    return {
+      code,
+      text: this.#longResults.get(result) ?? (this.#results.select.get(result) as string),
+    };
+  }
+
+  isExpired(requestId: string, timestampMs: number): boolean {
+    return this.#lookup.isExpired(requestId, timestampMs);
+  }
+
+  /** Every log index is passed either to this method or to `add`. */
+  skip(index: number): void {
+    this.#lookup.advance(index, 0);
+  }
+
+  add(index: number, id: string, atMs: number, { code, text }: Outcome): void {
+    this.#lookup.advance(index, atMs);
+    if (id !== "") this.#lookup.add(id, index);
+    if (code !== null || text.length <= shortResultCharsMax) {
+      this.#rows.set(index, { id, atMs, code, result: text.slice(0, shortResultCharsMax) });
+      return;
+    }
+    this.#metadata.resultChars += text.length;
+    this.#longResults.set(this.#metadata.resultChars, text);
+    this.#rows.set(index, { id, atMs, code, result: this.#metadata.resultChars });
+  }
+
+  /** Replaces the outcome of the last request, whose commit has failed. */
+  reject(index: number, { code, text }: Outcome): void {
+    const row = this.#rows.get(index) as RequestRow;
+    this.#rows.set(index, { ...row, code, result: text });
+  }
+
+  write(): void {
+    const metadata = this.#metadata;
+    metadata.horizonMs = this.#lookup.horizonMs;
+    this.#requests.prune.run(metadata.position.index - requestsMax);
+    for (const [index, { id, atMs, code, result }] of this.#rows) {
+      this.#requests.insert.run(index, id, atMs, code, result);
+    }
+    for (const [end, text] of this.#longResults) this.#results.insert.run(end, text);
+    if (this.#longResults.size > 0)
+      this.#results.prune.run(metadata.resultChars - longResultCharsMax);
+  }
+
+  onCommitted(): void {
+    this.#rows.clear();
+    this.#longResults.clear();
+  }
+
+  #row(index: number): RequestRow | undefined {
+    return this.#rows.get(index) ?? (this.#requests.select.get(index) as RequestRow | undefined);
+  }
+}

@@ -1,0 +1,255 @@
+import { existsSync, rmSync } from "node:fs";
+import { dirname } from "node:path";
+import type { Position } from "../../base/index.js";
+import type { OutcomeLog } from "../../replication/outcomes/outcome-log.js";
+import { type ApplyResult, type Entry, StateMachineError } from "../../replication/ports/index.js";
+import { syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
+import { checkSupported, type VersionedFormat } from "../../state-machine/versions.js";
+import { findCorruption } from "../catalog.js";
+import { type Connection, connect, selectColumn, withConnection } from "../connection.js";
+import { invalid, sqliteCodeOf } from "../errors.js";
+import {
+  recordClose,
+  recoverDirectory,
+  replaceDatabase,
+  temporaryFile,
+  toStorageError,
+  wasWrittenSinceClose,
+} from "../files.js";
+import { SQLITE_LIMITS } from "../limits.js";
+import { createInternalTables, formatOf, type Metadata, readMetadata } from "../metadata.js";
+import { assemble } from "./adopt.js";
+import { Applier } from "./applier.js";
+import type { WriterCallbacks } from "./callbacks.js";
+import { resetMigrationPragmas } from "./migrate.js";
+
+export interface WriterDeps {
+  readonly file: string;
+  readonly newestVersion: number;
+  readonly callbacks: WriterCallbacks;
+  readonly outcomes?: OutcomeLog | undefined;
+}
+
+export interface WriterStatus
+  extends Pick<Metadata, "position" | "timestampMs" | "commandIndex" | "adopted"> {
+  readonly format: VersionedFormat;
+}
+
+/** Owns the only connection that writes the replica's file. Commits are not synced: the log is. */
+export class Writer {
+  readonly #deps: WriterDeps;
+  #connection: Connection;
+  #applier: Applier;
+  /** The last entry whose result was returned. After a full disk, the file can be ahead of it. */
+  #position: Position;
+  /** The results after `#position`. */
+  #results: ApplyResult[] = [];
+  #synced: Position | undefined;
+  #failure: unknown;
+
+  constructor(deps: WriterDeps) {
+    this.#deps = deps;
+    recoverDirectory(deps.file);
+    if (wasWrittenSinceClose(deps.file)) deps.callbacks.onModified();
+    this.#connection = openForWriting(deps);
+    this.#applier = this.#newApplier();
+    this.#position = this.#applier.committed;
+  }
+
+  status(): WriterStatus {
+    const { metadata } = this.#applier;
+    const { timestampMs, commandIndex, adopted } = metadata;
+    const format = formatOf(metadata, this.#deps.newestVersion);
+    return { position: this.#position, format, timestampMs, commandIndex, adopted };
+  }
+
+  applyBatch(entries: readonly Entry[], reportProgress: () => void): ApplyResult[] {
+    if (this.#failure !== undefined) throw this.#failure;
+    const last = entries.at(-1);
+    if (last === undefined) return [];
+    if (entries[0]?.index !== this.#position.index + 1) {
+      throw new StateMachineError("STORAGE_FULL", "an earlier batch was not applied");
+    }
+    try {
+      this.#applier.detectOtherWriters();
+      for (const entry of entries) {
+        if (entry.index <= this.#applier.committed.index) continue;
+        while (!this.#applier.apply(entry)) this.#installUpload(reportProgress);
+        reportProgress();
+      }
+      this.#applier.commit();
+      this.#deps.outcomes?.write();
+    } catch (error) {
+      throw this.#recover(error);
+    }
+    this.#position = { index: last.index, term: last.term };
+    return this.#results.splice(
+      0,
+      this.#results.findLastIndex(({ index }) => index <= last.index) + 1,
+    );
+  }
+
+  /** SQLite syncs the main file before it reuses the WAL file, so syncing the latter suffices. */
+  flush(): Position {
+    const { file, outcomes } = this.#deps;
+    if (this.#failure === undefined) this.#applier.detectOtherWriters();
+    if (this.#synced === this.#position) return this.#synced;
+    try {
+      if (existsSync(`${file}-wal`)) syncFileNow(`${file}-wal`);
+    } catch (error) {
+      // A second fsync could succeed although the kernel has dropped the pages.
+      this.#failure = new StateMachineError("STORAGE_FAILED", `${file} cannot be synced: ${error}`);
+    }
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#synced = this.#position;
+    outcomes?.compact(this.#synced.index);
+    return this.#synced;
+  }
+
+  /** Replaces the database with a snapshot file. */
+  restore(snapshot: string, expected: Position | undefined): WriterStatus {
+    const position = checkSnapshot(snapshot, this.#deps.newestVersion);
+    if (
+      expected !== undefined &&
+      (expected.index !== position.index || expected.term !== position.term)
+    ) {
+      throw invalidSnapshot(`it is at entry ${position.index}, not at ${expected.index}`);
+    }
+    this.#replace(snapshot);
+    this.#deps.outcomes?.clear(position.index);
+    this.#position = position;
+    this.#results = [];
+    this.#failure = undefined;
+    return this.status();
+  }
+
+  close(): void {
+    this.#deps.outcomes?.close();
+    let isRecordable = this.#failure === undefined;
+    try {
+      if (isRecordable)
+        this.#connection.exec("PRAGMA busy_timeout = 0; PRAGMA journal_mode = DELETE");
+    } catch {
+      // Another program is reading, or the disk is full. The file is valid in WAL mode too.
+      isRecordable = false;
+    }
+    this.#disconnect();
+    if (isRecordable) recordClose(this.#deps.file);
+  }
+
+  #newApplier(): Applier {
+    const onResult = (entry: Entry, result: ApplyResult): void => {
+      this.#deps.outcomes?.record(entry, result);
+      this.#results.push(result);
+    };
+    return new Applier(this.#connection, { ...this.#deps, onResult });
+  }
+
+  /** Returns to the last commit. Only a full disk leaves the writer usable. */
+  #recover(thrown: unknown): unknown {
+    const error = toStorageError(thrown, this.#deps.file);
+    this.#failure = error;
+    if (this.#connection.inTransaction) this.#connection.exec("ROLLBACK");
+    const isFull = error instanceof StateMachineError && error.code === "STORAGE_FULL";
+    if (!isFull || !this.#connection.open) return error;
+    resetMigrationPragmas(this.#connection);
+    try {
+      this.#connection.pragma("wal_checkpoint(TRUNCATE)");
+    } catch {
+      // It would have freed the space of the failed transaction, but needs some itself.
+    }
+    this.#applier.executor.functions.close();
+    this.#applier = this.#newApplier();
+    this.#results = this.#results.filter(({ index }) => index <= this.#applier.committed.index);
+    this.#failure = undefined;
+    return error;
+  }
+
+  #installUpload(reportProgress: () => void): void {
+    const adopted = temporaryFile(this.#deps.file);
+    try {
+      this.#applier.commit();
+      assemble(this.#connection, this.#applier.metadata, adopted, reportProgress);
+      this.#replace(adopted);
+    } finally {
+      rmSync(adopted, { force: true });
+    }
+  }
+
+  #replace(replacement: string): void {
+    const { file, callbacks } = this.#deps;
+    syncFileNow(replacement);
+    callbacks.withoutReaders(() => {
+      try {
+        this.#disconnect();
+        replaceDatabase(file, replacement);
+        this.#connection = openForWriting(this.#deps);
+        this.#applier = this.#newApplier();
+      } catch (error) {
+        this.#failure = new StateMachineError(
+          "STORAGE_FAILED",
+          `${file} cannot be replaced: ${error}`,
+        );
+        throw this.#failure;
+      }
+    });
+  }
+
+  #disconnect(): void {
+    this.#connection.close();
+    this.#applier.executor.functions.close();
+  }
+}
+
+function openForWriting({ file, newestVersion }: WriterDeps): Connection {
+  const connection = connect(file, "write");
+  try {
+    const names = selectColumn(connection, "SELECT name FROM sqlite_schema");
+    if (names.length === 0) createInternalTables(connection);
+    else if (!names.includes("_nornic_state")) {
+      throw invalid(
+        `${file} is not a replica: move it elsewhere, and name it in the option "from"`,
+      );
+    }
+    checkSupported(formatOf(readMetadata(connection), newestVersion));
+    if (connection.pragma("journal_mode = WAL", { simple: true }) !== "wal") {
+      throw new StateMachineError(
+        "STORAGE_FAILED",
+        `${file} cannot use WAL mode: use a local disk`,
+      );
+    }
+    connection.exec(
+      `PRAGMA synchronous = NORMAL; PRAGMA fullfsync = ON; PRAGMA foreign_keys = ON;
+       PRAGMA wal_autocheckpoint = ${SQLITE_LIMITS.checkpointPages};
+       PRAGMA journal_size_limit = ${SQLITE_LIMITS.walBytesKept};
+       SELECT 1 FROM _nornic_state`,
+    );
+    syncDirectoryNow(dirname(file));
+    return connection;
+  } catch (error) {
+    connection.close();
+    throw toStorageError(error, file);
+  }
+}
+
+function checkSnapshot(file: string, newestVersion: number): Position {
+  try {
+    return withConnection(file, (connection) => {
+      const metadata = readMetadata(connection);
+      checkSupported(formatOf(metadata, newestVersion), "the snapshot");
+      const corruption = findCorruption(connection);
+      if (corruption !== undefined) throw invalidSnapshot(corruption);
+      return metadata.position;
+    });
+  } catch (error) {
+    const isInvalid = /^SQLITE_(ERROR|CORRUPT|NOTADB)/.test(sqliteCodeOf(error) ?? "");
+    throw isInvalid ? invalidSnapshot((error as Error).message) : error;
+  }
+}
+
+function invalidSnapshot(problem: string): StateMachineError {
+  return new StateMachineError(
+    "SNAPSHOT_INVALID",
+    `the snapshot is not a database of openSqlite: ${problem}`,
+  );
+}

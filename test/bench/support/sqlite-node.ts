@@ -1,0 +1,78 @@
+/** One node of the `sqlite` benchmark. It runs the built package, as an application does. */
+
+import path from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+import Database from "better-sqlite3";
+import { keyValue } from "../../../examples/key-value/key-value.js";
+import { closedLoop, type Measured } from "./closed-loop.js";
+import { cpuSampler } from "./report.js";
+
+const KEYS = 10_000;
+const READS_PER_TURN = 1_000;
+const SCHEMA = `CREATE TABLE items (id INTEGER PRIMARY KEY, value TEXT);
+  WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n LIMIT ${KEYS})
+  INSERT INTO items SELECT i, hex(zeroblob(50)) FROM n`;
+const WRITE = "INSERT INTO items (value) VALUES (?)";
+const READ = "SELECT * FROM items WHERE id = ?";
+const value = "v".repeat(100);
+const { env } = process;
+
+type Cases = Record<string, () => unknown>;
+
+const built = (name: string) => import(pathToFileURL(`dist/lib/${name}.js`).href);
+let sequence = 0;
+const nextKey = (): number => (sequence++ * 7_919) % KEYS;
+
+/** Reads are timed in groups, because reading the clock would cost a tenth of a read. */
+async function reads(read: () => unknown): Promise<Measured> {
+  const measured = await closedLoop(1, async () => {
+    for (let n = 0; n < READS_PER_TURN; n += 1) {
+      const result = read();
+      if (result instanceof Promise) await result;
+    }
+    await nextTurn();
+  });
+  const opsPerSecond = measured.opsPerSecond * READS_PER_TURN;
+  return { ...measured, opsPerSecond, p50Ms: measured.p50Ms / READS_PER_TURN, p99Ms: Number.NaN };
+}
+
+async function sqliteCases(): Promise<Cases> {
+  const { openSqlite }: typeof import("../../../pkg/api/sqlite.js") = await built("sqlite");
+  const db = await openSqlite({ env, migrations: [SCHEMA] });
+  await db.ready();
+  const plain = new Database(path.join(`${env.NORNICDB_DATA_DIR}`, "plain.db"));
+  plain.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; ${SCHEMA}`);
+  const write = plain.prepare(WRITE);
+  const read = plain.prepare(READ);
+  return {
+    leads: () => db.replicator.isLeader(),
+    "openSqlite write": () => closedLoop(64, () => db.execute(WRITE, [value])),
+    "plain write, synchronous=FULL": () => closedLoop(1, () => nextTurn(write.run(value))),
+    "plain read": () => reads(() => read.get(nextKey())),
+    "openSqlite read, ONE": () => reads(() => db.query(READ, [nextKey()], { level: "ONE" })),
+    "openSqlite read, LEADER": () => reads(() => db.query(READ, [nextKey()])),
+  };
+}
+
+async function keyValueCases(): Promise<Cases> {
+  const { openStateMachine }: typeof import("../../../pkg/api/index.js") = await built("index");
+  const store = await openStateMachine(keyValue, { env });
+  await store.replicator.waitForLeader(60_000);
+  return {
+    leads: () => store.replicator.isLeader(),
+    "key-value write": () =>
+      closedLoop(64, () => store.apply({ op: "put", key: `k${nextKey()}`, value })),
+  };
+}
+
+const cases = await (process.argv[2] === "sqlite" ? sqliteCases() : keyValueCases());
+let sampler = cpuSampler();
+cases.cores = () => {
+  const cores = sampler();
+  sampler = cpuSampler();
+  return cores;
+};
+process.on("disconnect", () => process.exit());
+process.on("message", async (name: string) => process.send?.(await cases[name]?.()));
+process.send?.("started");

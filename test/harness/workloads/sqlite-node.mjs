@@ -1,0 +1,28 @@
+// One node of openSqlite that serves calls from its parent process.
+import { monitorEventLoopDelay } from "node:perf_hooks";
+import { openSqlite } from "nornic-replication/sqlite";
+
+const logger = {
+  log: (level, event, message, fields) =>
+    process.send({ log: { ...fields, level, event, message } }),
+  child: () => logger,
+};
+const delay = monitorEventLoopDelay({ resolution: 5 });
+const opening = openSqlite({ env: process.env, logger, ...JSON.parse(process.argv[2]) });
+opening.catch(() => {});
+delay.enable();
+
+const own = {
+  usage: () => ({ peakMiB: process.resourceUsage().maxRSS / 1024, stallMs: delay.max / 1e6 }),
+};
+
+process.on("disconnect", () => process.kill(process.pid, "SIGKILL"));
+process.on("message", async ({ id, method, args }) => {
+  try {
+    const db = await opening;
+    const target = [own, db, db.replicator].find((one) => method in one);
+    process.send({ id, value: await target[method](...args) });
+  } catch ({ code, message }) {
+    process.send({ id, error: { code, message } });
+  }
+});

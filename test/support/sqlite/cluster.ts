@@ -1,0 +1,29 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { onTestFinished } from "vitest";
+import type { SqliteDatabase, SqliteOptions } from "../../../pkg/api/sqlite.js";
+import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.js";
+
+export const BUILT = new URL("../../../dist/lib/", import.meta.url);
+
+export const sqlite: typeof import("../../../pkg/api/sqlite.js") = await import(
+  new URL("sqlite.js", BUILT).href
+);
+
+export function scratchDirectory(): string {
+  const directory = mkdtempSync(path.join(tmpdir(), "sqlite-"));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
+}
+
+// biome-ignore lint/suspicious/noExplicitAny: tests pass any arguments
+export type TestDatabase = SqliteDatabase<Record<string, (tx: unknown, args: any) => unknown>>;
+
+/** Opens a node that is closed after the test. */
+export async function open(options: SqliteOptions, lines: LogLine[] = []): Promise<TestDatabase> {
+  const db = await sqlite.openSqlite({ env: {}, logger: recordingLogger(lines), ...options });
+  onTestFinished(() => db.close().catch(() => {}));
+  await db.ready();
+  return db;
+}

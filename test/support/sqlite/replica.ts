@@ -1,0 +1,107 @@
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
+import { silentLogger } from "../../../pkg/runtime/logger.js";
+import {
+  type CommandBody,
+  commandHeader,
+  encodeCommand,
+  type PackedResult,
+  SQLITE_COMMAND,
+} from "../../../pkg/sqlite/command.js";
+import type { Slice } from "../../../pkg/sqlite/scan/checksums.js";
+import { Scanner } from "../../../pkg/sqlite/scan/scanner.js";
+import type { SqlStatement } from "../../../pkg/sqlite/types.js";
+import { parse } from "../../../pkg/sqlite/values.js";
+import { Writer } from "../../../pkg/sqlite/writer/writer.js";
+import type { PlainCommand } from "../../contract/entries.js";
+
+const HEADER = commandHeader(Buffer.alloc(16, 7), "3.53.2");
+
+export function command(body: CommandBody, chunk?: Uint8Array): PlainCommand {
+  return { type: SQLITE_COMMAND, data: encodeCommand(HEADER, body, chunk) };
+}
+
+export function sqlCommand(...batch: readonly (SqlStatement | string)[]): PlainCommand {
+  return command([
+    "sql",
+    batch.map((one) => (typeof one === "string" ? [one, []] : [one.sql, one.params ?? []])),
+  ]);
+}
+
+/** A result in the form of `Oracle.run`. */
+export function outcomeOf(result: ApplyResult): unknown {
+  if (!result.ok) return result.message;
+  const [, value] = parse(result.value as string) as [number, PackedResult[]];
+  return Array.isArray(value)
+    ? value.map(([changes, rowid, , rows = []]) => [changes, rowid, rows])
+    : value;
+}
+
+/** The writer of one replica, in the test's thread. */
+export class Replica {
+  file = "";
+  modifications = 0;
+  writer: Writer;
+  readonly #home: string;
+  #starts = 0;
+
+  constructor(parent = tmpdir()) {
+    this.#home = mkdtempSync(path.join(parent, "sqlite-replica-"));
+    this.writer = this.#open();
+  }
+
+  apply(entries: readonly Entry[]): ApplyResult[] {
+    return this.writer.applyBatch(entries, () => {});
+  }
+
+  restart(whileStopped?: () => void): void {
+    this.writer.close();
+    whileStopped?.();
+    this.writer = this.#open();
+  }
+
+  /** Continues from the files as a killed process leaves them. */
+  crash(): void {
+    const directory = path.dirname(this.file);
+    this.#starts += 1;
+    cpSync(directory, path.join(this.#home, `${this.#starts}`), { recursive: true });
+    this.restart(() => rmSync(directory, { recursive: true }));
+  }
+
+  async restoreFrom(source: Replica): Promise<void> {
+    const scanner = new Scanner();
+    const position = scanner.pin(source.file);
+    await scanner.copy(`${this.file}.snapshot`);
+    this.writer.restore(`${this.file}.snapshot`, position);
+  }
+
+  async checksums(slices?: readonly Slice[]): Promise<string> {
+    const scanner = new Scanner();
+    scanner.pin(this.file);
+    const { sums } = await scanner.checksums(slices).finally(() => scanner.release());
+    return sums.filter(Boolean).join();
+  }
+
+  destroy(): void {
+    this.writer.close();
+    rmSync(this.#home, { recursive: true });
+  }
+
+  #open(): Writer {
+    this.file = path.join(this.#home, `${this.#starts}`, "main.db");
+    return new Writer({
+      file: this.file,
+      newestVersion: 1,
+      callbacks: {
+        logger: silentLogger,
+        callFunction: () => ({ code: "STORAGE_FAILED", message: "no function is defined" }),
+        withoutReaders: (replace) => replace(),
+        onModified: () => {
+          this.modifications += 1;
+        },
+      },
+    });
+  }
+}
