@@ -17,6 +17,8 @@ export const PROJECT_FILES = {
 
 /** Unit tests are in the quick lane, except for these, which take several seconds each. */
 export const SLOW_UNITS = [
+  "pkg/sqlite/determinism.test.ts",
+  "pkg/sqlite/differential.test.ts",
   "cmd/nornicctl/commands/offline.test.ts",
   "cmd/testing/simulate.test.ts",
   "pkg/cypher/executor/memory.test.ts",

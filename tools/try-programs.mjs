@@ -31,13 +31,20 @@ console.log(await node.read((state) => JSON.stringify(state.names)));
 await node.close();
 `;
 const MACHINE_NAMES = "{ defineStateMachine, loadConfig, openStateMachine }";
+const SQLITE = `import { openSqlite } from "nornic-replication/sqlite";
+const db = await openSqlite({ dataDir: "./sqlite", migrations: ["CREATE TABLE people (name UNIQUE)"] });
+await db.execute("REPLACE INTO people VALUES (?)", ["Ada"]);
+console.log(JSON.stringify(await db.query("SELECT name FROM people")));
+await db.close();
+`;
 const PROGRAMS = {
+  "sqlite.mjs": SQLITE,
   "machine.mjs": `import ${MACHINE_NAMES} from "nornic-replication";\nimport { simulate } from "nornic-replication/testing";\n${MACHINE}`,
   "machine.cjs": `const ${MACHINE_NAMES} = require("nornic-replication");\nconst { simulate } = require("nornic-replication/testing");\n(async () => {\n${MACHINE}})();\n`,
   "app.mjs": `import { openGraph } from "nornic-replication";\n${USE}`,
   "app.cjs": `const { openGraph } = require("nornic-replication");\n(async () => {\n${USE}})();\n`,
 };
-const ENTRIES = ["", "/storage", "/testing"];
+const ENTRIES = ["", "/storage", "/testing", "/sqlite"];
 const IMPORTS = ENTRIES.map((entry, at) => `import * as e${at} from "nornic-replication${entry}";`);
 const TYPED = `${IMPORTS.join("\n")}
 export const all = [${ENTRIES.map((_, at) => `e${at}`)}];

@@ -67,10 +67,7 @@ export class SqliteNode implements SqliteDatabase {
 
   constructor(deps: SqliteNodeDeps) {
     const { replicator, machine } = deps;
-    const header = commandHeader(
-      deps.random.bytes(SEED_BYTES),
-      libraryVersion(),
-    );
+    const header = commandHeader(deps.random.bytes(SEED_BYTES), libraryVersion());
     this.replicator = replicator;
     this.path = machine.file;
     this.#deps = deps;
@@ -86,8 +83,8 @@ export class SqliteNode implements SqliteDatabase {
 
   /** Waits for the setup unless there is no leader, because the caller may start the other nodes next. */
   async start(): Promise<void> {
-    await this.#setup.prepare();
     await this.replicator.start();
+    await this.#setup.prepare();
     void this.#runSetup();
     const leaderless = deferred();
     const check = (): void => {
@@ -98,11 +95,8 @@ export class SqliteNode implements SqliteDatabase {
     await Promise.race([this.#ready.promise, leaderless.promise]).finally(() => cancel());
     this.#ready.promise.catch(({ code, message }: ReplicationError) => {
       if (code === "CLOSED" || code === "SHUTTING_DOWN") return;
-      this.#deps.logger.log(
-        "error",
-        "sqlite_setup_failed",
-        `[sqlite] Every statement on this node fails: ${message}`,
-      );
+      this.close().catch(() => {});
+      this.#deps.logger.log("error", "sqlite_setup_failed", `[sqlite] This node stops: ${message}`);
     });
   }
 

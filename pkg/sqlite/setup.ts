@@ -53,7 +53,7 @@ export class Setup {
     this.#deps = deps;
   }
 
-  /** The checks that need no cluster. Call before the node starts. */
+  /** The checks that need no cluster. Call once the node has started, which may restore it. */
   async prepare(): Promise<void> {
     const { machine, definition, replicator } = this.#deps;
     const { from } = definition;

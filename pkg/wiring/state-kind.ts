@@ -12,7 +12,6 @@ import { IDENTITY_FILE, readIdentity, type StateKind } from "./node-identity.js"
 export const STATE_NAMES: Readonly<Record<StateKind, string>> = {
   graph: "a graph",
   defined: "a state machine of defineStateMachine",
-  sqlite: "a database of openSqlite",
   custom: "an application's own state machine",
   sqlite: "a database of openSqlite",
 };

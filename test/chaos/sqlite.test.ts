@@ -14,6 +14,7 @@ import { cutPower, loopVolume, memoryVolume } from "../harness/faults/volumes.js
 import { requires } from "../harness/prerequisites.js";
 import { until } from "../harness/until.js";
 import { scratchDirectory, sqlite } from "../support/sqlite/cluster.js";
+import { skipEndlessInsert } from "../support/sqlite/endless-insert.js";
 import { callAny, leaderOf, SqliteProcess } from "../support/sqlite/node-process.js";
 import { outcomeOf, Replica, sqlCommand } from "../support/sqlite/replica.js";
 import { contentOf, generateBatch, Oracle, SCHEMA, seeded } from "../support/sqlite/workload.js";
@@ -134,14 +135,12 @@ it(
           .where(eq(tracks.TrackId, 1 + (n % 3_000)))
           .get();
         await orm.batch([
-          orm
-            .insert(invoices)
-            .values({
-              CustomerId,
-              InvoiceDate: sql`datetime('now')`,
-              Total: track?.UnitPrice,
-              Reference,
-            }),
+          orm.insert(invoices).values({
+            CustomerId,
+            InvoiceDate: sql`datetime('now')`,
+            Total: track?.UnitPrice,
+            Reference,
+          }),
           orm.insert(lines).values({ ...track, InvoiceId: sql`last_insert_rowid()`, Quantity: 1 }),
         ]);
         acknowledged.push(Reference);
@@ -298,3 +297,5 @@ it(
     }
   },
 );
+
+it.each(["raft", "ha_standby"] as const)("%s recovers from an endless INSERT", skipEndlessInsert);
