@@ -7,17 +7,17 @@
  * those of the configured mode.
  */
 
-export {
-  type Condition,
-  type FindQuery,
-  Graph,
-  type Parameters,
-  type PlainEdge,
-  type PlainNode,
-  type PlainOperation,
-  type QueryAnswer,
-  type QueryOptions,
-  type Transaction,
-} from "./graph.js";
+export { Graph } from "./graph.js";
+export type {
+  Condition,
+  FindQuery,
+  Parameters,
+  PlainEdge,
+  PlainNode,
+  PlainOperation,
+  QueryAnswer,
+  QueryOptions,
+  Transaction,
+} from "./graph-types.js";
 export { type OpenGraphOptions, openGraph } from "./open-graph.js";
 export type { PlainRecord } from "./plain-rows.js";

@@ -12,7 +12,7 @@ import {
 } from "../runtime/index.js";
 import { type ConfigSources, loadSources, warn } from "../wiring/index.js";
 import { warnOfUnused } from "../wiring/settings/config-sources.js";
-import { Graph } from "./graph.js";
+import { Graph, loadConversions } from "./graph.js";
 
 export interface OpenGraphOptions extends ConfigSources {
   /**
@@ -69,13 +69,14 @@ async function open(
   }
   // Loaded on demand: an application with its own state machine does not need the database.
   const { startServer } = await import("../server/server.js");
+  const conversions = await loadConversions();
   const server = await startServer(config, logger ?? silentLogger, {
     network,
     isEmbedded: true,
     routesDrivers: bolt === undefined,
   });
   const close = () => closeAllInOrder([() => server.close(), ...afterClose]);
-  return new Graph({ ...server, close });
+  return new Graph({ ...server, conversions, close });
 }
 
 /**
