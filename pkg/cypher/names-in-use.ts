@@ -1,4 +1,4 @@
-import type { GraphSource } from "../storage/graph-source.js";
+import type { QuerySource } from "../storage/graph-source.js";
 import { CYPHER_LIMITS } from "./limits.js";
 import { nearest } from "./nearest.js";
 import type { Notice } from "./notices.js";
@@ -8,11 +8,11 @@ import type { Notice } from "./notices.js";
  * and suggests corrections for those that do not.
  */
 export class NamesInUse {
-  readonly #source: GraphSource;
+  readonly #source: QuerySource;
   /** Whether the graph is small enough to scan for a property. */
   readonly #isSmall: boolean;
 
-  constructor(source: GraphSource) {
+  constructor(source: QuerySource) {
     this.#source = source;
     const entities = source.countNodes() + source.countEdges();
     this.#isSmall = entities <= CYPHER_LIMITS.nameCheckEntitiesMax;

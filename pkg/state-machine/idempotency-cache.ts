@@ -1,5 +1,6 @@
 import { invariant } from "../base/index.js";
 import type { Refusal } from "../replication/command-envelope.js";
+import { uuidV7TimeMs } from "../runtime/uuid.js";
 
 /** The error result for a request whose id was already used by a different request. */
 export const KEY_REUSED: Refusal = {
@@ -14,8 +15,6 @@ export const KEY_REUSED: Refusal = {
  * refused. Ids created within this period before the leader received the command are exempt.
  */
 export const EXPIRY_GRACE_MS = 2_000;
-
-const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i;
 
 export interface IdempotencyCacheOptions {
   /** Number of most recent log entries whose request ids are retained. */
@@ -90,8 +89,8 @@ export class IdempotencyCache {
    * expired.
    */
   isExpired(requestId: string, timestampMs: number): boolean {
-    if (this.#horizonMs === 0 || !UUID_V7.test(requestId)) return false;
-    const createdMs = Number.parseInt(requestId.slice(0, 8) + requestId.slice(9, 13), 16);
+    const createdMs = this.#horizonMs === 0 ? undefined : uuidV7TimeMs(requestId);
+    if (createdMs === undefined) return false;
     return createdMs < this.#horizonMs && createdMs < timestampMs - EXPIRY_GRACE_MS;
   }
 

@@ -132,3 +132,6 @@ export interface BackfillProgress {
   /** Percentage of the backfill that is done; always less than 100. */
   readonly percent: number;
 }
+
+/** The part of `GraphSource` that queries use. They seek and expand through `keyed`. */
+export type QuerySource = Omit<GraphSource, "nodesByValue" | "nodesByRange" | "edgesOf">;

@@ -93,7 +93,7 @@ export { mayHaveFloats } from "./graph/packed-operations.js";
 export { readAtBookmark } from "./graph/queries.js";
 export { inspectOperations, validateOperations } from "./graph/validate.js";
 export type { WriteIntent } from "./graph/write-intent.js";
-export type { GraphSource, SourceEdge, SourceNode } from "./graph-source.js";
+export type { GraphSource, QuerySource, SourceEdge, SourceNode } from "./graph-source.js";
 export {
   type AnalyzerName,
   analyzerOf,

@@ -89,8 +89,6 @@ export interface CommitClaim extends LockClaim {
 /** The claim of a write that takes no locks, but must not pass a held one. */
 export const UNLOCKED_CLAIM = 0;
 
-export type Claim = CommitClaim | typeof UNLOCKED_CLAIM;
-
 /**
  * Why the leader did not append a write. `contended`: a lock is held by another session, or its key
  * has changed; the writer must acquire its locks with a request that can wait.

@@ -176,7 +176,6 @@ export class RecordView {
   payload: Uint8Array = new Uint8Array(0);
 }
 
-export const DECODED = 0;
 export const SHORT = -1;
 export const BAD = -2;
 

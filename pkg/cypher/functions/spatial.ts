@@ -1,9 +1,10 @@
 import {
   Float,
-  float,
   integerIfWhole,
   isMap,
+  isWithinBox,
   PointValue,
+  pointDistance,
   toNumber,
   type Value,
   type ValueMap,
@@ -18,9 +19,6 @@ const SYSTEMS: Readonly<Record<string, number>> = {
   "wgs-84": 4326,
   "wgs-84-3d": 4979,
 };
-
-/** The Earth's radius in metres, as Neo4j defines it. */
-const EARTH_RADIUS = 6_378_140;
 
 const isNumber = (value: Value | undefined): value is number | bigint | Float =>
   typeof value === "number" || typeof value === "bigint" || value instanceof Float;
@@ -52,31 +50,6 @@ function pointOf(map: ValueMap): PointValue | null {
   return new PointValue(srid, toNumber(x), toNumber(y), z === undefined ? null : toNumber(z));
 }
 
-function distance(from: PointValue, to: PointValue): Value {
-  if (from.srid !== to.srid) return null;
-  const height = (to.z ?? 0) - (from.z ?? 0);
-  if (!from.system.geographic) return float(Math.hypot(to.x - from.x, to.y - from.y, height));
-  const radians = (degrees: number) => (degrees * Math.PI) / 180;
-  const half = (angle: number) => Math.sin(angle / 2) ** 2;
-  const haversine =
-    half(radians(to.y - from.y)) +
-    Math.cos(radians(from.y)) * Math.cos(radians(to.y)) * half(radians(to.x - from.x));
-  const radius = EARTH_RADIUS + ((from.z ?? 0) + (to.z ?? 0)) / 2;
-  const ground = 2 * radius * Math.asin(Math.min(1, Math.sqrt(haversine)));
-  return float(Math.hypot(ground, height));
-}
-
-function isWithin(point: PointValue, low: PointValue, high: PointValue): Value {
-  if (point.srid !== low.srid || point.srid !== high.srid) return null;
-  const between = (value: number, from: number, to: number) =>
-    from <= to ? value >= from && value <= to : value >= from || value <= to;
-  const isInX = point.system.geographic
-    ? between(point.x, low.x, high.x)
-    : point.x >= low.x && point.x <= high.x;
-  const isInZ = (point.z ?? 0) >= (low.z ?? 0) && (point.z ?? 0) <= (high.z ?? 0);
-  return isInX && point.y >= low.y && point.y <= high.y && isInZ;
-}
-
 const point = (name: string) => ({ name, kinds: ["point"] }) as const;
 
 const distanceBetween = (name: string): FunctionDefinition => ({
@@ -85,7 +58,7 @@ const distanceBetween = (name: string): FunctionDefinition => ({
   description: "The distance between two points, in metres for geographic ones.",
   parameters: [point("from"), point("to")],
   returns: FLOAT,
-  call: ([from, to]) => distance(from as PointValue, to as PointValue),
+  call: ([from, to]) => pointDistance(from as PointValue, to as PointValue),
 });
 
 export const SPATIAL_FUNCTIONS: readonly FunctionDefinition[] = [
@@ -106,6 +79,6 @@ export const SPATIAL_FUNCTIONS: readonly FunctionDefinition[] = [
     parameters: [point("point"), point("lowerLeft"), point("upperRight")],
     returns: BOOLEAN,
     call: ([value, low, high]) =>
-      isWithin(value as PointValue, low as PointValue, high as PointValue),
+      isWithinBox(value as PointValue, low as PointValue, high as PointValue),
   },
 ];

@@ -1,5 +1,5 @@
 import { compareUtf8 } from "../../base/index.js";
-import type { GraphSource } from "../../storage/graph-source.js";
+import type { QuerySource } from "../../storage/graph-source.js";
 import type { EntityKind, Key } from "../../storage/keyed-graph.js";
 import {
   EdgeValue,
@@ -50,7 +50,7 @@ export class WriteSet {
   isBatched = false;
   /** For PROFILE: the entities that scans and traversals have found, and the reads of their content. */
   hits = 0;
-  #source: GraphSource;
+  #source: QuerySource;
   #generation: number;
   readonly #undoLog: UndoRecord[] = [];
   readonly #readSet = new Map<string, ReadSetEntry>();
@@ -58,14 +58,14 @@ export class WriteSet {
   /** The undo log position at which the batch being committed starts. */
   #batchMark = 0;
 
-  constructor(source: GraphSource, { tracking = true }: WriteSetOptions = {}) {
+  constructor(source: QuerySource, { tracking = true }: WriteSetOptions = {}) {
     this.#source = source;
     this.#generation = source.keyed.generation;
     this.reads = tracking ? new ReadTracker() : undefined;
     this.isPassThrough = !tracking;
   }
 
-  get source(): GraphSource {
+  get source(): QuerySource {
     return this.#source;
   }
 
@@ -105,7 +105,7 @@ export class WriteSet {
   }
 
   /** Rebases the writes onto a newer snapshot, for the transaction's next statement. */
-  rebase(source: GraphSource): void {
+  rebase(source: QuerySource): void {
     const isRestored = this.#moveTo(source);
     const { nodes, edges } = source.keyed;
     for (const [id, entry] of this.nodes.byId) {
@@ -137,7 +137,7 @@ export class WriteSet {
   }
 
   /** Rolls back the current batch and moves to a newer snapshot. Writes before the batch stay. */
-  abandonBatch(source: GraphSource): void {
+  abandonBatch(source: QuerySource): void {
     this.undoTo(this.#batchMark);
     for (const key of this.#readSet.keys()) {
       const written = key.startsWith("n:") ? this.nodes : this.edges;
@@ -149,7 +149,7 @@ export class WriteSet {
   }
 
   /** Clears the write set and the read set after a commit. */
-  reset(source: GraphSource): void {
+  reset(source: QuerySource): void {
     this.#moveTo(source);
     this.commits += 1;
     this.isBatched = true;
@@ -325,7 +325,7 @@ export class WriteSet {
   // ---- internals ----
 
   /** @returns whether the store has been replaced, so that no key is valid any more */
-  #moveTo(source: GraphSource): boolean {
+  #moveTo(source: QuerySource): boolean {
     const isRestored = source.keyed.generation !== this.#generation;
     this.#source = source;
     this.#generation = source.keyed.generation;

@@ -1,5 +1,5 @@
 import type { Catalog, CatalogRow } from "../../cypher/index.js";
-import type { GraphSource } from "../../storage/graph-source.js";
+import type { QuerySource } from "../../storage/graph-source.js";
 import { entityOf, hasEntries, labelsOf, type SchemaDefinition } from "../../storage/index.js";
 import { plainName, type Value, type ValueMap } from "../../values/index.js";
 import { INDEX_PROVIDERS } from "./schema-options.js";
@@ -15,7 +15,7 @@ const CONSTRAINT_TYPES = {
 type ConstraintType = keyof typeof CONSTRAINT_TYPES;
 
 /** What SHOW INDEXES and its relatives list. */
-export function catalogOf(source: GraphSource): Catalog {
+export function catalogOf(source: QuerySource): Catalog {
   return {
     indexes: () => {
       const rules = schemaRules(source).filter((rule) => rule.type === "index" || hasEntries(rule));

@@ -1,7 +1,7 @@
 /** Lets the checks and locks of constraints treat nodes and relationships alike. */
 
 import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
-import type { GraphSource, SchemaDefinition, SourceEdge, SourceNode } from "../../storage/index.js";
+import type { QuerySource, SchemaDefinition, SourceEdge, SourceNode } from "../../storage/index.js";
 import {
   type EdgeValue,
   edgeFromStored,
@@ -14,7 +14,7 @@ import {
  * The constraints that are checked after each statement. A later statement may still satisfy an
  * existence constraint, which is therefore checked only at commit.
  */
-export function statementConstraints(source: GraphSource): SchemaDefinition[] {
+export function statementConstraints(source: QuerySource): SchemaDefinition[] {
   return source
     .definitions()
     .filter(({ type }) => type !== "index" && type !== "exists")

@@ -1,7 +1,7 @@
 import type { Position } from "../../base/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import { delay, type Timers } from "../../runtime/index.js";
-import type { GraphSource, PageRequest } from "../../storage/graph-source.js";
+import type { PageRequest, QuerySource } from "../../storage/graph-source.js";
 import {
   duplicateMessage,
   missingMessage,
@@ -91,7 +91,7 @@ export class ConstraintBuilds {
 }
 
 export async function surveyConstraint(
-  source: GraphSource,
+  source: QuerySource,
   constraint: SchemaDefinition,
   pause: () => Promise<void>,
 ): Promise<Survey> {
@@ -114,7 +114,7 @@ export async function surveyConstraint(
 
 /** @returns the message for the first entity that lacks a property */
 async function findIncomplete(
-  source: GraphSource,
+  source: QuerySource,
   constraint: SchemaDefinition,
   pause: () => Promise<void>,
 ): Promise<string | undefined> {

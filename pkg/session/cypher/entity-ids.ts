@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import type { QueryContext, WriteSet } from "../../cypher/index.js";
-import { edgeKey, type GraphSource, nodeKey } from "../../storage/index.js";
+import { edgeKey, nodeKey, type QuerySource } from "../../storage/index.js";
 import { ID_END, ID_FIRST, RANGE_IDS } from "./id-blocks.js";
 import type { WriteMode } from "./protocol.js";
 
@@ -35,7 +35,7 @@ export function freshIds(
  */
 export function derivedIds(
   { hasClusterLocks, isMultiRegion }: WriteMode,
-  source: () => GraphSource,
+  source: () => QuerySource,
   skipped: Set<string>,
 ): QueryContext["mergedId"] {
   if (hasClusterLocks && !isMultiRegion) return undefined;

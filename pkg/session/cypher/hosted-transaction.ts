@@ -15,9 +15,9 @@ import {
   edgeKey,
   type GraphSnapshot,
   type GraphSnapshots,
-  type GraphSource,
   nodeKey,
   type Operation,
+  type QuerySource,
   type SchemaDefinition,
 } from "../../storage/index.js";
 import type { LockSet } from "../../txn/index.js";
@@ -271,7 +271,7 @@ export class HostedTransaction {
     return this.#start.isolation !== "read committed" && !this.#start.isStatement;
   }
 
-  #openSnapshot(): GraphSource {
+  #openSnapshot(): QuerySource {
     if (this.#keepsSnapshot && this.#reads !== undefined) return this.#reads;
     this.#snapshot?.close();
     this.#snapshot = this.#deps.snapshots.open();

@@ -1,5 +1,5 @@
 import type { Procedure, ProcedureField, QueryContext } from "../../cypher/index.js";
-import type { GraphSource, SourceEdge, SourceNode } from "../../storage/graph-source.js";
+import type { QuerySource, SourceEdge, SourceNode } from "../../storage/graph-source.js";
 import {
   EdgeValue,
   NodeValue,
@@ -119,7 +119,7 @@ function* paged<T>(
 }
 
 /** Labels as nodes, and between them the types of relationships that lead from the one to the other. */
-function* schemaGraph(source: GraphSource): Rows {
+function* schemaGraph(source: QuerySource): Rows {
   const labels = source.labels();
   const idOf = new Map(labels.map((label, at) => [label, String(-1 - at)]));
   const definitions = source

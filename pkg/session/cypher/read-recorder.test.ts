@@ -7,10 +7,10 @@ import { type SeededRandom, seededRandom } from "../../../test/support/index.js"
 import type { JsonValue } from "../../base/index.js";
 import {
   GraphSnapshots,
-  type GraphSource,
   LEVEL_NEWEST,
   type Operation,
   openSqliteStorage,
+  type QuerySource,
 } from "../../storage/index.js";
 import { ANY_TYPE, type KeyedGraph, type Links } from "../../storage/keyed-graph.js";
 import { GRAPH_PREDICATES, graphFootprint } from "../../txn/coordinator/graph-footprint.js";
@@ -35,7 +35,7 @@ const SCHEMA: readonly Operation[] = [
   },
 ];
 
-type Read = readonly [name: string, read: (source: GraphSource) => unknown];
+type Read = readonly [name: string, read: (source: QuerySource) => unknown];
 
 /** Every method, with every argument of the test's small domain. */
 function allReads(): Read[] {
@@ -50,19 +50,7 @@ function allReads(): Read[] {
   for (const page of [{ limit: 1 }, { limit: 10 }]) {
     add((source) => source.nodes(page));
     for (const label of LABELS) add((source) => source.nodesByLabel(label, page), label);
-    for (const value of VALUES.map((one) => JSON.stringify(one)))
-      add((source) => source.nodesByValue({ label: "A", property: "p", value }, page), value);
-    for (const type of [...TYPES, undefined]) {
-      add((source) => source.edges(type, page), type);
-      for (const direction of ["in", "out", "both"] as const)
-        add((source) => source.edgesOf("a", { direction, type }, page), direction, type);
-    }
-    for (const label of LABELS)
-      add((source) => {
-        const index = source.orderedIndexes().find((one) => one.label === label)?.id ?? 0;
-        const seek = { index, from: sortKey(1), to: sortKey(3), isDescending: false };
-        return source.nodesByRange(seek, page).nodes;
-      }, label);
+    for (const type of [...TYPES, undefined]) add((source) => source.edges(type, page), type);
   }
   return [...reads, ...keyedReads()];
 }
@@ -226,10 +214,9 @@ it("reads by id or index value do not intersect writes to other entities", async
     properties: { p },
   });
   await store.apply([put("a", 1), put("b", 2)]);
-  const seek = { label: "A", property: "p", value: "1" };
-  const [read] = store.record([
-    ["", (source) => [source.node("a"), source.nodesByValue(seek, { limit: 10 })]],
-  ]);
+  const seek = (graph: KeyedGraph) =>
+    graph.seek(graph.statistics.indexes.find(({ label }) => label === "A")!, "1", undefined, 10);
+  const [read] = store.record([["", (source) => [source.node("a"), seek(source.keyed)]]]);
   const footprint = graphFootprint([
     put("c", 3),
     { op: "patch_node", id: "b", properties: { p: 4, q: 1 } },

@@ -1,23 +1,16 @@
 import type {
   BackfillProgress,
-  EdgeFilter,
-  EdgePageRequest,
-  GraphSource,
   IndexStats,
   OrderedIndex,
   PageRequest,
-  RangePage,
-  RangePageRequest,
-  RangeSeek,
+  QuerySource,
   SourceEdge,
   SourceIndex,
   SourceNode,
-  ValueSeek,
 } from "../../storage/graph-source.js";
 import type { KeyedGraph } from "../../storage/index.js";
 import { edgeKey, nodeKey, type SchemaDefinition } from "../../storage/index.js";
 import { existenceKey, GRAPH_PREDICATES as P } from "../../txn/index.js";
-import { storedName } from "../../values/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 import { KeyedReadRecorder } from "./keyed-read-recorder.js";
 
@@ -26,14 +19,14 @@ import { KeyedReadRecorder } from "./keyed-read-recorder.js";
  * footprint has one of these keys: that of an entity which was returned, or a predicate that admits
  * new ones.
  */
-export class ReadRecorder implements GraphSource {
-  readonly #source: GraphSource;
+export class ReadRecorder implements QuerySource {
+  readonly #source: QuerySource;
   /** Every plan depends on the schema. */
   readonly #keys = new Set<string>([P.schema]);
 
   readonly keyed: KeyedGraph;
 
-  constructor(source: GraphSource) {
+  constructor(source: QuerySource) {
     const keys = this.#keys;
     this.#source = source;
     this.keyed = new KeyedReadRecorder(source.keyed, {
@@ -69,31 +62,6 @@ export class ReadRecorder implements GraphSource {
   nodesByLabel(label: string, page: PageRequest): readonly SourceNode[] {
     this.#predicate(P.label(label));
     return this.#nodes(this.#source.nodesByLabel(label, page));
-  }
-
-  nodesByValue(seek: ValueSeek, page: PageRequest): readonly SourceNode[] | undefined {
-    const nodes = this.#source.nodesByValue(seek, page);
-    if (nodes === undefined) return undefined;
-    const name = storedName(seek.property);
-    const value = P.value(name, JSON.parse(seek.value));
-    this.#predicate(value, P.incremented(name), P.relabeled(seek.label));
-    return this.#nodes(nodes);
-  }
-
-  nodesByRange(seek: RangeSeek, page: RangePageRequest): RangePage {
-    const index = this.#source.orderedIndexes().find(({ id }) => id === seek.index);
-    if (index !== undefined) {
-      const properties = index.properties.map((name) => P.property(storedName(name)));
-      this.#predicate(P.relabeled(index.label), ...properties);
-    }
-    const found = this.#source.nodesByRange(seek, page);
-    this.#nodes(found.nodes);
-    return found;
-  }
-
-  edgesOf(nodeId: string, filter: EdgeFilter, page: EdgePageRequest): readonly SourceEdge[] {
-    this.#predicate(P.adjacency(nodeId));
-    return this.#edges(this.#source.edgesOf(nodeId, filter, page));
   }
 
   edges(type: string | undefined, page: PageRequest): readonly SourceEdge[] {
@@ -159,7 +127,7 @@ export class ReadRecorder implements GraphSource {
     return this.#source.filling();
   }
 
-  #wholeGraph(): GraphSource {
+  #wholeGraph(): QuerySource {
     this.#add(P.any);
     return this.#source;
   }

@@ -1,4 +1,4 @@
-import type { GraphSource } from "../../storage/graph-source.js";
+import type { QuerySource } from "../../storage/graph-source.js";
 import {
   labelsOf,
   type Operation,
@@ -17,7 +17,7 @@ export interface SchemaRule extends SchemaDefinition {
 export const indexName = (label: string, property: string): string =>
   `index_${label}_${plainName(property)}`;
 
-export function schemaRules(source: GraphSource): readonly SchemaRule[] {
+export function schemaRules(source: QuerySource): readonly SchemaRule[] {
   return [
     ...source.unnamedIndexes().map(({ label, property }) => unnamedIndex(label, property)),
     ...source.definitions().map((definition) => ({ ...definition, isNamed: true })),

@@ -1,7 +1,7 @@
 import type { Entries } from "../../cypher/index.js";
 import {
   duplicateMessage,
-  type GraphSource,
+  type QuerySource,
   type SchemaDefinition,
   valueKey,
 } from "../../storage/index.js";
@@ -59,7 +59,7 @@ export class UniqueCheck {
     constraints: readonly SchemaDefinition[],
     latest: Entries,
     all: Entries,
-    source: GraphSource,
+    source: QuerySource,
   ): string | undefined {
     for (const constraint of constraints) {
       const keyOf = (id: string): string | undefined => {
@@ -89,7 +89,7 @@ export class UniqueCheck {
 
 function storedHolders(
   { constraint, values }: UniqueValue,
-  source: GraphSource,
+  source: QuerySource,
 ): readonly string[] {
   const key = normalized(values.length === 1 ? (values[0] as Value) : values);
   return source.indexedIds(constraint.name, key, HOLDERS_MAX);
