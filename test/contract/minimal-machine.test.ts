@@ -1,13 +1,24 @@
 import { MessageChannel } from "node:worker_threads";
-import { describe, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { type Awaitable, NO_POSITION } from "../../pkg/base/index.js";
+import { ApplyWatchdog } from "../../pkg/replication/driver/apply-watchdog.js";
 import type { StateMachine } from "../../pkg/replication/ports/index.js";
+import { OPTIONAL_METHODS } from "../../pkg/replication/ports/state-machine.js";
+import type { SetAside } from "../../pkg/replication/set-aside/index.js";
+import { ReplaceableState } from "../../pkg/replication/verification/replaceable-state.js";
+import { silentLogger } from "../../pkg/runtime/index.js";
 import { systemClock } from "../../pkg/runtime/node/index.js";
+import { VirtualTime } from "../../pkg/simulation/index.js";
 import { CheckedStateMachine } from "../../pkg/state-machine/index.js";
 import {
   connectStateMachine,
   optionalMembersOf,
   serveStateMachine,
 } from "../../pkg/storage/index.js";
+import {
+  callsOver,
+  serveApplicationStateMachine,
+} from "../../pkg/wiring/application-state-machine.js";
 import { CounterMachine, increment } from "../support/counter-machine.js";
 import { type CommandSamples, stateMachineContract } from "./state-machine-contract.js";
 
@@ -24,17 +35,55 @@ function behindPort(machine: StateMachine): StateMachine {
   return connectStateMachine(port2, 1, optionalMembersOf(machine));
 }
 
-describe.each([
-  ["in the same thread", (machine: StateMachine) => machine],
+/** The calls share a port with the replicator's channel, as in the application's thread. */
+function behindSharedPort(machine: StateMachine): StateMachine {
+  const { port1, port2 } = new MessageChannel();
+  onTestFinished(() => port1.close());
+  serveApplicationStateMachine(port1, machine, () => {});
+  return connectStateMachine(callsOver(port2), 1, optionalMembersOf(machine));
+}
+
+/** Adds the decorators of a replicated node. */
+function replicated(machine: StateMachine): Promise<StateMachine> {
+  const time = new VirtualTime();
+  const deps = { clock: systemClock, timers: time, logger: silentLogger, timeoutMs: 1_000 };
+  const setAside = { onRestored() {} } as SetAside;
+  return ReplaceableState.open(
+    new ApplyWatchdog(machine, deps),
+    NO_POSITION,
+    silentLogger,
+    setAside,
+  );
+}
+
+describe.each<[string, (machine: StateMachine) => Awaitable<StateMachine>]>([
+  ["in the same thread", (machine) => machine],
   ["behind a port", behindPort],
+  ["behind the replicator's port", behindSharedPort],
+  ["replicated in the same thread", replicated],
+  ["replicated behind the replicator's port", (machine) => replicated(behindSharedPort(machine))],
 ])("state machine contract: a minimal machine %s", (placement, place) => {
-  const open = async () => {
-    const machine = place(new CheckedStateMachine(new CounterMachine(), systemClock));
+  const open = async (inner: StateMachine = new CounterMachine()) => {
+    const machine = await place(new CheckedStateMachine(inner, systemClock));
     return { machine, destroy: async () => machine.close() };
   };
   // Closing a proxy closes its port, so later calls fail with STORAGE_FAILED instead of CLOSED.
   const cases = stateMachineContract(open, SAMPLES).filter(
-    ({ title }) => placement !== "behind a port" || !title.startsWith("ST-20"),
+    ({ title }) => !placement.endsWith("port") || !title.startsWith("ST-20"),
   );
   test.each(cases.map((one) => [one.title, one] as const))("%s", (_title, one) => one.run());
+
+  test.each(Object.entries(OPTIONAL_METHODS))(
+    "forwards %s, or returns its default",
+    async (method, absent) => {
+      for (const [members, expected] of [
+        [{}, absent],
+        [{ [method]: () => 42 }, 42],
+      ]) {
+        const { machine, destroy } = await open(Object.assign(new CounterMachine(), members));
+        onTestFinished(destroy);
+        expect(await Reflect.get(machine, method).call(machine)).toEqual(expected);
+      }
+    },
+  );
 });

@@ -22,7 +22,7 @@ import { apply, at, codes, edge, put, type StorageCase } from "./storage-calls.j
 /** One storage under test. */
 export type StorageUnderTest = MachineUnderTest<Storage>;
 
-const GRAPH_SAMPLES: CommandSamples = {
+export const GRAPH_SAMPLES: CommandSamples = {
   effective: (n) => encodeOperations([put(`n${n}`, { n }, ["L"])]),
   refused: encodeOperations([put("a"), { op: "delete_node", id: "zz" }]),
   refusal: "NOT_FOUND",

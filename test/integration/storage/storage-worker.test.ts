@@ -1,14 +1,16 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Storage } from "../../../pkg/api/storage.js";
 import { deferred, parseRegionId, type RegionId, toLogIndex } from "../../../pkg/base/index.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
 import { Entries } from "../../contract/entries.js";
-import { storageContract } from "../../contract/storage-contract.js";
+import { stateMachineContract } from "../../contract/state-machine-contract.js";
+import { GRAPH_SAMPLES, storageContract } from "../../contract/storage-contract.js";
 
 type StorageRoom = typeof import("../../../pkg/api/storage.js");
 
@@ -60,6 +62,23 @@ describe.each([
   test.each(storageContract(openIt).map((one) => [one.title, one] as const))("%s", (_title, one) =>
     one.run(),
   );
+});
+
+describe("state machine contract: a writer that shares its thread, and migrates for a restore", () => {
+  const openShared = async (settings: Settings) => {
+    const writerProgram = pathToFileURL(join(folder, `writer-${made}.mjs`));
+    writeFileSync(
+      writerProgram,
+      `import { workerData } from "node:worker_threads";
+       import { serveSharedWriter } from "${new URL("../../../dist/lib/storage.js", import.meta.url)}";
+       serveSharedWriter(workerData, (machine, setup, port) => port.postMessage("shared"));`,
+    );
+    const storage = await storagePackage.openSqliteStorage({ ...settings, writerProgram });
+    await once(storage.lodge!(null)!, "message");
+    return storage;
+  };
+  const cases = stateMachineContract(() => openWith(openShared), GRAPH_SAMPLES);
+  test.each(cases.map((one) => [one.title, one] as const))("%s", (_title, one) => one.run());
 });
 
 test("a region store on worker threads exports changes, lists conflicts, reopens and snapshots like an in-process one", async () => {
