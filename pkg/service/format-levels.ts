@@ -13,9 +13,8 @@ import {
 import type { ServiceStorage } from "./service-storage.js";
 
 /**
- * A new cluster raises its format level (the version of the rules by which log entries are applied)
- * automatically within this many log entries. A cluster with a longer log waits for an operator to
- * raise the level.
+ * A new cluster raises its format level automatically within this many log entries. A cluster with
+ * a longer log waits for an operator to raise the level.
  */
 const NEW_CLUSTER_ENTRIES_MAX = 1_000;
 /** Maximum time that a write waits for a new cluster to raise its format level. */

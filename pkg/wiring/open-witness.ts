@@ -17,10 +17,7 @@ import { toPeerCredentials, toPort } from "./modes/node-setup.js";
 export interface RunningWitness {
   readonly nodeId: NodeId;
   readonly address: Address;
-  /**
-   * Number of clusters for which this witness holds a lease record. A witness is a server that
-   * grants the primary's lease in primary/standby clusters.
-   */
+  /** Number of clusters for which this witness holds a lease record. */
   clusters(): number;
   /**
    * Reloads the cluster secrets and certificates.

@@ -11,7 +11,7 @@ import { ARBITER_LIMITS } from "./limits.js";
 
 /**
  * The durable record of the lease that lets one node of a cluster act as primary. It has no expiry
- * time: the arbiter (the service that grants the lease) tracks expiry on its own clock.
+ * time: the arbiter tracks expiry on its own clock.
  */
 export interface StoredLease {
   readonly epoch: Term;

@@ -1,8 +1,8 @@
 import { type Arbiter, ArbiterError } from "../ports/index.js";
 
 /**
- * Returns the stub for a cluster without an external arbiter (a service that grants the primary's
- * lease). Every call fails with the error code `NONE`.
+ * Returns the stub for a cluster without an external arbiter. Every call fails with the error code
+ * `NONE`.
  */
 export function peerArbiter(): Arbiter {
   const none = () =>

@@ -5,7 +5,7 @@ import { ARBITER_LIMITS } from "./limits.js";
 
 /**
  * Encodes the record of the primary's lease as JSON, for storage in etcd or on the disk of the
- * witness (the process that grants leases when etcd is not used).
+ * witness.
  */
 export function storedJson(stored: StoredLease): JsonObject {
   return {

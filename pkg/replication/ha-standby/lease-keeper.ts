@@ -21,8 +21,8 @@ export interface LeaseKeeperDeps {
 }
 
 /**
- * Sends the failover protocol's lease requests to the arbiter (an external lease service such as
- * etcd) and returns the results to the protocol, translating between node ids and names.
+ * Sends the failover protocol's lease requests to the arbiter and returns the results to the
+ * protocol, translating between node ids and names.
  */
 export class LeaseKeeper {
   readonly #deps: LeaseKeeperDeps;

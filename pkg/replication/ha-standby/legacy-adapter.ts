@@ -164,8 +164,8 @@ export class LegacyAdapter {
   }
 
   /**
-   * Returns the first index of each epoch (a primary's term) in the peer's log. NornicDB sends no
-   * epochs, so its log is assumed to equal the local one, and any further entries to be of `epoch`.
+   * Returns the first index of each epoch in the peer's log. NornicDB sends no epochs, so its log
+   * is assumed to equal the local one, and any further entries to be of `epoch`.
    */
   #table(index: LogIndex, epoch: Term): EpochTable {
     const { log } = this.#deps;

@@ -98,7 +98,7 @@ export interface OpenHaStandbyDeps {
 
 /**
  * Opens the hot standby mode, first completing a snapshot install that a crash interrupted. The
- * mode takes ownership of the transport and the arbiter (the lease service's client).
+ * mode takes ownership of the transport and the arbiter.
  * @throws ReplicationError `STORAGE_FAILED` if one of the mode's files is corrupt
  */
 export async function openHaStandby(deps: OpenHaStandbyDeps): Promise<HaMode> {

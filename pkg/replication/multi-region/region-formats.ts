@@ -2,9 +2,9 @@ import type { RegionId } from "../../base/index.js";
 import type { FormatInfo } from "../ports/index.js";
 
 /**
- * MR-54: tracks the format level that each other region last reported. A format level is the
- * version of the rules for applying changes. A region at a lower level might apply a change
- * differently, so changes are withheld from it until it reaches the local level.
+ * MR-54: tracks the format level that each other region last reported. A region at a lower level
+ * might apply a change differently, so changes are withheld from it until it reaches the local
+ * level.
  */
 export class RegionFormats {
   readonly #own: () => FormatInfo | undefined;

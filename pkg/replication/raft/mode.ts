@@ -324,8 +324,7 @@ export class RaftMode
   }
 
   /**
-   * Returns the format level (the version of the rules by which entries are applied) in effect, and
-   * the highest that all members of this cluster support.
+   * Returns the format level in effect, and the highest that all members of this cluster support.
    */
   surveyFormat(): Promise<FormatInfo> {
     return this.upgrade.survey();

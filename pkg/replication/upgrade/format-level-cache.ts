@@ -2,10 +2,7 @@ import type { FormatInfo, StateMachine } from "../ports/index.js";
 
 type OnRead = (format: FormatInfo) => Promise<void>;
 
-/**
- * Caches the state machine's format level (the version of the rules by which it applies entries)
- * for synchronous access.
- */
+/** Caches the state machine's format level for synchronous access. */
 export class FormatLevelCache {
   readonly #machine: Pick<StateMachine, "format">;
   readonly #onRead: OnRead | undefined;

@@ -70,9 +70,8 @@ interface MemberFormat {
 }
 
 /**
- * UP-1 to UP-5: coordinates rolling upgrades. The leader raises the format level (the version of
- * the rules by which entries are applied) with a log entry once every member supports the new
- * level.
+ * UP-1 to UP-5: coordinates rolling upgrades. The leader raises the format level with a log entry
+ * once every member supports the new level.
  */
 export class Upgrade {
   readonly #deps: UpgradeDeps;

@@ -68,8 +68,8 @@ export class ReplaceableState extends ForwardingStateMachine {
   }
 
   /**
-   * Returns the state machine's current and newest supported format level (the version of the rules
-   * by which entries are applied), or the last known values while its data is lost.
+   * Returns the state machine's current and newest supported format level, or the last known values
+   * while its data is lost.
    */
   override async format(): Promise<FormatInfo | undefined> {
     if (this.#lost === undefined) this.#format = await this.inner.format?.();

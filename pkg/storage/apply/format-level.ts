@@ -1,6 +1,5 @@
 /**
- * The format level at which each feature is enabled. The format level is the cluster-wide version
- * of the command semantics.
+ * The format level at which each feature is enabled.
  *
  * The semantics of applying an entry may change only with the format level. A log entry raises the
  * level, so all replicas switch at the same index. To change the semantics, add a feature here,

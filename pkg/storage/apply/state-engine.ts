@@ -104,10 +104,7 @@ export interface Prepared {
   readonly effects: string;
   /** The result of a successful command as JSON, if it has already been serialized. */
   readonly valueText?: string;
-  /**
-   * Writes the changes to the store, and updates the record counts and the digest (the checksum of
-   * all data, which replicas compare).
-   */
+  /** Writes the changes to the store, and updates the record counts and the digest. */
   commit(digest: DigestSums): void;
 }
 
@@ -203,8 +200,7 @@ const ROW_CHARS_MAX = 4 * 1024 * 1024;
 
 /**
  * The apply loop shared by all state machines. It enforces log order, deduplicates requests,
- * records results and effects, and maintains the digest (the checksum of all data, which replicas
- * compare).
+ * records results and effects, and maintains the digest.
  */
 export class StateEngine<Rules extends StateRules = StateRules> {
   readonly #rules: Rules;

@@ -136,10 +136,7 @@ export class GraphRules implements StateRules {
     };
   }
 
-  /**
-   * Applies a write set to the store, and updates the record counts and the state digest (the
-   * checksum that replicas compare).
-   */
+  /** Applies a write set to the store, and updates the record counts and the state digest. */
   commit(writeSet: WriteSet, digest: DigestSums): void {
     if (writeSet.nodes.size + writeSet.edges.size >= BATCHED_CHANGES_MIN) {
       runToCompletion(this.#commitInSlices(writeSet, digest));

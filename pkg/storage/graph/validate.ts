@@ -22,10 +22,7 @@ type Fields = Readonly<Record<string, unknown>>;
 interface Budget {
   /** Remaining size budget for the strings of the command, in characters. */
   chars: number;
-  /**
-   * The format level (the version of the rules for applying log entries) against which the command
-   * is validated.
-   */
+  /** The format level against which the command is validated. */
   readonly level: number;
   /** The lowest format level that permits everything validated so far. */
   needs: number;

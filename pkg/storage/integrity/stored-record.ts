@@ -14,10 +14,7 @@ import {
 import { type RowRecord, rowHash, rowId, rowRecord } from "../tables/row.js";
 import type { ContentShape } from "./inspect-content.js";
 
-/**
- * A record covered by the state digest (the checksum that replicas compare): a node, an edge, an
- * index or a table row.
- */
+/** A record covered by the state digest: a node, an edge, an index or a table row. */
 export type StoredRecord =
   | { readonly kind: "n"; readonly row: NodeRecord }
   | { readonly kind: "e"; readonly row: EdgeRecord }

@@ -16,8 +16,8 @@ import type { SqliteModel } from "./model.js";
 import { keyspaceTable, listKeyspaces } from "./tables/table-rows.js";
 
 /**
- * Key in the `meta` table of the layout and the format level (the version of the command
- * semantics). A release that does not support both refuses to open the file.
+ * Key in the `meta` table of the layout and the format level. A release that does not support both
+ * refuses to open the file.
  */
 const FORMAT_KEY = "format";
 
@@ -203,9 +203,8 @@ const STATE_KEY = "state";
 const DIGEST_KEY = "digest";
 
 /**
- * Stores the engine state: the applied position, record counts, digest (the checksum that replicas
- * compare) and other metadata. Must run in the same transaction as the changes that `state`
- * describes.
+ * Stores the engine state: the applied position, record counts, digest and other metadata. Must run
+ * in the same transaction as the changes that `state` describes.
  */
 export function writeState(connection: Connection, state: EngineState): void {
   const { digest, ...rest } = state;

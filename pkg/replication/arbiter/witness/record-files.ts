@@ -14,7 +14,7 @@ const TEMP_SUFFIX = ".tmp";
 /**
  * Stores each cluster's lease record in its own file and replaces the file atomically, so a crash
  * leaves the old record or the new one. An unreadable record is never skipped, because the same
- * epoch (the primary's term number) could then be granted twice.
+ * epoch could then be granted twice.
  */
 export class RecordFiles {
   readonly #directory: string;

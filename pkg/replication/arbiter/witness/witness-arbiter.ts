@@ -23,10 +23,7 @@ import { requestMessage, toResponse, type WitnessRequest } from "./messages.js";
 const WAIT_MS = 10_000;
 
 export interface WitnessArbiterDeps {
-  /**
-   * The node's peer transport, which also opens the connection to the witness (the process that
-   * grants the primary's lease).
-   */
+  /** The node's peer transport, which also opens the connection to the witness. */
   readonly transport: Transport;
   readonly address: string;
   /** Timeout of one request. */

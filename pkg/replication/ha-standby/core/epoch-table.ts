@@ -3,11 +3,10 @@ import { firstOfTerm, type LogTerms, termAt } from "../../progress/index.js";
 import type { EpochTable } from "../messages.js";
 
 /**
- * Returns the epoch table: the first log index of each of the newest `runsMax` epochs (an epoch is
- * a primary's term). A standby compares it with its own log to find where the two diverge.
- * The table always reaches back to index `applied`, because a standby that installs a snapshot
- * resumes there. It therefore exceeds `runsMax` epochs if the primary has started more than that
- * many without committing an entry.
+ * Returns the epoch table: the first log index of each of the newest `runsMax` epochs. A standby
+ * compares it with its own log to find where the two diverge. The table always reaches back to
+ * index `applied`, because a standby that installs a snapshot resumes there. It therefore exceeds
+ * `runsMax` epochs if the primary has started more than that many without committing an entry.
  */
 export function epochTableOf(log: LogTerms, runsMax: number, applied: LogIndex): EpochTable {
   const { runs, base, last } = log;

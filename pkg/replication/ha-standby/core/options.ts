@@ -77,10 +77,7 @@ export interface HaOptions {
    * known.
    */
   readonly startsAsPrimary: boolean;
-  /**
-   * `lease`: the arbiter is etcd or a witness (a process that stores leases and no data). `peer`:
-   * there is no external arbiter.
-   */
+  /** `lease`: the arbiter is etcd or a witness. `peer`: there is no external arbiter. */
   readonly arbiter: "lease" | "peer";
   /**
    * Whether a network partition blocks writes (`consistency`) or may produce two primaries

@@ -9,8 +9,7 @@ interface StandbyPositions {
 /**
  * Inputs of the commit index calculation: the primary's durable index, and the standbys' log
  * positions for each in-sync set. An in-sync set lists the standbys eligible for promotion. The
- * arbiter (the external lease service) stores it, so while an update is unconfirmed, several sets
- * are possible.
+ * arbiter stores it, so while an update is unconfirmed, several sets are possible.
  */
 export interface ReplicationPositions {
   readonly durable: LogIndex;

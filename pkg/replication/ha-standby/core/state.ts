@@ -72,8 +72,8 @@ export interface PrimaryState {
   readonly renewAt: number;
   readonly renewal: { readonly id: number; readonly sentAt: number } | null;
   /**
-   * The in-sync set: the standbys that are eligible for promotion, as confirmed by the arbiter (the
-   * external lease service). Without an arbiter, the primary decides this set alone.
+   * The in-sync set: the standbys that are eligible for promotion, as confirmed by the arbiter.
+   * Without an arbiter, the primary decides this set alone.
    */
   readonly inSync: readonly NodeId[];
   readonly pending: PendingInSyncUpdate | null;

@@ -35,8 +35,8 @@ export function requestArbiter(turn: Turn, request: ArbiterRequest): number {
 }
 
 /**
- * HA-1: sets the current epoch (the equivalent of a Raft term) and records this node's vote for
- * `to` as that epoch's primary. The epoch never decreases, and a node votes at most once per epoch.
+ * HA-1: sets the current epoch and records this node's vote for `to` as that epoch's primary. The
+ * epoch never decreases, and a node votes at most once per epoch.
  */
 export function setEpoch(turn: Turn, epoch: Term, to: NodeId | null): void {
   const { hard } = turn.s;

@@ -14,10 +14,9 @@ export interface Relocation {
 }
 
 /**
- * Records the old and new log index of each write replayed from one salvage file (the saved writes
- * that a failover discarded), one JSON line each. An interrupted replay can then resume in the
- * middle of a chain of dependent writes. If a line is lost, the writes that depend on it fail their
- * version checks; none is applied wrongly.
+ * Records the old and new log index of each write replayed from one salvage file, one JSON line
+ * each. An interrupted replay can then resume in the middle of a chain of dependent writes. If a
+ * line is lost, the writes that depend on it fail their version checks; none is applied wrongly.
  */
 export class ReplayJournal {
   readonly #file: File;

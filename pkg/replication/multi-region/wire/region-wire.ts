@@ -28,8 +28,8 @@ export interface MessageMetadata {
   readonly promotion?: Promotion | undefined;
   readonly format?: FormatInfo | undefined;
   /**
-   * If true, the response must report the format level (the version of the rules for applying
-   * changes) that the responder's whole region supports, not only that of the responding node.
+   * If true, the response must report the format level that the responder's whole region supports,
+   * not only that of the responding node.
    */
   readonly survey?: boolean | undefined;
   readonly history?: HistoryReport | undefined;

@@ -8,8 +8,8 @@ export interface StandaloneInput {
   readonly last: Position;
   readonly applied: Position;
   /**
-   * The format level that a newly created log starts with. A format level is the version of the
-   * rules for applying entries. Undefined if the state machine does not version those rules.
+   * The format level that a newly created log starts with. Undefined if the state machine does not
+   * version those rules.
    */
   readonly newest?: number | undefined;
 }

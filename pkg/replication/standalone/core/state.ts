@@ -33,8 +33,8 @@ export interface StandaloneState {
   readonly waiting: readonly PendingBatch[];
   readonly obstacles: DiskConditions;
   /**
-   * The format level that a newly created log starts with. A format level is the version of the
-   * rules for applying entries. Undefined if the state machine does not version those rules.
+   * The format level that a newly created log starts with. Undefined if the state machine does not
+   * version those rules.
    */
   readonly newest?: number | undefined;
 }

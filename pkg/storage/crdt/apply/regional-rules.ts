@@ -389,9 +389,9 @@ export class RegionalRules implements StateRules {
 
   /**
    * Replaces the region's metadata. If its encoding differs from the stored one, the state digest
-   * (the checksum that replicas compare) must be updated. After a command that applied changes it
-   * always differs, so encoding is deferred until `settle` is called. After any other command the
-   * metadata is encoded at once and compared.
+   * must be updated. After a command that applied changes it always differs, so encoding is
+   * deferred until `settle` is called. After any other command the metadata is encoded at once and
+   * compared.
    */
   #updateRegion(region: Region, { digest, version, isChanged }: RegionUpdate): void {
     if (this.#region?.meta.closed !== region.meta.closed) {

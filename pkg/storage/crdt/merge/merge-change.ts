@@ -13,8 +13,8 @@ import type { RegionRules } from "./rules.js";
 type Registers = ReadonlyMap<string, Register>;
 
 /**
- * Merges a local or remote change into the CRDT state of an entity (a node or an edge). Concurrent
- * changes commute, because each removes only the field versions that its writer had observed.
+ * Merges a local or remote change into the CRDT state of an entity. Concurrent changes commute,
+ * because each removes only the field versions that its writer had observed.
  */
 export function mergeEntity(
   entity: Entity,

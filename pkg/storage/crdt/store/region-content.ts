@@ -27,8 +27,8 @@ import {
 import { ENTITY_COLUMNS, NOTE_COLUMNS, type SqliteRegionStore } from "./sqlite-regions.js";
 
 /**
- * A record covered by the state digest (the checksum that replicas compare): a graph record, an
- * entity's CRDT metadata or a row of region metadata.
+ * A record covered by the state digest: a graph record, an entity's CRDT metadata or a row of
+ * region metadata.
  */
 export type RegionRecord =
   | { readonly kind: "graph"; readonly graph: GraphThing }

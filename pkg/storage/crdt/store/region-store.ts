@@ -16,8 +16,8 @@ export interface TextRecord {
 }
 
 /**
- * Flags on an entity (a node or an edge) that let a scan find the entities in a given condition. A
- * flag may stay set after its condition has ended, but is never missing while the condition holds.
+ * Flags on an entity that let a scan find the entities in a given condition. A flag may stay set
+ * after its condition has ended, but is never missing while the condition holds.
  */
 export const Mark = {
   /** Contains a tombstone, so it is a candidate for GC. */

@@ -16,7 +16,7 @@ import { SqliteContent } from "./sqlite-content.js";
 
 /**
  * Overwrites the given records, recomputes every stored hash, rebuilds the derived structures, and
- * returns the new record counts and the state digest (the checksum that replicas compare).
+ * returns the new record counts and the state digest.
  */
 export function repairStore(
   connection: Connection,

@@ -145,9 +145,9 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
 }
 
 /**
- * Returns the unreachable standbys that would block writes after a switchover. Without an arbiter
- * (an external lease service that also stores which standbys are in sync), the new primary does not
- * learn that they are out of sync, so in `sync` mode it would wait for them.
+ * Returns the unreachable standbys that would block writes after a switchover. Without an arbiter,
+ * the new primary does not learn that they are out of sync, so in `sync` mode it would wait for
+ * them.
  */
 function blockingStandbys(turn: Turn): readonly NodeId[] {
   const { s, options } = turn;

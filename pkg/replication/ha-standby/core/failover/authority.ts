@@ -7,9 +7,8 @@ const NEVER = Number.NEGATIVE_INFINITY;
 
 /**
  * HA-4, HA-5: whether this primary has write authority, the right to acknowledge writes now. It
- * comes from a lease granted by the arbiter (an external service such as etcd), or from a promise
- * of every promotable standby not to seek promotion. Without an arbiter, the `availability` policy
- * needs neither.
+ * comes from a lease granted by the arbiter, or from a promise of every promotable standby not to
+ * seek promotion. Without an arbiter, the `availability` policy needs neither.
  */
 export function hasAuthority(turn: Turn): boolean {
   const { s, options } = turn;

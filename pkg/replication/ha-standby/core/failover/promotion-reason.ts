@@ -61,8 +61,8 @@ const failPrimaryExists = (id: NodeId) =>
 
 /**
  * HA-19: decides whether a promotion attempt proceeds, waits or fails, from the responses of the
- * peers and the arbiter (the external service that grants the primary's lease). A decision to
- * proceed names the rule that makes this node eligible (`PromotionReason`).
+ * peers and the arbiter. A decision to proceed names the rule that makes this node eligible
+ * (`PromotionReason`).
  */
 export function decidePromotion(turn: Turn, attempt: PromotionAttempt): Decision {
   const { s, options } = turn;

@@ -21,8 +21,7 @@ const ATTEMPT_RESTARTS_MAX = 3;
 
 /**
  * HA-18: starts an attempt to become primary. The node queries its peers' log positions, fences
- * them (makes them reject older epochs), acquires the lease from the arbiter (an external service
- * such as etcd), then serves requests.
+ * them (makes them reject older epochs), acquires the lease from the arbiter, then serves requests.
  */
 export function startPromotion(turn: Turn, request: PromotionOptions, round = 0): void {
   const { s, options } = turn;

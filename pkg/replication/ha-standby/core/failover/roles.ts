@@ -13,8 +13,8 @@ import { rolledBackPrimary } from "./rolled-back.js";
 const DAMPING_STEPS_MAX = 4;
 
 /**
- * HA-18: makes this node primary, and persists the new epoch (the primary's term) and its first log
- * entries. The node serves no requests until both are durable.
+ * HA-18: makes this node primary, and persists the new epoch and its first log entries. The node
+ * serves no requests until both are durable.
  */
 export function becomePrimary(
   turn: Turn,

@@ -12,8 +12,8 @@ import { acknowledge, followCommit } from "./reported-positions.js";
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 
 /**
- * Handles the primary's epoch table: the first log index of each epoch (a primary's term). The
- * primary sends the table as long as it cannot stream from the end of this standby's log.
+ * Handles the primary's epoch table: the first log index of each epoch. The primary sends the table
+ * as long as it cannot stream from the end of this standby's log.
  */
 export function onEpochTable(turn: Turn, table: EpochTable): void {
   const { s } = turn;
