@@ -4,5 +4,5 @@ export { startWitness } from "../../cmd/nornicd/witness.js";
 export { ConfigError, loadConfig } from "../../pkg/config/index.js";
 export { ReplicationError } from "../../pkg/replication/index.js";
 export { startServer } from "../../pkg/server/index.js";
-export { openSqliteStorage } from "../../pkg/storage/index.js";
+export { encodeOperations, openSqliteStorage } from "../../pkg/storage/index.js";
 export { createReplicator } from "../../pkg/wiring/index.js";

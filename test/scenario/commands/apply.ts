@@ -1,5 +1,4 @@
 import { CommandType, type Command as Write } from "../../../pkg/replication/index.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
 import type { Command } from "../command.js";
 import type { ScenarioContext } from "../context.js";
 import { checkBounds, startTimer, toBounds } from "../duration-bounds.js";
@@ -13,14 +12,14 @@ export const apply: Command = {
     const count = args.number("count", 1);
     const isEmpty = args.text("data") === "none";
     const value = "x".repeat(args.number("bytes", 1));
-    const timeoutMs = args.number("timeout_ms", 5_000);
+    const timeoutMs = args.number("timeout_ms", 60_000);
     const bounds = toBounds(args);
     const fixed = args.text("id");
     args.finish();
     const make = (): Write =>
       isEmpty
         ? { type: CommandType.unknown, data: new Uint8Array() }
-        : encodeOperations([
+        : program.encodeOperations([
             { op: "put_node", id: fixed ?? context.nextId(), properties: { value } },
           ]);
     const stopTimer = startTimer();

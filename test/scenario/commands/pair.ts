@@ -17,7 +17,10 @@ export const pair: Command = {
     await Promise.all(members.map((member) => member.start()));
     await context.until(`${primary} is primary, and the standbys are in sync`, async () => {
       const all = await Promise.all(ids.map((id) => context.health(id)));
-      return all.every(({ is_leader, in_sync }, at) => (at === 0 ? is_leader : in_sync));
+      if (all.every(({ is_leader, in_sync }, at) => (at === 0 ? is_leader : in_sync))) return true;
+      throw new Error(
+        all.map(({ role, reason }, at) => `${ids[at]} is ${role} (${reason})`).join(),
+      );
     });
     // A new pair raises its format level automatically. That entry shifts the log indexes that
     // scripts expect.
