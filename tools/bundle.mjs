@@ -70,6 +70,7 @@ const EXTERNAL = [
   "@fastify/ajv-compiler",
   "@fastify/fast-json-stringify-compiler",
   "light-my-request",
+  "./s3-sdk.js",
 ];
 
 /**
@@ -110,7 +111,7 @@ export async function bundle(root) {
       }),
     ),
   );
-  const others = await Promise.all([buildCommonJs(dist, root), buildConsole(dist, root)]);
+  const others = await Promise.all([buildCommonJs(dist, root), buildConsole(dist, root), buildS3Sdk(dist, root)]);
   const sources = [published, ...others].flatMap(({ metafile }) => Object.keys(metafile.inputs));
   writeFileSync(path.join(dist, "lib/LICENSES.txt"), licensesOf(root, sources));
   writeFileSync(path.join(dist, "lib/bom.cdx.json"), sbomOf(root, sources));
@@ -119,6 +120,27 @@ export async function bundle(root) {
     mkdirSync(path.dirname(target), { recursive: true });
     writeFileSync(target, `#!/usr/bin/env node\nimport "../../lib/${name}.js";\n`);
   }
+}
+
+/** From its ES modules and minified, the AWS SDK has less than a third of its size. */
+function buildS3Sdk(dist, root) {
+  return build({
+    absWorkingDir: root,
+    entryPoints: ["pkg/backup/stores/s3-sdk.ts"],
+    outdir: path.join(dist, "lib"),
+    bundle: true,
+    format: "esm",
+    mainFields: ["module", "main"],
+    minify: true,
+    keepNames: true,
+    lineLimit: 200,
+    platform: "node",
+    target: "node20.19",
+    // The warning is about later versions of the SDK, which a user cannot install here.
+    define: { "process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED": '"true"' },
+    metafile: true,
+    logLevel: "warning",
+  });
 }
 
 /** The web console: static files that the server reads from beside its bundle. */

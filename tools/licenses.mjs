@@ -2,10 +2,12 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 
-/** Terms that a package does not publish in a licence file, as `NAME.txt`. */
+/** Terms that a package does not publish in a licence file, as `NAME.txt` or `@SCOPE.txt`. */
 const SUPPLIED = "tools/licenses";
 /** The shortest licences in use, such as 0BSD, have about 600 characters; a name or a link has fewer. */
 const TERMS_CHARACTERS_MIN = 400;
+/** Longer terms, such as the Apache License, are printed once. */
+const REPEATED_CHARACTERS_MAX = 5_000;
 
 /**
  * @param {string} root - of the checkout
@@ -14,17 +16,22 @@ const TERMS_CHARACTERS_MIN = 400;
  * @throws when a package has no terms
  */
 export function licensesOf(root, sources) {
+  const firstWith = new Map();
   const texts = bundledFolders(root, sources).map((folder) => {
     const { name, version, license } = JSON.parse(read(folder, "package.json"));
     const supplied = `${SUPPLIED}/${name}.txt`;
     const isTerms = (text) => text.length >= TERMS_CHARACTERS_MIN;
-    const found = [publishedTerms(folder).find(isTerms) ?? "", read(root, supplied)];
+    const ofScope = name.startsWith("@") ? read(root, `${SUPPLIED}/${path.dirname(name)}.txt`) : "";
+    const found = [publishedTerms(folder).find(isTerms) ?? ofScope, read(root, supplied)];
     const terms = found.filter(isTerms).join("\n\n");
     if (terms === "")
       throw new Error(
         `${name} ${version} is bundled without licence terms: put them in ${supplied}`,
       );
-    return `${name} ${version} (${license})\n\n${terms}\n`;
+    const same = firstWith.get(terms);
+    if (same === undefined) firstWith.set(terms, name);
+    const isRepeated = same !== undefined && terms.length > REPEATED_CHARACTERS_MAX;
+    return `${name} ${version} (${license})\n\n${isRepeated ? `The same terms as ${same}, above.` : terms}\n`;
   });
   return texts.join(`\n${"-".repeat(80)}\n`);
 }

@@ -158,6 +158,7 @@ export interface BackupConfig {
   readonly snapshotIntervalMs: number;
   readonly retentionMs: number;
   readonly snapshotsMin: number;
+  readonly appendOnly?: boolean | undefined;
   readonly restoreIfEmpty?: boolean | undefined;
   readonly logBytesMax: number;
   readonly encryptionKey: Secret | null;
@@ -165,6 +166,10 @@ export interface BackupConfig {
   readonly s3: {
     readonly endpoint: string | null;
     readonly region: string;
+    readonly addressing?: "path" | "virtual" | undefined;
+    readonly serverSideEncryption?: "AES256" | "aws:kms" | "aws:kms:dsse" | null | undefined;
+    readonly kmsKeyId?: string | null | undefined;
+    readonly retryTimeoutMs?: number | undefined;
     readonly accessKeyId: string | null;
     readonly secretAccessKey: Secret | null;
     readonly secretAccessKeyFile: string | null;
@@ -260,6 +265,7 @@ function backupConfig(v: Values): BackupConfig {
     snapshotIntervalMs: v["backup.snapshot_interval"],
     retentionMs: v["backup.retention"],
     snapshotsMin: v["backup.retain_snapshots"],
+    appendOnly: v["backup.append_only"],
     restoreIfEmpty: v["backup.restore_if_empty"],
     logBytesMax: v["backup.log_bytes"],
     encryptionKey: v["backup.encryption_key"],
@@ -267,6 +273,10 @@ function backupConfig(v: Values): BackupConfig {
     s3: {
       endpoint: v["backup.s3.endpoint"],
       region: v["backup.s3.region"],
+      addressing: v["backup.s3.addressing"],
+      serverSideEncryption: v["backup.s3.server_side_encryption"],
+      kmsKeyId: v["backup.s3.kms_key_id"],
+      retryTimeoutMs: v["backup.s3.retry_timeout"],
       accessKeyId: v["backup.s3.access_key_id"],
       secretAccessKey: v["backup.s3.secret_access_key"],
       secretAccessKeyFile: v["backup.s3.secret_access_key_file"],

@@ -139,11 +139,17 @@ describe.each(SETTING_NAMES.map((name) => ({ name })))("$name", ({ name }) => {
 });
 
 describe("loadConfig", () => {
-  it("requires an endpoint and credentials for a bucket, and warns of unused backup settings", () => {
-    const missing = problemsOf({ env: { NORNICDB_BACKUP_URL: "s3://bucket/prefix" } });
+  it("checks the settings of a bucket, and warns of unused backup settings", () => {
+    const rejected = (s3: Record<string, string>) => {
+      const env: Record<string, string> = { NORNICDB_BACKUP_URL: "s3://bucket/prefix" };
+      for (const [key, value] of Object.entries(s3)) env[`NORNICDB_BACKUP_S3_${key}`] = value;
+      return problemsOf({ env }).map(({ setting }) => setting?.replace("NORNICDB_BACKUP_S3_", ""));
+    };
+    const ENDPOINT = "http://127.0.0.1:1";
+    expect([rejected({}), rejected({ ENDPOINT })]).toEqual([["ENDPOINT"], []]);
     expect(
-      missing.map(({ setting }) => setting?.replace("NORNICDB_BACKUP_S3_", "")).sort(),
-    ).toEqual(["ACCESS_KEY_ID", "ENDPOINT", "SECRET_ACCESS_KEY"]);
+      rejected({ ENDPOINT, ACCESS_KEY_ID: "a", ADDRESSING: "virtual", KMS_KEY_ID: "k" }).sort(),
+    ).toEqual(["ADDRESSING", "KMS_KEY_ID", "SECRET_ACCESS_KEY"]);
     const { warnings } = loadConfig({ env: { NORNICDB_BACKUP_RETENTION: "1h" } });
     expect(renderProblems(warnings)).toContain("has no effect without NORNICDB_BACKUP_URL");
   });

@@ -26,6 +26,8 @@ function whyNoBackup(name: SettingName, v: Values): string | undefined {
   const url = v["backup.url"];
   if (v.witness) return "has no effect on a witness: set it on the nodes";
   if (url === null) return "has no effect without NORNICDB_BACKUP_URL";
+  if (v["backup.append_only"] && ["backup.retention", "backup.retain_snapshots"].includes(name))
+    return "has no effect: the backup is append-only";
   const isUnused = name.startsWith("backup.s3.") && !url.startsWith("s3:");
   return isUnused ? "has no effect: the backup is in a directory" : undefined;
 }

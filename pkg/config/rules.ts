@@ -52,13 +52,28 @@ function checkBackup(v: Values, report: Report, name: (s: SettingName) => string
       report("backup.restore_if_empty", `needs ${name("backup.url")}`);
     }
   }
-  if (v.witness || !v["backup.url"]?.startsWith("s3:")) return;
-  const needed = ["backup.s3.endpoint", "backup.s3.access_key_id"] as const;
-  const missing: SettingName[] = needed.filter((setting) => v[setting] === null);
-  if ((v["backup.s3.secret_access_key"] ?? v["backup.s3.secret_access_key_file"]) === null)
-    missing.push("backup.s3.secret_access_key");
-  for (const setting of missing)
-    report(setting, `is missing; an s3:// URL in ${name("backup.url")} needs it`);
+  if (!v.witness && v["backup.url"]?.startsWith("s3:")) checkBucket(v, report, name);
+}
+
+function checkBucket(v: Values, report: Report, name: (s: SettingName) => string): void {
+  const endpoint = v["backup.s3.endpoint"];
+  if (endpoint === null) {
+    report("backup.s3.endpoint", `is missing; an s3:// URL in ${name("backup.url")} needs it`);
+  } else if (v["backup.s3.addressing"] === "virtual") {
+    const { hostname, protocol } = new URL(endpoint);
+    // A wildcard certificate covers only one label.
+    const label = protocol === "https:" ? /^[a-z\d-]{3,63}$/ : /^[a-z\d.-]{3,63}$/;
+    if (/^\[|^[\d.]+$/.test(hostname) || !label.test(v["backup.url"]?.split("/")[2] ?? ""))
+      report("backup.s3.addressing", "must be path: the bucket and the endpoint form no host name");
+  }
+  const secret = v["backup.s3.secret_access_key"] ?? v["backup.s3.secret_access_key_file"];
+  if ((secret === null) !== (v["backup.s3.access_key_id"] === null)) {
+    const missing = secret === null ? "backup.s3.secret_access_key" : "backup.s3.access_key_id";
+    report(missing, "is missing; set both keys, or neither to use the AWS credential chain");
+  }
+  const encryption = "backup.s3.server_side_encryption";
+  if (v["backup.s3.kms_key_id"] !== null && !v[encryption]?.startsWith("aws:kms"))
+    report("backup.s3.kms_key_id", `needs ${name(encryption)}=aws:kms`);
 }
 
 function checkWitness(v: Values, report: Report, name: (s: SettingName) => string): void {

@@ -167,6 +167,11 @@ export const SETTINGS = {
     "2",
     "Snapshots that are kept, with the log after them, even if they are older than the retention.",
   ),
+  "backup.append_only": setting(
+    bool,
+    "false",
+    "Never delete from the backup: no retention is applied and no segments are merged.",
+  ),
   "backup.restore_if_empty": setting(
     bool,
     "false",
@@ -183,7 +188,25 @@ export const SETTINGS = {
   "backup.encryption_key_file": optional(path, "File that contains the backup's encryption key."),
   "backup.s3.endpoint": optional(endpointUrl, "URL of the S3 service, without the bucket."),
   "backup.s3.region": setting(name, "us-east-1", "Region for which S3 requests are signed."),
-  "backup.s3.access_key_id": optional(text, "Access key id for S3."),
+  "backup.s3.addressing": setting(
+    choice("path", "virtual"),
+    "path",
+    "Whether the bucket is named in the path of a request, or in its host name.",
+  ),
+  "backup.s3.server_side_encryption": optional(
+    choice("AES256", "aws:kms", "aws:kms:dsse"),
+    "Server-side encryption that uploads request. If unset, the bucket's default applies.",
+  ),
+  "backup.s3.kms_key_id": optional(text, "KMS key for server-side encryption with aws:kms."),
+  "backup.s3.retry_timeout": setting(
+    duration({ minMs: 1, maxMs: DAY }),
+    "5m",
+    "How long a restore or a multipart upload retries a failed S3 request.",
+  ),
+  "backup.s3.access_key_id": optional(
+    text,
+    "Access key id for S3. If unset, the AWS credential chain is used.",
+  ),
   "backup.s3.secret_access_key": optional(credential, "Secret access key for S3.", {
     secret: true,
   }),

@@ -5,10 +5,10 @@ import { fileURLToPath } from "node:url";
 import type { Random } from "../../runtime/index.js";
 import { BackupError, messageOf, missingObject } from "../errors.js";
 import { parseIdentityName, parseName } from "../names.js";
-import type { ObjectStore, StoredObject } from "../object-store.js";
+import { isInRange, type NameRange, type ObjectStore, type StoredObject } from "../object-store.js";
 
 const PARTIAL = /\.partial$/;
-const SHARED_UPLOAD = /^(writer|contest-|replace-)[^/]*\.[0-9a-f]{16}$/;
+const SHARED_UPLOAD = /^(writer|manifest|contest-|replace-)[^/]*\.[0-9a-f]{16}$/;
 /** Timelines, and those of the regions one level below. */
 const DEPTH_MAX = 3;
 const READ_BYTES = 1024 * 1024;
@@ -19,6 +19,12 @@ function isOwnPartial(file: string): boolean {
   if (!PARTIAL.test(file)) return false;
   const name = file.replace(PARTIAL, "");
   return SHARED_UPLOAD.test(name) || (parseName(name) ?? parseIdentityName(name)) !== undefined;
+}
+
+/** Whether a file or directory with this path can hold an object of the range. */
+function mayContain(path: string, range: NameRange): boolean {
+  const bounds = [range.prefix, range.after];
+  return isInRange(path, range) || bounds.some((bound) => bound?.startsWith(`${path}/`));
 }
 
 async function syncDirectory(path: string): Promise<void> {
@@ -38,6 +44,7 @@ async function syncDirectory(path: string): Promise<void> {
  */
 export class DirectoryStore implements ObjectStore {
   readonly url: string;
+  readonly concurrency = 1;
   readonly #root: string;
   readonly #freeBytesMin: number;
   readonly #random: Random;
@@ -50,16 +57,17 @@ export class DirectoryStore implements ObjectStore {
     this.#freeBytesMin = freeBytesMin;
   }
 
-  async list(): Promise<StoredObject[]> {
+  async list(range: NameRange = {}): Promise<StoredObject[]> {
     const objects: StoredObject[] = [];
-    for await (const { name, size } of this.#walk("", 1))
-      if (!PARTIAL.test(name)) objects.push({ name, sizeBytes: size });
+    for await (const { name, size } of this.#walk("", 1, range))
+      if (!PARTIAL.test(name) && isInRange(name, range)) objects.push({ name, sizeBytes: size });
     return objects;
   }
 
   async *#walk(
     prefix: string,
     depth: number,
+    range: NameRange = {},
   ): AsyncGenerator<{ name: string; size: number; mtimeMs: number }> {
     const ifPresent = (error: unknown) => {
       if (codeOf(error) === "ENOENT") return undefined;
@@ -67,10 +75,11 @@ export class DirectoryStore implements ObjectStore {
     };
     const names = await readdir(join(this.#root, prefix)).catch(ifPresent);
     for (const name of (names ?? []).filter((one) => one !== "lost+found")) {
+      if (!mayContain(prefix + name, range)) continue;
       const found = await stat(join(this.#root, prefix, name)).catch(ifPresent);
       if (found?.isFile()) yield { name: prefix + name, size: found.size, mtimeMs: found.mtimeMs };
       else if (found?.isDirectory() && depth < DEPTH_MAX)
-        yield* this.#walk(`${prefix}${name}/`, depth + 1);
+        yield* this.#walk(`${prefix}${name}/`, depth + 1, range);
     }
   }
 
@@ -110,9 +119,9 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  async *get(name: string): AsyncIterable<Uint8Array> {
+  async *get(name: string, firstBytes = READ_BYTES): AsyncIterable<Uint8Array> {
     try {
-      yield* createReadStream(join(this.#root, name), { highWaterMark: READ_BYTES });
+      yield* createReadStream(join(this.#root, name), { highWaterMark: firstBytes });
     } catch (error) {
       throw codeOf(error) === "ENOENT" ? missingObject(name) : this.#unavailable(error);
     }

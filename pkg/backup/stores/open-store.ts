@@ -1,7 +1,7 @@
 import type { Random, Timers } from "../../runtime/index.js";
 import type { ObjectStore } from "../object-store.js";
 import { DirectoryStore } from "./directory-store.js";
-import type { S3Access } from "./s3-store.js";
+import type { S3Access } from "./s3-access.js";
 
 /** Where a backup is stored, as plain data that can be sent to a worker thread. */
 export interface StoreLocation {
@@ -17,8 +17,9 @@ export async function openStore(
   { url, s3, freeBytesMin }: StoreLocation,
   timers: Timers,
   random: Random,
+  onRetry?: (text: string) => void,
 ): Promise<ObjectStore> {
   if (s3 === undefined) return new DirectoryStore(url, freeBytesMin, random);
   const { S3Store } = await import("./s3-store.js");
-  return new S3Store(url, s3, timers);
+  return new S3Store(url, s3, { sdk: await import("./s3-sdk.js"), timers, random, onRetry });
 }

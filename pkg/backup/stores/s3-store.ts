@@ -1,145 +1,216 @@
 import { createHash } from "node:crypto";
-import { type AWSHeaders, S3mini, S3ServiceError, type UploadPart } from "s3mini";
-import { delay, type Timers } from "../../runtime/index.js";
-import { BackupError, messageOf, missingObject } from "../errors.js";
+import { missingObject } from "../errors.js";
 import { parseName } from "../names.js";
-import type { ObjectStore, StoredObject } from "../object-store.js";
-
-export interface S3Access {
-  readonly endpoint: string;
-  readonly region: string;
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-}
+import { isInRange, type NameRange, type ObjectStore, type StoredObject } from "../object-store.js";
+import type { S3Access } from "./s3-access.js";
+import { S3Connection, type S3Deps } from "./s3-connection.js";
+import { codeOf, InvalidResponse, isTransient, statusOf } from "./s3-errors.js";
 
 /** The size of upload parts and of download ranges. S3 requires parts of at least 5 MiB. */
 const PART_BYTES = 8 * 1024 * 1024;
 /** S3 allows 10,000 parts. The margin is for a body that exceeds its size hint. */
 const PARTS_MAX = 9_000;
 const PAGE_OBJECTS = 1_000;
-const RETRY_DELAYS_MS = [100, 400, 1_600];
-const TIMEOUT_MS = 15_000;
 /** A transfer gets additional time for its size at this rate. */
 const BYTES_PER_MS_MIN = 100;
+/** S3 may take several minutes to assemble the parts of an upload. */
+const COMPLETION_MS = 1_800_000;
 
-const statusOf = (error: unknown): number | undefined =>
-  error instanceof S3ServiceError ? error.status : undefined;
-
-/** Network errors, throttling and server errors. */
-function isTransient(error: unknown): boolean {
-  const status = statusOf(error);
-  if (status === undefined) return !(error instanceof BackupError);
-  const { code } = error as S3ServiceError;
-  return status >= 500 || status === 408 || status === 429 || code === "RequestTimeout";
+interface Upload {
+  readonly Bucket: string;
+  readonly Key: string;
+  readonly UploadId: string;
 }
 
-/** Lets the server reject a body that was damaged in transit. */
-const checksumOf = (bytes: Uint8Array): AWSHeaders =>
-  ({ "content-md5": createHash("md5").update(bytes).digest("base64") }) as AWSHeaders;
+interface Part {
+  readonly PartNumber: number;
+  readonly ETag: string;
+}
 
-/** A backup below a prefix of an S3-compatible bucket, addressed in path style. */
+/** The checksum lets the server reject a body that was corrupted in transit. */
+const contentOf = (bytes: Uint8Array) => ({
+  Body: bytes,
+  ContentMD5: createHash("md5").update(bytes).digest("base64"),
+});
+
+/** The SDK parses any well-formed or empty body, and leaves the fields that it lacks undefined. */
+function required<T>(value: T | undefined, field: string): T {
+  if (value === undefined || value === "") throw new InvalidResponse(`${field} is missing`);
+  return value;
+}
+
+/** A backup below a prefix of an S3-compatible bucket. */
 export class S3Store implements ObjectStore {
   readonly url: string;
+  readonly concurrency = 8;
   readonly #access: S3Access;
   readonly #bucket: string;
   readonly #prefix: string;
-  readonly #timers: Timers;
-  readonly #closed = new AbortController();
-  readonly #inFlight = new Set<AbortController>();
+  readonly #sdk: S3Deps["sdk"];
+  readonly #connection: S3Connection;
 
-  constructor(url: string, access: S3Access, timers: Timers) {
+  constructor(url: string, access: S3Access, deps: S3Deps) {
     const [bucket = "", ...path] = url.slice("s3://".length).split("/").filter(Boolean);
     this.url = url;
     this.#access = access;
     this.#bucket = bucket;
     this.#prefix = path.map((part) => `${part}/`).join("");
-    this.#timers = timers;
+    this.#sdk = deps.sdk;
+    this.#connection = new S3Connection(url, access, deps);
   }
 
-  async list(): Promise<StoredObject[]> {
+  #address(name: string): Omit<Upload, "UploadId"> {
+    return { Bucket: this.#bucket, Key: this.#prefix + name };
+  }
+
+  async list(range: NameRange = {}): Promise<StoredObject[]> {
     const objects: StoredObject[] = [];
     let token: string | undefined;
     do {
-      const page = await this.#request(0, async (s3) => {
-        const found = await s3.listObjectsPaged("/", this.#prefix, PAGE_OBJECTS, token);
-        if (found) return found;
-        const hint = "create the bucket, or correct the URL";
-        const message = `${this.url}: the bucket ${this.#bucket} does not exist`;
-        throw new BackupError("BACKUP_UNAVAILABLE", message, hint);
-      });
-      for (const { Key, Size } of page.objects ?? [])
-        objects.push({ name: Key.slice(this.#prefix.length), sizeBytes: Size });
-      token = page.nextContinuationToken;
+      const page = await this.#listPage(range, token);
+      objects.push(...page.objects.filter(({ name }) => isInRange(name, range)));
+      token = page.next;
     } while (token !== undefined);
     return objects;
   }
 
+  /** BK-13: a page counts only if it states whether another follows. */
+  #listPage(
+    { prefix = "", after }: NameRange,
+    token: string | undefined,
+  ): Promise<{ objects: StoredObject[]; next: string | undefined }> {
+    const input = {
+      Bucket: this.#bucket,
+      Prefix: this.#prefix + prefix,
+      MaxKeys: PAGE_OBJECTS,
+      ContinuationToken: token,
+      StartAfter: token === undefined && after !== undefined ? this.#prefix + after : undefined,
+    };
+    return this.#connection.request(async (s3, options) => {
+      const page = await s3.send(new this.#sdk.ListObjectsV2Command(input), options);
+      const { Contents = [], KeyCount = 0, NextContinuationToken } = page;
+      const isTruncated = required(page.IsTruncated, "IsTruncated");
+      const next = isTruncated ? required(NextContinuationToken, "the next page") : undefined;
+      if (isTruncated && next === token) throw new InvalidResponse("the listing does not advance");
+      if (Contents.length < KeyCount)
+        throw new InvalidResponse(`a page has ${Contents.length} of ${KeyCount} objects`);
+      const objects = Contents.map(({ Key, Size }) => ({
+        name: required(Key, "Key").slice(this.#prefix.length),
+        sizeBytes: required(Size, "Size"),
+      }));
+      return { objects, next };
+    });
+  }
+
   async put(name: string, body: AsyncIterable<Uint8Array>, sizeHint = 0): Promise<void> {
-    const key = this.#prefix + name;
     const partBytes = Math.max(PART_BYTES, Math.ceil(sizeHint / PARTS_MAX));
-    const parts: UploadPart[] = [];
-    let uploadId: string | undefined;
+    const parts: Part[] = [];
+    let upload: Upload | undefined;
     try {
       for await (const part of inParts(body, partBytes)) {
-        const checksum = checksumOf(part);
-        if (uploadId === undefined && part.length < partBytes) {
-          await this.#request(part.length, async (s3) =>
-            (await s3.putObject(key, part, undefined, undefined, checksum)).arrayBuffer(),
-          );
-          return;
-        }
-        uploadId ??= await this.#request(0, (s3) => s3.getMultipartUploadId(key));
-        const [id, number] = [uploadId, parts.length + 1];
-        const upload = (s3: S3mini) =>
-          s3.uploadPart(key, id, part, number, {}, undefined, checksum);
-        parts.push(await this.#request(part.length, upload));
+        if (upload === undefined && part.length < partBytes) return await this.#putWhole(name, part);
+        upload ??= await this.#beginUpload(name);
+        parts.push(await this.#putPart(upload, parts.length + 1, part));
       }
-      if (uploadId !== undefined) await this.#complete(key, uploadId, parts);
+      if (upload !== undefined) await this.#complete(upload, parts);
     } catch (error) {
-      if (uploadId !== undefined) await this.#abort(key, uploadId).catch(() => {});
+      if (upload !== undefined) await this.#abort(upload).catch(() => {});
       throw error;
     }
   }
 
-  #complete(key: string, uploadId: string, parts: UploadPart[]): Promise<void> {
-    return this.#request(PART_BYTES, async (s3) => {
-      const result = await s3.completeMultipartUpload(key, uploadId, parts).catch(async (error) => {
-        // An earlier attempt may have succeeded without its response arriving.
-        if (statusOf(error) === 404 && (await s3.objectExists(key))) return { etag: "known" };
-        throw error;
-      });
-      // S3 reports some failures of this request in the body of a 200 response.
-      if (!result.etag) throw new Error(`the upload was not completed: ${JSON.stringify(result)}`);
+  #newObject(name: string) {
+    return {
+      ...this.#address(name),
+      ServerSideEncryption: this.#access.serverSideEncryption ?? undefined,
+      SSEKMSKeyId: this.#access.kmsKeyId ?? undefined,
+    };
+  }
+
+  async #putWhole(name: string, bytes: Uint8Array): Promise<void> {
+    const input = { ...this.#newObject(name), ...contentOf(bytes) };
+    await this.#connection.request(
+      async (s3, options) =>
+        required((await s3.send(new this.#sdk.PutObjectCommand(input), options)).ETag, "ETag"),
+      { extraMs: bytes.length / BYTES_PER_MS_MIN },
+    );
+  }
+
+  #beginUpload(name: string): Promise<Upload> {
+    return this.#connection.request(async (s3, options) => {
+      const command = new this.#sdk.CreateMultipartUploadCommand(this.#newObject(name));
+      const { UploadId } = await s3.send(command, options);
+      return { ...this.#address(name), UploadId: required(UploadId, "UploadId") };
     });
   }
 
-  async #abort(key: string, uploadId: string): Promise<void> {
-    await this.#request(0, (s3) => s3.abortMultipartUpload(key, uploadId));
+  #putPart(upload: Upload, number: number, bytes: Uint8Array): Promise<Part> {
+    const input = { ...upload, PartNumber: number, ...contentOf(bytes) };
+    return this.#connection.request(
+      async (s3, options) => {
+        const { ETag } = await s3.send(new this.#sdk.UploadPartCommand(input), options);
+        return { PartNumber: number, ETag: required(ETag, "ETag") };
+      },
+      { extraMs: bytes.length / BYTES_PER_MS_MIN, isPatient: true },
+    );
+  }
+
+  async #complete(upload: Upload, parts: Part[]): Promise<void> {
+    const { CompleteMultipartUploadCommand, HeadObjectCommand } = this.#sdk;
+    const input = { ...upload, MultipartUpload: { Parts: parts } };
+    await this.#connection.request(
+      async (s3, options) => {
+        const { ETag } = await s3
+          .send(new CompleteMultipartUploadCommand(input), options)
+          .catch((error: unknown) => {
+            if (statusOf(error) !== 404) throw error;
+            // An earlier attempt may have succeeded without its response arriving.
+            return s3.send(new HeadObjectCommand(upload), options);
+          });
+        required(ETag, "ETag");
+      },
+      { extraMs: COMPLETION_MS, isPatient: true },
+    );
+  }
+
+  async #abort(upload: Upload): Promise<void> {
+    await this.#connection.request((s3, options) =>
+      s3.send(new this.#sdk.AbortMultipartUploadCommand(upload), options),
+    );
   }
 
   /** Downloads by range, so that a failure repeats only one range. */
-  async *get(name: string): AsyncIterable<Uint8Array> {
-    for (let [at, size] = [0, 1]; at < size; ) {
-      const range = await this.#request(PART_BYTES, async (s3) => {
-        try {
-          const response = await s3.getObjectRaw(this.#prefix + name, false, at, at + PART_BYTES);
-          const total = response.headers.get("content-range")?.split("/")[1];
-          return { bytes: new Uint8Array(await response.arrayBuffer()), size: Number(total ?? 0) };
-        } catch (error) {
-          if (statusOf(error) === 416) return { bytes: new Uint8Array(), size: 0 };
-          throw statusOf(error) === 404 ? missingObject(name) : error;
-        }
-      });
-      if (range.bytes.length === 0) return;
+  async *get(name: string, firstBytes = PART_BYTES): AsyncIterable<Uint8Array> {
+    for (let at = 0; ; ) {
+      const range = await this.#getRange(name, at, at === 0 ? firstBytes : PART_BYTES);
+      if (range === undefined) return;
       yield range.bytes;
       at += range.bytes.length;
-      size = range.size;
+      if (at >= range.total) return;
     }
   }
 
+  /** @returns undefined if the object ends before the range */
+  #getRange(name: string, at: number, length: number): Promise<ByteRange | undefined> {
+    const input = { ...this.#address(name), Range: `bytes=${at}-${at + length - 1}` };
+    return this.#connection.request(
+      async (s3, options) => {
+        try {
+          const response = await s3.send(new this.#sdk.GetObjectCommand(input), options);
+          const bytes = await required(response.Body, "the body").transformToByteArray();
+          return validRange(bytes, at, response.ContentRange, response.ETag);
+        } catch (error) {
+          if (statusOf(error) === 416) return undefined;
+          throw codeOf(error) === "NoSuchKey" ? missingObject(name) : error;
+        }
+      },
+      { extraMs: length / BYTES_PER_MS_MIN },
+    );
+  }
+
   async delete(name: string): Promise<void> {
-    await this.#request(0, (s3) =>
-      s3.deleteObject(this.#prefix + name).catch((error: unknown) => {
+    await this.#connection.request((s3, options) =>
+      s3.send(new this.#sdk.DeleteObjectCommand(this.#address(name)), options).catch((error) => {
         if (statusOf(error) !== 404) throw error;
       }),
     );
@@ -147,74 +218,43 @@ export class S3Store implements ObjectStore {
 
   /** Aborts one page of old multipart uploads. Not every service or policy allows listing them. */
   async removeIncomplete(beforeMs: number): Promise<void> {
-    const list = (s3: S3mini) =>
-      s3.listMultipartUploads("/", "", "GET", { prefix: this.#prefix }).catch((error: unknown) => {
-        if (isTransient(error) && statusOf(error) !== 501) throw error;
-      });
-    const { Upload = [] } = Object(Object(await this.#request(0, list)).ListMultipartUploadsResult);
-    for (const { Key, UploadId } of [Upload].flat()) {
+    const input = { Bucket: this.#bucket, Prefix: this.#prefix };
+    const page = await this.#connection.request((s3, options) =>
+      s3.send(new this.#sdk.ListMultipartUploadsCommand(input), options).catch((error) => {
+        if (isTransient(error)) throw error;
+        return undefined;
+      }),
+    );
+    for (const { Key = "", UploadId = "" } of page?.Uploads ?? []) {
       // The name's time is used, because some services do not report when an upload began.
       const own = Key.startsWith(this.#prefix) && parseName(Key.slice(this.#prefix.length));
-      if (own && own.timeMs < beforeMs) await this.#abort(Key, UploadId);
+      if (own && own.timeMs < beforeMs) await this.#abort({ Bucket: this.#bucket, Key, UploadId });
     }
   }
 
   close(): void {
-    const reason = new Error("the node is stopping");
-    for (const request of [this.#closed, ...this.#inFlight]) request.abort(reason);
+    this.#connection.close();
   }
+}
 
-  /** Runs an idempotent request with a timeout, and retries transient failures. */
-  async #request<T>(bytes: number, send: (s3: S3mini) => Promise<T>): Promise<T> {
-    const { signal } = this.#closed;
-    for (let attempt = 0; ; attempt += 1) {
-      try {
-        signal.throwIfAborted();
-        return await this.#attempt(TIMEOUT_MS + Math.round(bytes / BYTES_PER_MS_MIN), send);
-      } catch (error) {
-        const delayMs = RETRY_DELAYS_MS[attempt];
-        if (delayMs === undefined || signal.aborted || !isTransient(error))
-          throw error instanceof BackupError ? error : this.#unavailable(error);
-        await delay(this.#timers, delayMs, signal).catch(() => {});
-      }
-    }
-  }
+interface ByteRange {
+  readonly bytes: Uint8Array;
+  /** The size of the object. */
+  readonly total: number;
+}
 
-  async #attempt<T>(timeoutMs: number, send: (s3: S3mini) => Promise<T>): Promise<T> {
-    const request = new AbortController();
-    const cancel = this.#timers.after(timeoutMs, () =>
-      request.abort(new Error(`no response within ${Math.round(timeoutMs / 1_000)} s`)),
-    );
-    this.#inFlight.add(request);
-    const s3 = new S3mini({
-      ...this.#access,
-      endpoint: `${this.#access.endpoint.replace(/\/+$/, "")}/${this.#bucket}`,
-      // Redirects are not followed: only the configured endpoint receives data and signatures.
-      fetch: (input, init) => fetch(input, { ...init, redirect: "manual", signal: request.signal }),
-    });
-    try {
-      return await send(s3);
-    } finally {
-      cancel();
-      this.#inFlight.delete(request);
-    }
-  }
-
-  #unavailable(cause: unknown): BackupError {
-    const status = statusOf(cause);
-    let root = cause;
-    while (root instanceof Error && root.cause instanceof Error) root = root.cause;
-    const reason =
-      status === undefined
-        ? messageOf(root) || messageOf(cause)
-        : `status ${status}, ${(cause as S3ServiceError).code}`;
-    const hint =
-      status === 401 || status === 403
-        ? "check NORNICDB_BACKUP_S3_ACCESS_KEY_ID, the secret access key and the bucket's policy"
-        : "check NORNICDB_BACKUP_S3_ENDPOINT and NORNICDB_BACKUP_S3_REGION, and that the service is running";
-    const message = `${this.url} at ${this.#access.endpoint}: ${reason}`;
-    return new BackupError("BACKUP_UNAVAILABLE", message, hint, { cause });
-  }
+function validRange(
+  bytes: Uint8Array,
+  at: number,
+  contentRange: string | undefined,
+  etag: string | undefined,
+): ByteRange {
+  // A service may ignore the range. No backup object begins like an XML or HTML document.
+  if (contentRange === undefined && at === 0 && etag && bytes[0] !== "<".charCodeAt(0))
+    return { bytes, total: bytes.length };
+  const [range, total] = required(contentRange, "Content-Range").split("/");
+  if (range === `bytes ${at}-${at + bytes.length - 1}`) return { bytes, total: Number(total) };
+  throw new InvalidResponse(`received ${bytes.length} bytes for ${range}`);
 }
 
 /** Regroups a stream into parts of exactly `partBytes`, and a shorter last one. */

@@ -37,9 +37,12 @@ export function toBackupSetup(config: Config, identity: StoredIdentity): BackupS
   const { url, intervalMs, snapshotIntervalMs, retentionMs, snapshotsMin } = config.backup;
   if (url === null) return undefined;
   const { nodeId, clusterId, state = "graph" } = identity;
+  const { location, encryptionKey } = toBackupAccess(config, backupUrlOf(config, url));
+  const { appendOnly = false } = config.backup;
   return {
-    ...toBackupAccess(config, backupUrlOf(config, url)),
-    schedule: { intervalMs, snapshotIntervalMs, retentionMs, snapshotsMin },
+    location: { ...location, s3: location.s3 && { ...location.s3, failsFast: true } },
+    encryptionKey,
+    schedule: { intervalMs, snapshotIntervalMs, retentionMs, snapshotsMin, appendOnly },
     origin: {
       clusterId,
       nodeId,
@@ -81,8 +84,14 @@ function toS3Access(s3: Config["backup"]["s3"]): StoreLocation["s3"] {
   return {
     endpoint: required(s3.endpoint, "NORNICDB_BACKUP_S3_ENDPOINT"),
     region: s3.region,
-    accessKeyId: required(s3.accessKeyId, "NORNICDB_BACKUP_S3_ACCESS_KEY_ID"),
-    secretAccessKey: required(secret, field),
+    addressing: s3.addressing,
+    serverSideEncryption: s3.serverSideEncryption,
+    kmsKeyId: s3.kmsKeyId,
+    retryTimeoutMs: s3.retryTimeoutMs,
+    ...((s3.accessKeyId !== null || secret !== undefined) && {
+      accessKeyId: required(s3.accessKeyId, "NORNICDB_BACKUP_S3_ACCESS_KEY_ID"),
+      secretAccessKey: required(secret, field),
+    }),
   };
 }
 

@@ -1,8 +1,9 @@
 import { BackupError, missingObject } from "../../../pkg/backup/errors.js";
 import type { ObjectStore } from "../../../pkg/backup/index.js";
+import { isInRange } from "../../../pkg/backup/object-store.js";
 
 /** Runs before and after each request, and may delay or fail it. */
-export type Interceptor = (phase: "request" | "response") => Promise<void>;
+export type Interceptor = (phase: "request" | "response", request: string) => Promise<void>;
 
 export const unavailable = (): BackupError =>
   new BackupError("BACKUP_UNAVAILABLE", "the bucket does not respond", "retry");
@@ -10,30 +11,43 @@ export const unavailable = (): BackupError =>
 /** The objects of a simulated bucket. */
 export class MemoryBucket {
   readonly objects = new Map<string, Buffer>();
+  pageObjects = 1_000;
 
   connect(intercept: Interceptor = async () => {}): ObjectStore {
     const { objects } = this;
-    const request = async <T>(effect: () => T): Promise<T> => {
-      await intercept("request");
+    const request = async <T>(what: string, effect: () => T): Promise<T> => {
+      await intercept("request", what);
       const result = effect();
-      await intercept("response");
+      await intercept("response", what);
       return result;
     };
     return {
       url: "memory://bucket",
-      list: () =>
-        request(() => [...objects].map(([name, { length }]) => ({ name, sizeBytes: length }))),
+      concurrency: 4,
+      // As in S3, each page is a request, and the listing is not atomic.
+      list: async (range = {}) => {
+        const listed: { name: string; sizeBytes: number }[] = [];
+        for (let rest = range; ; rest = { ...range, after: listed.at(-1)?.name ?? "" }) {
+          const isLast = await request("LIST", () => {
+            const names = [...objects.keys()].filter((name) => isInRange(name, rest)).sort();
+            for (const name of names.slice(0, this.pageObjects))
+              listed.push({ name, sizeBytes: (objects.get(name) as Buffer).length });
+            return names.length <= this.pageObjects;
+          });
+          if (isLast) return listed;
+        }
+      },
       put: async (name, body) => {
         const parts: Uint8Array[] = [];
         for await (const part of body) parts.push(part);
-        await request(() => objects.set(name, Buffer.concat(parts)));
+        await request(`PUT ${name}`, () => objects.set(name, Buffer.concat(parts)));
       },
       get: async function* (name) {
-        const bytes = await request(() => objects.get(name));
+        const bytes = await request(`GET ${name}`, () => objects.get(name));
         if (bytes === undefined) throw missingObject(name);
         yield bytes;
       },
-      delete: (name) => request(() => void objects.delete(name)),
+      delete: (name) => request(`DELETE ${name}`, () => void objects.delete(name)),
       removeIncomplete: async () => {},
       close: () => {},
     };

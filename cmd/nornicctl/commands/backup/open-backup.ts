@@ -46,7 +46,7 @@ export async function withBackup<T>(
   const loaded = settingsFrom(options, io);
   const url = urlOf(options, loaded);
   const { location, encryptionKey } = toBackupAccess(loaded.config, url);
-  const store = await openStore(location, systemTimers, systemRandom);
+  const store = await openStore(location, systemTimers, systemRandom, io.progress);
   try {
     const repository = new Repository(store, encryptionKey, systemRandom);
     io.progress(`listing ${url}`);

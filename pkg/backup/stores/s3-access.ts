@@ -1,0 +1,14 @@
+export interface S3Access {
+  readonly endpoint: string;
+  readonly region: string;
+  /** Without the two keys, the AWS credential chain is used. */
+  readonly accessKeyId?: string | undefined;
+  readonly secretAccessKey?: string | undefined;
+  readonly addressing?: "path" | "virtual" | undefined;
+  readonly serverSideEncryption?: "AES256" | "aws:kms" | "aws:kms:dsse" | null | undefined;
+  readonly kmsKeyId?: string | null | undefined;
+  /** How long a request is retried after transient failures. */
+  readonly retryTimeoutMs?: number | undefined;
+  /** Set for the archiver, which reports a failure early and repeats the round itself. */
+  readonly failsFast?: boolean | undefined;
+}

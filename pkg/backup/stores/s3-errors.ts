@@ -1,0 +1,71 @@
+import { BackupError, messageOf } from "../errors.js";
+
+/** A response with a successful status whose content is incomplete or is an error. */
+export class InvalidResponse extends Error {
+  override readonly name = "InvalidResponse";
+}
+
+/** The fields that the SDK adds to an error. */
+interface SdkError {
+  readonly name?: string;
+  readonly Code?: string;
+  readonly Region?: string;
+  readonly $metadata?: { readonly httpStatusCode?: number };
+  readonly $response?: { readonly statusCode: number; readonly headers: Record<string, string> };
+}
+
+export function statusOf(error: unknown): number | undefined {
+  const { $metadata, $response }: SdkError = Object(error);
+  return error instanceof InvalidResponse ? 200 : ($metadata?.httpStatusCode ?? $response?.statusCode);
+}
+
+export const codeOf = (error: unknown): string => (Object(error) as SdkError).Code ?? "";
+
+const lacksCredentials = (error: unknown): boolean =>
+  (Object(error) as SdkError).name === "CredentialsProviderError";
+
+const TRANSIENT_CODES = /^(RequestTimeout|SlowDown|OperationAborted|BadDigest|IncompleteBody)$|Throttl/;
+
+/** Network errors, invalid responses, throttling and server errors. */
+export function isTransient(error: unknown): boolean {
+  const status = statusOf(error);
+  if (status === undefined) return !(error instanceof BackupError);
+  if (status < 300 || status >= 500) return status !== 501;
+  return status === 408 || status === 429 || TRANSIENT_CODES.test(codeOf(error));
+}
+
+/** The SDK adjusts its clock or renews its credentials, so that one more attempt may succeed. */
+export function isCorrectable(error: unknown): boolean {
+  return ["RequestTimeTooSkewed", "ExpiredToken"].includes(codeOf(error));
+}
+
+/** The server's status, code and message, or the cause of a network error. */
+export function reasonOf(error: unknown): string {
+  const status = statusOf(error);
+  const first = error instanceof AggregateError ? error.errors[0] : error;
+  const [message = ""] = messageOf(first).split("\n");
+  if (status === undefined) return message;
+  if (status < 300) return `invalid response: ${message}`;
+  const code = codeOf(error);
+  const text = code === "" || message === "UnknownError" ? "" : `: ${message}`;
+  return `status ${status}${code && `, ${code}`}${text}`;
+}
+
+/** @param region - the one for which requests are signed */
+export function hintFor(error: unknown, region: string): string {
+  const { Region, $response }: SdkError = Object(error);
+  const actual = Region ?? $response?.headers["x-amz-bucket-region"] ?? region;
+  const status = statusOf(error);
+  const code = codeOf(error);
+  if (actual !== region)
+    return `the bucket is in region ${actual}: set NORNICDB_BACKUP_S3_REGION=${actual}, and NORNICDB_BACKUP_S3_ENDPOINT to that region's`;
+  if (code === "RequestTimeTooSkewed") return "synchronize this machine's clock";
+  if (code === "NoSuchBucket") return "create the bucket, or correct the URL";
+  if (code === "ExpiredToken") return "renew the temporary credentials";
+  if (code.startsWith("KMS.")) return "check NORNICDB_BACKUP_S3_KMS_KEY_ID and that key's policy";
+  if (lacksCredentials(error))
+    return "set NORNICDB_BACKUP_S3_ACCESS_KEY_ID and the secret access key, or provide AWS credentials";
+  if (status === 401 || status === 403) return "check the S3 credentials and the bucket's policy";
+  if (status !== undefined && isTransient(error)) return "try again when the service has recovered";
+  return "check NORNICDB_BACKUP_S3_ENDPOINT and NORNICDB_BACKUP_S3_REGION, and that the service is running";
+}
