@@ -111,7 +111,11 @@ export async function bundle(root) {
       }),
     ),
   );
-  const others = await Promise.all([buildCommonJs(dist, root), buildConsole(dist, root), buildS3Sdk(dist, root)]);
+  const others = await Promise.all([
+    buildCommonJs(dist, root),
+    buildConsole(dist, root),
+    buildS3Sdk(dist, root),
+  ]);
   const sources = [published, ...others].flatMap(({ metafile }) => Object.keys(metafile.inputs));
   writeFileSync(path.join(dist, "lib/LICENSES.txt"), licensesOf(root, sources));
   writeFileSync(path.join(dist, "lib/bom.cdx.json"), sbomOf(root, sources));

@@ -96,6 +96,7 @@ export interface Backup {
   readonly archivedIndex: number | null;
   readonly ageMs: number | null;
   readonly snapshotAtMs: number | null;
+  readonly warnings?: readonly string[];
 }
 
 export type Comparison = "equal" | "different" | "unknown";

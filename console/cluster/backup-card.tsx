@@ -29,7 +29,7 @@ function BackupFacts({ diagnostics }: { readonly diagnostics: ClusterDiagnostics
       </p>
     );
   }
-  const { state, url, ageMs, archivedIndex, snapshotAtMs, error } = backup;
+  const { state, url, ageMs, archivedIndex, snapshotAtMs, error, warnings = [] } = backup;
   return (
     <Facts
       facts={[
@@ -44,6 +44,7 @@ function BackupFacts({ diagnostics }: { readonly diagnostics: ClusterDiagnostics
         ["Last snapshot", snapshotAtMs === null ? "–" : time(snapshotAtMs)],
         ["Location", url],
         ...(error === null ? [] : [["Error", error] as const]),
+        ...(warnings.length === 0 ? [] : [["Warning", warnings.join("; ")] as const]),
       ]}
     />
   );

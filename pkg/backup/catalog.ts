@@ -41,7 +41,7 @@ export interface History {
   /** Oldest first. A pruned ancestor is absent. */
   readonly timelines: readonly Timeline[];
   readonly snapshots: readonly PointObject[];
-  /** Ordered by their first index. They overlap where an upload was retried. */
+  /** Ordered by their first index. They overlap where an upload was retried, and during a merge. */
   readonly segments: readonly Segment[];
   /** The last entry that is known to have been archived. */
   readonly end: Point;
@@ -162,17 +162,25 @@ export function historyOf(last: Timeline, all: ReadonlyMap<string, Timeline>): H
   const timelines = pathTo(last, all);
   let lineage: Lineage | undefined;
   for (const timeline of timelines) lineage = lineageOf(timeline, lineage);
-  const inherited = <T extends Point>(of: (timeline: Timeline) => readonly T[]): T[] =>
-    timelines.flatMap((timeline, at) => {
-      const fork = timelines[at + 1]?.start ?? Number.POSITIVE_INFINITY;
-      return of(timeline).filter(({ index }) => index <= fork);
-    });
+  const forkOf = (at: number): number => timelines[at + 1]?.start ?? Number.POSITIVE_INFINITY;
   return {
     ...(lineage as Lineage),
     timelines,
-    snapshots: inherited(({ snapshots }) => snapshots),
-    segments: inherited(({ segments }) => segments),
+    snapshots: timelines.flatMap((one, at) =>
+      one.snapshots.filter(({ index }) => index <= forkOf(at)),
+    ),
+    segments: timelines.flatMap(({ segments }, at) => segmentsUpTo(segments, forkOf(at))),
   };
+}
+
+/** A deposed leader may have merged across the fork. Such a segment counts up to the fork. */
+function segmentsUpTo(all: readonly Segment[], fork: number): Segment[] {
+  const segments = all.filter(({ index }) => index <= fork);
+  const cut = (segment: Segment): Segment => {
+    const isRedundant = "segments" in segmentsBetween({ segments }, segment.first - 1, fork);
+    return { ...segment, index: fork, commands: isRedundant ? 0 : segment.commands };
+  };
+  return all.filter(({ first }) => first <= fork).map((one) => (one.index > fork ? cut(one) : one));
 }
 
 /** Histories with the same root come from one replicated log, so their terms are comparable. */
@@ -250,7 +258,7 @@ export function survivingHistories({ histories }: Catalog): History[] {
 
 /** The segments that hold the entries after `after` up to `upTo`, or the first range without one. */
 export function segmentsBetween(
-  { segments }: History,
+  { segments }: Pick<History, "segments">,
   after: number,
   upTo: number,
 ): { readonly segments: Segment[] } | { readonly gap: readonly [number, number] } {
@@ -266,17 +274,9 @@ export function segmentsBetween(
   return reached >= upTo ? { segments: needed } : { gap: [reached + 1, upTo] };
 }
 
-/** Whether a timeline's history has this snapshot, and every entry from it up to `end`. */
-export function isRestorable(
-  { timelines }: Catalog,
-  { id }: TimelineName,
-  snapshot: Point,
-  end: Point,
-): boolean {
-  const byId = new Map(timelines.map((timeline) => [timeline.id, timeline]));
-  const own = byId.get(id);
-  if (own === undefined) return false;
-  const history = historyOf(own, byId);
-  const hasSnapshot = history.snapshots.some(({ index }) => index === snapshot.index);
-  return hasSnapshot && "segments" in segmentsBetween(history, snapshot.index, end.index);
+/** The first entries that a history lacks after its oldest snapshot. */
+export function firstGapOf(history: History): readonly [number, number] | undefined {
+  const { snapshots, end } = history;
+  const log = segmentsBetween(history, snapshots[0]?.index ?? end.index, end.index);
+  return "gap" in log ? log.gap : undefined;
 }

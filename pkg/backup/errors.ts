@@ -49,3 +49,12 @@ export function unlessUnreadable<T>(reading: Promise<T>): Promise<T | undefined>
     throw error;
   });
 }
+
+export const isMissing = (error: unknown): boolean =>
+  error instanceof BackupError && error.code === "BACKUP_MISSING";
+
+/** The cause of a failed request, and its remedy. */
+export function describeFailure(error: unknown): string {
+  const isUnavailable = error instanceof BackupError && error.code === "BACKUP_UNAVAILABLE";
+  return isUnavailable ? `${error.message}; ${error.hint}` : messageOf(error);
+}

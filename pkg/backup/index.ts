@@ -11,9 +11,10 @@
  */
 
 export { Archiver, type ArchiverDeps, type ArchiveSchedule } from "./archive/archiver.js";
+export { CompletionFile } from "./archive/completion-file.js";
 export { NodeArchive, type RunningArchiver } from "./archive/node-archive.js";
 export type { ArchiveProgress, ArchiveSource } from "./archive/source.js";
-export { type Catalog, type History, isUnused, segmentsBetween } from "./catalog.js";
+export { type Catalog, firstGapOf, type History, isUnused } from "./catalog.js";
 export { BackupError } from "./errors.js";
 export type { RestoredFrom } from "./identity.js";
 export type { ObjectStore } from "./object-store.js";
@@ -36,6 +37,12 @@ export {
   resolvePosition,
 } from "./recovery/target.js";
 export {
+  lastBackdatedTransaction,
+  lastTransactionUpTo,
+  stampOf,
+  type TransactionStamp,
+} from "./recovery/timestamps.js";
+export {
   listTransactions,
   RECORD_KINDS,
   type RecordCounts,
@@ -44,3 +51,4 @@ export {
 } from "./recovery/transactions.js";
 export { Repository, type SnapshotOrigin } from "./repository.js";
 export { openStore, type StoreLocation } from "./stores/open-store.js";
+export { gapWarnings, keyWarnings } from "./warnings.js";

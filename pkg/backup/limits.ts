@@ -29,6 +29,27 @@ export const BACKUP_LIMITS = {
   restoreAgeMsMax: 86_400_000,
   /** Ids of restores that a backup remembers. */
   restoresMax: 1_000,
+  /** After a failure, this multiple of the time that the attempt took passes before the next one. */
+  backoffFactor: 10,
+  /** Interval at which a writer checks that its snapshot and its head marker exist. */
+  probeMs: 10_000,
+  /** Interval between audits, for each page of the listing. */
+  auditMs: 60_000,
+  /** Uploads after which an audit of a small backup is due. */
+  auditUploads: 256,
+  /** The newest segments are not merged, because the next leader may lack some of them. */
+  unmergedSegments: 120,
+  /** Stored bytes, or entries, at which a merged segment is full. */
+  mergedBytes: 4 * MIB,
+  mergedEntries: 16_384,
+  /** Objects above which the manifest summarizes the listing. */
+  listedObjectsMax: 2_000,
+  /** Uploads after which a manifest with a summary is rewritten. */
+  manifestUploads: 500,
+  /** Interval at which a follower reads the age of the backup. */
+  observeMs: 30_000,
+  /** A backup is failing if a round is overdue by this long. */
+  stalledMs: 300_000,
   /** Segments that a restore downloads ahead. */
   prefetchSegments: 8,
 } as const;

@@ -6,7 +6,7 @@
  *   TIMELINE/identity
  *   TIMELINE/log-FIRST-LAST-TERM-TIME-COMMANDS
  *   TIMELINE/snapshot-INDEX-TERM-TIME
- *   writer, contest-REPLACED-TIME, replace-ID
+ *   writer, manifest, contest-REPLACED-TIME, replace-ID
  *
  * TIMELINE is `ID-at-INDEX` for one that starts with a snapshot, and `ID-at-INDEX-of-PARENT` for one
  * that continues another after that index. Heads sort first, so a paged listing that has a head
@@ -75,6 +75,11 @@ export function segmentName(timeline: TimelineName, range: Range): string {
   return `${segmentPrefix(timeline, first, index)}${term}-${compactTime(timeMs)}-${commands}`;
 }
 
+export const directoryOf = (name: string): string => name.slice(0, name.indexOf("/"));
+
+/** The start that a segment's name shares with all that have its timeline and first index. */
+export const firstIndexPrefix = (name: string): string => name.replace(/(\/log-\d+-).*/, "$1");
+
 const ID = "\\d{6,}-[0-9a-f]{8}";
 const TIME = "\\d{8}T\\d{9}Z";
 const TIMELINE = new RegExp(`^(${ID})-at-(\\d{1,16})(?:-of-(${ID}))?$`);
@@ -106,6 +111,8 @@ export function parseIdentityName(name: string): string | undefined {
 
 /** The object that each new writer overwrites, so that a running one notices it. */
 export const WRITER_NAME = "writer";
+
+export const MANIFEST_NAME = "manifest";
 
 /** The record that two copies of a database were running at `timeMs`. */
 export interface Contest {

@@ -27,10 +27,13 @@ const KEY_BYTES = 32;
 const TAG_BYTES = 16;
 const { frameBytesMax } = BACKUP_LIMITS;
 /** Compression shares the machine with the write path. Quality 1 saves a tenth, and costs a third more. */
-const COMPRESSION = {
-  chunkSize: 256 * 1024,
-  params: { [constants.BROTLI_PARAM_QUALITY]: 0, [constants.BROTLI_PARAM_LGWIN]: 18 },
-};
+const COMPRESSION = { [constants.BROTLI_PARAM_QUALITY]: 0, [constants.BROTLI_PARAM_LGWIN]: 18 };
+
+/** Most frames are small, and a large output buffer for each would drive garbage collection. */
+const chunkSizeFor = (bytes: number): number => Math.min(bytes + 64, 256 * 1024);
+
+const compress = (bytes: Uint8Array): Buffer =>
+  brotliCompressSync(bytes, { chunkSize: chunkSizeFor(bytes.length), params: COMPRESSION });
 
 type Bytes = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
@@ -115,7 +118,7 @@ export async function* encodeObject(
   header.set(derived?.check ?? [], AT.keyCheck);
   header.writeUInt32BE(crc32(header.subarray(0, AT.checksum)), AT.checksum);
   const cipher = new FrameCipher(header, name, derived?.key);
-  const frame = (bytes: Uint8Array) => cipher.seal(brotliCompressSync(bytes, COMPRESSION));
+  const frame = (bytes: Uint8Array) => cipher.seal(compress(bytes));
   yield Buffer.concat([header, frame(Buffer.from(JSON.stringify(metadata)))]);
   for await (const part of body) {
     for (let at = 0; at < part.length; at += frameBytesMax)
@@ -159,7 +162,8 @@ async function* readFrames(
       const content = cipher.open(lengthField, sealed.subarray(0, length), sealed.subarray(length));
       if (content === undefined) throw corruptObject(name, `frame ${frame} fails its checksum`);
       if (lengthField >= LAST_FRAME) break;
-      yield brotliDecompressSync(content, { maxOutputLength: frameBytesMax });
+      const chunkSize = chunkSizeFor(4 * length);
+      yield brotliDecompressSync(content, { chunkSize, maxOutputLength: frameBytesMax });
     }
     if (!(await reader.ended())) throw corruptObject(name, "it has trailing bytes");
   } finally {

@@ -1,11 +1,11 @@
 import type { JsonObject } from "../base/index.js";
 import type { Entry } from "../replication/ports/index.js";
 import type { Random } from "../runtime/index.js";
-import { buildCatalog, type Catalog, type Segment } from "./catalog.js";
+import { buildCatalog, type Catalog, firstGapOf, type Segment } from "./catalog.js";
 import { unpackEntries } from "./entry-codec.js";
 import { corruptObject, unlessUnreadable } from "./errors.js";
 import { decodeIdentity, type Identity } from "./identity.js";
-import { parseIdentityName } from "./names.js";
+import { parseIdentityName, parseName, type Range } from "./names.js";
 import {
   type DecodedObject,
   decodeObject,
@@ -13,7 +13,7 @@ import {
   type ObjectContent,
   SALT_BYTES,
 } from "./object-format.js";
-import type { ObjectStore } from "./object-store.js";
+import type { ObjectStore, StoredObject } from "./object-store.js";
 
 /** The metadata of a snapshot object. */
 export type SnapshotOrigin = {
@@ -31,6 +31,22 @@ export interface SegmentContent {
   readonly digest: string | undefined;
 }
 
+/** The part of a segment's content that is in a range. */
+export function sliceOf(
+  { entries, digest }: SegmentContent,
+  { first, index }: Range,
+): SegmentContent {
+  const offset = (entries[0] as Entry).index;
+  return {
+    entries: entries.slice(first - offset, index + 1 - offset),
+    digest: entries.at(-1)?.index === index ? digest : undefined,
+  };
+}
+
+const LISTINGS_MAX = 4;
+/** Enough for the header and the metadata of an object. */
+const METADATA_BYTES = 4_096;
+
 /** A backup: an object store, and the encoding and encryption of its objects. */
 export class Repository {
   readonly store: ObjectStore;
@@ -46,14 +62,40 @@ export class Repository {
     this.#random = random;
   }
 
-  async catalog(): Promise<Catalog> {
-    const objects = await this.store.list();
+  get isEncrypted(): boolean {
+    return this.#secret !== undefined;
+  }
+
+  withoutKey(): Repository {
+    return new Repository(this.store, undefined, this.#random);
+  }
+
+  /**
+   * Lists the backup. A listing is not atomic, and can miss both a merged segment and its parts, so
+   * a gap counts only if the next listing has it too.
+   * @param known - identities that need not be read
+   */
+  async catalog(known?: ReadonlyMap<string, Identity>): Promise<Catalog> {
+    let previous = "";
+    for (let listings = 1; ; listings += 1) {
+      const catalog = await this.catalogOf(await this.store.list(), known);
+      const gaps = catalog.histories.flatMap((history) => firstGapOf(history) ?? []).join();
+      if (gaps === "" || gaps === previous || listings === LISTINGS_MAX) return catalog;
+      previous = gaps;
+    }
+  }
+
+  async catalogOf(
+    objects: readonly StoredObject[],
+    known?: ReadonlyMap<string, Identity>,
+  ): Promise<Catalog> {
     const identities = new Map<string, Identity>();
     for (const { name } of objects) {
       const id = parseIdentityName(name);
       if (id === undefined) continue;
       const identity =
         this.#identities.get(id) ??
+        known?.get(id) ??
         (await unlessUnreadable(this.readPlain(name).then(decodeIdentity)));
       if (identity !== undefined) identities.set(id, identity);
     }
@@ -61,10 +103,10 @@ export class Repository {
     return buildCatalog(objects, identities);
   }
 
-  /** Writes an object without a body, which is readable without the key. */
-  writePlain(name: string, metadata: JsonObject): Promise<void> {
+  /** Writes an object that is readable without the key. */
+  writePlain(name: string, metadata: JsonObject, body: Uint8Array[] = []): Promise<void> {
     const salt = new Uint8Array(SALT_BYTES);
-    return this.store.put(name, encodeObject(name, { metadata, body: [] }, undefined, salt));
+    return this.store.put(name, encodeObject(name, { metadata, body }, undefined, salt));
   }
 
   async readPlain(name: string): Promise<JsonObject> {
@@ -75,9 +117,15 @@ export class Repository {
 
   /** Reads the metadata of a snapshot, which also checks the key. */
   async readOrigin(name: string): Promise<SnapshotOrigin> {
-    const { metadata, body } = await this.open(name);
+    return (await this.readMetadata(name)) as SnapshotOrigin;
+  }
+
+  /** Downloads only the start of an object. */
+  async readMetadata(name: string): Promise<JsonObject> {
+    const source = this.store.get(name, METADATA_BYTES);
+    const { metadata, body } = await decodeObject(name, source, this.#secret);
     await body[Symbol.asyncIterator]().return?.();
-    return metadata as SnapshotOrigin;
+    return metadata;
   }
 
   write(name: string, content: ObjectContent, sizeHint?: number): Promise<void> {
@@ -99,9 +147,10 @@ export class Repository {
 
   async readSegment(segment: Segment): Promise<SegmentContent> {
     const { metadata, bytes } = await this.read(segment.name);
-    const entries = unpackEntries(bytes, segment);
+    const entries = unpackEntries(bytes, parseName(segment.name) as Range);
     if (entries === undefined)
       throw corruptObject(segment.name, "its entries do not match its name");
-    return { entries, digest: typeof metadata.digest === "string" ? metadata.digest : undefined };
+    const digest = typeof metadata.digest === "string" ? metadata.digest : undefined;
+    return sliceOf({ entries, digest }, segment);
   }
 }

@@ -144,6 +144,8 @@ export interface BackupHealth {
   readonly ageMs: number | null;
   /** The wall clock at the newest snapshot. */
   readonly snapshotAtMs: number | null;
+  /** Risks that do not prevent a restore of the latest state. */
+  readonly warnings?: readonly string[] | undefined;
 }
 
 /** A peer whose log and this node's cannot both be kept. The two exchange no data. */

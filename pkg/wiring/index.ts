@@ -10,6 +10,7 @@
  */
 
 export { backupUrlOf, modificationFile, toBackupAccess } from "./backup/backup-setup.js";
+export { locationWarnings } from "./backup/location-warnings.js";
 export { type CreateReplicatorOptions, createReplicator } from "./create-replicator.js";
 export {
   type DataDirectories,

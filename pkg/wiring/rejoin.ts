@@ -37,6 +37,7 @@ const REPLICATION_FILES = [
   "history.json",
   "members.json",
   "modified-at",
+  "backup-complete.json",
   "restored-from.json",
   ...Object.values(PENDING_RESTORE),
   "incoming",

@@ -1,8 +1,10 @@
-import { afterAll, beforeAll, describe, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { MODES } from "../../pkg/replication/index.js";
 import { runProcessRounds } from "../harness/backup-rounds.js";
+import { runFaultyRestores } from "../harness/faulty-restores.js";
 import { SeaweedProcess } from "../harness/peers/seaweed-process.js";
 import { requires } from "../harness/prerequisites.js";
+import { buildReleased } from "../harness/released.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 5);
 
@@ -12,6 +14,16 @@ describe("continuous backup to a bucket while leaders are killed", requires("sea
     server = await SeaweedProcess.start();
   });
   afterAll(() => server?.close());
+
+  it("BK-6 BK-13 a continued backup of 20ce6cc restores exactly under faults, or not at all", {
+    ...requires("history"),
+    timeout: 3_600_000,
+  }, async () => {
+    const programs = [await buildReleased("20ce6cc"), undefined, undefined];
+    const counts = await runFaultyRestores({ server, programs, restores: 8 * ROUNDS });
+    process.stdout.write(`${JSON.stringify(counts)}\n`);
+    expect(counts.failed).toBeGreaterThan(0);
+  });
 
   it.each(MODES.flatMap((mode) => [1, 2].map((seed) => [mode, seed] as const)))(
     "BK-7 %s, seed %i: each restore to a random position equals the model",

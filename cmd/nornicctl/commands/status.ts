@@ -4,6 +4,7 @@ import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
 import type { Io } from "../io.js";
 import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.js";
 import { list, object, show, unexpected } from "../response-fields.js";
+import { backupStatus } from "./backup-status.js";
 import { conflictsText, historyRows, inactiveRows, setAsideRows } from "./history-status.js";
 import { membersText } from "./member.js";
 import { regionProblemsText, regionsText } from "./region-recovery.js";
@@ -17,6 +18,7 @@ export async function status(client: Client): Promise<CommandResult> {
   const storage = await client.json("/admin/wal/position");
   const isHealthy = health.status === "ok";
   const own = object(health.replication);
+  const backup = own.backup ? await backupStatus(client, object(own.backup)) : undefined;
   const rows = [
     ["node", show(own.node_id)],
     ["cluster", show(cluster.cluster_id)],
@@ -34,34 +36,32 @@ export async function status(client: Client): Promise<CommandResult> {
     ["stored", show(object(storage.storage_durable).index)],
     ["pending", show(log.pending_proposals)],
     ["lag", `${show(own.lag_entries)} entries, ${show(own.lag_ms)} ms`],
-    ...(own.backup === undefined ? [] : [["backup", backupText(object(own.backup))]]),
+    ...(backup === undefined ? [] : [["backup", backup.text]]),
+    ...(backup?.warnings ?? []).map((text) => ["warning", `backup: ${text}`]),
     ...historyRows(own),
     ...inactiveRows(own),
     ...setAsideRows(own),
   ];
   const members = membersText(list(cluster.members), 2);
   const conflicts = conflictsText(own, cluster) + regionProblemsText(cluster.regions);
-  const isBackupFailing = object(own.backup).state === "failing";
   const next = conflicts || (isHealthy ? "" : "next: nornicctl explain\n");
   return {
-    exit: isHealthy && !conflicts && !isBackupFailing ? EXIT.ok : EXIT.problemFound,
-    json: { endpoint: client.endpoint, healthy: isHealthy, health: own, cluster, log, storage },
+    exit: isHealthy && !conflicts && !backup?.isFailing ? EXIT.ok : EXIT.problemFound,
+    json: {
+      endpoint: client.endpoint,
+      healthy: isHealthy,
+      health: own,
+      cluster,
+      log,
+      storage,
+      backup,
+    },
     text: `${table(rows)}${members && `\n${members}`}${next}`,
   };
 }
 
 function pauseRow(until: unknown): readonly (readonly string[])[] {
   return typeof until === "number" ? [["failover", `paused until ${timeText(until)}`]] : [];
-}
-
-function backupText({ url, state, error, archived_index, age_ms, snapshot_at }: Json): string {
-  if (state === "passive") return `${show(url)}: written by the leader`;
-  const age = `${(Number(age_ms) / 1_000).toFixed(1)} s`;
-  const progress =
-    typeof snapshot_at === "number"
-      ? `up to ${show(archived_index)}, ${age} old, last snapshot ${timeText(snapshot_at)}`
-      : `nothing uploaded for ${age}`;
-  return `${show(url)}: ${progress}${state === "failing" ? `; failing: ${show(error)}` : ""}`;
 }
 
 function leaderText({ id, address }: Json): string {

@@ -58,6 +58,7 @@ function checksOf(loaded: LoadedConfig, io: Io): Readonly<Record<string, Check>>
     log: () => checkLog(directories),
     history: () => checkHistory(directories),
     "set-aside": () => checkSetAside(directories, loaded.config.setAsideMaxBytes),
+    backup: async () => (await import("./backup.js")).checkBackup(loaded.config, io),
     ports: () => checkPorts(loaded.config),
     clocks: () => viaOwnNode(loaded, io, checkClocks),
     credentials: () => viaOwnNode(loaded, io, (own) => checkCredentials(own, io.env)),

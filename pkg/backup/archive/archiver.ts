@@ -1,16 +1,18 @@
 import { type Deferred, deferred } from "../../base/index.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Cancel, Logger, Random, Timers } from "../../runtime/index.js";
-import { type Catalog, isRestorable, isUnused } from "../catalog.js";
-import { messageOf } from "../errors.js";
+import { type Catalog, isUnused } from "../catalog.js";
+import { describeFailure } from "../errors.js";
 import { encodeIdentity, type Identity } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
-import { identityName, type Point, pointName, sequenceOf, timelineId } from "../names.js";
+import { identityName, type Point, sequenceOf, timelineId } from "../names.js";
 import { type Admission, NotOwner, Ownership, type OwnershipDeps } from "../ownership/ownership.js";
-import { latestWriter } from "../ownership/succession.js";
-import { findContinuation } from "./continuation.js";
-import { expiredObjects, type RetentionPolicy } from "./retention.js";
+import { type Continuation, findContinuation } from "./continuation.js";
+import { Housekeeper } from "./housekeeper.js";
+import { observeCompletion } from "./observer.js";
+import type { RetentionPolicy } from "./retention.js";
 import {
+  snapshotAt,
   TimelineBroken,
   type TimelineStart,
   TimelineWriter,
@@ -21,6 +23,8 @@ export interface ArchiveSchedule extends RetentionPolicy {
   /** Interval between rounds, each of which archives the entries applied since the last one. */
   readonly intervalMs: number;
   readonly snapshotIntervalMs: number;
+  /** Whether nothing may be deleted. */
+  readonly appendOnly: boolean;
 }
 
 export interface ArchiverDeps extends OwnershipDeps {
@@ -32,17 +36,15 @@ export interface ArchiverDeps extends OwnershipDeps {
   readonly logger: Logger;
 }
 
-/** After a failure, this multiple of the time that the attempt took passes before the next one. */
-const BACKOFF_FACTOR = 10;
-const INCOMPLETE_UPLOAD_MS = 86_400_000;
-
 /**
  * Copies the log of a node to the backup while the node leads. Rounds run one at a time. Periodic
- * snapshots and retention run beside them, so that a long upload does not delay the segments.
+ * snapshots and housekeeping run beside them, so that a long upload does not delay the segments.
  */
 export class Archiver {
   readonly #deps: ArchiverDeps;
   #writer: TimelineWriter | undefined;
+  #housekeeper: Housekeeper | undefined;
+  #identity: Identity | undefined;
   #ownership: Ownership | undefined;
   #isRefused = false;
   /** The last term of leadership whose entries have been archived or left to the next leader. */
@@ -53,17 +55,22 @@ export class Archiver {
   #isStopping = false;
   #failedRounds = 0;
   #roundError: string | null = null;
-  #maintenanceError: string | null = null;
+  #snapshotError: string | null = null;
+  /** Why the backup cannot be restored until the next timeline has its snapshot. */
+  #gapError: string | null = null;
+  #isMaintenanceFailing = false;
+  #completeAtMs: number | undefined;
+  #observeAtMs: number;
   #isMaintaining = false;
-  /** Monotonic times before which no snapshot is attempted, and retention is not applied again. */
+  /** The monotonic time before which no snapshot is attempted. */
   #snapshotNotBeforeMs = Number.NEGATIVE_INFINITY;
-  #pruneNotBeforeMs = Number.NEGATIVE_INFINITY;
   /** A copy with a shorter retention must not prune before the running original has noticed it. */
   #retentionFromMs = Number.NEGATIVE_INFINITY;
   #roundEnded: Deferred = deferred();
 
   constructor(deps: ArchiverDeps) {
     this.#deps = deps;
+    this.#observeAtMs = deps.clock.monotonicMs() + BACKUP_LIMITS.probeMs;
   }
 
   start(): void {
@@ -89,7 +96,7 @@ export class Archiver {
         const backoffMs = Math.min(intervalMs * 2 ** this.#failedRounds, BACKUP_LIMITS.retryMsMax);
         const remainingMs = Math.max(0, beganMs + intervalMs - clock.monotonicMs());
         // A refused writer lists the backup in every round, and waits for `backup replace`.
-        const pauseMs = BACKOFF_FACTOR * (clock.monotonicMs() - beganMs);
+        const pauseMs = BACKUP_LIMITS.backoffFactor * (clock.monotonicMs() - beganMs);
         if (this.#isRefused) this.#schedule(Math.max(BACKUP_LIMITS.ownerCheckMs, pauseMs));
         else this.#schedule(this.#failedRounds > 0 ? backoffMs : remainingMs);
       });
@@ -107,7 +114,7 @@ export class Archiver {
       this.#failedRounds = 0;
       this.#isRefused = false;
     } catch (error) {
-      const reason = messageOf(error);
+      const reason = describeFailure(error);
       const wasRefused = this.#isRefused;
       this.#isRefused = error instanceof NotOwner;
       if (this.#roundError === null || (this.#isRefused && !wasRefused)) {
@@ -134,7 +141,11 @@ export class Archiver {
       this.#finishedTerm = previous.term;
     }
     this.#isActive = ledTerm === term || (isLast && ledTerm !== this.#finishedTerm);
-    if (ledTerm === undefined || !this.#isActive) return;
+    if (ledTerm === undefined || !this.#isActive) {
+      this.#gapError = null;
+      if (!isLast) void this.#observe();
+      return;
+    }
     if (this.#writer === undefined) this.#report();
     if (this.#ownership?.term !== ledTerm) this.#ownership = new Ownership(this.#deps, ledTerm);
     const ownership = this.#ownership;
@@ -159,8 +170,18 @@ export class Archiver {
     }
   }
 
+  /** Never rejects. */
+  async #observe(): Promise<void> {
+    const { clock } = this.#deps;
+    if (clock.monotonicMs() < this.#observeAtMs) return;
+    this.#observeAtMs = Number.POSITIVE_INFINITY;
+    const timeMs = await observeCompletion(this.#deps).catch(() => undefined);
+    if (!this.#isActive) this.#completeAtMs = timeMs ?? this.#completeAtMs;
+    this.#observeAtMs = clock.monotonicMs() + BACKUP_LIMITS.observeMs;
+  }
+
   async #archive(ownership: Ownership, isLast: boolean): Promise<TimelineWriter> {
-    this.#writer ??= await this.#openTimeline(ownership, true);
+    this.#writer ??= await this.#openTimeline(ownership);
     try {
       await this.#writer.archive(isLast);
     } catch (error) {
@@ -168,25 +189,42 @@ export class Archiver {
       this.#writer = undefined;
       const text = `The backup has a gap and starts again with a snapshot: ${error.message}`;
       this.#deps.logger.log("warn", "backup_gap", text);
-      this.#writer = await this.#openTimeline(ownership, false);
+      this.#gapError = `waiting for a new snapshot: ${error.message}`;
+      this.#report();
+      this.#writer = await this.#openTimeline(ownership);
       await this.#writer.archive(isLast);
     }
+    this.#completeAtMs = this.#writer.completeAtMs;
     return this.#writer;
   }
 
-  async #openTimeline(ownership: Ownership, isIntact: boolean): Promise<TimelineWriter> {
-    const { repository, source, logger, modifiedAt } = this.#deps;
+  async #admit(
+    ownership: Ownership,
+    maySummarize: boolean,
+  ): Promise<Admission & { readonly found?: Continuation | undefined }> {
+    const { repository, source } = this.#deps;
+    const admission = await ownership.admit(maySummarize);
+    const { catalog, right, identity, isSummarized } = admission;
+    const end = catalog.histories[0]?.end;
+    if (right === "continuation") this.#completeAtMs = end?.timeMs;
+    if (this.#gapError !== null || right === "command") return admission;
+    const found = await findContinuation(catalog, identity.history, source, repository);
+    // The summary may lack the segment from which this log continues.
+    const isInDoubt = found === undefined && isSummarized && right === "continuation";
+    if (isInDoubt && (await source.status()).firstIndex <= (end?.index ?? 0))
+      return this.#admit(ownership, false);
+    return { ...admission, found };
+  }
+
+  async #openTimeline(ownership: Ownership): Promise<TimelineWriter> {
+    const { repository, logger, modifiedAt } = this.#deps;
     const { term } = ownership;
-    const admission = await ownership.admit();
-    const { catalog, right, identity } = admission;
+    const admission = await this.#admit(ownership, true);
+    const { catalog, identity, manifest, found } = admission;
     const id = this.#newTimelineId(catalog);
-    const found =
-      isIntact && right !== "command"
-        ? await findContinuation(catalog, identity.history, source, repository)
-        : undefined;
     let start: TimelineStart;
     if (found === undefined || found.snapshot.index <= modifiedAt) {
-      const isFirst = isIntact && catalog.histories.every(isUnused);
+      const isFirst = this.#gapError === null && catalog.histories.every(isUnused);
       start = await this.#startWithSnapshot(id, term, identity, isFirst);
     } else {
       const { fork, parent, snapshot, proofFrom } = found;
@@ -200,7 +238,17 @@ export class Archiver {
     const origin = parent === undefined ? "with a snapshot" : `from timeline ${parent}`;
     const text = `Backup timeline ${id} starts ${origin} at position ${index}`;
     logger.log("info", "backup_started", text, { url: repository.store.url, timeline: id, index });
-    return new TimelineWriter(this.#deps, start);
+    const writer = new TimelineWriter(this.#deps, start);
+    this.#housekeeper = new Housekeeper(this.#deps, {
+      writer,
+      manifest,
+      isCancelled: () => this.#writer !== writer || this.#isStopping,
+      onRival: () => ownership.doubt(),
+    });
+    this.#identity = identity;
+    this.#gapError = null;
+    this.#snapshotError = null;
+    return writer;
   }
 
   #onSuccession({ catalog, right, identity }: Admission, timeline: string): void {
@@ -234,18 +282,18 @@ export class Archiver {
     const startAt = async (at: Point): Promise<TimelineStart> => {
       const name = { id, start: at.index, parent: undefined };
       await repository.writePlain(identityName(name), encodeIdentity(identity));
-      return { name, term, archived: at, snapshot: at, proofFrom: at.index + 1 };
+      return { name, term, archived: at, snapshot: snapshotAt(name, at), proofFrom: at.index + 1 };
     };
     // A new database is archived from its first entry, however soon that was written.
     const { emptyAtMs } = await source.status();
     if (emptyAtMs !== undefined && isFirst) {
       const start = await startAt({ index: 0, term: 0, timeMs: emptyAtMs });
       const content = { metadata: { ...origin, isEmpty: true }, body: [] };
-      await repository.write(pointName(start.name, "snapshot", start.snapshot), content);
+      await repository.write(start.snapshot.name, content);
       return start;
     }
     if (clock.monotonicMs() < this.#snapshotNotBeforeMs && !this.#isStopping)
-      throw new Error(this.#roundError ?? this.#maintenanceError ?? "the last snapshot failed");
+      throw new Error(this.#roundError ?? this.#snapshotError ?? "the last snapshot failed");
     return this.#withSnapshot(async (reader, at) => {
       if (at.term > term) throw new Error("another node has become the leader");
       const start = await startAt(at);
@@ -269,43 +317,42 @@ export class Archiver {
       }
     } catch (error) {
       const nowMs = clock.monotonicMs();
-      this.#snapshotNotBeforeMs = nowMs + BACKOFF_FACTOR * (copyMs ?? nowMs - beganMs);
+      this.#snapshotNotBeforeMs = nowMs + BACKUP_LIMITS.backoffFactor * (copyMs ?? nowMs - beganMs);
       throw error;
     }
   }
 
-  /** Takes a snapshot if one is due, and then applies retention. Never rejects. */
+  /** Takes a snapshot if one is due, and then does a step of housekeeping. Never rejects. */
   async #maintain(writer: TimelineWriter): Promise<void> {
-    const { clock, schedule, logger } = this.#deps;
-    if (clock.monotonicMs() < Math.max(this.#snapshotNotBeforeMs, this.#retentionFromMs)) return;
-    const isDue = clock.wallMs() - writer.snapshot.timeMs >= schedule.snapshotIntervalMs;
-    const needsSnapshot = isDue && writer.archived.index > writer.snapshot.index;
-    if (!needsSnapshot && clock.monotonicMs() < this.#pruneNotBeforeMs) return;
+    const { clock, schedule } = this.#deps;
+    const housekeeper = this.#housekeeper as Housekeeper;
+    if (clock.monotonicMs() < this.#retentionFromMs) return;
+    const { snapshot, archived } = writer;
+    const isDue = clock.wallMs() - snapshot.timeMs >= schedule.snapshotIntervalMs;
     this.#isMaintaining = true;
     try {
-      if (needsSnapshot) await this.#addSnapshot(writer);
-      await this.#prune(writer);
-      this.#pruneNotBeforeMs = clock.monotonicMs() + schedule.snapshotIntervalMs;
-      this.#maintenanceError = null;
+      if (
+        isDue &&
+        archived.index > snapshot.index &&
+        clock.monotonicMs() >= this.#snapshotNotBeforeMs
+      ) {
+        await this.#addSnapshot(writer);
+        this.#snapshotError = null;
+        housekeeper.onSnapshot();
+      }
     } catch (error) {
-      if (this.#isStopping) return;
       const retryAtMs = clock.monotonicMs() + BACKUP_LIMITS.retryMsMax;
       this.#snapshotNotBeforeMs = Math.max(this.#snapshotNotBeforeMs, retryAtMs);
-      const reason = `snapshot or retention: ${messageOf(error)}`;
-      if (this.#maintenanceError === null)
-        logger.log(
-          "error",
-          "backup_failed",
-          `The backup is failing and will be retried: ${reason}`,
-        );
-      this.#maintenanceError = reason;
-    } finally {
-      this.#isMaintaining = false;
+      if (this.#writer === writer && !this.#isStopping)
+        this.#snapshotError = `snapshot: ${describeFailure(error)}`;
     }
+    if (this.#writer === writer && !this.#isStopping) await housekeeper.step();
+    this.#isMaintaining = false;
   }
 
   #addSnapshot(writer: TimelineWriter): Promise<void> {
-    const { source, logger } = this.#deps;
+    const { source, logger, schedule, repository } = this.#deps;
+    const identity = this.#identity as Identity;
     return this.#withSnapshot(async (reader, at) => {
       // In a later term the state may have come from another history.
       const { term, isLeader } = await source.status();
@@ -316,30 +363,26 @@ export class Archiver {
         if (this.#writer !== writer || this.#roundError !== null || this.#isStopping) return;
       }
       await uploadSnapshot(this.#deps, writer.name, reader, at);
-      writer.snapshot = at;
+      // A lifecycle rule must not expire the identity before the objects that it describes.
+      if (schedule.appendOnly)
+        await repository.writePlain(identityName(writer.name), encodeIdentity(identity));
+      writer.snapshot = snapshotAt(writer.name, at);
       const fields = { index: at.index, bytes: reader.sizeBytes };
       logger.log("info", "backup_snapshot", `Backed up a snapshot at position ${at.index}`, fields);
     });
   }
 
-  async #prune(writer: TimelineWriter): Promise<void> {
-    const { repository, schedule, clock } = this.#deps;
-    const { snapshot, archived } = writer;
-    const catalog = await repository.catalog();
-    if (!isRestorable(catalog, writer.name, snapshot, archived)) {
-      writer.abandon("objects that it needs have been deleted");
-      return;
+  /** The failure beside the rounds, if any. It is logged when it begins. */
+  #checkMaintenance(): string | null {
+    const writer = this.#writer;
+    const error =
+      writer && (writer.deletionError ?? this.#snapshotError ?? this.#housekeeper?.error);
+    if (error && !this.#isMaintenanceFailing) {
+      const text = `The backup is failing and will be retried: ${error}`;
+      this.#deps.logger.log("error", "backup_failed", text);
     }
-    const { id } = writer.name;
-    if (catalog.histories[0]?.id !== id || latestWriter(catalog)?.id !== id) {
-      this.#ownership?.doubt();
-      return;
-    }
-    for (const name of expiredObjects(catalog, schedule, clock.wallMs())) {
-      if (this.#writer !== writer || this.#isStopping) return;
-      await repository.store.delete(name);
-    }
-    await repository.store.removeIncomplete(clock.wallMs() - INCOMPLETE_UPLOAD_MS);
+    this.#isMaintenanceFailing = Boolean(error);
+    return error ?? null;
   }
 
   #report(): void {
@@ -348,10 +391,12 @@ export class Archiver {
     this.#deps.source.report({
       isActive,
       timeline: writer?.name.id ?? null,
-      archived: writer ? { ...writer.archived, timeMs: writer.completeAtMs } : null,
+      archived: writer?.archived ?? null,
+      completeAtMs: this.#completeAtMs,
+      warnings: this.#housekeeper?.warnings,
       retainFrom: writer?.proofFrom ?? null,
       snapshotAtMs: writer?.snapshot.timeMs ?? null,
-      error: isActive ? (this.#roundError ?? this.#maintenanceError) : null,
+      error: isActive ? (this.#roundError ?? this.#gapError ?? this.#checkMaintenance()) : null,
     });
   }
 }

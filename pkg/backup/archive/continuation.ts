@@ -1,5 +1,11 @@
 import { compareHistories, type History as LogHistory } from "../../replication/history/index.js";
-import { type Catalog, type History, type Segment, segmentsBetween } from "../catalog.js";
+import {
+  type Catalog,
+  type History,
+  type PointObject,
+  type Segment,
+  segmentsBetween,
+} from "../catalog.js";
 import { commandOf, unpackEntries } from "../entry-codec.js";
 import { unlessUnreadable } from "../errors.js";
 import type { Point } from "../names.js";
@@ -10,7 +16,7 @@ import type { ArchiveSource } from "./source.js";
 export interface Continuation {
   readonly parent: string;
   readonly fork: Point;
-  readonly snapshot: Point;
+  readonly snapshot: PointObject;
   /** The first index of the last segment with a command. */
   readonly proofFrom: number;
 }
@@ -45,7 +51,8 @@ export async function findContinuation(
     if (!proof || (await compareLastCommand(proof, source, repository)) !== "same") continue;
     // The snapshot may be in a later timeline without segments, and be the only one that is left.
     const parent = history.timelines.findLast(
-      ({ segments, snapshots }) => segments.includes(last) || snapshots.includes(snapshot),
+      ({ segments, snapshots }) =>
+        segments.some(({ name }) => name === last.name) || snapshots.includes(snapshot),
     ) as { id: string };
     return { parent: parent.id, fork: last, snapshot, proofFrom: proof.first };
   }

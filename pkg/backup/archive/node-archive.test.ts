@@ -10,7 +10,13 @@ function open() {
   const node = { term: 1, isLeader: false, sizeBytes: 100, spareBytes: 1e9 };
   const host = { view: () => node, spareBytes: () => node.spareBytes };
   const deps = { host, log: node, logBytesMax: 1_000, clock: time, logger: silentLogger };
-  const archive = new NodeArchive(deps as unknown as NodeArchiveDeps);
+  const completionFile = { read: () => undefined, write: () => {} };
+  const archive = new NodeArchive({
+    ...deps,
+    completionFile,
+    warnings: [],
+    intervalMs: 500,
+  } as unknown as NodeArchiveDeps);
   const lead = () => archive.leadershipChanged({ ...node, isLeader: true } as never);
   return {
     time,
@@ -48,4 +54,22 @@ it("BK-4 a follower compacts with a delay, and stops when it is elected", async 
   lead();
   await time.advance(BACKUP_LIMITS.followerRetainMs);
   expect(compactable(30)).toBe(10);
+});
+
+it("reports an upload that hangs as a failure", async () => {
+  const { time, archive, lead } = open();
+  lead();
+  const archived = { index: 1, term: 1, timeMs: 0 };
+  archive.report({
+    isActive: true,
+    timeline: "",
+    archived,
+    retainFrom: 1,
+    snapshotAtMs: 0,
+    error: null,
+  });
+  await time.advance(BACKUP_LIMITS.stalledMs);
+  expect(archive.health().state).toBe("archiving");
+  await time.advance(1_000);
+  expect(archive.health()).toMatchObject({ state: "failing", ageMs: 301_000 });
 });

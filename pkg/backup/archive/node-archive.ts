@@ -6,6 +6,7 @@ import type { SkipList } from "../../replication/skip/skip-list.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import { commandOf, digestHash, packEntries } from "../entry-codec.js";
 import { BACKUP_LIMITS } from "../limits.js";
+import type { CompletionFile } from "./completion-file.js";
 import type { ArchiveProgress, ArchiveSource, PackedRange, SourceStatus } from "./source.js";
 
 /** An `Archiver` in this thread or in another. */
@@ -24,6 +25,12 @@ export interface NodeArchiveDeps {
   readonly skips?: Pick<SkipList, "filter"> | undefined;
   readonly url: string;
   readonly logBytesMax: number;
+  readonly intervalMs: number;
+  readonly completionFile: CompletionFile;
+  /** Risks that follow from the settings. */
+  readonly warnings: readonly string[];
+  /** Undefined if the state machine has no format levels. */
+  readonly formatLevel: () => number | undefined;
   /** Whether the store had no data when the node started. */
   readonly startedEmpty: boolean;
   /** @throws Error if the disk has no room for a temporary copy of the store */
@@ -36,31 +43,43 @@ export interface NodeArchiveDeps {
   readonly logger: Logger;
 }
 
+/** Earlier releases read a merged segment, but not while it is made, nor across a fork. */
+const MERGE_LEVEL = 8;
+
 /** The node's side of the backup: serves the archiver, and decides how long the log waits for it. */
 export class NodeArchive implements LogArchive, ArchiveSource {
   readonly #deps: NodeArchiveDeps;
   readonly #startedAtMs: number;
   #archiver: RunningArchiver | undefined;
   #progress: ArchiveProgress | undefined;
-  #led: { readonly term: number; readonly sinceMs: number; untilMs: number } | undefined;
+  #led: { readonly term: number; untilMs: number } | undefined;
   /** Recent compaction targets, oldest first. */
   readonly #targets: { readonly upTo: number; readonly atMs: number }[] = [];
   /** The log may be compacted up to this index. */
   #released = 0;
   #isClosed = false;
+  /** When the backup last held every committed write, or else when it was first configured. */
+  #completeAtMs: number;
+  #savedAtMs: number | undefined;
+  /** The monotonic time of the archiver's last report. */
+  #reportedAtMs = 0;
 
   constructor(deps: NodeArchiveDeps) {
     this.#deps = deps;
     this.#startedAtMs = deps.clock.wallMs();
+    this.#savedAtMs = deps.completionFile.read();
+    this.#completeAtMs = this.#savedAtMs ?? this.#startedAtMs;
   }
 
   start(): void {
+    for (const warning of this.#deps.warnings)
+      this.#deps.logger.log("warn", "backup_warning", `The backup is at risk: ${warning}`);
     this.#archiver = this.#deps.startArchiver(this);
   }
 
   leadershipChanged({ isLeader, term }: ReturnType<ArchiveHost["view"]>): void {
     const nowMs = this.#deps.clock.wallMs();
-    if (isLeader && this.#led?.term !== term) this.#led = { term, sinceMs: nowMs, untilMs: nowMs };
+    if (isLeader && this.#led?.term !== term) this.#led = { term, untilMs: nowMs };
     if (this.#led !== undefined) this.#led.untilMs = nowMs;
   }
 
@@ -89,18 +108,27 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     const { url, clock } = this.#deps;
     const isResponsible = this.#isResponsible();
     const progress = isResponsible ? this.#progress : undefined;
-    const { error = null, timeline = null, archived, snapshotAtMs = null } = progress ?? {};
+    const error = progress === undefined ? null : (progress.error ?? this.#stallError(progress));
+    const { timeline = null, archived, snapshotAtMs = null } = progress ?? {};
     const active = error !== null ? "failing" : archived ? "archiving" : "starting";
-    const completeAtMs = archived?.timeMs ?? this.#led?.sinceMs ?? 0;
     return {
       url,
       state: isResponsible ? active : "passive",
       error,
       timeline,
       archivedIndex: archived?.index ?? null,
-      ageMs: isResponsible ? Math.max(0, clock.wallMs() - completeAtMs) : null,
+      ageMs: isResponsible ? Math.max(0, clock.wallMs() - this.#completeAtMs) : null,
       snapshotAtMs,
+      warnings: [...this.#deps.warnings, ...(progress?.warnings ?? [])],
     };
+  }
+
+  /** A hung file system returns no error. A first snapshot may take any time. */
+  #stallError({ archived }: ArchiveProgress): string | null {
+    const { clock, intervalMs } = this.#deps;
+    const silentMs = clock.monotonicMs() - this.#reportedAtMs;
+    if (archived === null || silentMs < intervalMs + BACKUP_LIMITS.stalledMs) return null;
+    return `an upload has not finished for ${Math.round(silentMs / 1_000)} s; check the backup's volume or bucket`;
   }
 
   async stop(timeoutMs: number): Promise<void> {
@@ -115,6 +143,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       };
       archiver.stop().then(end, end);
     });
+    this.#saveCompletion(0);
     this.#isClosed = true;
     archiver.close();
     const { isActive, archived, error } = this.#progress ?? {};
@@ -140,6 +169,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       emptyAtMs: startedEmpty && log.firstIndex === 1 ? this.#startedAtMs : undefined,
       firstIndex: log.firstIndex,
       appliedIndex: host.applied().index,
+      mayMerge: (this.#deps.formatLevel() ?? MERGE_LEVEL) >= MERGE_LEVEL,
     };
   }
 
@@ -185,6 +215,16 @@ export class NodeArchive implements LogArchive, ArchiveSource {
 
   report(progress: ArchiveProgress): void {
     this.#progress = progress;
+    this.#reportedAtMs = this.#deps.clock.monotonicMs();
+    this.#completeAtMs = progress.completeAtMs ?? this.#completeAtMs;
+    this.#saveCompletion(progress.error === null ? BACKUP_LIMITS.busyHeadMs : 0);
+  }
+
+  #saveCompletion(toleranceMs: number): void {
+    if (this.#isClosed || Math.abs(this.#completeAtMs - (this.#savedAtMs ?? 0)) <= toleranceMs)
+      return;
+    this.#savedAtMs = this.#completeAtMs;
+    this.#deps.completionFile.write(this.#completeAtMs);
   }
 
   /** An archiver that ran out of time may still call, after the log has been closed. */

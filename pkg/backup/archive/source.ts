@@ -17,6 +17,8 @@ export interface SourceStatus {
   /** The oldest entry in the log. */
   readonly firstIndex: number;
   readonly appliedIndex: number;
+  /** Whether the format level allows merging segments. */
+  readonly mayMerge: boolean;
 }
 
 /** Consecutive entries of one term, in the encoding of a segment. */
@@ -33,12 +35,15 @@ export interface ArchiveProgress {
   /** False while another node is responsible for the backup. */
   readonly isActive: boolean;
   readonly timeline: string | null;
-  /** The last archived entry, and the time at which the backup was last complete. */
+  /** The last archived entry. */
   readonly archived: Point | null;
   /** The entries from this index on should stay in the log; null if all should. */
   readonly retainFrom: number | null;
   readonly snapshotAtMs: number | null;
   readonly error: string | null;
+  readonly warnings?: readonly string[] | undefined;
+  /** When the backup last held every committed write, if the archiver knows. */
+  readonly completeAtMs?: number | undefined;
 }
 
 /** The node whose log is archived. It may be in another thread. */

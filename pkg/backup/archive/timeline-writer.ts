@@ -1,6 +1,6 @@
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { BackupError } from "../errors.js";
+import { BackupError, messageOf } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { type Point, pointName, segmentName, type TimelineName } from "../names.js";
 import type { Repository, SnapshotOrigin } from "../repository.js";
@@ -10,15 +10,25 @@ export interface TimelineDeps {
   readonly source: ArchiveSource;
   readonly repository: Repository;
   readonly origin: SnapshotOrigin;
+  readonly schedule: { readonly appendOnly: boolean };
   readonly clock: Clock;
 }
+
+interface NamedPoint extends Point {
+  readonly name: string;
+}
+
+export const snapshotAt = (timeline: TimelineName, at: Point): NamedPoint => ({
+  ...at,
+  name: pointName(timeline, "snapshot", at),
+});
 
 export interface TimelineStart {
   readonly name: TimelineName;
   /** The term in which this node leads. */
   readonly term: number;
   readonly archived: Point;
-  readonly snapshot: Point;
+  readonly snapshot: NamedPoint;
   readonly proofFrom: number;
 }
 
@@ -37,15 +47,19 @@ export function uploadSnapshot(
   return repository.write(pointName(timeline, "snapshot", at), content, reader.sizeBytes);
 }
 
-/** Appends to one timeline. No other process writes to it, so the store needs no locks. */
+/** Appends to one timeline. No other process appends to it, so the store needs no locks. */
 export class TimelineWriter {
   readonly name: TimelineName;
   readonly term: number;
   /** The last archived entry. */
   archived: Point;
-  /** The time up to which the backup was last known to be complete. */
-  completeAtMs: number;
-  snapshot: Point;
+  /** The time up to which the last round has completed the backup. */
+  completeAtMs: number | undefined;
+  snapshot: NamedPoint;
+  /** The segments and head markers written so far. */
+  uploads = 0;
+  /** Set while old head markers cannot be deleted. */
+  deletionError: string | null = null;
   /** The next writer needs the log from here on to prove that it continues this timeline. */
   proofFrom: number;
   readonly #deps: TimelineDeps;
@@ -53,13 +67,14 @@ export class TimelineWriter {
   /** Set during a round, so that it stays set after a failure. */
   #isUncertain = false;
   #abandoned: string | undefined;
+  #staleHead: string | undefined;
+  #probeAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: TimelineDeps, start: TimelineStart) {
     this.#deps = deps;
     this.name = start.name;
     this.term = start.term;
     this.archived = start.archived;
-    this.completeAtMs = start.archived.timeMs;
     this.snapshot = start.snapshot;
     this.proofFrom = start.proofFrom;
   }
@@ -70,7 +85,7 @@ export class TimelineWriter {
    * @throws TimelineBroken
    */
   async archive(isLast: boolean): Promise<void> {
-    const { source } = this.#deps;
+    const { source, clock } = this.#deps;
     if (this.#abandoned !== undefined) throw new TimelineBroken(this.#abandoned);
     const hadFailed = this.#isUncertain;
     this.#isUncertain = true;
@@ -78,7 +93,7 @@ export class TimelineWriter {
     // its last time as leader, so that its history never looks newer than its successor's.
     const { ledUntilMs: timeMs, appliedIndex } = await source.status();
     const isIdle = appliedIndex <= this.archived.index;
-    if (hadFailed) await this.#checkHead();
+    if (hadFailed) await this.#probe();
     if (!isIdle) {
       const { index, digest } = await source.checkpoint();
       let isOwnTerm = true;
@@ -86,7 +101,12 @@ export class TimelineWriter {
         isOwnTerm = await this.#archiveSegment(index, digest, timeMs);
     }
     const end = { ...this.archived, timeMs };
-    if (isLast || this.#isHeadDue(end, isIdle)) await this.#writeHead(end);
+    const isHeadDue = isLast || this.#isHeadDue(end, isIdle);
+    if (isHeadDue || clock.monotonicMs() >= this.#probeAtMs) {
+      await this.#probe();
+      if (isHeadDue) await this.#writeHead(end);
+      await this.#deleteStaleHead();
+    }
     this.completeAtMs = end.timeMs;
     this.#isUncertain = false;
   }
@@ -123,6 +143,7 @@ export class TimelineWriter {
     const body = parts.map((part) => part.bytes);
     await repository.write(segmentName(this.name, range), { metadata, body });
     this.archived = range;
+    this.uploads += 1;
     if (commands > 0) this.proofFrom = first;
     return true;
   }
@@ -137,22 +158,39 @@ export class TimelineWriter {
   /** The head marker records how far the timeline reaches, so that a lost last segment is noticed. */
   async #writeHead(end: Point): Promise<void> {
     const { repository } = this.#deps;
-    await this.#checkHead();
     const name = pointName(this.name, "head", end);
     const previous = this.#head && pointName(this.name, "head", this.#head);
     await repository.write(name, { metadata: {}, body: [] });
     this.#head = end;
-    if (previous !== undefined && previous !== name) await repository.store.delete(previous);
+    this.uploads += 1;
+    if (previous !== name && !this.#deps.schedule.appendOnly) this.#staleHead = previous;
   }
 
-  /** Detects that the store was emptied or replaced: further segments would have no snapshot. */
-  async #checkHead(): Promise<void> {
-    if (this.#head === undefined) return;
+  /** A failure must not delay the uploads. Retention deletes the markers that remain. */
+  async #deleteStaleHead(): Promise<void> {
+    if (this.#staleHead === undefined) return;
     try {
-      await this.#deps.repository.read(pointName(this.name, "head", this.#head));
+      await this.#deps.repository.store.delete(this.#staleHead);
+      this.#staleHead = undefined;
+      this.deletionError = null;
+    } catch (error) {
+      this.deletionError = `uploads succeed, but deleting fails: ${messageOf(error)}; allow it, or set NORNICDB_BACKUP_APPEND_ONLY=true`;
+    }
+  }
+
+  /** BK-16: detects a lost snapshot, and a store that was emptied or replaced by an older copy. */
+  async #probe(): Promise<void> {
+    const { repository, clock } = this.#deps;
+    const { snapshot } = this;
+    try {
+      const head = this.#head && repository.read(pointName(this.name, "head", this.#head));
+      if (repository.store.concurrency === 1) await head;
+      await Promise.all([head, repository.readMetadata(snapshot.name)]);
+      this.#probeAtMs = clock.monotonicMs() + BACKUP_LIMITS.probeMs;
     } catch (error) {
       if (!(error instanceof BackupError) || error.code === "BACKUP_UNAVAILABLE") throw error;
-      throw new TimelineBroken(error.message);
+      // Retention may have deleted a snapshot that was replaced in the meantime.
+      if (snapshot === this.snapshot) throw new TimelineBroken(error.message);
     }
   }
 }

@@ -4,9 +4,11 @@ import { type Catalog, type History, isUnused } from "../catalog.js";
 import { unlessUnreadable } from "../errors.js";
 import type { Identity, RestoredFrom } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
-import { type Contest, contestName, replacementName, WRITER_NAME } from "../names.js";
+import { type Manifest, type RecentCatalog, readManifest, recentCatalog } from "../manifest.js";
+import { type Contest, contestName, WRITER_NAME } from "../names.js";
 import { isSibling } from "./contest.js";
 import { isRestoredFrom, relationTo } from "./relation.js";
+import { closeRequest, isRequested } from "./replacement.js";
 import { BACKUP_RULES } from "./rules.js";
 import {
   classifyRival,
@@ -19,7 +21,7 @@ import {
 } from "./succession.js";
 
 export interface OwnershipDeps extends TimelineDeps {
-  readonly schedule: { readonly retentionMs: number };
+  readonly schedule: TimelineDeps["schedule"] & { readonly retentionMs: number };
   readonly restoredFrom: RestoredFrom | undefined;
 }
 
@@ -28,8 +30,8 @@ export class NotOwner extends Error {
   override readonly name = "NotOwner";
 }
 
-export interface Admission {
-  readonly catalog: Catalog;
+export interface Admission extends RecentCatalog {
+  readonly manifest: Manifest | undefined;
   readonly right: Right;
   readonly identity: Identity;
 }
@@ -73,17 +75,23 @@ export class Ownership {
 
   /**
    * BK-8: decides whether this node may open a timeline.
+   * @param maySummarize - false to list the whole backup
    * @throws NotOwner
    */
-  async admit(): Promise<Admission> {
+  async admit(maySummarize: boolean): Promise<Admission> {
     const { repository, source, origin, schedule, clock, restoredFrom } = this.#deps;
     this.#seen = await this.#readWriter();
-    const catalog = await repository.catalog();
+    const stored = await readManifest(repository);
+    // A listing from the manifest on would miss a later writer whose timeline sorts before it.
+    const isCurrent = stored !== undefined && this.#seen > stored.directory;
+    const manifest = maySummarize && isCurrent ? stored : stored && { ...stored, cursor: null };
+    const { catalog, isSummarized } = await recentCatalog(repository, manifest);
     const history = await source.history();
-    const order = catalog.replacements.find((id) => history.timelines.some((one) => one.id === id));
-    if (order !== undefined) {
+    for (const id of catalog.replacements) {
+      if (!history.timelines.some((one) => one.id === id)) continue;
+      if (!(await isRequested(repository, id))) continue;
       this.#pending = "command";
-      await repository.store.delete(replacementName(order));
+      await closeRequest(repository, id, schedule.appendOnly);
     }
     const right = this.#pending ?? (await this.#rightTo(catalog, history));
     const tenure = nextTenure({
@@ -96,7 +104,7 @@ export class Ownership {
     });
     const { retentionMs } = schedule;
     const identity = { clusterId: origin.clusterId, history, retentionMs, tenure };
-    return { catalog, right, identity };
+    return { catalog, isSummarized, manifest, right, identity };
   }
 
   opened(timeline: string, { identity, right }: Admission): void {
@@ -229,7 +237,7 @@ export class Ownership {
     if (previous === undefined || timeMs - previous.timeMs < BACKUP_LIMITS.idleHeadMs) return;
     await repository.writePlain(contestName({ ...previous, timeMs }), {});
     this.#contest = { ...previous, timeMs };
-    await repository.store.delete(contestName(previous));
+    if (!this.#deps.schedule.appendOnly) await repository.store.delete(contestName(previous));
   }
 
   async #readWriter(): Promise<string> {

@@ -1,5 +1,5 @@
 import { delay, type Timers } from "../../runtime/index.js";
-import { BackupError } from "../errors.js";
+import { BackupError, unlessUnreadable } from "../errors.js";
 import { parseReplacementName, replacementName } from "../names.js";
 import type { Repository } from "../repository.js";
 
@@ -22,14 +22,32 @@ export async function requestReplacement(
   if (parseReplacementName(name) === undefined)
     throw new BackupError("BACKUP_TARGET", `${id} is not an id of 16 hexadecimal digits`, HINT);
   await repository.writePlain(name, {});
+  let isOpen = true;
   try {
     for (let polls = 0; polls < POLLS_MAX; polls += 1) {
       await delay(timers, POLL_MS);
-      if (!(await repository.catalog()).replacements.includes(id)) return;
+      isOpen = await isRequested(repository, id);
+      if (!isOpen) return;
     }
   } finally {
-    await repository.store.delete(name);
+    if (isOpen) await closeRequest(repository, id, false);
   }
   const message = `no running node with the id ${id} is waiting for this backup; nothing was changed`;
   throw new BackupError("BACKUP_TARGET", message, HINT);
+}
+
+export async function isRequested(repository: Repository, id: string): Promise<boolean> {
+  const request = await unlessUnreadable(repository.readPlain(replacementName(id)));
+  return request !== undefined && request.isClosed !== true;
+}
+
+/** Deletes a request, or overwrites it where deleting is not allowed. */
+export function closeRequest(
+  repository: Repository,
+  id: string,
+  appendOnly: boolean,
+): Promise<void> {
+  const name = replacementName(id);
+  const overwrite = () => repository.writePlain(name, { isClosed: true });
+  return appendOnly ? overwrite() : repository.store.delete(name).catch(overwrite);
 }

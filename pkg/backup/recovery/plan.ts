@@ -5,13 +5,16 @@ import {
   segmentsBetween,
   type Timeline,
 } from "../catalog.js";
-import { missingObject } from "../errors.js";
+import { isMissing, missingObject } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { segmentPrefix, timelineDirectory } from "../names.js";
 import type { Repository, SegmentContent } from "../repository.js";
+import { MergedSegments } from "./merged-segments.js";
 
 /** The objects that reproduce the state at `position`. */
 export interface RecoveryPlan {
+  /** The id of the history. */
+  readonly timeline: string;
   readonly snapshot: PointObject;
   readonly segments: readonly Segment[];
   readonly position: number;
@@ -52,7 +55,8 @@ export function planRecovery(
 ): RecoveryPlan {
   const snapshot =
     history.snapshots.findLast(({ index }) => index <= snapshotUpTo) ?? startOf(history);
-  return { snapshot, segments: requireSegments(history, snapshot.index, position), position };
+  const segments = requireSegments(history, snapshot.index, position);
+  return { timeline: history.id, snapshot, segments, position };
 }
 
 /** Reads segments in order, downloading several ahead. */
@@ -60,6 +64,7 @@ export async function* readSegments(
   segments: readonly Segment[],
   repository: Repository,
 ): AsyncGenerator<SegmentContent & { readonly segment: Segment }> {
+  const merged = new MergedSegments(repository);
   const ahead: Promise<SegmentContent>[] = [];
   for (const [at, segment] of segments.entries()) {
     for (const next of segments.slice(at + ahead.length, at + BACKUP_LIMITS.prefetchSegments)) {
@@ -68,6 +73,11 @@ export async function* readSegments(
       content.catch(() => {});
       ahead.push(content);
     }
-    yield { ...(await (ahead.shift() as Promise<SegmentContent>)), segment };
+    const content = await (ahead.shift() as Promise<SegmentContent>).catch(async (error) => {
+      const found = isMissing(error) ? await merged.read(segment) : undefined;
+      if (found === undefined) throw error;
+      return found;
+    });
+    yield { ...content, segment };
   }
 }

@@ -1,6 +1,6 @@
 import type { Position } from "../../base/index.js";
 import { type Entry, type StateMachine, StateMachineError } from "../../replication/ports/index.js";
-import { digestHash } from "../entry-codec.js";
+import { commandOf, digestHash } from "../entry-codec.js";
 import { BackupError, corruptObject } from "../errors.js";
 import type { Repository, SnapshotOrigin } from "../repository.js";
 import { type RecoveryPlan, readSegments } from "./plan.js";
@@ -10,6 +10,8 @@ const BATCH_ENTRIES = 1_000;
 export interface ReplayOptions {
   /** Applies a batch in place of the state machine, in order to observe it. */
   readonly apply?: ((entries: readonly Entry[]) => Promise<unknown>) | undefined;
+  /** Without `apply`, called with the last command of each batch that took effect. */
+  readonly onApplied?: ((entry: Entry) => void) | undefined;
   /** Called between restoring the snapshot and replaying the log. */
   readonly onSnapshot?: (() => Promise<void>) | undefined;
   readonly onProgress?: ((text: string) => void) | undefined;
@@ -31,7 +33,13 @@ export async function replay(
   stateMachine: StateMachine,
   options: ReplayOptions = {},
 ): Promise<Position> {
-  const { apply = async (entries) => stateMachine.applyBatch(entries), onProgress } = options;
+  const applyBatch = async (entries: readonly Entry[]) => {
+    const results = await stateMachine.applyBatch(entries);
+    const at = results.findLastIndex((result) => result.ok && !result.replayed);
+    const last = entries.filter((entry) => commandOf(entry) !== undefined)[at];
+    if (last !== undefined) options.onApplied?.(last);
+  };
+  const { apply = applyBatch, onProgress } = options;
   await restoreSnapshot(plan, repository, stateMachine, onProgress);
   await options.onSnapshot?.();
   let applied = plan.snapshot.index;
@@ -45,7 +53,7 @@ export async function replay(
     throw new BackupError(
       "BACKUP_CORRUPT",
       `after the backup object ${segment.name}, the data differs from what the leader had`,
-      `restore with the version that wrote the backup, or with --position ${segment.first - 1}`,
+      `restore with the version that wrote the backup, or with --timeline ${plan.timeline} --position ${segment.first - 1}`,
     );
   }
   return stateMachine.getWALPosition();

@@ -1,14 +1,12 @@
 /** Resolves what an operator asks for to a history and a position in it. */
 
-import { decodeEnvelope } from "../../replication/command-envelope.js";
-import type { Entry } from "../../replication/ports/index.js";
 import { type Catalog, type History, historyOf, survivingHistories } from "../catalog.js";
-import { commandOf } from "../entry-codec.js";
 import { BackupError } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { isContested } from "../ownership/contest.js";
 import type { Repository } from "../repository.js";
 import { readSegments, requireSegments, startOf } from "./plan.js";
+import { stampOf } from "./timestamps.js";
 
 export interface RecoveryTarget {
   /** The history that ends with this timeline. By default the current one. */
@@ -101,7 +99,7 @@ export async function resolvePosition(
   if (atMs <= end.timeMs) return end.index;
   throw targetError(
     `${iso(atMs)} is after the end of the backup, which may lack later writes: ${range}`,
-    `restore all of it with --position ${end.index}`,
+    `restore all of it with --timeline ${id} --position ${end.index}`,
   );
 }
 
@@ -121,15 +119,10 @@ export async function firstTransactionAfter(
     if (timeMs <= atMs) after = Math.max(after, index);
   const candidates = history.segments.filter(({ index }) => index > after);
   for await (const { entries } of readSegments(candidates, repository)) {
-    const found = entries.find((one) => one.index > after && timestampOf(one) > atMs);
+    const found = entries.find((one) => one.index > after && (stampOf(one)?.timeMs ?? 0) > atMs);
     if (found === undefined) continue;
     requireSegments(history, after, found.index);
     return found.index;
   }
   return undefined;
-}
-
-function timestampOf(entry: Entry): number {
-  const command = commandOf(entry);
-  return command === undefined ? 0 : decodeEnvelope(command).timestampMs;
 }

@@ -7,8 +7,8 @@ import { BackupError, messageOf, missingObject } from "../errors.js";
 import { parseIdentityName, parseName } from "../names.js";
 import { isInRange, type NameRange, type ObjectStore, type StoredObject } from "../object-store.js";
 
-const PARTIAL = /\.partial$/;
-const SHARED_UPLOAD = /^(writer|manifest|contest-|replace-)[^/]*\.[0-9a-f]{16}$/;
+const PARTIAL = /(\.[0-9a-f]{16})?\.partial$/;
+const TOP_LEVEL = /^(writer|manifest|(contest|replace)-[^/]*)$/;
 /** Timelines, and those of the regions one level below. */
 const DEPTH_MAX = 3;
 const READ_BYTES = 1024 * 1024;
@@ -18,7 +18,7 @@ const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoExc
 function isOwnPartial(file: string): boolean {
   if (!PARTIAL.test(file)) return false;
   const name = file.replace(PARTIAL, "");
-  return SHARED_UPLOAD.test(name) || (parseName(name) ?? parseIdentityName(name)) !== undefined;
+  return TOP_LEVEL.test(name) || (parseName(name) ?? parseIdentityName(name)) !== undefined;
 }
 
 /** Whether a file or directory with this path can hold an object of the range. */
@@ -85,10 +85,8 @@ export class DirectoryStore implements ObjectStore {
 
   async put(name: string, body: AsyncIterable<Uint8Array>): Promise<void> {
     const path = join(this.#root, name);
-    // Only the objects of a timeline have a single writer.
-    const partial = name.includes("/")
-      ? `${path}.partial`
-      : `${path}.${Buffer.from(this.#random.bytes(8)).toString("hex")}.partial`;
+    // Two leaders can write the same name at once.
+    const partial = `${path}.${Buffer.from(this.#random.bytes(8)).toString("hex")}.partial`;
     try {
       const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       for (let at = dirname(path); created !== undefined && at.length >= created.length; ) {

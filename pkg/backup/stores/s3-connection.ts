@@ -116,7 +116,10 @@ export class S3Connection {
     );
     this.#inFlight.add(request);
     try {
-      const result = await Promise.race([aborted.promise, send(this.#client, { abortSignal: signal })]);
+      const result = await Promise.race([
+        aborted.promise,
+        send(this.#client, { abortSignal: signal }),
+      ]);
       this.#hasResponded = true;
       return result;
     } finally {

@@ -16,7 +16,9 @@ interface SdkError {
 
 export function statusOf(error: unknown): number | undefined {
   const { $metadata, $response }: SdkError = Object(error);
-  return error instanceof InvalidResponse ? 200 : ($metadata?.httpStatusCode ?? $response?.statusCode);
+  return error instanceof InvalidResponse
+    ? 200
+    : ($metadata?.httpStatusCode ?? $response?.statusCode);
 }
 
 export const codeOf = (error: unknown): string => (Object(error) as SdkError).Code ?? "";
@@ -24,7 +26,8 @@ export const codeOf = (error: unknown): string => (Object(error) as SdkError).Co
 const lacksCredentials = (error: unknown): boolean =>
   (Object(error) as SdkError).name === "CredentialsProviderError";
 
-const TRANSIENT_CODES = /^(RequestTimeout|SlowDown|OperationAborted|BadDigest|IncompleteBody)$|Throttl/;
+const TRANSIENT_CODES =
+  /^(RequestTimeout|SlowDown|OperationAborted|BadDigest|IncompleteBody)$|Throttl/;
 
 /** Network errors, invalid responses, throttling and server errors. */
 export function isTransient(error: unknown): boolean {

@@ -108,7 +108,8 @@ export class S3Store implements ObjectStore {
     let upload: Upload | undefined;
     try {
       for await (const part of inParts(body, partBytes)) {
-        if (upload === undefined && part.length < partBytes) return await this.#putWhole(name, part);
+        if (upload === undefined && part.length < partBytes)
+          return await this.#putWhole(name, part);
         upload ??= await this.#beginUpload(name);
         parts.push(await this.#putPart(upload, parts.length + 1, part));
       }

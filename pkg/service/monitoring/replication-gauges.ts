@@ -71,7 +71,7 @@ export class ReplicationGauges {
   }
 
   /** A node that does not write the backup has no samples, so that no alert sees stale values. */
-  #setBackup({ url, state, ageMs, archivedIndex, snapshotAtMs }: BackupHealth): void {
+  #setBackup({ url, state, ageMs, archivedIndex, snapshotAtMs, warnings }: BackupHealth): void {
     const set = (name: string, help: string, value: number | null) => {
       const gauge = this.#metrics.gauge(name, help, ["url"]);
       if (value === null || state === "passive") gauge.forget({ url });
@@ -82,6 +82,7 @@ export class ReplicationGauges {
       "Time since the backup last held every committed write",
       ageMs && ageMs / 1000,
     );
+    set("nornicdb_backup_warnings", "Number of warnings about the backup", warnings?.length ?? 0);
     set("nornicdb_backup_archived_index", "Last log index in the backup", archivedIndex);
     set(
       "nornicdb_backup_snapshot_timestamp_seconds",

@@ -5,6 +5,7 @@ import type { Config, Secret } from "../../config/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { DataDirectories } from "../data-layout.js";
 import type { StoredIdentity } from "../node-identity.js";
+import { locationWarnings } from "./location-warnings.js";
 
 /** What is needed to read or write a backup. */
 export interface BackupAccess {
@@ -17,6 +18,7 @@ export interface BackupSetup extends BackupAccess {
   readonly schedule: ArchiveSchedule;
   readonly origin: SnapshotOrigin;
   readonly logBytesMax: number;
+  readonly warnings: readonly string[];
   /** Whether the archiver gets a thread of its own. */
   readonly hasThread: boolean;
 }
@@ -49,6 +51,7 @@ export function toBackupSetup(config: Config, identity: StoredIdentity): BackupS
       model: state === "graph" && config.mode === "multi_region" ? "region" : state,
     },
     logBytesMax: config.backup.logBytesMax,
+    warnings: locationWarnings(config, location.url),
     hasThread: config.cluster.threads === "worker",
   };
 }

@@ -2,6 +2,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import {
   Archiver,
   type ArchiveSource,
+  CompletionFile,
   NodeArchive,
   openStore,
   Repository,
@@ -9,7 +10,7 @@ import {
 } from "../../backup/index.js";
 import type { NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, LogArchive } from "../../replication/index.js";
-import type { LogStore, StateMachine } from "../../replication/ports/index.js";
+import type { FormatInfo, LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { SkipList } from "../../replication/skip/skip-list.js";
 import type { Logger } from "../../runtime/index.js";
 import { databaseFile, STATE_DIRECTORIES } from "../data-layout.js";
@@ -25,6 +26,7 @@ interface ArchiveDeps {
   readonly stateMachine: StateMachine;
   readonly history: NodeHistory;
   readonly skips?: SkipList | undefined;
+  readonly level: { readonly current: FormatInfo | undefined };
   readonly system: NodeSystem;
   readonly logger: Logger;
 }
@@ -61,6 +63,10 @@ export async function prepareArchive(
       logger,
       url: backup.location.url,
       logBytesMax: backup.logBytesMax,
+      intervalMs: backup.schedule.intervalMs,
+      completionFile: new CompletionFile(system.fileSystem, setup.directory, backup.location.url),
+      warnings: backup.warnings,
+      formatLevel: () => deps.level.current?.level,
       startedEmpty,
       checkSnapshotSpace: () => checkSnapshotSpace(deps, backup),
       digest: state === "graph" ? undefined : throttledDigest(stateMachine, system),

@@ -1,8 +1,9 @@
 import { existsSync } from "node:fs";
 import { expect, it } from "vitest";
 import { packEntries } from "../../../pkg/backup/entry-codec.js";
-import { encodeIdentity, type Identity } from "../../../pkg/backup/identity.js";
+import { encodeIdentity, FIRST_TENURE, type Identity } from "../../../pkg/backup/identity.js";
 import { Repository } from "../../../pkg/backup/index.js";
+import { readManifest, writeManifest } from "../../../pkg/backup/manifest.js";
 import {
   contestName,
   identityName,
@@ -92,4 +93,25 @@ it("backup-ownership: the names are stable, and the objects can be read without 
     replacements: [id],
   });
   expect(await reader.readPlain(WRITER_NAME)).toEqual({ writer: `${ROOT.id}/1` });
+});
+
+it("backup-manifest: it can be read without the key", async () => {
+  const history = { origin: null, timelines: [], last: 0 };
+  const identity = { clusterId: "nornicdb", history, retentionMs: 1_000, tenure: FIRST_TENURE };
+  const log = segmentName(ROOT, { ...END, first: 8, commands: 1 });
+  const manifest = {
+    directory: `${ROOT.id}-at-7`,
+    writer: "00112233445566aa",
+    cursor: { head: pointName(ROOT, "head", END), log },
+    identities: new Map([[ROOT.id, identity]]),
+    summary: [{ name: log, sizeBytes: 9 }],
+  };
+  const bucket = new MemoryBucket();
+  const repository = new Repository(bucket.connect(), "k".repeat(32), seededRandom("manifest"));
+  await writeManifest(repository, manifest);
+  if (!existsSync(new URL("../released/formats/backup-manifest.txt", import.meta.url)))
+    expectFixture("backup-manifest", Object.fromEntries(bucket.objects));
+  bucket.objects.clear();
+  for (const [name, bytes] of readFixture("backup-manifest")) bucket.objects.set(name, bytes);
+  expect(await readManifest(repository.withoutKey())).toEqual(manifest);
 });

@@ -88,6 +88,20 @@ const objectsOf = (name: string, kind: string) =>
     .filter((one) => one.includes(`/${kind}-`))
     .sort();
 
+async function backupFindings(name: string, environment: Record<string, string>): Promise<string> {
+  const settings = {
+    NORNICDB_HTTP_ADDR: "127.0.0.1:0",
+    NORNICDB_BOLT_ENABLED: "false",
+    ...environment,
+  };
+  const findings: Record<string, string>[] = (
+    await json(["doctor", "--data-dir", at(name)], settings)
+  ).findings;
+  return findings
+    .flatMap((one) => (one.name === "backup" ? `${one.status} ${one.detail}` : []))
+    .join("\n");
+}
+
 describe("the backup of a node that was stopped cleanly", () => {
   const from = ["--from", urlOf("backup")];
   const times: string[] = [];
@@ -196,6 +210,17 @@ describe("the backup of a node that was stopped cleanly", () => {
     },
   );
 
+  it("doctor fails if the backup cannot be restored or written", async () => {
+    cpSync(at("backup"), at("examined"), { recursive: true });
+    const examine = (name: string, key: object = KEY) =>
+      backupFindings("node", { ...key, NORNICDB_BACKUP_URL: urlOf(name) });
+    expect(await examine("examined")).toMatch(/^ok .* s old$/);
+    expect(await examine("examined", {})).toMatch(/^fail .*no key is set/);
+    rmSync(path.join(at("examined"), objectsOf("examined", "snapshot")[0] as string));
+    expect(await examine("examined")).toMatch(/^fail .*snapshot.* is missing/);
+    expect(await examine("node/graph.db/below")).toMatch(/^fail .*ENOTDIR/);
+  });
+
   it("BK-6 names a wrong or absent key", async () => {
     const wrong = await restoredNodes(from, { NORNICDB_BACKUP_ENCRYPTION_KEY: "x".repeat(32) });
     expect(wrong).toMatchObject({
@@ -255,6 +280,34 @@ describe("a running node", () => {
       await node.kill("SIGTERM");
     },
   );
+
+  it("status, doctor and the metrics agree on a warning and on a failure", async () => {
+    const url = urlOf("nested/backup");
+    const node = await start("nested", { NORNICDB_BACKUP_URL: url });
+    const settings = { NORNICDB_BACKUP_URL: url, NORNICDB_HTTP_ADDR: new URL(node.url).host };
+    const expectAll = async (failing: number) => {
+      const { exit, out } = await run(["status", "--endpoint", node.url]);
+      expect([exit, out]).toEqual([
+        2 * failing,
+        expect.stringMatching(/^warning .*inside the data/m),
+      ]);
+      expect(await backupFindings("nested", settings)).toMatch(
+        new RegExp(`^${failing ? "fail" : "ok"} .*\nwarn it is inside the data.*$`),
+      );
+      const { text } = await httpRequest(`${node.url}/metrics`);
+      expect(text).toContain(`nornicdb_backup_failing{url="${url}"} ${failing}`);
+      expect(text).toContain(`nornicdb_backup_warnings{url="${url}"} 1`);
+    };
+    await untilArchived(node);
+    await expectAll(0);
+    await until("a file replaces the directory", async () => {
+      rmSync(at("nested/backup"), { recursive: true });
+      return writeFileSync(at("nested/backup"), "") ?? true;
+    });
+    await until("the backup fails", async () => (await backupStatus(node)).state === "failing");
+    await expectAll(1);
+    await node.kill("SIGKILL");
+  });
 
   it("lets the role backup save a snapshot and nothing else, and reads it back from a pipe", async () => {
     const [token, writer] = ["backup-token-0123456", "writer-token-0123456"];

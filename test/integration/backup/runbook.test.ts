@@ -66,6 +66,10 @@ it(
     UNWIND range(1, 100) AS i CREATE (s)-[:SELLS]->(:Product {number: i})`);
     await untilArchived(cluster.node(await cluster.leader()));
 
+    const follower = IDS.map((id) => cluster.node(id)).find((node) => node !== leader);
+    const status = await run(["status", "--endpoint", follower?.url ?? ""]);
+    expect(status.out).toMatch(/^backup .*up to \d+, [\d.]+ s old/m);
+
     const log = await run(["backup", "log", "--from", `${backups}/nornic`, "--limit=2", "--json"]);
     const { position } = JSON.parse(log.out).transactions[0];
     const substitutions = [

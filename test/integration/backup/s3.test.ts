@@ -3,10 +3,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import * as sdk from "../../../pkg/backup/stores/s3-sdk.js";
 import { S3Store } from "../../../pkg/backup/stores/s3-store.js";
-import { systemTimers } from "../../../pkg/runtime/node/index.js";
+import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { backupStatus, runProcessRounds } from "../../harness/backup-rounds.js";
 import { HttpFaultProxy } from "../../harness/faults/http-fault-proxy.js";
+import { runFaultyRestores } from "../../harness/faulty-restores.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { startNornicd } from "../../harness/nornicd.js";
 import { BUCKET, SeaweedProcess } from "../../harness/peers/seaweed-process.js";
@@ -31,7 +33,11 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
   let server: SeaweedProcess;
   let proxy: HttpFaultProxy;
   const storeAt = (prefix: string, overrides = {}) =>
-    new S3Store(`s3://${prefix}`, { ...server.access(proxy.port), ...overrides }, systemTimers);
+    new S3Store(
+      `s3://${prefix}`,
+      { ...server.access(proxy.port), ...overrides },
+      { sdk, timers: systemTimers, random: systemRandom },
+    );
   const count = (pattern: RegExp) => proxy.requests.filter((one) => pattern.test(one)).length;
   const openUploads = async () => JSON.stringify(await server.client.listMultipartUploads());
 
@@ -59,6 +65,29 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
     const listed = await storeAt(`${BUCKET}/paged`).list();
     expect(listed.map(({ name }) => name).sort()).toEqual(names.sort());
     expect(count(/continuation-token/)).toBe(1);
+    for (const range of [
+      { after: "t1/object-50" },
+      { prefix: "t1/object-9", after: "t1/object-95" },
+    ]) {
+      const part = await storeAt(`${BUCKET}/paged`).list(range);
+      const expected = names.filter(
+        (one) => one > range.after && one.startsWith(range.prefix ?? ""),
+      );
+      expect(part.map(({ name }) => name).sort()).toEqual(expected);
+    }
+  });
+
+  it.each(["a (b)", "ü!*'+&=<%20"])("signs and lists the prefix %s", async (prefix) => {
+    const store = storeAt(`${BUCKET}/${prefix}`);
+    const bytes = randomBytes(9);
+    await store.put("t/o", inPieces(bytes));
+    expect(await store.list()).toEqual([{ name: "t/o", sizeBytes: 9 }]);
+    expect(await hashOf(store.get("t/o"))).toBe(await hashOf(inPieces(bytes)));
+  });
+
+  it("BK-6 BK-13 a restore under faults is exact, or leaves its target untouched", async () => {
+    const counts = await runFaultyRestores({ server, programs: [undefined], restores: 4 });
+    expect(counts.faults).toBeGreaterThan(0);
   });
 
   it.each(["throttle", "reset", "lose response"] as const)(
@@ -78,7 +107,7 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
   );
 
   it("aborts a failed upload, and later one that a crashed process left", async () => {
-    const store = storeAt(`${BUCKET}/aborted`);
+    const store = storeAt(`${BUCKET}/aborted`, { retryTimeoutMs: 200 });
     proxy.faultOf = (request) => (request.includes("partNumber=2") ? "throttle" : undefined);
     await expect(store.put(SNAPSHOT, inPieces(randomBytes(9 * MIB)))).rejects.toThrow("status 503");
     expect([await store.list(), await openUploads()]).toEqual([
@@ -94,7 +123,7 @@ describe("a backup in an S3 bucket", requires("seaweedfs"), () => {
 
   it("names a missing object or bucket and wrong credentials, without retries", async () => {
     await expect(hashOf(storeAt(BUCKET).get("absent"))).rejects.toThrow("object absent is missing");
-    await expect(storeAt("absent").list()).rejects.toThrow("the bucket absent does not exist");
+    await expect(storeAt("absent").list()).rejects.toThrow("NoSuchBucket");
     const denied = storeAt(BUCKET, { secretAccessKey: "wrong" }).list();
     await expect(denied).rejects.toThrow("status 403, SignatureDoesNotMatch");
     expect(proxy.requests).toHaveLength(3);

@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import { MODES } from "../../../pkg/simulation/topology.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
+import { useSmallBackupLimits } from "../../support/backup/small-limits.js";
 import { runsOf } from "../../support/lane-sampling.js";
 import { runRounds } from "./rounds.js";
 
@@ -16,6 +17,8 @@ beforeAll(async () => {
 });
 
 describe("continuous backup under failovers, outages of the bucket and clean stops", () => {
+  useSmallBackupLimits();
+
   it.each(MODES)(
     "BK-1 BK-2 BK-3 BK-5 BK-7 %s: a restore to a random position equals the model",
     async (mode) => {

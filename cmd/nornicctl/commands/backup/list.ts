@@ -1,4 +1,4 @@
-import { type History, isContested, segmentsBetween } from "../../../../pkg/backup/index.js";
+import { firstGapOf, type History, isContested } from "../../../../pkg/backup/index.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
 import { bytesText, type CommandResult, table, timeText } from "../../output.js";
@@ -13,8 +13,8 @@ function describe(history: History, isCurrent: boolean) {
     position: index,
     time: timeText(timeMs),
   });
-  const log = segmentsBetween(history, snapshots[0]?.index ?? end.index, end.index);
-  const gap = "gap" in log ? `the entries ${log.gap.join(" to ")} are missing` : null;
+  const missing = firstGapOf(history);
+  const gap = missing ? `the entries ${missing.join(" to ")} are missing` : null;
   return {
     timeline: id,
     history: history.log.origin?.id ?? null,

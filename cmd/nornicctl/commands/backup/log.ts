@@ -1,7 +1,9 @@
 import {
+  type Catalog,
   chooseHistory,
   firstTransactionAfter,
   type History,
+  lastBackdatedTransaction,
   listTransactions,
   originOf,
   planRecovery,
@@ -34,7 +36,7 @@ export function backupLog(options: LogOptions, io: Io): Promise<CommandResult> {
     if (!isGraphModel((await repository.readOrigin(startOf(history).name)).model))
       return commandLog({ ...options, url, history, after, upTo }, repository);
     const matches = ({ timeMs, deleted }: TransactionSummary) =>
-      timeMs >= (since ?? 0) && totalOf(deleted) >= minDeleted;
+      timeMs >= (since ?? 0) && timeMs <= (until ?? timeMs) && totalOf(deleted) >= minDeleted;
     // Each snapshot starts a replay of its own, so go back only as far as the limit requires.
     const starts = [after, ...history.snapshots.map(({ index }) => index)].filter(
       (index, at) => index < upTo && (at === 0 || index > after),
@@ -55,17 +57,48 @@ export function backupLog(options: LogOptions, io: Io): Promise<CommandResult> {
       end = range.after;
     }
     const isCut = found.length > limit;
-    return toResult(url, history, found.slice(isCut ? found.length - limit : 0), isCut);
+    const result = toResult(url, history, found.slice(isCut ? found.length - limit : 0), isCut);
+    return withOtherHistories(result, catalog, history, options);
   });
+}
+
+/** Positions repeat between histories, so the others of the period are named instead of mixed in. */
+function withOtherHistories(
+  result: CommandResult,
+  { histories }: Catalog,
+  searched: History,
+  { timeline, since = 0, until = Number.POSITIVE_INFINITY }: LogOptions,
+): CommandResult {
+  const others = histories.flatMap(({ id, snapshots, segments, end }) => {
+    const startMs = (snapshots[0] ?? segments[0] ?? end).timeMs;
+    if (timeline !== undefined || id === searched.id || end.timeMs < since || startMs > until)
+      return [];
+    return [{ timeline: id, from: timeText(startMs), to: timeText(end.timeMs) }];
+  });
+  const notes = others.map(
+    (one) =>
+      `not searched: the history from ${one.from} to ${one.to}; repeat with --timeline ${one.timeline}\n`,
+  );
+  const start = startOf(searched);
+  if (start.index > 0 && since > 0 && since < start.timeMs)
+    notes.unshift(`the log of this history begins at ${timeText(start.timeMs)}\n`);
+  if (searched.id !== histories[0]?.id)
+    notes.unshift(`to restore one of these positions, add --timeline ${searched.id}\n`);
+  return {
+    ...result,
+    json: { ...Object(result.json), others },
+    text: result.text + notes.join(""),
+  };
 }
 
 async function rangeOf(history: History, { since, until }: LogOptions, repository: Repository) {
   const lastUpTo = async (atMs: number) =>
     ((await firstTransactionAfter(history, atMs, repository)) ?? history.end.index + 1) - 1;
-  return {
-    after: since === undefined ? startOf(history).index : await lastUpTo(since - 1),
-    upTo: until === undefined ? history.end.index : await lastUpTo(until),
-  };
+  const after = since === undefined ? startOf(history).index : await lastUpTo(since - 1);
+  if (until === undefined) return { after, upTo: history.end.index };
+  const upTo = await lastUpTo(until);
+  const backdated = await lastBackdatedTransaction(history, upTo, until, repository);
+  return { after, upTo: backdated?.position ?? upTo };
 }
 
 const SINGULAR = {

@@ -8,10 +8,12 @@ import {
 import { backupContent } from "../../../../pkg/wiring/restore/stage-application.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
+import type { Entry } from "../../../../pkg/replication/ports/index.js";
 import type { Io } from "../../io.js";
-import { type CommandResult, timeText } from "../../output.js";
+import type { CommandResult } from "../../output.js";
 import { restoreNode } from "../snapshot/restore.js";
 import { type BackupOptions, isGraphModel, withBackup } from "./open-backup.js";
+import { describeExtent } from "./restore-report.js";
 
 export interface RestoreOptions extends BackupOptions {
   readonly at?: number | undefined;
@@ -30,8 +32,6 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
     const history = chooseHistory(catalog, url, target);
     const plan = planRecovery(history, await resolvePosition(history, target, repository));
     const { clusterId, model } = await originOf(plan, repository);
-    const isEnd = plan.position === history.end.index;
-    const timeMs = atMs ?? (isEnd ? history.end.timeMs : undefined);
     const others = catalog.histories.length - 1;
     const source = {
       clusterId,
@@ -39,12 +39,17 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
       details: {
         from: url,
         timeline: history.id,
-        ...(timeMs && { time: timeText(timeMs) }),
         ...(others > 0 && { others: `${others}; nornicctl backup list shows these histories` }),
       },
     };
+    // This reads the backup, which must not fail after the target has been replaced.
+    const addExtent = async (lastIndex: number, lastApplied?: Entry) => {
+      const restored = { history, plan, repository, atMs, lastIndex, lastApplied };
+      Object.assign(source.details, await describeExtent(restored));
+    };
     const { ignoreDigests } = options;
     if (!isGraphModel(model)) {
+      await addExtent(plan.position);
       const content = await backupContent(plan, repository, {
         ignoreDigests,
         onProgress: io.progress,
@@ -63,8 +68,18 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
         "--ignore-digests does not apply to a graph",
         "omit it",
       );
-    const load = (storage: Parameters<typeof replay>[2]) =>
-      replay(plan, repository, storage, { onProgress: io.progress });
+    const load = async (storage: Parameters<typeof replay>[2]) => {
+      let lastApplied: Entry | undefined;
+      const onApplied = (entry: Entry) => {
+        lastApplied = entry;
+      };
+      const position = await replay(plan, repository, storage, {
+        onProgress: io.progress,
+        onApplied,
+      });
+      await addExtent(plan.snapshot.index, lastApplied);
+      return position;
+    };
     return restoreNode({ source: { ...source, model, load }, loaded, force, newCluster });
   });
 }

@@ -1,0 +1,82 @@
+import { accessSync, constants, existsSync } from "node:fs";
+import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
+import {
+  BackupError,
+  chooseHistory,
+  gapWarnings,
+  keyWarnings,
+  openStore,
+  originOf,
+  planRecovery,
+  Repository,
+} from "../../../pkg/backup/index.js";
+import type { Config } from "../../../pkg/config/index.js";
+import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
+import { backupUrlOf, locationWarnings, toBackupAccess } from "../../../pkg/wiring/index.js";
+import { Client } from "../client.js";
+import { backupStatus } from "../commands/backup-status.js";
+import type { Io } from "../io.js";
+import { object } from "../response-fields.js";
+import { ownEndpoint } from "./clocks.js";
+import type { Finding } from "./finding.js";
+import { nodeAt } from "./ports.js";
+
+const name = "backup";
+
+const warn = (detail: string): Finding => ({ name, status: "warn", detail });
+
+/** Reports what the running node says about the backup, and whether these settings can restore it. */
+export async function checkBackup(config: Config, io: Io): Promise<readonly Finding[]> {
+  if (config.backup.url === null || config.witness) return [];
+  const url = backupUrlOf(config, config.backup.url);
+  const reported = await askNode(config, io);
+  if (reported[0]?.status === "fail") return reported;
+  const found = [...(await checkStore(config, url)), ...locationWarnings(config, url).map(warn)];
+  if (reported.length === 0 || found[0]?.status === "fail") return found;
+  const isNew = (one: Finding) => reported.every(({ detail }) => detail !== one.detail);
+  return [...reported, ...found.filter((one) => one.status === "warn" && isNew(one))];
+}
+
+async function askNode(config: Config, io: Io): Promise<readonly Finding[]> {
+  const { http, clientTls } = config;
+  if (!http.enabled || (await nodeAt(http.address, clientTls.enabled)) === undefined) return [];
+  const client = new Client({ endpoint: ownEndpoint(config) }, io.env);
+  const { backup } = object((await client.json("/health", { alsoOk: [503] })).replication);
+  if (backup === undefined)
+    return [
+      { ...warn("the running node reports no backup"), next: "restart it with these settings" },
+    ];
+  const { text, isFailing, warnings } = await backupStatus(client, object(backup));
+  return [{ name, status: isFailing ? "fail" : "ok", detail: text }, ...warnings.map(warn)];
+}
+
+async function checkStore(config: Config, url: string): Promise<readonly Finding[]> {
+  const { location, encryptionKey } = toBackupAccess(config, url);
+  const s3 = location.s3 && { ...location.s3, failsFast: true };
+  const store = await openStore({ ...location, s3 }, systemTimers, systemRandom);
+  try {
+    const repository = new Repository(store, encryptionKey, systemRandom);
+    const catalog = await repository.catalog();
+    if (s3 === undefined) requireWritable(fileURLToPath(url));
+    if (catalog.histories.length === 0) return [warn(`${url} has no backup yet`)];
+    const history = chooseHistory(catalog, url, {});
+    const { index, timeMs } = history.end;
+    await originOf(planRecovery(history, index), repository);
+    const age = (Math.max(0, systemClock.wallMs() - timeMs) / 1_000).toFixed(1);
+    const warnings = [...gapWarnings(catalog), ...(await keyWarnings(catalog, repository))];
+    const detail = `${url}: up to ${index}, ${age} s old`;
+    return [{ name, status: "ok", detail }, ...warnings.map(warn)];
+  } catch (error) {
+    if (!(error instanceof BackupError)) throw error;
+    return [{ name, status: "fail", detail: error.message, next: error.hint }];
+  } finally {
+    store.close();
+  }
+}
+
+/** The node creates the directories that are missing. */
+function requireWritable(path: string): void {
+  if (existsSync(path) || dirname(path) === path) accessSync(path, constants.W_OK);
+  else requireWritable(dirname(path));
+}

@@ -1,0 +1,138 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { beforeAll, expect, it, onTestFinished, vi } from "vitest";
+import { requestReplacement } from "../../../pkg/backup/index.js";
+import type { ModeName } from "../../../pkg/simulation/topology.js";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
+import { run } from "../../support/nornicctl.js";
+import { type Deployment, LIMIT, SharedBucket } from "./shared-bucket.js";
+
+const HOUR_MS = 3_600_000;
+
+beforeAll(async () => {
+  await import("../../../pkg/session/local-host.js");
+  await preloadModes();
+});
+
+async function open(settings = {}, mode: ModeName = "standalone") {
+  const shared = new SharedBucket(mode, 1);
+  onTestFinished(async () => {
+    for (const one of shared.deployments) await one.close();
+  });
+  const node = shared.add(settings);
+  await node.write("a");
+  return { shared, node, now: () => new Date(shared.time.wallMs()).toISOString() };
+}
+
+/** Runs nornicctl on a copy of the simulated bucket. @returns its output */
+async function ctl({ bucket, folder }: Deployment, ...args: string[]): Promise<string> {
+  for (const [name, bytes] of bucket.objects) {
+    mkdirSync(dirname(join(folder, "copy", name)), { recursive: true });
+    writeFileSync(join(folder, "copy", name), bytes);
+  }
+  const { out, err } = await run([
+    ...args,
+    "--from",
+    join(folder, "copy"),
+    "--data-dir",
+    join(folder, "target"),
+  ]);
+  return out + err;
+}
+
+it("reports the true age after a restart during an outage", async () => {
+  const { shared, node } = await open();
+  node.failureRate = 1_000;
+  for (const hours of [72, 144]) {
+    node.kill();
+    await shared.time.advance(72 * HOUR_MS);
+    const { state, ageMs } = await node.write("b");
+    expect([state, Math.floor((ageMs ?? 0) / HOUR_MS)]).toEqual(["failing", hours]);
+  }
+});
+
+it("reports the true age after a failover during an outage", async () => {
+  const { shared, node } = await open({}, "raft");
+  await shared.time.advance(30_000);
+  await node.write("b");
+  const completeAtMs = shared.time.wallMs();
+  await shared.time.advance(10_000);
+  node.failureRate = 1_000;
+  await shared.time.advance(10_000);
+  node.leader()?.end("kill");
+  await shared.time.advance(8_000);
+  const { ageMs } = await node.write("c");
+  expect(Math.abs(shared.time.wallMs() - completeAtMs - (ageMs ?? 0))).toBeLessThan(5_000);
+});
+
+it.each([
+  ["not encrypted", {}],
+  ["key has changed", { NORNICDB_BACKUP_ENCRYPTION_KEY: "n".repeat(32) }],
+])("warns across restarts: %s", async (text, settings) => {
+  const { shared, node } = await open({ NORNICDB_BACKUP_ENCRYPTION_KEY: "k".repeat(32) });
+  expect((await node.write()).warnings).toEqual([]);
+  node.kill();
+  const restarted = await shared.add(settings).copy(node);
+  for (const id of ["b", "c"]) {
+    expect((await restarted.write(id)).warnings).toEqual([expect.stringContaining(text)]);
+    restarted.kill();
+  }
+});
+
+it("BK-8 a command replaces the history of an append-only backup once", async () => {
+  const appendOnly = { NORNICDB_BACKUP_APPEND_ONLY: "true" };
+  const { shared, node } = await open(appendOnly);
+  const deletion = vi.spyOn(shared.bucket.objects, "delete");
+  node.kill();
+  const other = shared.add(appendOnly);
+  const id = (await other.write("x")).error?.split(" ").at(-1) ?? "";
+  await shared.time.run(requestReplacement(shared.repository(), id, shared.time), LIMIT);
+  await other.write("y");
+  other.kill();
+  await other.write("z");
+  expect(await shared.restored()).toEqual(["x", "y", "z"]);
+  expect((await shared.repository().catalog()).histories).toHaveLength(2);
+  expect(deletion).not.toHaveBeenCalled();
+});
+
+it("names the other histories of a period, and the timeline of a position", async () => {
+  const { shared, node, now } = await open();
+  const source = await shared.source();
+  const since = now();
+  const { timeline, archivedIndex } = await node.write("b", "c");
+  node.kill();
+  const stopped = now();
+  await shared.time.advance(60_000);
+  await (await shared.add().restore(source)).write("x", "y");
+  const option = `--timeline ${timeline}`;
+  expect(await ctl(node, "backup", "log", "--since", since)).toContain(`repeat with ${option}`);
+  expect(await ctl(node, "backup", "log", "--since", stopped)).not.toContain(option);
+  expect(await ctl(node, "backup", "log", "--until", stopped)).toContain(`add ${option}`);
+  expect(await ctl(node, "restore", "--at", stopped)).toContain(
+    `${option} --position ${archivedIndex}`,
+  );
+});
+
+it("a restore names its last transaction, and those that a wrong clock has cut off", async () => {
+  const { node, now } = await open();
+  const first = (await node.write()).archivedIndex;
+  const clock = node.machines[0]!.process!.clock;
+  clock.stepWall(HOUR_MS);
+  await node.write("ahead");
+  await node.write("still ahead");
+  clock.stepWall(-HOUR_MS);
+  const { archivedIndex, timeline } = await node.write("b");
+  const target = now();
+  await node.write();
+  await node.write("c");
+  const output = await ctl(node, "restore", "--at", target);
+  expect(output).toMatch(new RegExp(`^last +transaction ${first} at 2026-01-01T00:00`, "m"));
+  expect(output).toMatch(
+    new RegExp(`^warning .*--timeline ${timeline} --position ${archivedIndex}$`, "m"),
+  );
+  expect(output).not.toContain(target);
+  const { transactions } = JSON.parse(
+    await ctl(node, "backup", "log", "--until", target, "--json"),
+  );
+  expect(transactions).toMatchObject([{ position: first }, { position: archivedIndex }]);
+});
