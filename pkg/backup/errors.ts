@@ -1,3 +1,5 @@
+import { messageOf } from "../base/message-of.js";
+
 export type BackupErrorCode =
   /** The object store did not respond, or refused the request. */
   | "BACKUP_UNAVAILABLE"
@@ -36,10 +38,6 @@ export function corruptObject(name: string, defect: string): BackupError {
     ? "copy the object back from a replica of the backup, or delete it to restore from an earlier snapshot"
     : OTHER_TARGET;
   return new BackupError("BACKUP_CORRUPT", message, hint);
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 /** Resolves to undefined if the object is missing, is corrupt or has another key. */

@@ -1,6 +1,7 @@
+import { messageOf } from "../../base/message-of.js";
 import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { BackupError, messageOf } from "../errors.js";
+import { BackupError } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { type Point, pointName, segmentName, type TimelineName } from "../names.js";
 import type { Repository, SnapshotOrigin } from "../repository.js";

@@ -2,8 +2,9 @@ import { createReadStream } from "node:fs";
 import { mkdir, open, readdir, rename, rm, rmdir, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { messageOf } from "../../base/message-of.js";
 import type { Random } from "../../runtime/index.js";
-import { BackupError, messageOf, missingObject } from "../errors.js";
+import { BackupError, missingObject } from "../errors.js";
 import { parseIdentityName, parseName } from "../names.js";
 import { isInRange, type NameRange, type ObjectStore, type StoredObject } from "../object-store.js";
 

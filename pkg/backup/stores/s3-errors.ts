@@ -1,4 +1,5 @@
-import { BackupError, messageOf } from "../errors.js";
+import { messageOf } from "../../base/message-of.js";
+import { BackupError } from "../errors.js";
 
 /** A response with a successful status whose content is incomplete or is an error. */
 export class InvalidResponse extends Error {
