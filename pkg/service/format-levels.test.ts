@@ -4,6 +4,8 @@ import { toLogIndex, toTerm } from "../base/index.js";
 import { LEVEL_FIRST, LEVEL_NEWEST } from "../storage/index.js";
 import { FormatLevels } from "./format-levels.js";
 
+/** Reports no level, so that the store's level applies. */
+const REPLICATOR = { mode: () => "raft" as const, order: async () => null };
 const SCHEMA = { op: "create_schema", name: "i", type: "index", label: "L", properties: ["p"] };
 
 /** Checks an operation on a store with `entries` entries whose level is raised after `raisedMs`. */
@@ -17,7 +19,7 @@ async function checkAt(entries: number, raisedMs: number) {
     format: async () => ({ level, newest: LEVEL_NEWEST }),
     getWALPosition: async () => ({ index: toLogIndex(entries), term: toTerm(1) }),
   };
-  const check = new FormatLevels({ storage, timers: time, actions: {} }).check(
+  const check = new FormatLevels({ storage, timers: time, replicator: REPLICATOR }).check(
     [SCHEMA],
     LEVEL_NEWEST,
   );
@@ -46,8 +48,8 @@ describe("a feature that needs a newer format level", () => {
       format: async () => ({ level: 2, newest: LEVEL_NEWEST }),
       getWALPosition: async () => ({ index: toLogIndex(5_000), term: toTerm(1) }),
     };
-    const actions = { "upgrade status": () => Promise.reject(new Error("no leader")) };
-    const levels = new FormatLevels({ storage, timers: new VirtualTime(), actions });
+    const replicator = { ...REPLICATOR, order: () => Promise.reject(new Error("no leader")) };
+    const levels = new FormatLevels({ storage, timers: new VirtualTime(), replicator });
     expect(await levels.allows("note")).toBe(true);
     await levels.require("tables", "SQL tables");
     await levels.check([SCHEMA], 2);
@@ -58,7 +60,7 @@ describe("a feature that needs a newer format level", () => {
       format: async () => ({ level: LEVEL_FIRST, newest: LEVEL_NEWEST }),
       getWALPosition: async () => ({ index: toLogIndex(5_000), term: toTerm(1) }),
     };
-    const levels = new FormatLevels({ storage, timers: new VirtualTime(), actions: {} });
+    const levels = new FormatLevels({ storage, timers: new VirtualTime(), replicator: REPLICATOR });
     await expect(levels.require("tables", "SQL tables")).rejects.toMatchObject({
       code: "INVALID",
       message: expect.stringMatching(/^SQL tables need format level 2, .* an older version$/),
