@@ -114,7 +114,7 @@ module.exports = {
       values,
       "^pkg/(session|txn)/index",
       "^pkg/transfer/database",
-      "^pkg/replication/admin/commands",
+      "^pkg/replication/(admin/commands|errors|replicator)",
     ]),
     {
       name: "frontends-are-independent",

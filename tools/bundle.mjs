@@ -6,7 +6,6 @@ import path from "node:path";
 import { build } from "esbuild";
 import { licensesOf } from "./licenses.mjs";
 import { loadOnDemand } from "./load-on-demand.mjs";
-import { rewriteSources } from "./rewrite-sources.mjs";
 import { sbomOf } from "./sbom.mjs";
 
 /**
@@ -102,7 +101,7 @@ export async function bundle(root) {
         platform: "node",
         target: "node20.19",
         external: EXTERNAL,
-        plugins: [rewriteSources, loadOnDemand(ON_DEMAND)],
+        plugins: [loadOnDemand(ON_DEMAND)],
         banner: { js: BANNER },
         sourcemap: true,
         sourcesContent: false,
@@ -188,7 +187,6 @@ function buildCommonJs(dist, root) {
     platform: "node",
     target: "node20.19",
     external: [...EXTERNAL, "./serve-node.js"],
-    plugins: [rewriteSources],
     banner: { js: 'const ownUrl = require("node:url").pathToFileURL(__filename).href;' },
     define: { "import.meta.url": "ownUrl" },
     metafile: true,

@@ -5,8 +5,8 @@ import {
   type RoutedAction,
   routesOf,
 } from "../../pkg/replication/admin/commands.js";
-import { connectionReason } from "../../pkg/runtime/node/index.js";
-import { readText } from "../../pkg/wiring/index.js";
+import { connectionReason } from "../../pkg/runtime/node/system-error.js";
+import { readText } from "../../pkg/wiring/settings/read-text.js";
 import { EXIT } from "../exit-codes.js";
 import { causeText, Failure } from "./failure.js";
 import { type RequestOptions, request } from "./http-request.js";

@@ -1,6 +1,6 @@
 import { messageOf } from "../../pkg/base/message-of.js";
-import { ConfigError, renderProblems } from "../../pkg/config/index.js";
-import { ReplicationError } from "../../pkg/replication/index.js";
+import { ConfigError, renderProblems } from "../../pkg/config/problem.js";
+import { ReplicationError } from "../../pkg/replication/errors.js";
 import { LogError, StateMachineError } from "../../pkg/replication/ports/index.js";
 import { type DatabaseError, TransferError } from "../../pkg/transfer/errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";

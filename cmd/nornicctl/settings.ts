@@ -1,6 +1,6 @@
 import type { LoadedConfig } from "../../pkg/config/index.js";
 import type { DataDirectories } from "../../pkg/wiring/index.js";
-import { loadSettings } from "../../pkg/wiring/index.js";
+import { loadSettings } from "../../pkg/wiring/settings/load-settings.js";
 import type { Io } from "./io.js";
 import { chownToDirectoryOwner } from "./owner.js";
 

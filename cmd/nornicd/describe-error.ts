@@ -1,4 +1,4 @@
-import { ReplicationError } from "../../pkg/replication/index.js";
+import { ReplicationError } from "../../pkg/replication/errors.js";
 
 /** Formats an error for the log: field, message and hint. */
 export function describeError(error: unknown): string {

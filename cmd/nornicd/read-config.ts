@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { LoadedConfig } from "../../pkg/config/index.js";
-import { loadSettings } from "../../pkg/wiring/index.js";
+import { loadSettings } from "../../pkg/wiring/settings/load-settings.js";
 
 interface Flags {
   readonly config?: string;

@@ -4,9 +4,10 @@ import {
   type LoadedConfig,
   renderProblems,
 } from "../../pkg/config/index.js";
-import { ReplicationError } from "../../pkg/replication/index.js";
+import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
-import { pinoLogger, prettyFormat, tuneV8 } from "../../pkg/runtime/node/index.js";
+import { pinoLogger, prettyFormat } from "../../pkg/runtime/node/logger.js";
+import { tuneV8 } from "../../pkg/runtime/node/thread-limits.js";
 import type { RunningServer } from "../../pkg/server/index.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { ConfigReloader } from "./config-reloader.js";

@@ -1,5 +1,5 @@
 import type { ConnectOptions, ListenOptions, Network, Stream } from "../../pkg/runtime/index.js";
-import { nodeNetwork } from "../../pkg/runtime/node/index.js";
+import { nodeNetwork } from "../../pkg/runtime/node/network.js";
 
 type Address = Parameters<Network["connect"]>[0];
 

@@ -11,20 +11,19 @@ export {
   type LoadOptions,
   loadConfig,
 } from "../config/index.js";
-export {
-  type Condition,
-  type FindQuery,
-  Graph,
-  type OpenGraphOptions,
-  openGraph,
-  type PlainEdge,
-  type PlainNode,
-  type PlainOperation,
-  type PlainRecord,
-  type QueryAnswer,
-  type QueryOptions,
-  type Transaction,
+export { Graph } from "../embedded/graph.js";
+export type {
+  Condition,
+  FindQuery,
+  PlainEdge,
+  PlainNode,
+  PlainOperation,
+  PlainRecord,
+  QueryAnswer,
+  QueryOptions,
+  Transaction,
 } from "../embedded/index.js";
+export { type OpenGraphOptions, openGraph } from "../embedded/open-graph.js";
 export {
   type AnyReplicator,
   type CompactionResult,
@@ -55,35 +54,36 @@ export {
   type UpgradeStatus,
   type VerificationResult,
 } from "../replication/client/index.js";
-export type { FailoverEvent } from "../replication/failover-log.js";
+export { type Command, CommandType } from "../replication/command.js";
 export {
-  type ApplyOptions,
-  type Bookmark,
-  type Command,
-  CommandType,
-  type Durability,
   ERROR_CODES,
   type ErrorCode,
   type ErrorDetails,
-  type Health,
-  type HistoryConflict,
-  type HistoryHealth,
-  type Mode,
   type Outcome,
-  type ReadLevel,
-  type ReadOptions,
-  type Receipt,
-  type RegionChangeRange,
-  type RegionComparison,
-  type RegionDifference,
-  type RegionHealth,
-  type RegionRejoinResult,
-  type RegionRepairResult,
-  type RegionsVerification,
   ReplicationError,
-  type Replicator,
-  type ReplicatorEvent,
-  type WriteOptions,
+} from "../replication/errors.js";
+export type { FailoverEvent } from "../replication/failover-log.js";
+export type {
+  ApplyOptions,
+  Bookmark,
+  Durability,
+  Health,
+  HistoryConflict,
+  HistoryHealth,
+  Mode,
+  ReadLevel,
+  ReadOptions,
+  Receipt,
+  RegionChangeRange,
+  RegionComparison,
+  RegionDifference,
+  RegionHealth,
+  RegionRejoinResult,
+  RegionRepairResult,
+  RegionsVerification,
+  Replicator,
+  ReplicatorEvent,
+  WriteOptions,
 } from "../replication/index.js";
 export type {
   ApplyResult,
@@ -107,7 +107,7 @@ export type {
   StreamHandlers,
   TlsOptions,
 } from "../runtime/index.js";
-export { QueryError } from "../session/index.js";
+export { QueryError } from "../session/cypher/error.js";
 export {
   type ApplyContext,
   type CommandContext,
@@ -130,22 +130,18 @@ export {
   type WatchEvent,
   type WatchOptions,
 } from "../state-machine/index.js";
-export {
-  type BadRow,
-  type ExportOptions,
-  type ExportResult,
-  type ExportTarget,
-  type ImportOptions,
-  type ImportResult,
-  type ImportSource,
-  type Progress as TransferProgress,
-  TransferError,
+export { TransferError } from "../transfer/errors.js";
+export type {
+  BadRow,
+  ExportOptions,
+  ExportResult,
+  ExportTarget,
+  ImportOptions,
+  ImportResult,
+  ImportSource,
+  Progress as TransferProgress,
 } from "../transfer/index.js";
-export {
-  type ConfigSources,
-  type CreateReplicatorOptions,
-  createReplicator,
-  openReplicator,
-  type ReplicatorNode,
-} from "../wiring/index.js";
+export { type CreateReplicatorOptions, createReplicator } from "../wiring/create-replicator.js";
+export type { ConfigSources, ReplicatorNode } from "../wiring/index.js";
+export { openReplicator } from "../wiring/open-replicator.js";
 export { openStateMachine } from "../wiring/open-state-machine.js";

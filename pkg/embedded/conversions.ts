@@ -1,7 +1,8 @@
 /** Converts between the JavaScript values of `Graph` and the forms that the database uses. */
 
 import { ReplicationError } from "../replication/index.js";
-import { isReadOnlyRequest, parseBookmark } from "../service/index.js";
+import { isReadOnlyRequest } from "../service/auth/access-mode.js";
+import { parseBookmark } from "../service/bookmark.js";
 import type { Queries, QueryTransaction, TransactionOptions } from "../session/index.js";
 import type {
   GraphEdge,
@@ -10,13 +11,10 @@ import type {
   PropertyRange,
   PropertyValue,
 } from "../storage/index.js";
-import {
-  fromPlain,
-  storedName,
-  toStoredMap,
-  type ValueMap,
-  withStoredNames,
-} from "../values/index.js";
+import type { ValueMap } from "../values/index.js";
+import { fromPlain } from "../values/plain.js";
+import { storedName, toStoredMap } from "../values/stored.js";
+import { withStoredNames } from "../values/stored-names.js";
 import type {
   Condition,
   FindQuery,

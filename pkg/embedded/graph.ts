@@ -1,8 +1,8 @@
 import type { LogIndex, Position } from "../base/index.js";
 import type { Health, Replicator } from "../replication/index.js";
 import type { ReadOptions, Service, WriteOptions, WriteResult } from "../service/index.js";
+import { QueryError } from "../session/cypher/error.js";
 import type { Queries } from "../session/index.js";
-import { QueryError } from "../session/index.js";
 import type {
   Change,
   EdgeQuery,

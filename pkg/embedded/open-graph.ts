@@ -10,8 +10,12 @@ import {
   toLogger,
   type WithAnyLogger,
 } from "../runtime/index.js";
-import { type ConfigSources, loadSources, warn } from "../wiring/index.js";
-import { warnOfUnused } from "../wiring/settings/config-sources.js";
+import {
+  type ConfigSources,
+  loadSources,
+  warn,
+  warnOfUnused,
+} from "../wiring/settings/config-sources.js";
 import { Graph, loadConversions } from "./graph.js";
 
 export interface OpenGraphOptions extends ConfigSources {

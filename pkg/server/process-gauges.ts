@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { VERSION } from "../base/version.js";
 import type { Config } from "../config/index.js";
 import type { Gauge, Metrics } from "../runtime/index.js";
-import { freeBytes, volumeBytes } from "../runtime/node/index.js";
+import { freeBytes, volumeBytes } from "../runtime/node/volume.js";
 import { expiryOf, toCertificates } from "../wiring/settings/certificates.js";
 
 /**

@@ -4,7 +4,8 @@ import { type Config, formatHostPort } from "../config/index.js";
 import type { HttpTls } from "../frontend/http/index.js";
 import type { ListenerDeps } from "../frontend/http/listener.js";
 import { type Logger, type Network, noMetrics } from "../runtime/index.js";
-import { systemClock, systemRandom, systemTimers } from "../runtime/node/index.js";
+import { systemRandom } from "../runtime/node/random.js";
+import { systemClock, systemTimers } from "../runtime/node/time.js";
 import { createService, type Service } from "../service/index.js";
 import {
   createQueryPool,
@@ -14,7 +15,8 @@ import {
   type QueryPool,
 } from "../session/index.js";
 import { TransactionManager } from "../txn/index.js";
-import { type PreparedNode, prepareNode, toPeerCredentials } from "../wiring/index.js";
+import { toPeerCredentials } from "../wiring/modes/node-setup.js";
+import { type PreparedNode, prepareNode } from "../wiring/prepare-node.js";
 import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 import { advertised, publicUrl } from "./listeners/advertised.js";

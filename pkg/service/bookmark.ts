@@ -1,4 +1,5 @@
 import { beginsHistory, isSafeCount, type Position, toLogIndex, toTerm } from "../base/index.js";
+import { STABLE_SHAPE } from "../base/stable-shape.js";
 import { type Bookmark, ReplicationError } from "../replication/index.js";
 
 const FORM = /^nb1:(0|[1-9a-z][0-9a-z]{0,10}):(0|[1-9a-z][0-9a-z]{0,10})(?::([0-9a-f]{16}))?$/;
@@ -41,5 +42,9 @@ export function latestBookmark(texts: readonly string[], field = "after"): Bookm
   const latest = others.pop();
   if (latest === undefined || others.length === 0) return latest;
   // A restore supersedes the bookmarks from before it, which a driver may still hold.
-  return { ...latest, others: others.filter((other) => !beginsHistory(latest, other)) };
+  return {
+    ...STABLE_SHAPE,
+    ...latest,
+    others: others.filter((other) => !beginsHistory(latest, other)),
+  };
 }

@@ -1,7 +1,9 @@
 import { NO_POSITION } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Timers } from "../runtime/index.js";
-import { edgeKey, nodeKey, type Operation, STORAGE_LIMITS } from "../storage/index.js";
+import { edgeKey, nodeKey } from "../storage/graph/command-keys.js";
+import type { Operation } from "../storage/index.js";
+import { STORAGE_LIMITS } from "../storage/limits.js";
 import type { ServiceStorage } from "./service-storage.js";
 
 /**

@@ -8,6 +8,19 @@ import {
   ReplicationError,
 } from "../replication/index.js";
 import type { Random } from "../runtime/index.js";
+import { KEY_REUSED } from "../state-machine/idempotency-cache.js";
+import { LEVEL_FIRST } from "../storage/apply/format-level.js";
+import { shardOf } from "../storage/canonical.js";
+import { edgeKey, nodeKey } from "../storage/graph/command-keys.js";
+import {
+  encodeCanonicalOperations,
+  encodeOperations,
+  encodePackedOperations,
+  encodeQueryWrites,
+} from "../storage/graph/commands.js";
+import { mayHaveFloats } from "../storage/graph/packed-operations.js";
+import { readAtBookmark } from "../storage/graph/queries.js";
+import { inspectOperations } from "../storage/graph/validate.js";
 import type {
   ConflictReads,
   EdgeQuery,
@@ -17,21 +30,7 @@ import type {
   OperationResult,
   RowCommand,
 } from "../storage/index.js";
-import {
-  edgeKey,
-  encodeCanonicalOperations,
-  encodeOperations,
-  encodePackedOperations,
-  encodeQueryWrites,
-  encodeRows,
-  inspectOperations,
-  KEY_REUSED,
-  LEVEL_FIRST,
-  mayHaveFloats,
-  nodeKey,
-  readAtBookmark,
-  shardOf,
-} from "../storage/index.js";
+import { encodeRows } from "../storage/tables/row-command.js";
 import type { TransactionManager } from "../txn/index.js";
 import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
 import type { Principal } from "./auth/principal.js";

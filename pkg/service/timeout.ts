@@ -1,5 +1,5 @@
 import { parseDurationMs } from "../base/index.js";
-import { ReplicationError } from "../replication/index.js";
+import { ReplicationError } from "../replication/errors.js";
 
 /**
  * Parses a timeout such as `250ms`.

@@ -6,7 +6,7 @@ import {
   type QueryMemory,
   sharedByteBudget,
 } from "../base/index.js";
-import { heapLimitBytes } from "../runtime/node/index.js";
+import { heapLimitBytes } from "../runtime/node/thread-limits.js";
 import { POOL_LIMITS } from "../threads/index.js";
 
 const MIB = 1024 * 1024;

@@ -1,5 +1,5 @@
 import type { Clock, Logger, Timers } from "../runtime/index.js";
-import { threadProgram } from "../runtime/node/index.js";
+import { threadProgram } from "../runtime/node/threads.js";
 import { WorkerPool } from "../threads/index.js";
 import { TransactionError } from "../txn/errors.js";
 import type { LocalHost } from "./cypher/local-host.js";

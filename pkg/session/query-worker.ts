@@ -1,5 +1,6 @@
-import { systemClock, systemRandom } from "../runtime/node/index.js";
-import { GraphSnapshots } from "../storage/index.js";
+import { systemRandom } from "../runtime/node/random.js";
+import { systemClock } from "../runtime/node/time.js";
+import { GraphSnapshots } from "../storage/sqlite/graph/graph-snapshots.js";
 import { type EngineContext, serveEngines } from "../threads/index.js";
 import { type MemoryBudgets, openBudgets } from "./memory-budgets.js";
 import type { QueryEngines, QueryWorkerSettings } from "./query-pool.js";

@@ -1,5 +1,5 @@
 import Database from "better-sqlite3";
-import { checkSqliteBinary } from "../runtime/node/index.js";
+import { checkSqliteBinary } from "../runtime/node/sqlite.js";
 import { SQLITE_LIMITS } from "./limits.js";
 
 export type Connection = Database.Database;

@@ -7,8 +7,8 @@ import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { isNoSpace } from "../base/index.js";
 import { StateMachineError } from "../replication/ports/index.js";
-import { syncDirectoryNow } from "../runtime/node/index.js";
 import { systemRandom } from "../runtime/node/random.js";
+import { syncDirectoryNow } from "../runtime/node/sync-path.js";
 import { SqliteError, sqliteCodeOf } from "./errors.js";
 
 const TEMPORARY_PREFIX = "temporary-";

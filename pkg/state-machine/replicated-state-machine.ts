@@ -1,12 +1,12 @@
 import { isPromiseLike, parseRequestId } from "../base/index.js";
 import type { AnyReplicator } from "../replication/client/index.js";
-import {
-  type Health,
-  type ReadLevel,
-  type ReadOptions,
-  type Receipt,
-  ReplicationError,
-  type WriteOptions,
+import { ReplicationError } from "../replication/errors.js";
+import type {
+  Health,
+  ReadLevel,
+  ReadOptions,
+  Receipt,
+  WriteOptions,
 } from "../replication/index.js";
 import type { DefinedStateMachine } from "./defined-state-machine.js";
 import type { CommandOf, ResultOf } from "./definition.js";

@@ -24,7 +24,7 @@ import {
   StateMachineError,
 } from "../replication/ports/index.js";
 import type { StateMachineMethod } from "../replication/ports/state-machine.js";
-import { systemClock } from "../runtime/node/index.js";
+import { systemClock } from "../runtime/node/time.js";
 import { openRemoteSnapshot, snapshotHandlers } from "../threads/remote-snapshots.js";
 import {
   type CallPort,

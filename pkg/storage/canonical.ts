@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import type { JsonValue } from "../base/index.js";
-import { normalizeNumbers } from "../values/index.js";
+import { normalizeNumbers } from "../values/stored.js";
 import { STORAGE_LIMITS } from "./limits.js";
 
 /** Serializes to JSON with object keys sorted, so that equal values produce identical strings. */

@@ -2,7 +2,8 @@ import { MessageChannel, type MessagePort, type Worker } from "node:worker_threa
 import { TransientMap } from "../base/index.js";
 import { ReplicationError } from "../replication/index.js";
 import type { Clock, Logger, Timers } from "../runtime/index.js";
-import { startThread, WIDE_THREAD_LIMITS } from "../runtime/node/index.js";
+import { WIDE_THREAD_LIMITS } from "../runtime/node/thread-limits.js";
+import { startThread } from "../runtime/node/threads.js";
 import type { PoolLimits } from "./limits.js";
 import {
   CALL,

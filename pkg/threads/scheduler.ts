@@ -1,7 +1,7 @@
 import { receiveMessageOnPort } from "node:worker_threads";
 import { type Deferred, deferred } from "../base/index.js";
 import type { Cancel } from "../runtime/index.js";
-import { systemClock, systemTimers } from "../runtime/node/index.js";
+import { systemClock, systemTimers } from "../runtime/node/time.js";
 import {
   CALL,
   type Call,

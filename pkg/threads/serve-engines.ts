@@ -1,7 +1,7 @@
 import { workerData } from "node:worker_threads";
 import type { Deferred } from "../base/index.js";
 import type { Timers } from "../runtime/index.js";
-import { systemTimers } from "../runtime/node/index.js";
+import { systemTimers } from "../runtime/node/time.js";
 import type { WorkerData } from "./protocol.js";
 import { Scheduler } from "./scheduler.js";
 

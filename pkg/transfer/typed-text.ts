@@ -1,17 +1,12 @@
 /** Property values as text with a declared type, as in CSV and GraphML. Values are in the stored form. */
 import type { JsonObject, JsonValue } from "../base/index.js";
-import {
-  constructPoint,
-  float,
-  fromStored,
-  integer,
-  PointValue,
-  parseTemporal,
-  type Temporal,
-  toStored,
-  type Value,
-  ValueError,
-} from "../values/index.js";
+import { ValueError } from "../values/error.js";
+import { constructPoint } from "../values/geometry.js";
+import type { Temporal, Value } from "../values/index.js";
+import { float, integer } from "../values/numbers.js";
+import { PointValue } from "../values/point.js";
+import { fromStored, toStored } from "../values/stored.js";
+import { parseTemporal } from "../values/temporal/construct.js";
 import { type Decimal, NULL_MARKER, normalizeNumber } from "./csv/numbers.js";
 import { RecordError, shown } from "./errors.js";
 

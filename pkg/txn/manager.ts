@@ -1,4 +1,5 @@
 import { type LogIndex, NO_POSITION, type Position } from "../base/index.js";
+import { STABLE_SHAPE } from "../base/stable-shape.js";
 import {
   type ReadLevel,
   type ReadOptions,
@@ -14,7 +15,8 @@ import {
   type Random,
   type Timers,
 } from "../runtime/index.js";
-import { isFeatureEnabled, type Operation, type SqliteStorage } from "../storage/index.js";
+import { isFeatureEnabled } from "../storage/apply/format-level.js";
+import type { Operation, SqliteStorage } from "../storage/index.js";
 import { isProbeRefusal } from "./coordinator/command-rules.js";
 import { operationLocks } from "./coordinator/graph-footprint.js";
 import { TransactionError } from "./errors.js";
@@ -130,7 +132,7 @@ export class TransactionManager {
     const isPairsLeader = level === "LEADER" && replicator.mode() === "ha_standby";
     const at = await (isPairsLeader
       ? this.#readAtPrimary(options)
-      : replicator.read(level, { ...options, after }));
+      : replicator.read(level, { ...STABLE_SHAPE, ...options, after }));
     await storage.committed(at);
     return at;
   }
@@ -156,7 +158,11 @@ export class TransactionManager {
   #catchUp(index: number, options: ReadOptions): Promise<unknown> {
     const { replicator, storage } = this.#deps;
     if (replicator.isLeader()) return storage.committed(positionAt(index));
-    return this.#snapshot("ONE", index, { ...options, maxLagEntries: Number.MAX_SAFE_INTEGER });
+    return this.#snapshot("ONE", index, {
+      ...STABLE_SHAPE,
+      ...options,
+      maxLagEntries: Number.MAX_SAFE_INTEGER,
+    });
   }
 
   /**

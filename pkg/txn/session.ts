@@ -1,4 +1,5 @@
 import type { Position } from "../base/index.js";
+import { STABLE_SHAPE } from "../base/stable-shape.js";
 import type { ReadLevel, ReadOptions } from "../replication/index.js";
 import type { Cancel, Clock, Timers } from "../runtime/index.js";
 import { newCancelFlag } from "./cancel-flags.js";
@@ -213,7 +214,7 @@ export class Session {
       this.#lockRequests += 1;
       const request = { statement: this.#lockRequests, snapshot: NO_SNAPSHOT, isAdvisory: true };
       const owner = this.#sessionLocks as LockOwner;
-      const response = await owner.acquire([lock], { ...options, ...request });
+      const response = await owner.acquire([lock], { ...STABLE_SHAPE, ...options, ...request });
       if (response.kind === "busy") {
         if (this.#lockCounts.size === 0) void owner.release();
         return false;

@@ -7,10 +7,15 @@
 
 import type { MessagePort } from "node:worker_threads";
 import { InFlightMap } from "../base/index.js";
-import { type FromNode, toWriteResultData, type WriteResultData } from "../replication/index.js";
+import { toWriteResultData } from "../replication/client/node-host.js";
+import type { FromNode, WriteResultData } from "../replication/index.js";
 import type { Entry, StateMachine } from "../replication/ports/index.js";
-import { isWatchMessage } from "../runtime/node/index.js";
-import { type CallPort, type LocalAcknowledgement, serveStateMachine } from "../storage/index.js";
+import { isWatchMessage } from "../runtime/node/threads.js";
+import {
+  type LocalAcknowledgement,
+  serveStateMachine,
+} from "../state-machine/state-machine-port.js";
+import type { CallPort } from "../storage/index.js";
 import type { Host } from "./open-host.js";
 
 type Port = Pick<MessagePort, "postMessage"> & {

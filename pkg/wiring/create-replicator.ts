@@ -9,14 +9,9 @@ import {
   RaftReplicator,
   StandaloneReplicator,
 } from "../replication/client/index.js";
-import {
-  checkLimits,
-  DEFAULT_LIMITS,
-  type FromNode,
-  type OpenChannel,
-  ReplicationError,
-  type ReplicationLimits,
-} from "../replication/index.js";
+import { ReplicationError } from "../replication/errors.js";
+import type { FromNode, OpenChannel } from "../replication/index.js";
+import { checkLimits, DEFAULT_LIMITS, type ReplicationLimits } from "../replication/limits.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import {
   createRequestIds,
@@ -30,11 +25,8 @@ import {
 } from "../runtime/index.js";
 import type { Clock } from "../runtime/time.js";
 import { CheckedStateMachine, DefinedStateMachine } from "../state-machine/index.js";
-import {
-  type ConflictReads,
-  connectStateMachine,
-  type WriterPortSource,
-} from "../storage/index.js";
+import { connectStateMachine, type WriterPortSource } from "../state-machine/state-machine-port.js";
+import type { ConflictReads } from "../storage/index.js";
 import { observedMetrics, recorderOf } from "./forwarding-metrics.js";
 import { toHaSetup } from "./modes/ha-setup.js";
 import { toNodeSetup } from "./modes/node-setup.js";

@@ -1,7 +1,7 @@
 import path from "node:path";
-import { ReplicationError } from "../replication/index.js";
+import { ReplicationError } from "../replication/errors.js";
 import type { FileLock, FileSystem, Logger } from "../runtime/index.js";
-import { lockObstacle } from "../runtime/node/index.js";
+import { lockObstacle } from "../runtime/node/volume.js";
 
 /** A node's two directories, which may be on different disks. */
 export interface DataDirectories {

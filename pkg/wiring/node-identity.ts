@@ -1,5 +1,5 @@
 import { type NodeId, parseNodeId } from "../base/index.js";
-import { ReplicationError } from "../replication/index.js";
+import { ReplicationError } from "../replication/errors.js";
 import type { FileSystem, Random } from "../runtime/index.js";
 
 export const IDENTITY_FILE = "node.json";

@@ -1,12 +1,7 @@
 import { closeAllInOrder } from "../base/index.js";
 import type { Config } from "../config/index.js";
-import {
-  describeFailure,
-  type FromNode,
-  type NodeChannel,
-  type OpenChannel,
-  type ReplicatorClient,
-} from "../replication/index.js";
+import { describeFailure } from "../replication/client/node-host.js";
+import type { FromNode, NodeChannel, OpenChannel, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Logger } from "../runtime/index.js";
 import type { AdminListener } from "../server/admin-listener.js";

@@ -1,12 +1,9 @@
 import type { ObjectStore } from "../backup/index.js";
 import type { Clock, FileSystem, HttpClient, Network, Random, Timers } from "../runtime/index.js";
-import {
-  nodeFileSystem,
-  nodeNetwork,
-  systemClock,
-  systemRandom,
-  systemTimers,
-} from "../runtime/node/index.js";
+import { nodeFileSystem } from "../runtime/node/file-system.js";
+import { nodeNetwork } from "../runtime/node/network.js";
+import { systemRandom } from "../runtime/node/random.js";
+import { systemClock, systemTimers } from "../runtime/node/time.js";
 
 /** A node's interfaces to the operating system. Simulations substitute their own. */
 export interface NodeSystem {

@@ -1,5 +1,6 @@
 import { type MessagePort, workerData } from "node:worker_threads";
-import { serveSharedWriter, type WriterWorkerData } from "../storage/index.js";
+import type { WriterWorkerData } from "../storage/index.js";
+import { serveSharedWriter } from "../storage/threads/serve-shared-writer.js";
 import type { ReplicationSetup } from "./worker-messages.js";
 
 /**

@@ -1,14 +1,13 @@
 import { isNoSpace, type JsonValue, once } from "../base/index.js";
+import { NodeHost } from "../replication/client/node-host.js";
+import { ApplyWatchdog } from "../replication/driver/apply-watchdog.js";
 import { HistoryGate, NodeHistory } from "../replication/history/index.js";
-import {
-  ApplyWatchdog,
-  type FromNode,
-  type GateHost,
-  NodeHost,
-  type PeerCredentials,
-  type ReplicationLimits,
-  StandaloneMode,
-  type ToNode,
+import type {
+  FromNode,
+  GateHost,
+  PeerCredentials,
+  ReplicationLimits,
+  ToNode,
 } from "../replication/index.js";
 import { OutcomeFiles } from "../replication/outcomes/outcome-files.js";
 import {
@@ -18,9 +17,10 @@ import {
   VERSIONS_LEVEL,
 } from "../replication/ports/index.js";
 import { SetAside } from "../replication/set-aside/index.js";
+import { StandaloneMode } from "../replication/standalone/mode.js";
 import { FormatLevelCache } from "../replication/upgrade/index.js";
 import type { EvidenceDeps } from "../replication/verification/evidence.js";
-import { ReplaceableState } from "../replication/verification/index.js";
+import { ReplaceableState } from "../replication/verification/replaceable-state.js";
 import type { Logger, Metrics } from "../runtime/index.js";
 import { LeaderClock } from "../state-machine/leader-clock.js";
 import { openSegmentedLog } from "../wal/index.js";

@@ -1,5 +1,5 @@
 import type { Config } from "../config/index.js";
-import { ReplicationError } from "../replication/index.js";
+import { ReplicationError } from "../replication/errors.js";
 import { toLogger, type WithAnyLogger } from "../runtime/index.js";
 import type { CreateReplicatorOptions } from "./create-replicator.js";
 import type { ReplicatorNode } from "./prepare-node.js";

@@ -1,6 +1,6 @@
 import path from "node:path";
 import type { Config } from "../config/index.js";
-import { ReplicationError } from "../replication/index.js";
+import { ReplicationError } from "../replication/errors.js";
 import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import { type Logger, toLogger, type WithAnyLogger } from "../runtime/index.js";
 import {

@@ -1,7 +1,7 @@
 import { closeAllInOrder, type NodeId, parseNodeId } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { ARBITER_LIMITS, LeaseRegister, witnessHandler } from "../replication/arbiter/index.js";
-import { ReplicationError } from "../replication/index.js";
+import { ReplicationError } from "../replication/errors.js";
 import type { Address, Logger, Metrics } from "../runtime/index.js";
 import {
   nodeFileSystem,

@@ -3,7 +3,7 @@ import type { Config, HostPort } from "../config/index.js";
 import { describeFailure, fromErrorData, ReplicationError } from "../replication/index.js";
 import { StateMachineError } from "../replication/ports/index.js";
 import type { Listener, TlsOptions } from "../runtime/index.js";
-import { threadProgram } from "../runtime/node/index.js";
+import { threadProgram } from "../runtime/node/threads.js";
 import { readLog } from "../wal/index.js";
 import { checkStoreMode } from "./modes/check-store-mode.js";
 import { toHaSetup } from "./modes/ha-setup.js";

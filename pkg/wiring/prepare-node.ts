@@ -1,7 +1,7 @@
 import { closeAllInOrder } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { type Logger, silentLogger } from "../runtime/index.js";
-import { nodeFileSystem } from "../runtime/node/index.js";
+import { nodeFileSystem } from "../runtime/node/file-system.js";
 import type { SqliteStorage } from "../storage/index.js";
 import { createReplicator, type NodeOptions } from "./create-replicator.js";
 import { openDirectories } from "./data-layout.js";

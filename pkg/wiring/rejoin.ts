@@ -7,7 +7,7 @@
  */
 
 import { basename, dirname, join, relative } from "node:path";
-import { ReplicationError } from "../replication/index.js";
+import { ReplicationError } from "../replication/errors.js";
 import { OUTCOMES_DIRECTORY } from "../replication/outcomes/outcome-files.js";
 import {
   filesUnder,

@@ -1,6 +1,6 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { invariant } from "../base/index.js";
-import { connectStateMachine } from "../storage/index.js";
+import { connectStateMachine } from "../state-machine/state-machine-port.js";
 import { AcknowledgedCalls, callsOver } from "./application-state-machine.js";
 import { runReplication } from "./run-replication.js";
 import type { ReplicationWorkerData } from "./worker-messages.js";

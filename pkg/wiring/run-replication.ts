@@ -1,8 +1,10 @@
 import type { MessagePort } from "node:worker_threads";
 import type { JsonValue } from "../base/index.js";
-import { describeFailure, type ToNode } from "../replication/index.js";
+import { describeFailure } from "../replication/client/node-host.js";
+import type { ToNode } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
-import { eventLoopDelay, prometheusMetrics } from "../runtime/node/index.js";
+import { eventLoopDelay } from "../runtime/node/event-loop-delay.js";
+import { prometheusMetrics } from "../runtime/node/metrics.js";
 import { type AcknowledgedCalls, isChannelMessage } from "./application-state-machine.js";
 import { forwardingLogger } from "./forwarding-logger.js";
 import { MetricBatcher, observedMetrics } from "./forwarding-metrics.js";

@@ -1,11 +1,11 @@
 import type { Config } from "../config/index.js";
 import { REGION_COMMAND } from "../replication/command.js";
-import { ReplicationError } from "../replication/index.js";
+import { decodeEnvelope } from "../replication/command-envelope.js";
+import { ReplicationError } from "../replication/errors.js";
 import type { FileSystem } from "../runtime/index.js";
 import { JSON_COMMAND } from "../state-machine/machine-state.js";
 import { SNAPSHOT_NAME } from "../state-machine/snapshot-store.js";
-import { decodeEnvelope } from "../storage/index.js";
-import { readLog } from "../wal/index.js";
+import { readLog } from "../wal/read-log.js";
 import { databaseFile, walDirectory } from "./data-layout.js";
 import { IDENTITY_FILE, readIdentity, type StateKind } from "./node-identity.js";
 

@@ -8,13 +8,9 @@ import type {
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../runtime/index.js";
 import { type Metrics, noMetrics } from "../runtime/metrics.js";
-import {
-  startThread,
-  THREAD_LIMITS,
-  threadProgram,
-  WIDE_THREAD_LIMITS,
-} from "../runtime/node/index.js";
-import { optionalMembersOf, type WriterPortSource } from "../storage/index.js";
+import { THREAD_LIMITS, WIDE_THREAD_LIMITS } from "../runtime/node/thread-limits.js";
+import { startThread, threadProgram } from "../runtime/node/threads.js";
+import { optionalMembersOf, type WriterPortSource } from "../state-machine/state-machine-port.js";
 import { isChannelMessage, serveApplicationStateMachine } from "./application-state-machine.js";
 import { type MetricUpdate, recorderOf } from "./forwarding-metrics.js";
 import type { NodeSetup } from "./modes/node-setup.js";

@@ -8,16 +8,17 @@ import {
   nameOfKey,
   StateMachineError,
 } from "../../../pkg/replication/ports/index.js";
-import { nodeFileSystem, systemClock } from "../../../pkg/runtime/node/index.js";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
+import { systemClock } from "../../../pkg/runtime/node/time.js";
 import type { SqliteStorage } from "../../../pkg/storage/index.js";
 import { firstIndexOf } from "../../../pkg/wal/index.js";
+import { modificationFile } from "../../../pkg/wiring/backup/backup-setup.js";
 import {
   type DataDirectories,
   databaseFile,
-  modificationFile,
-  setAside,
   walDirectory,
-} from "../../../pkg/wiring/index.js";
+} from "../../../pkg/wiring/data-layout.js";
+import { setAside } from "../../../pkg/wiring/open-storage.js";
 import { EXIT } from "../../exit-codes.js";
 import type { CommandResult } from "../output.js";
 import { directoriesOf } from "../settings.js";

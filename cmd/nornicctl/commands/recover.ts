@@ -5,16 +5,15 @@ import {
   forceSingleVoter,
   type RecoveryInfo,
   readRecoveryInfo,
-} from "../../../pkg/replication/raft/index.js";
+} from "../../../pkg/replication/raft/force-recovery.js";
 import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
-import { nodeFileSystem, systemClock, systemRandom } from "../../../pkg/runtime/node/index.js";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
+import { systemRandom } from "../../../pkg/runtime/node/random.js";
+import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import {
-  loadOrCreateIdentity,
-  RestoreTarget,
-  type StoredIdentity,
-  walDirectory,
-} from "../../../pkg/wiring/index.js";
+import { walDirectory } from "../../../pkg/wiring/data-layout.js";
+import { loadOrCreateIdentity, type StoredIdentity } from "../../../pkg/wiring/node-identity.js";
+import { RestoreTarget } from "../../../pkg/wiring/restore/restore-target.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 import { type CommandResult, rangeText, table } from "../output.js";

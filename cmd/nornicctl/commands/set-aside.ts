@@ -8,10 +8,12 @@ import {
   listSetAside,
   type SetAsideItem,
 } from "../../../pkg/replication/set-aside/index.js";
-import { decodeSnapshot } from "../../../pkg/replication/snapshot/index.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/index.js";
+import { decodeSnapshot } from "../../../pkg/replication/snapshot/container.js";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { decodeImage } from "../../../pkg/state-machine/snapshot-codec.js";
-import { type DataDirectories, IDENTITY_FILE, pendingRejoin } from "../../../pkg/wiring/index.js";
+import type { DataDirectories } from "../../../pkg/wiring/index.js";
+import { IDENTITY_FILE } from "../../../pkg/wiring/node-identity.js";
+import { pendingRejoin } from "../../../pkg/wiring/rejoin.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 import { bytesText, type CommandResult, table, timeText } from "../output.js";

@@ -1,5 +1,5 @@
 import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { revertLayout } from "../../../pkg/storage/index.js";
+import { revertLayout } from "../../../pkg/storage/store-layout.js";
 import { EXIT } from "../../exit-codes.js";
 import type { Io } from "../io.js";
 import { type CommandResult, table } from "../output.js";

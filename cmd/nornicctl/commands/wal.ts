@@ -1,6 +1,6 @@
-import { nodeFileSystem } from "../../../pkg/runtime/node/index.js";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { cutLog, type LogInfo, verifyLog } from "../../../pkg/wal/index.js";
-import { type DataDirectories, walDirectory } from "../../../pkg/wiring/index.js";
+import { type DataDirectories, walDirectory } from "../../../pkg/wiring/data-layout.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";
 import type { Io } from "../io.js";

@@ -1,19 +1,18 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import {
-  BackupError,
-  chooseHistory,
-  gapWarnings,
-  keyWarnings,
-  openStore,
-  originOf,
-  planRecovery,
-  Repository,
-} from "../../../pkg/backup/index.js";
+import { BackupError } from "../../../pkg/backup/errors.js";
+import { planRecovery } from "../../../pkg/backup/recovery/plan.js";
+import { originOf } from "../../../pkg/backup/recovery/replay.js";
+import { chooseHistory } from "../../../pkg/backup/recovery/target.js";
+import { Repository } from "../../../pkg/backup/repository.js";
+import { openStore } from "../../../pkg/backup/stores/open-store.js";
+import { gapWarnings, keyWarnings } from "../../../pkg/backup/warnings.js";
 import type { Config } from "../../../pkg/config/index.js";
-import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
-import { backupUrlOf, locationWarnings, toBackupAccess } from "../../../pkg/wiring/index.js";
+import { systemRandom } from "../../../pkg/runtime/node/random.js";
+import { systemClock, systemTimers } from "../../../pkg/runtime/node/time.js";
+import { backupUrlOf, toBackupAccess } from "../../../pkg/wiring/backup/backup-setup.js";
+import { locationWarnings } from "../../../pkg/wiring/backup/location-warnings.js";
 import { Client } from "../client.js";
 import { backupStatus } from "../commands/backup-status.js";
 import type { Io } from "../io.js";

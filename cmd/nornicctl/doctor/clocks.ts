@@ -1,5 +1,5 @@
 import { type Config, formatHostPort, isWildcard } from "../../../pkg/config/index.js";
-import { systemClock } from "../../../pkg/runtime/node/index.js";
+import { systemClock } from "../../../pkg/runtime/node/time.js";
 import type { Client, Json } from "../client.js";
 import { object, show } from "../response-fields.js";
 import type { Finding } from "./finding.js";

@@ -6,8 +6,9 @@ import {
   SET_ASIDE_HINT,
   totalBytes,
 } from "../../../pkg/replication/set-aside/index.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/index.js";
-import { type DataDirectories, pendingRejoin } from "../../../pkg/wiring/index.js";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
+import type { DataDirectories } from "../../../pkg/wiring/index.js";
+import { pendingRejoin } from "../../../pkg/wiring/rejoin.js";
 import { bytesText } from "../output.js";
 import type { Finding } from "./finding.js";
 

@@ -1,13 +1,9 @@
-import { CommandType } from "../../replication/index.js";
+import { CommandType } from "../../replication/command.js";
+import { decodeEnvelope } from "../../replication/command-envelope.js";
 import type { Entry } from "../../replication/ports/index.js";
-import {
-  decodeEnvelope,
-  decodeRows,
-  type Effect,
-  RowCounter,
-  type RowCounts,
-  type SqliteStorage,
-} from "../../storage/index.js";
+import type { Effect, SqliteStorage } from "../../storage/index.js";
+import { RowCounter, type RowCounts } from "../../storage/sqlite/tables/row-counter.js";
+import { decodeRows } from "../../storage/tables/row-command.js";
 import type { History } from "../catalog.js";
 import { commandOf } from "../entry-codec.js";
 import type { Repository } from "../repository.js";

@@ -1,3 +1,4 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { EntityKind, Key } from "../../storage/keyed-graph.js";
 import { type EdgeValue, Float, type Value, type ValueMap } from "../../values/index.js";
 import { runtimeError } from "../errors.js";
@@ -93,7 +94,7 @@ export function replaceProperties(
   const patch = new Map([...removals, ...properties]);
   if (!run.context.recordsIntents) patchProperties(entry, patch, run, role);
   else if (patch.size === 0) run.writeSet.annotate(entry, { isReplaced: true });
-  else patchProperties({ ...entry, isReplaced: true }, patch, run, role);
+  else patchProperties({ ...STABLE_SHAPE, ...entry, isReplaced: true }, patch, run, role);
 }
 
 export function changeLabels(

@@ -1,3 +1,4 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { ValueMap } from "../../values/index.js";
 import type { EdgeEntry, MergeOrigin, NodeEntry } from "./entries.js";
 
@@ -34,5 +35,5 @@ export function originAfter(origin: MergeOrigin, patch: ValueMap, role: WriteRol
     if (role === "increment" || role === "computed") computed.add(key);
     else computed.delete(key);
   }
-  return { ...origin, initial, computed };
+  return { ...STABLE_SHAPE, ...origin, initial, computed };
 }

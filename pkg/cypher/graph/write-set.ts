@@ -1,4 +1,5 @@
 import { compareUtf8 } from "../../base/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { QuerySource } from "../../storage/graph-source.js";
 import type { EntityKind, Key } from "../../storage/keyed-graph.js";
 import {
@@ -115,7 +116,7 @@ export class WriteSet {
       if (key === entry.key && base.version === entry.base.version && !isRestored) continue;
       const properties = patched(nodeFromStored(base).properties, entry.patch);
       const value = new NodeValue(id, relabeled(base.labels, entry.labels), properties);
-      this.nodes.set(id, { ...entry, key, base, value });
+      this.nodes.set(id, { ...STABLE_SHAPE, ...entry, key, base, value });
     }
     for (const [id, entry] of this.edges.byId) {
       if (entry.base === undefined && !isRestored) continue;
@@ -124,7 +125,7 @@ export class WriteSet {
       if (key === entry.key && base?.version === entry.base?.version && !isRestored) continue;
       const value = base === undefined ? entry.value : withPatch(edgeFromStored(base), entry.patch);
       const [source = 0, target = 0] = [this.findNode(value.from), this.findNode(value.to)];
-      this.edges.set(id, { ...entry, key, source, target, base, value });
+      this.edges.set(id, { ...STABLE_SHAPE, ...entry, key, source, target, base, value });
     }
   }
 
@@ -312,8 +313,8 @@ export class WriteSet {
   }
 
   annotate(entry: NodeEntry | EdgeEntry, annotations: Annotations): void {
-    if ("source" in entry) this.#writeEdge({ ...entry, ...annotations });
-    else this.#writeNode({ ...entry, ...annotations });
+    if ("source" in entry) this.#writeEdge({ ...STABLE_SHAPE, ...entry, ...annotations });
+    else this.#writeNode({ ...STABLE_SHAPE, ...entry, ...annotations });
   }
 
   /** Does not delete a node's relationships. The caller must ensure that none remain. */

@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import { promisify } from "node:util";
 import { brotliDecompress, gunzip, inflate } from "node:zlib";
 import { endOfJsonString, findRoundedInteger } from "../../base/index.js";
-import { ReplicationError } from "../../service/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import type { HttpLimits } from "./limits.js";
 import { HttpError } from "./problem.js";
 

@@ -3,8 +3,8 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import type { Duplex } from "node:stream";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { type Awaitable, deferred } from "../../base/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import type { Address, Logger, Random, Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../../service/index.js";
 import type { AdminService } from "../../service/service.js";
 import { isBrowserNavigation, OriginGuard, type OriginPolicy } from "../socket/index.js";
 import { clientAddresses } from "./client-address.js";

@@ -1,16 +1,9 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { ReplicationError } from "../../service/index.js";
-import {
-  fromJson,
-  fromStored,
-  type JsonFormat,
-  setOwn,
-  storedName,
-  toJson,
-  toStored,
-  ValueError,
-  withStoredNames,
-} from "../../values/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { ValueError } from "../../values/error.js";
+import { fromJson, type JsonFormat, toJson } from "../../values/json.js";
+import { fromStored, setOwn, storedName, toStored } from "../../values/stored.js";
+import { withStoredNames } from "../../values/stored-names.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
 

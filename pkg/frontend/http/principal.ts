@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
-import { type Principal, ReplicationError, type Service } from "../../service/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { Principal, Service } from "../../service/index.js";
 
 type Context = { readonly service: Pick<Service, "authenticator"> };
 type AdmittedRequest = FastifyRequest & { principal: Principal | null };

@@ -3,7 +3,7 @@ import {
   type ErrorDetails,
   type Outcome,
   ReplicationError,
-} from "../../service/index.js";
+} from "../../replication/errors.js";
 import type { QueryError } from "../../session/index.js";
 
 /** The HTTP status and problem title of each error code. */

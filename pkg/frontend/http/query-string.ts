@@ -1,15 +1,11 @@
 import { distance } from "fastest-levenshtein";
 import { findRoundedInteger } from "../../base/index.js";
-import {
-  type NodeQuery,
-  type PropertyRange,
-  type PropertyValue,
-  parseTimeoutMs,
-  READ_LEVELS,
-  type ReadLevel,
-  ReplicationError,
-} from "../../service/index.js";
-import { type JsonFormat, storedName } from "../../values/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { READ_LEVELS, type ReadLevel } from "../../replication/replicator.js";
+import type { NodeQuery, PropertyRange, PropertyValue } from "../../service/index.js";
+import { parseTimeoutMs } from "../../service/timeout.js";
+import type { JsonFormat } from "../../values/index.js";
+import { storedName } from "../../values/stored.js";
 
 /**
  * Matches consecutive percent-encoded bytes. A `%` without two hex digits is a literal character.

@@ -1,5 +1,6 @@
 import type { FastifyRequest } from "fastify";
-import { DURABILITIES, type ReadOptions, type WriteOptions } from "../../service/index.js";
+import { DURABILITIES } from "../../replication/replicator.js";
+import type { ReadOptions, WriteOptions } from "../../service/index.js";
 import type { HttpContext } from "./context.js";
 import { principalOf } from "./principal.js";
 import {

@@ -1,6 +1,7 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { InvariantViolation, withCanonicalIntegers } from "../../base/index.js";
-import { type ReadResult, type Receipt, ReplicationError } from "../../service/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { ReadResult, Receipt } from "../../service/index.js";
 import type { JsonFormat } from "../../values/index.js";
 import { ClientDisconnected } from "./connection-signals.js";
 import type { AdminContext } from "./context.js";

@@ -7,12 +7,8 @@ import type {
   FastifyServerOptions,
 } from "fastify";
 import { type Awaitable, andThen } from "../../base/index.js";
-import {
-  type Credentials,
-  type Principal,
-  ReplicationError,
-  type Role,
-} from "../../service/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { Credentials, Principal, Role } from "../../service/index.js";
 import type { AdminContext } from "./context.js";
 import { type Dialect, setDialect } from "./dialect.js";
 import { orRevocation, revocationOf, setPrincipal } from "./principal.js";

@@ -1,4 +1,4 @@
-import { DURABILITIES } from "../../service/index.js";
+import { DURABILITIES } from "../../replication/replicator.js";
 
 /** A JSON Schema, used only for the OpenAPI document. The service validates requests. */
 export type Schema = Readonly<Record<string, unknown>>;

@@ -1,5 +1,6 @@
 import type { FastifyRequest } from "fastify";
 import type { JsonObject, JsonValue } from "../../base/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import {
   isReadOnlyRequest,
   latestBookmark,
@@ -84,6 +85,7 @@ export function transactionOptions(
   const principal = principalOf(request);
   const readOnly = principal === undefined || mayWrite(principal) ? parsed.readOnly : "role";
   const client = {
+    ...STABLE_SHAPE,
     ...clientOf(request),
     principal,
     isAdmin: principal?.role === "admin",

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP, isIPv4 } from "node:net";
-import { type Authenticator, ReplicationError } from "../../service/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { Authenticator } from "../../service/index.js";
 
 export interface OriginPolicy {
   /** Origins whose pages are trusted, such as `https://app.example`; `*` for all. */

@@ -1,11 +1,11 @@
 import type { Config } from "../../config/index.js";
-import { systemRandom } from "../../runtime/node/index.js";
+import { systemRandom } from "../../runtime/node/random.js";
 import {
   type AuthenticationPolicy,
   parsePasswordPolicy,
   parseTokens,
-  ScramSalts,
-} from "../../service/index.js";
+} from "../../service/auth/authentication.js";
+import { ScramSalts } from "../../service/auth/scram.js";
 import { readText } from "../../wiring/settings/read-text.js";
 
 const SALT_KEY_BYTES = 32;

@@ -3,7 +3,7 @@ import type { BoltServer, RoutingTable } from "../../frontend/bolt/index.js";
 import type { ServerTls } from "../../frontend/socket/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Logger } from "../../runtime/index.js";
-import { systemClock, systemTimers } from "../../runtime/node/index.js";
+import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import type { Service } from "../../service/index.js";
 import type { Queries } from "../../session/index.js";
 import { originPolicyOf } from "./origin-policy.js";

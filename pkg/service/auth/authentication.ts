@@ -1,6 +1,6 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { type Awaitable, invariant } from "../../base/index.js";
-import { ReplicationError } from "../../replication/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import { type Clock, type Logger, silentLogger } from "../../runtime/index.js";
 import { Grant } from "./grant.js";
 import { accessError, includesRole, type Principal, ROLES, type Role } from "./principal.js";

@@ -1,4 +1,4 @@
-import { ReplicationError } from "../../replication/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import type { Cancel } from "../../runtime/index.js";
 
 export type RevocationListener = (error: ReplicationError) => void;

@@ -1,5 +1,5 @@
-import { ReplicationError } from "../../replication/index.js";
-import { USER_ROLES, type UserRole } from "../../storage/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { USER_ROLES, type UserRole } from "../../storage/users/user.js";
 
 /**
  * An access role. In ascending order: `monitor`, `read`, `write`, `admin`; each includes the rights

@@ -1,4 +1,4 @@
-import { ReplicationError } from "../../replication/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import type { Clock, Logger } from "../../runtime/index.js";
 
 const LIMITS = {

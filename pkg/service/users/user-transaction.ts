@@ -1,12 +1,12 @@
 import { type Command, type Receipt, ReplicationError } from "../../replication/index.js";
 import type { Random } from "../../runtime/index.js";
+import type { User } from "../../storage/index.js";
 import {
   encodeUserCommand,
   USER_OPERATIONS_MAX,
-  type User,
   type UserOperation,
-  UserWriteSet,
-} from "../../storage/index.js";
+} from "../../storage/users/user-command.js";
+import { UserWriteSet } from "../../storage/users/user-write-set.js";
 import type { Authenticator } from "../auth/authentication.js";
 import { accessError, type Principal, type Role } from "../auth/principal.js";
 import { createVerifier } from "../auth/scram.js";

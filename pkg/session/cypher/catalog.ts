@@ -1,6 +1,11 @@
 import type { Catalog, CatalogRow } from "../../cypher/index.js";
 import type { QuerySource } from "../../storage/graph-source.js";
-import { entityOf, hasEntries, labelsOf, type SchemaDefinition } from "../../storage/index.js";
+import {
+  entityOf,
+  hasEntries,
+  labelsOf,
+  type SchemaDefinition,
+} from "../../storage/index/schema-definition.js";
 import { plainName, type Value, type ValueMap } from "../../values/index.js";
 import { INDEX_PROVIDERS } from "./schema-options.js";
 import { hasSameSchema, isIneffective, type SchemaRule, schemaRules } from "./schema-rules.js";

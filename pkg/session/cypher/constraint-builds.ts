@@ -1,14 +1,10 @@
 import type { Position } from "../../base/index.js";
-import { ReplicationError } from "../../replication/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import { delay, type Timers } from "../../runtime/index.js";
 import type { PageRequest, QuerySource } from "../../storage/graph-source.js";
-import {
-  duplicateMessage,
-  missingMessage,
-  type Operation,
-  type SchemaDefinition,
-  toDefinition,
-} from "../../storage/index.js";
+import { type SchemaDefinition, toDefinition } from "../../storage/index/schema-definition.js";
+import { duplicateMessage, missingMessage } from "../../storage/index/violation-messages.js";
+import type { Operation } from "../../storage/index.js";
 import type { QueryHost, Survey } from "./protocol.js";
 import { settled } from "./settled.js";
 

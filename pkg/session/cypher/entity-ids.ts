@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
 import type { QueryContext, WriteSet } from "../../cypher/index.js";
-import { edgeKey, nodeKey, type QuerySource } from "../../storage/index.js";
+import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
+import type { QuerySource } from "../../storage/index.js";
 import { ID_END, ID_FIRST, RANGE_IDS } from "./id-blocks.js";
 import type { WriteMode } from "./protocol.js";
 

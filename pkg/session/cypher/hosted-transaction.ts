@@ -11,14 +11,13 @@ import {
   WriteSet,
 } from "../../cypher/index.js";
 import type { Clock } from "../../runtime/index.js";
-import {
-  edgeKey,
-  type GraphSnapshot,
-  type GraphSnapshots,
-  nodeKey,
-  type Operation,
-  type QuerySource,
-  type SchemaDefinition,
+import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
+import type {
+  GraphSnapshot,
+  GraphSnapshots,
+  Operation,
+  QuerySource,
+  SchemaDefinition,
 } from "../../storage/index.js";
 import type { LockSet } from "../../txn/index.js";
 import { fromStoredMap } from "../../values/index.js";

@@ -1,15 +1,14 @@
-import {
-  type ColumnReader,
-  type EntityTable,
-  edgeKey,
-  type Key,
-  type KeyedEdge,
-  type KeyedGraph,
-  type KeyPage,
-  type Links,
-  nodeKey,
-  type SearchIndex,
-  type SourceNode,
+import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
+import type {
+  ColumnReader,
+  EntityTable,
+  Key,
+  KeyedEdge,
+  KeyedGraph,
+  KeyPage,
+  Links,
+  SearchIndex,
+  SourceNode,
 } from "../../storage/index.js";
 import type {
   EntityKind,
@@ -19,7 +18,7 @@ import type {
   VectorColumn,
   VectorIndex,
 } from "../../storage/keyed-graph.js";
-import { existenceKey, GRAPH_PREDICATES as P } from "../../txn/index.js";
+import { existenceKey, GRAPH_PREDICATES as P } from "../../txn/coordinator/graph-footprint.js";
 import { storedName } from "../../values/index.js";
 
 /** The read set that a recorder adds to. */

@@ -2,12 +2,10 @@ import { invariant, NO_POSITION, type Position } from "../../base/index.js";
 import type { ReadLevel, Replicator } from "../../replication/index.js";
 import { type Clock, delay, type Logger, type Random, type Timers } from "../../runtime/index.js";
 import type { Service } from "../../service/index.js";
-import {
-  GraphSnapshots,
-  isFeatureEnabled,
-  readAtBookmark,
-  type SqliteStorage,
-} from "../../storage/index.js";
+import { isFeatureEnabled } from "../../storage/apply/format-level.js";
+import { readAtBookmark } from "../../storage/graph/queries.js";
+import type { SqliteStorage } from "../../storage/index.js";
+import { GraphSnapshots } from "../../storage/sqlite/graph/graph-snapshots.js";
 import type { TransactionManager } from "../../txn/index.js";
 import {
   CALLER_SLOT,

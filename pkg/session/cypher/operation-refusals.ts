@@ -1,12 +1,9 @@
 import { ReplicationError } from "../../replication/index.js";
-import {
-  FEATURE_LEVELS,
-  isExtended,
-  isSearchIndexType,
-  labelsOf,
-  type Operation,
-  STORAGE_LIMITS,
-} from "../../storage/index.js";
+import { FEATURE_LEVELS } from "../../storage/apply/format-level.js";
+import { isSearchIndexType } from "../../storage/index/index-config.js";
+import { isExtended, labelsOf } from "../../storage/index/schema-definition.js";
+import type { Operation } from "../../storage/index.js";
+import { STORAGE_LIMITS } from "../../storage/limits.js";
 
 const UNPRINTABLE = /[\p{Cc}\p{Cs}]/u;
 const EXCERPT_LENGTH = 32;

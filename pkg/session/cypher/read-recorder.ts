@@ -1,3 +1,4 @@
+import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
 import type {
   BackfillProgress,
   IndexStats,
@@ -8,9 +9,8 @@ import type {
   SourceIndex,
   SourceNode,
 } from "../../storage/graph-source.js";
-import type { KeyedGraph } from "../../storage/index.js";
-import { edgeKey, nodeKey, type SchemaDefinition } from "../../storage/index.js";
-import { existenceKey, GRAPH_PREDICATES as P } from "../../txn/index.js";
+import type { KeyedGraph, SchemaDefinition } from "../../storage/index.js";
+import { existenceKey, GRAPH_PREDICATES as P } from "../../txn/coordinator/graph-footprint.js";
 import { QUERY_LIMITS } from "../limits.js";
 import { KeyedReadRecorder } from "./keyed-read-recorder.js";
 

@@ -1,13 +1,12 @@
 /** Translates a parsed CREATE INDEX or CREATE CONSTRAINT into the definition that it asks for. */
 
 import { CypherError, type SchemaCommand, type TypeName } from "../../cypher/index.js";
+import { isSearchIndexType } from "../../storage/index/index-config.js";
+import { canonicalPropertyType, PROPERTY_TYPES_TEXT } from "../../storage/index/property-types.js";
 import {
-  canonicalPropertyType,
   FULLTEXT_NAMES_MAX,
-  isSearchIndexType,
-  PROPERTY_TYPES_TEXT,
   type SchemaDefinition,
-} from "../../storage/index.js";
+} from "../../storage/index/schema-definition.js";
 import { storedName } from "../../values/index.js";
 import { indexConfigOf } from "./schema-options.js";
 

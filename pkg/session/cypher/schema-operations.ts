@@ -1,11 +1,8 @@
 import { CypherError, type SchemaCommand } from "../../cypher/index.js";
-import {
-  hasEntries,
-  isFeatureEnabled,
-  isSearchIndexType,
-  type Operation,
-  type SchemaDefinition,
-} from "../../storage/index.js";
+import { isFeatureEnabled } from "../../storage/apply/format-level.js";
+import { isSearchIndexType } from "../../storage/index/index-config.js";
+import { hasEntries, type SchemaDefinition } from "../../storage/index/schema-definition.js";
+import type { Operation } from "../../storage/index.js";
 import type { SchemaCounters } from "./protocol.js";
 import {
   type CreateConstraint,

@@ -4,16 +4,15 @@
  * they are accepted as hints and not stored.
  */
 
-import { CypherError } from "../../cypher/index.js";
+import { CypherError } from "../../cypher/errors.js";
 import {
   canonicalConfig,
   configProblem,
-  hasEntries,
   type IndexConfig,
   isSearchIndexType,
-  type SchemaDefinition,
   type SearchIndexType,
-} from "../../storage/index.js";
+} from "../../storage/index/index-config.js";
+import { hasEntries, type SchemaDefinition } from "../../storage/index/schema-definition.js";
 import { Float, isList, isMap, kindOf, type Value } from "../../values/index.js";
 
 /** By index type, with the current provider first. Neo4j 4's BTREE indexes are range indexes. */

@@ -1,7 +1,8 @@
 import type { Position } from "../../base/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import { delay, type Logger, type Timers } from "../../runtime/index.js";
-import { GraphSnapshots, type Operation } from "../../storage/index.js";
+import type { Operation } from "../../storage/index.js";
+import { GraphSnapshots } from "../../storage/sqlite/graph/graph-snapshots.js";
 import { isIneffective, rebuildOperations, type SchemaRule, schemaRules } from "./schema-rules.js";
 
 const RETRY_MS = 200;

@@ -1,10 +1,10 @@
 import type { QuerySource } from "../../storage/graph-source.js";
 import {
   labelsOf,
-  type Operation,
   type SchemaDefinition,
   toDefinition,
-} from "../../storage/index.js";
+} from "../../storage/index/schema-definition.js";
+import type { Operation } from "../../storage/index.js";
 import { isUnescaped, plainName, storedName } from "../../values/index.js";
 
 /** An index or constraint. Its `properties` are stored names. */

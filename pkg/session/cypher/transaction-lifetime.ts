@@ -1,3 +1,4 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { Clock } from "../../runtime/index.js";
 import { accessError, type ReplicationError } from "../../service/index.js";
 import type { CancelReason, Session, TransactionManager } from "../../txn/index.js";
@@ -64,6 +65,7 @@ export class TransactionLifetime {
       onTerminate: (reason) => stop(reason === "idle" ? this.#idleError() : terminatedByUser()),
     });
     this.session.attributes = {
+      ...STABLE_SHAPE,
       ...(client.connectionId === undefined ? {} : { connectionId: client.connectionId }),
       ...(metadata === undefined ? {} : { metadata: JSON.stringify(metadata) }),
       ...(options.database === "system" ? { database: options.database } : {}),

@@ -1,8 +1,10 @@
 import type { JsonObject, JsonValue, LogIndex, Position } from "../../base/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
 import type { Random, Timers } from "../../runtime/index.js";
 import { rolesOf, type Service, type UserRequest } from "../../service/index.js";
-import { mayHaveFloats, type Operation } from "../../storage/index.js";
+import { mayHaveFloats } from "../../storage/graph/packed-operations.js";
+import type { Operation } from "../../storage/index.js";
 import type { Execution, Transaction, TransactionManager } from "../../txn/index.js";
 import {
   type CachedResult,
@@ -368,7 +370,11 @@ export class OpenTransaction implements QueryTransaction {
       this.#isInHost = true;
       const writeMode = this.#hasLeaderState ? this.#writeMode : undefined;
       const begun = settled(
-        await host.run(id, { ...statement, writeMode, activities, server, users }, start),
+        await host.run(
+          id,
+          { ...STABLE_SHAPE, ...statement, writeMode, activities, server, users },
+          start,
+        ),
       );
       if (!("needs" in begun)) return begun;
       if (begun.needs === "access") throw this.#denial;

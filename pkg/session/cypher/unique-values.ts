@@ -1,10 +1,7 @@
 import type { Entries } from "../../cypher/index.js";
-import {
-  duplicateMessage,
-  type QuerySource,
-  type SchemaDefinition,
-  valueKey,
-} from "../../storage/index.js";
+import { valueKey } from "../../storage/canonical.js";
+import { duplicateMessage } from "../../storage/index/violation-messages.js";
+import type { QuerySource, SchemaDefinition } from "../../storage/index.js";
 import {
   type EdgeValue,
   type NodeValue,

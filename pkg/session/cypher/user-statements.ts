@@ -9,7 +9,7 @@ import {
   type UserCommand,
 } from "../../cypher/index.js";
 import type { UserInfo, UserRequest } from "../../service/index.js";
-import { USER_ROLES } from "../../storage/index.js";
+import { USER_ROLES } from "../../storage/users/user.js";
 import { fromStoredMap, typeName } from "../../values/index.js";
 
 /** @throws CypherError if a parameter is missing or not a string */

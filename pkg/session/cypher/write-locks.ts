@@ -1,7 +1,9 @@
 import { hash } from "node:crypto";
 import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
-import { edgeKey, nodeKey, type SchemaDefinition } from "../../storage/index.js";
-import { existenceKey, GRAPH_PREDICATES, type LockMode, type LockSet } from "../../txn/index.js";
+import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
+import type { SchemaDefinition } from "../../storage/index.js";
+import { existenceKey, GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.js";
+import type { LockMode, LockSet } from "../../txn/index.js";
 import {
   type EdgeValue,
   NodeValue,

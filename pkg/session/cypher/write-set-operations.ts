@@ -1,5 +1,7 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { EdgeEntry, NodeEntry, WriteSet } from "../../cypher/index.js";
-import { edgeKey, nodeKey, type Operation, type Precondition } from "../../storage/index.js";
+import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
+import type { Operation, Precondition } from "../../storage/index.js";
 import {
   type EdgeValue,
   type NodeValue,
@@ -42,6 +44,7 @@ export function toOperations(
       const entry = writeSet.entries.nodes.get(id);
       const { assigned, increments } = split(entry, properties);
       const patch = {
+        ...STABLE_SHAPE,
         ...(assigned.size === 0 ? {} : { properties: toStoredMap(assigned) }),
         ...(labelsAdded.length + labelsRemoved.length > 0
           ? { labels: entry?.value.labels ?? [] }

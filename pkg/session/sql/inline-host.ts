@@ -1,3 +1,4 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { Clock, Random, Timers } from "../../runtime/index.js";
 import { ExecutionInterrupted } from "./errors.js";
 import { SQL_LIMITS } from "./limits.js";
@@ -54,7 +55,7 @@ export class InlineHost {
     const isNew = (this.#shared?.index ?? -1) < minIndex;
     const shared = isNew || this.#shared === undefined ? this.#share() : this.#shared;
     const transaction = { id: shared.id, accepted: 0, savepoints: isNew ? [] : undefined };
-    const response = this.#host.open({ ...request, transaction });
+    const response = this.#host.open({ ...STABLE_SHAPE, ...request, transaction });
     if ("value" in response) shared.index = response.value.snapshot;
     return this.#whole(request, response);
   }

@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
 import { SqlError } from "../../sql/index.js";
-import { NOTIFICATION_KEYSPACE, type UncommittedRow } from "../../storage/index.js";
+import type { UncommittedRow } from "../../storage/index.js";
+import { NOTIFICATION_KEYSPACE } from "../../storage/tables/row-store.js";
 
 const CHANNEL_BYTES_MAX = 63;
 const PAYLOAD_BYTES_MAX = 7_999;

@@ -1,4 +1,5 @@
-import { ReplicationError } from "../../replication/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
+import { ReplicationError } from "../../replication/errors.js";
 import {
   type Counter,
   type CounterState,
@@ -30,7 +31,7 @@ export interface SequenceState extends CounterState {
 
 export function readSequence(rows: Pick<RowOverlay, "row">, sequence: string): SequenceState {
   const { data, version } = rows.row(SEQUENCES, sequence);
-  return { ...decodeCounter(data), version };
+  return { ...STABLE_SHAPE, ...decodeCounter(data), version };
 }
 
 /** `nextval` and `setval` for one execution of a statement, on a worker. */

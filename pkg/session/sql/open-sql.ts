@@ -1,7 +1,7 @@
 import { NO_POSITION } from "../../base/index.js";
 import type { ReadLevel, Replicator } from "../../replication/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
-import { systemRandom } from "../../runtime/node/index.js";
+import { systemRandom } from "../../runtime/node/random.js";
 import type { Service } from "../../service/index.js";
 import type { SqliteStorage } from "../../storage/index.js";
 import type { TransactionManager } from "../../txn/index.js";

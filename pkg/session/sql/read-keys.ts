@@ -1,5 +1,6 @@
 import { readSetOf } from "../../sql/index.js";
-import { GRAPH_PREDICATES, keyspaceKey, rowKey } from "../../txn/index.js";
+import { GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.js";
+import { keyspaceKey, rowKey } from "../../txn/coordinator/row-footprint.js";
 import type { Bound, Plan } from "./plan-cache.js";
 import { sourceOf } from "./run-writing.js";
 import type { View } from "./view.js";

@@ -1,3 +1,4 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { WriteSet } from "../../sql/index.js";
 import type {
   RowCommand,
@@ -18,7 +19,9 @@ export function stepsOf({
   const rows = versionGuards.map(
     ({ space, key, version }): RowStep => ({ space, key, if: { version } }),
   );
-  const needed = existenceGuards.map((row): RowStep => ({ ...row, if: { exists: true } }));
+  const needed = existenceGuards.map(
+    (row): RowStep => ({ ...STABLE_SHAPE, ...row, if: { exists: true } }),
+  );
   return { guards: [...rows, ...needed, ...rangeGuards], drop };
 }
 

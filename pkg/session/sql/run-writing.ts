@@ -1,3 +1,4 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import {
   type Cell,
   type ConversionStep,
@@ -17,7 +18,8 @@ import {
   WriteSetBuilder,
   withPortableLiterals,
 } from "../../sql/index.js";
-import { FEATURE_LEVELS, isFeatureEnabled, STORAGE_LIMITS } from "../../storage/index.js";
+import { FEATURE_LEVELS, isFeatureEnabled } from "../../storage/apply/format-level.js";
+import { STORAGE_LIMITS } from "../../storage/limits.js";
 import type { SettingChange } from "./protocol.js";
 import type { View } from "./view.js";
 
@@ -69,7 +71,9 @@ export function runWriting(
     const tag = `${write.kind === "insert" ? "INSERT 0" : write.kind.toUpperCase()} ${count}`;
     const { returning } = write;
     const returned =
-      returning === null ? [] : source.query(returning.sql, { ...given, rows: `[${rows.join()}]` });
+      returning === null
+        ? []
+        : source.query(returning.sql, { ...STABLE_SHAPE, ...given, rows: `[${rows.join()}]` });
     return { tag, changes: changes.result(), rows: returned };
   } catch (error) {
     if (!(error instanceof SqlError) || !error.code.startsWith(INTEGRITY_VIOLATION)) throw error;

@@ -1,3 +1,4 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import {
   ColumnTooNarrow,
   copyHeader,
@@ -103,6 +104,7 @@ export class SqlHost {
       const cursor = new Cursor(messages);
       if (!cursor.isSmall) this.#cursors.set(id, { cursor, view: undefined, environment, cancel });
       return {
+        ...STABLE_SHAPE,
         ...summary,
         whole: cursor.isSmall ? cursor.take(0) : undefined,
         command: (transaction === undefined && commandOf(writes)) || null,

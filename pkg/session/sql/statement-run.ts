@@ -1,4 +1,5 @@
 import type { Position } from "../../base/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
 import { SqlError } from "../../sql/index.js";
 import {
@@ -261,6 +262,7 @@ export class StatementRun {
       : [];
     if (read.length + conflicts.length === 0) return locks;
     return {
+      ...STABLE_SHAPE,
       ...locks,
       "access share": [...(locks["access share"] ?? []), ...read],
       "row share": [...(locks["row share"] ?? []), ...conflicts],
@@ -336,6 +338,7 @@ export class StatementRun {
       const { worker, request: base } = this.#route(method.isWrite);
       const cursor = deps.nextId();
       const request: WriteRequest = {
+        ...STABLE_SHAPE,
         ...base,
         cursor,
         given,

@@ -1,3 +1,4 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { SqlError } from "../../sql/index.js";
 import type { RowCommand } from "../../storage/index.js";
 import { CANCEL, type Execution, keyspaceKey, type Transaction } from "../../txn/index.js";
@@ -92,7 +93,7 @@ export class TransactionBlock {
     const isRenewed = !this.#hasSnapshot;
     this.#hasSnapshot = this.fixed !== undefined;
     const savepoints = isNew ? this.#savepoints.map(({ number }) => number) : undefined;
-    return { worker, transaction: { ...this.#ref(), savepoints, isRenewed } };
+    return { worker, transaction: { ...STABLE_SHAPE, ...this.#ref(), savepoints, isRenewed } };
   }
 
   #ref(): TransactionRef {

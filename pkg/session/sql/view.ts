@@ -1,4 +1,5 @@
 import type { QueryMemory } from "../../base/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { Clock, Random } from "../../runtime/index.js";
 import {
   aggregateFunctions,
@@ -16,7 +17,8 @@ import {
   TABLE_FUNCTIONS,
   valueAt,
 } from "../../sql/index.js";
-import { isFeatureEnabled, SqlReader } from "../../storage/index.js";
+import { isFeatureEnabled } from "../../storage/apply/format-level.js";
+import { SqlReader } from "../../storage/sqlite/tables/sql-reader.js";
 import type { CallReplay } from "./call-replay.js";
 import type { Catalogs, KnownCatalog } from "./catalogs.js";
 import { type ChosenRows, rowLockFunctions } from "./chosen-rows.js";
@@ -166,7 +168,7 @@ export class View {
     const names = settings.searchPath.map((name) => (name === "$user" ? user : name));
     const catalog = known.catalog.withSearchPath(names);
     const stamp = `${known.stamp} ${JSON.stringify(catalog.searchPath)} ${settings.style.key}`;
-    this.#known = { ...known, catalog, stamp };
+    this.#known = { ...STABLE_SHAPE, ...known, catalog, stamp };
     return this.#known;
   }
 

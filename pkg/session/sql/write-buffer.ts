@@ -1,5 +1,5 @@
 import type { RowStep, UncommittedRow } from "../../storage/index.js";
-import { rowKey } from "../../txn/index.js";
+import { rowKey } from "../../txn/coordinator/row-footprint.js";
 import { SQL_LIMITS } from "./limits.js";
 import type { BufferedWrites } from "./protocol.js";
 

@@ -1,3 +1,4 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { AccessRecorder } from "../access/statement-access.js";
 import { SqlError, unsupported } from "../errors.js";
 import type { Alias, Expression, Name, Select, Source } from "../parser/ast.js";
@@ -154,7 +155,7 @@ function compileSource(
   parts.recorder.read(relation);
   const { oid } = relation;
   const columns = relation.columns.map(
-    (one, at): Column => (oid ? { ...one, origin: [oid, at + 1] } : one),
+    (one, at): Column => (oid ? { ...STABLE_SHAPE, ...one, origin: [oid, at + 1] } : one),
   );
   if (relation.view !== undefined) {
     const table = tableOf(source.alias, unqualifiedName(relation), columns, alias, source.position);
@@ -172,6 +173,7 @@ function compileSource(
   const keyed = withNodeKeys(own, alias, relation.nodeIds);
   const fields = [...keyed.fields, ...systemFields(relation, alias)];
   const table = {
+    ...STABLE_SHAPE,
     ...own,
     fields,
     stored,
@@ -180,7 +182,7 @@ function compileSource(
   const filters = new Map([
     [table, relation.table ? parts.recorder.occurrence(relation.table, table) : []],
   ]);
-  return { ...single(sql`(${stored.query})`, alias, table), isWatched, filters };
+  return { ...STABLE_SHAPE, ...single(sql`(${stored.query})`, alias, table), isWatched, filters };
 }
 
 function systemFields({ oid, xmax, columns }: Relation, alias: string): readonly Field[] {
@@ -265,6 +267,7 @@ function tableOf(
       position,
     });
   const fields = columns.map((column, at) => ({
+    ...STABLE_SHAPE,
     ...columnOf(names[shown.indexOf(column)] ?? column.name, column),
     type: column.type === "unknown" ? ("text" as const) : column.type,
     sql: columnRef(sqlName, `c${at + 1}`),

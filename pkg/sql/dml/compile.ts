@@ -1,3 +1,4 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { AccessRecorder } from "../access/statement-access.js";
 import type { CastContext } from "../compile/casts.js";
 import { printSql } from "../compile/print.js";
@@ -266,7 +267,12 @@ class WriteCompiler {
         const part = body.rows.slice(from, from + ROWS_PER_SELECT).map(completeRow);
         const { with: named, isRecursive } = rows;
         parts.push(
-          this.#compile({ ...valuesOf(part, body.position), with: named, isRecursive }).sql,
+          this.#compile({
+            ...STABLE_SHAPE,
+            ...valuesOf(part, body.position),
+            with: named,
+            isRecursive,
+          }).sql,
         );
       }
       return parts;
@@ -293,7 +299,7 @@ class WriteCompiler {
     position: number,
   ): SelectCore {
     const targets = values.map((value) => ({ value, alias: null }));
-    return { ...CORE, targets, from, where, position };
+    return { ...STABLE_SHAPE, ...CORE, targets, from, where, position };
   }
 
   #updateOrDelete({
@@ -368,7 +374,7 @@ class WriteCompiler {
     const { position } = into;
     const from = [relation(GIVEN, this.#name, position)];
     const targets: readonly Target[] = returning;
-    const core: SelectCore = { ...CORE, targets, from, where: null, position };
+    const core: SelectCore = { ...STABLE_SHAPE, ...CORE, targets, from, where: null, position };
     try {
       return this.#compile(withOuter(asSelect(core), into));
     } catch (error) {
@@ -384,7 +390,13 @@ class WriteCompiler {
 export function defaultOf(own: TableColumn, position: number): Expression {
   if (own.sequence !== undefined) {
     const text: Expression = { kind: "text", value: own.sequence, position };
-    const of: Expression = { ...CALL, name: "nextval", arguments: [text], position };
+    const of: Expression = {
+      ...STABLE_SHAPE,
+      ...CALL,
+      name: "nextval",
+      arguments: [text],
+      position,
+    };
     return { kind: "assigned", of, column: own, position };
   }
   const of: Expression =

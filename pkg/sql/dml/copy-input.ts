@@ -1,4 +1,6 @@
-import { CsvError, type CsvRecord, type Dialect, decodeRecords } from "../../csv/index.js";
+import { type CsvRecord, decodeRecords } from "../../csv/decoder.js";
+import { CsvError } from "../../csv/errors.js";
+import type { Dialect } from "../../csv/index.js";
 import { SqlError } from "../errors.js";
 import type { CopyOptions } from "../parser/ast.js";
 import { decodeByteEscapes, type Encoding } from "../types/encodings.js";

@@ -1,3 +1,4 @@
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { SqlError } from "../errors.js";
 import { rowBytes } from "../statement-memory.js";
 import {
@@ -168,7 +169,7 @@ class DmlExecutor {
     // The lock comes first: it is held even if the condition fails or the update is rejected.
     changes.lockRow(this.#table.keyspace, key);
     const rows = { old: `[${encodeRow(old)}]`, rows: `[${encodeRow(row)}]` };
-    const [cells] = source.query(conflict.update, { ...given, ...rows });
+    const [cells] = source.query(conflict.update, { ...STABLE_SHAPE, ...given, ...rows });
     if (cells === undefined) return undefined;
     const result = this.#set(old, conflict.assignedColumns, cells);
     this.#check([result]);

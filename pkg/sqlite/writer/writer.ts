@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import type { Position } from "../../base/index.js";
 import type { OutcomeLog } from "../../replication/outcomes/outcome-log.js";
 import { type ApplyResult, type Entry, StateMachineError } from "../../replication/ports/index.js";
-import { syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
+import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { checkSupported, type VersionedFormat } from "../../state-machine/versions.js";
 import { findCorruption } from "../catalog.js";
 import { type Connection, connect, selectColumn, withConnection } from "../connection.js";

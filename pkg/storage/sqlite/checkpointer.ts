@@ -2,7 +2,7 @@ import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import { StateMachineError } from "../../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
-import { freeBytes } from "../../runtime/node/index.js";
+import { freeBytes } from "../../runtime/node/volume.js";
 import type { Connection } from "./connection.js";
 import { isStorageFull, toStateMachineError } from "./sqlite-error.js";
 

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import Database from "better-sqlite3";
 import { StateMachineError } from "../../replication/ports/index.js";
-import { checkSqliteBinary } from "../../runtime/node/index.js";
+import { checkSqliteBinary } from "../../runtime/node/sqlite.js";
 import { definePropertiesText } from "./graph/stored-properties.js";
 import { toStateMachineError } from "./sqlite-error.js";
 

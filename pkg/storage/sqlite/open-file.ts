@@ -12,7 +12,8 @@ import type { Awaitable } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { StateMachineError } from "../../replication/ports/index.js";
 import type { FileLock } from "../../runtime/index.js";
-import { nodeFileSystem, systemTimers } from "../../runtime/node/index.js";
+import { nodeFileSystem } from "../../runtime/node/file-system.js";
+import { systemTimers } from "../../runtime/node/time.js";
 import { isOpenElsewhere } from "./connection.js";
 import { removeLeftovers } from "./snapshot-file.js";
 

@@ -9,7 +9,7 @@ import {
   type SnapshotReader,
   StateMachineError,
 } from "../../replication/ports/index.js";
-import { syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
+import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { LEVEL_FIRST } from "../apply/format-level.js";
 import type { EngineState, StateRules } from "../apply/state-engine.js";
 import { assertNoCorruption } from "../integrity/corruption.js";

@@ -13,7 +13,7 @@ import {
   StateMachineError,
 } from "../../replication/ports/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
-import { syncDirectoryNow, syncFileNow } from "../../runtime/node/index.js";
+import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { drivenByLogError } from "../apply/offline-writes.js";
 import type { Slices } from "../apply/slices.js";
 import {

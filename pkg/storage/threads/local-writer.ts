@@ -11,7 +11,7 @@ import type {
   StateMachine,
 } from "../../replication/ports/index.js";
 import type { Logger } from "../../runtime/index.js";
-import { systemTimers } from "../../runtime/node/index.js";
+import { systemTimers } from "../../runtime/node/time.js";
 import type { Remote } from "../../threads/thread-calls.js";
 import { toOperationResult } from "../apply/offline-writes.js";
 import type { CachedRequest } from "../apply/state-engine.js";

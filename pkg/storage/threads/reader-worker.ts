@@ -1,7 +1,7 @@
 import { workerData } from "node:worker_threads";
 import type { LogIndex, Position } from "../../base/index.js";
 import type { ContentQuery } from "../../replication/ports/index.js";
-import { systemClock, systemTimers } from "../../runtime/node/index.js";
+import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import { serveCalls } from "../../threads/thread-calls.js";
 import type { EdgeQuery, NodeQuery } from "../graph/graph.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";

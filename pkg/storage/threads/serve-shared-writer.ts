@@ -1,6 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
 import type { StateMachine } from "../../replication/ports/index.js";
-import { nextTick, systemTimers } from "../../runtime/node/index.js";
+import { nextTick, systemTimers } from "../../runtime/node/time.js";
 import { BackgroundReader, LocalWriter } from "./local-writer.js";
 import { MigratingWriter } from "./migrating-writer.js";
 import { serveWriter, toWriterDeps } from "./serve-writer.js";

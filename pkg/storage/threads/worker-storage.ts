@@ -23,13 +23,11 @@ import {
 } from "../../replication/ports/index.js";
 import type { Cancel, FileLock, Logger, Timers } from "../../runtime/index.js";
 import {
-  isWatchMessage,
   MERGE_THREAD_LIMITS,
-  startThread,
   THREAD_LIMITS,
-  threadProgram,
   WIDE_THREAD_LIMITS,
-} from "../../runtime/node/index.js";
+} from "../../runtime/node/thread-limits.js";
+import { isWatchMessage, startThread, threadProgram } from "../../runtime/node/threads.js";
 import {
   APPLY_AHEAD_MAX,
   connectStateMachine,

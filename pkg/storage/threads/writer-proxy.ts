@@ -1,12 +1,8 @@
 import { MessageChannel, type Worker } from "node:worker_threads";
 import type { Position } from "../../base/index.js";
 import { type StateMachine, StateMachineError } from "../../replication/ports/index.js";
-import {
-  isWatchMessage,
-  startThread,
-  threadProgram,
-  WIDE_THREAD_LIMITS,
-} from "../../runtime/node/index.js";
+import { WIDE_THREAD_LIMITS } from "../../runtime/node/thread-limits.js";
+import { isWatchMessage, startThread, threadProgram } from "../../runtime/node/threads.js";
 import { APPLY_AHEAD_MAX, connectStateMachine } from "../../state-machine/state-machine-port.js";
 import { connectCalls, type Remote, relayCalls } from "../../threads/thread-calls.js";
 import type { CachedRequest } from "../apply/state-engine.js";

@@ -1,5 +1,5 @@
 import type { JsonValue } from "../../base/index.js";
-import { setOwn, storedName } from "../../values/index.js";
+import { setOwn, storedName } from "../../values/stored.js";
 import { RecordError, shown } from "../errors.js";
 import {
   type EntityKind,

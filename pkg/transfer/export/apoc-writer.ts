@@ -1,5 +1,6 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { fromStored, type PointValue, plainName } from "../../values/index.js";
+import type { PointValue } from "../../values/index.js";
+import { fromStored, plainName } from "../../values/stored.js";
 import { type GraphData, type Output, tagOf } from "./graph-data.js";
 
 /** JSON without type tags. Numbers keep their type and digits; temporal values become strings. */

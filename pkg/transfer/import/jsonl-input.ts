@@ -1,14 +1,9 @@
 /** Reads the lossless format and APOC's JSON Lines. */
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import {
-  constructPoint,
-  fromStored,
-  setOwn,
-  storedName,
-  toStored,
-  type Value,
-  ValueError,
-} from "../../values/index.js";
+import { ValueError } from "../../values/error.js";
+import { constructPoint } from "../../values/geometry.js";
+import type { Value } from "../../values/index.js";
+import { fromStored, setOwn, storedName, toStored } from "../../values/stored.js";
 import { inputError, RecordError, shown } from "../errors.js";
 import type { InputFile } from "../input-file.js";
 import { type DumpLine, FORMAT_NAME, FORMAT_VERSION, typeOfLine } from "../jsonl.js";

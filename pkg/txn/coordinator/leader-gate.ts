@@ -1,11 +1,7 @@
 import type { JsonValue } from "../../base/index.js";
-import {
-  type GatedWrite,
-  type GateHost,
-  ReplicationError,
-  type WriteGate,
-  type WriteResult,
-} from "../../replication/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { GatedWrite, GateHost, WriteGate, WriteResult } from "../../replication/index.js";
 import type { Clock } from "../../runtime/index.js";
 import type { Lock } from "../locks/lock-modes.js";
 import {
@@ -160,7 +156,7 @@ export class LeaderGate implements WriteGate {
         admission.finish(outcomeOf(result));
         write.onResult(result);
       };
-      return { ...write, onResult };
+      return { ...STABLE_SHAPE, ...write, onResult };
     }
     return this.#refuse(write, admission.verdict, admission.after);
   }

@@ -6,7 +6,8 @@ import type {
   RunningArchiver,
 } from "../../backup/index.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
-import { startThread, THREAD_LIMITS, threadProgram } from "../../runtime/node/index.js";
+import { THREAD_LIMITS } from "../../runtime/node/thread-limits.js";
+import { startThread, threadProgram } from "../../runtime/node/threads.js";
 import { type SnapshotCalls, snapshotHandlers } from "../../threads/remote-snapshots.js";
 import { connectCalls, type Remote, serveCalls } from "../../threads/thread-calls.js";
 import type { BackupSetup } from "./backup-setup.js";

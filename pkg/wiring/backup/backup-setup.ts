@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ArchiveSchedule, SnapshotOrigin, StoreLocation } from "../../backup/index.js";
 import type { Config, Secret } from "../../config/index.js";
-import { ReplicationError } from "../../replication/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import type { DataDirectories } from "../data-layout.js";
 import type { StoredIdentity } from "../node-identity.js";
 import { locationWarnings } from "./location-warnings.js";

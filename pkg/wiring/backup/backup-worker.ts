@@ -1,14 +1,12 @@
 import { parentPort, workerData } from "node:worker_threads";
-import {
-  type ArchiveProgress,
-  Archiver,
-  type ArchiveSource,
-  openStore,
-  Repository,
-} from "../../backup/index.js";
+import { Archiver } from "../../backup/archive/archiver.js";
+import type { ArchiveProgress, ArchiveSource } from "../../backup/index.js";
+import { Repository } from "../../backup/repository.js";
+import { openStore } from "../../backup/stores/open-store.js";
 import { invariant } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
-import { systemClock, systemRandom, systemTimers } from "../../runtime/node/index.js";
+import { systemRandom } from "../../runtime/node/random.js";
+import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import { openRemoteSnapshot } from "../../threads/remote-snapshots.js";
 import { connectCalls, serveCalls } from "../../threads/thread-calls.js";
 import type { ArchiverCalls, ArchiverWorkerData, SourceCalls } from "./archiver-thread.js";

@@ -1,13 +1,10 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
-import {
-  Archiver,
-  type ArchiveSource,
-  CompletionFile,
-  NodeArchive,
-  openStore,
-  Repository,
-  type RunningArchiver,
-} from "../../backup/index.js";
+import { Archiver } from "../../backup/archive/archiver.js";
+import { CompletionFile } from "../../backup/archive/completion-file.js";
+import { NodeArchive, type RunningArchiver } from "../../backup/archive/node-archive.js";
+import type { ArchiveSource } from "../../backup/index.js";
+import { Repository } from "../../backup/repository.js";
+import { openStore } from "../../backup/stores/open-store.js";
 import type { NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, LogArchive } from "../../replication/index.js";
 import type { FormatInfo, LogStore, StateMachine } from "../../replication/ports/index.js";

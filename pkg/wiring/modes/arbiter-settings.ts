@@ -1,4 +1,5 @@
-import { type Config, formatHostPort } from "../../config/index.js";
+import { formatHostPort } from "../../config/address.js";
+import type { Config } from "../../config/index.js";
 import type { ArbiterSettings } from "../../replication/arbiter/index.js";
 import { toPort } from "./node-setup.js";
 

@@ -1,13 +1,14 @@
 import type { Config } from "../../config/index.js";
-import { CommandType, ReplicationError } from "../../replication/index.js";
+import { CommandType } from "../../replication/command.js";
+import { ReplicationError } from "../../replication/errors.js";
 import { StateMachineError } from "../../replication/ports/index.js";
+import { REGION_COMMAND } from "../../storage/crdt/codec/region-commands.js";
 import {
   containsCommand,
   inspectStore,
-  REGION_COMMAND,
   type StoreInfo,
   storeProblem,
-} from "../../storage/index.js";
+} from "../../storage/inspect-store.js";
 import type { LogView } from "../../wal/index.js";
 import { databaseFile } from "../data-layout.js";
 

@@ -1,7 +1,8 @@
 import { type NodeId, parseNodeId } from "../../base/index.js";
-import { type Config, formatHostPort } from "../../config/index.js";
+import { formatHostPort } from "../../config/address.js";
+import type { Config } from "../../config/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import type { HaSettings, PeerAddress } from "../../replication/ha-standby/index.js";
-import { ReplicationError } from "../../replication/index.js";
 import { toBackupSetup } from "../backup/backup-setup.js";
 import { walDirectory } from "../data-layout.js";
 import type { StoredIdentity } from "../node-identity.js";

@@ -1,5 +1,5 @@
-import { ReplicationError } from "../../replication/index.js";
-import { MembersFile } from "../../replication/raft/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { MembersFile } from "../../replication/raft/membership/members-file.js";
 import type { FileSystem } from "../../runtime/index.js";
 import type { LogView } from "../../wal/index.js";
 import type { StoredIdentity } from "../node-identity.js";

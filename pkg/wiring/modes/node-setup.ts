@@ -1,11 +1,12 @@
 import { readFileSync } from "node:fs";
 import { type NodeId, parseNodeId, parseRegionId, type RegionId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
+import { formatHostPort } from "../../config/address.js";
 import type { Config, Secret } from "../../config/index.js";
-import { formatHostPort } from "../../config/index.js";
 import type { ArbiterSettings } from "../../replication/arbiter/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import type { HaSettings } from "../../replication/ha-standby/index.js";
-import { type PeerCredentials, ReplicationError } from "../../replication/index.js";
+import type { PeerCredentials } from "../../replication/index.js";
 import type { MultiRegionSettings } from "../../replication/multi-region/index.js";
 import type { RaftSettings } from "../../replication/raft/index.js";
 import type { Address, TlsOptions } from "../../runtime/index.js";

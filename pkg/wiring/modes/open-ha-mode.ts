@@ -5,7 +5,7 @@ import type { SetAside } from "../../replication/set-aside/index.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { EvidenceDeps } from "../../replication/verification/evidence.js";
 import type { HttpClient, HttpRequest, Logger, Metrics } from "../../runtime/index.js";
-import { nodeHttpClient } from "../../runtime/node/index.js";
+import { nodeHttpClient } from "../../runtime/node/http-client.js";
 import type { GraphRules } from "../graph-rules.js";
 import type { NodeSystem } from "../node-system.js";
 import type { ClusterTransports } from "./cluster-transports.js";

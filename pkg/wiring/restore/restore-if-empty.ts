@@ -1,28 +1,22 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import {
-  BackupError,
-  chooseHistory,
-  isUnused,
-  openStore,
-  originOf,
-  planRecovery,
-  Repository,
-  replay,
-} from "../../backup/index.js";
+import { isUnused } from "../../backup/catalog.js";
+import { BackupError } from "../../backup/errors.js";
+import { planRecovery } from "../../backup/recovery/plan.js";
+import { originOf, replay } from "../../backup/recovery/replay.js";
+import { chooseHistory } from "../../backup/recovery/target.js";
+import { Repository } from "../../backup/repository.js";
+import { openStore } from "../../backup/stores/open-store.js";
 import type { Config } from "../../config/index.js";
 import { HISTORY_FILE } from "../../replication/history/index.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { StateMachine } from "../../replication/ports/index.js";
 import { writeChunks } from "../../replication/snapshot/snapshot-file.js";
 import type { FileSystem, Logger } from "../../runtime/index.js";
-import {
-  nodeFileSystem,
-  systemClock,
-  systemRandom,
-  systemTimers,
-} from "../../runtime/node/index.js";
+import { nodeFileSystem } from "../../runtime/node/file-system.js";
+import { systemRandom } from "../../runtime/node/random.js";
+import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import { backupUrlOf, toBackupAccess } from "../backup/backup-setup.js";
 import { databaseFile, PENDING_RESTORE, walDirectory } from "../data-layout.js";
 import type { ApplicationKind, StateKind } from "../node-identity.js";

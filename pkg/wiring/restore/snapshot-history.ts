@@ -7,7 +7,7 @@ import {
   readStoredHistory,
 } from "../../replication/history/index.js";
 import type { ReplicatorClient } from "../../replication/index.js";
-import { nodeFileSystem } from "../../runtime/node/index.js";
+import { nodeFileSystem } from "../../runtime/node/file-system.js";
 
 const TIMEOUT_MS = 2_000;
 

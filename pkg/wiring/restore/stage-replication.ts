@@ -1,6 +1,6 @@
 import { type NodeId, type Position, termOfNewHistory, toLogIndex } from "../../base/index.js";
 import { type History, historyUpTo, writeStoredHistory } from "../../replication/history/index.js";
-import { forceSingleVoter } from "../../replication/raft/index.js";
+import { forceSingleVoter } from "../../replication/raft/force-recovery.js";
 import { noMetrics, silentLogger } from "../../runtime/index.js";
 import { openSegmentedLog } from "../../wal/index.js";
 import { type DataDirectories, walDirectory } from "../data-layout.js";

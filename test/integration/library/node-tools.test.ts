@@ -30,6 +30,16 @@ function preload(source) {
   return ["--require", file];
 }
 
+const LIBRARY =
+  /^pkg\/(api|base|config|replication|runtime|state-machine|threads|transport|wal|wiring)\//;
+/** The entry point must define its exports: `Graph`, `openGraph` and two error classes. */
+const EXPORTED_NAMES = [
+  "pkg/embedded/graph.ts",
+  "pkg/embedded/open-graph.ts",
+  "pkg/session/cypher/error.ts",
+  "pkg/transfer/errors.ts",
+];
+
 it.each(["standalone", "ha_standby", "raft"] as const)(
   "a state machine in mode %s loads no part of the database, in any thread",
   async (mode) => {
@@ -46,9 +56,7 @@ it.each(["standalone", "ha_standby", "raft"] as const)(
       (url) => readFileSync(new URL(`${url}.map`), "utf8").match(/pkg\/[^"]+\.ts(?=")/g) ?? [],
     );
     expect(sources).toContain("pkg/wal/format.ts");
-    const database =
-      /^pkg\/(cypher|sql|frontend|server|txn|workers|storage\/(graph|sqlite|crdt))\//;
-    expect(sources.filter((file) => database.test(file))).toEqual([]);
+    expect(sources.filter((file) => !LIBRARY.test(file)).sort()).toEqual(EXPORTED_NAMES);
   },
 );
 

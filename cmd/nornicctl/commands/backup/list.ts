@@ -1,4 +1,5 @@
-import { firstGapOf, type History, isContested } from "../../../../pkg/backup/index.js";
+import { firstGapOf, type History } from "../../../../pkg/backup/catalog.js";
+import { isContested } from "../../../../pkg/backup/ownership/contest.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
 import { bytesText, type CommandResult, table, timeText } from "../../output.js";

@@ -1,19 +1,15 @@
+import type { Catalog, History, Repository } from "../../../../pkg/backup/index.js";
+import { planRecovery, startOf } from "../../../../pkg/backup/recovery/plan.js";
+import { originOf } from "../../../../pkg/backup/recovery/replay.js";
+import { chooseHistory, firstTransactionAfter } from "../../../../pkg/backup/recovery/target.js";
+import { lastBackdatedTransaction } from "../../../../pkg/backup/recovery/timestamps.js";
 import {
-  type Catalog,
-  chooseHistory,
-  firstTransactionAfter,
-  type History,
-  lastBackdatedTransaction,
   listTransactions,
-  originOf,
-  planRecovery,
   RECORD_KINDS,
   type RecordCounts,
-  type Repository,
-  startOf,
   type TransactionSummary,
   totalOf,
-} from "../../../../pkg/backup/index.js";
+} from "../../../../pkg/backup/recovery/transactions.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table, timeText } from "../../output.js";

@@ -2,24 +2,19 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { isAbsolute, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import {
-  BackupError,
-  type Catalog,
-  openStore,
-  Repository,
-  requireBackup,
-  type SnapshotOrigin,
-} from "../../../../pkg/backup/index.js";
+import { BackupError } from "../../../../pkg/backup/errors.js";
+import type { Catalog } from "../../../../pkg/backup/index.js";
+import { requireBackup } from "../../../../pkg/backup/recovery/target.js";
+import { Repository, type SnapshotOrigin } from "../../../../pkg/backup/repository.js";
+import { openStore } from "../../../../pkg/backup/stores/open-store.js";
 import { invariant } from "../../../../pkg/base/index.js";
 import { backupUrl, type LoadedConfig } from "../../../../pkg/config/index.js";
-import { systemRandom, systemTimers } from "../../../../pkg/runtime/node/index.js";
+import { systemRandom } from "../../../../pkg/runtime/node/random.js";
+import { systemTimers } from "../../../../pkg/runtime/node/time.js";
 import type { SqliteStorage } from "../../../../pkg/storage/index.js";
-import {
-  backupUrlOf,
-  databaseFile,
-  OPEN_STORAGE,
-  toBackupAccess,
-} from "../../../../pkg/wiring/index.js";
+import { backupUrlOf, toBackupAccess } from "../../../../pkg/wiring/backup/backup-setup.js";
+import { databaseFile } from "../../../../pkg/wiring/data-layout.js";
+import { OPEN_STORAGE } from "../../../../pkg/wiring/restore/stage-node.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";

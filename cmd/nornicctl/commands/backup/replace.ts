@@ -1,5 +1,6 @@
-import { requestReplacement, requireBackup } from "../../../../pkg/backup/index.js";
-import { systemTimers } from "../../../../pkg/runtime/node/index.js";
+import { requestReplacement } from "../../../../pkg/backup/ownership/replacement.js";
+import { requireBackup } from "../../../../pkg/backup/recovery/target.js";
+import { systemTimers } from "../../../../pkg/runtime/node/time.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table, timeText } from "../../output.js";

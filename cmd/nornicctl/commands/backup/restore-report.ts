@@ -1,12 +1,10 @@
+import type { History, RecoveryPlan, Repository } from "../../../../pkg/backup/index.js";
 import {
-  type History,
   lastBackdatedTransaction,
   lastTransactionUpTo,
-  type RecoveryPlan,
-  type Repository,
   stampOf,
   type TransactionStamp,
-} from "../../../../pkg/backup/index.js";
+} from "../../../../pkg/backup/recovery/timestamps.js";
 import type { Entry } from "../../../../pkg/replication/ports/index.js";
 import { timeText } from "../../output.js";
 

@@ -1,14 +1,10 @@
-import {
-  chooseHistory,
-  originOf,
-  planRecovery,
-  replay,
-  resolvePosition,
-} from "../../../../pkg/backup/index.js";
+import { planRecovery } from "../../../../pkg/backup/recovery/plan.js";
+import { originOf, replay } from "../../../../pkg/backup/recovery/replay.js";
+import { chooseHistory, resolvePosition } from "../../../../pkg/backup/recovery/target.js";
+import type { Entry } from "../../../../pkg/replication/ports/index.js";
 import { backupContent } from "../../../../pkg/wiring/restore/stage-application.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
-import type { Entry } from "../../../../pkg/replication/ports/index.js";
 import type { Io } from "../../io.js";
 import type { CommandResult } from "../../output.js";
 import { restoreNode } from "../snapshot/restore.js";

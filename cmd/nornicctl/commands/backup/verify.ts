@@ -1,14 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
-import {
-  BackupError,
-  chooseHistory,
-  originOf,
-  planRecovery,
-  type RecoveryPlan,
-  type Repository,
-  replay,
-  startOf,
-} from "../../../../pkg/backup/index.js";
+import { BackupError } from "../../../../pkg/backup/errors.js";
+import type { Repository } from "../../../../pkg/backup/index.js";
+import { planRecovery, type RecoveryPlan, startOf } from "../../../../pkg/backup/recovery/plan.js";
+import { originOf, replay } from "../../../../pkg/backup/recovery/replay.js";
+import { chooseHistory } from "../../../../pkg/backup/recovery/target.js";
 import {
   type Digest,
   damageText,

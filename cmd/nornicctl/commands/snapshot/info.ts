@@ -1,7 +1,7 @@
 import {
   decodeSnapshot,
   type SnapshotManifest,
-} from "../../../../pkg/replication/snapshot/index.js";
+} from "../../../../pkg/replication/snapshot/container.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
 import { bytesText, type CommandResult, table, timeText } from "../../output.js";

@@ -8,23 +8,23 @@ import { StateMachineError } from "../../../../pkg/replication/ports/index.js";
 import {
   decodeSnapshot,
   type SnapshotManifest,
-} from "../../../../pkg/replication/snapshot/index.js";
-import { nodeFileSystem, systemClock } from "../../../../pkg/runtime/node/index.js";
-import { isRegionFileError, type SqliteStorage } from "../../../../pkg/storage/index.js";
-import {
-  type DataDirectories,
-  type NewCluster,
-  type RestoreSource,
-  RestoreTarget,
-  type StagedNode,
-  type StageOptions,
-  stageNode,
-} from "../../../../pkg/wiring/index.js";
+} from "../../../../pkg/replication/snapshot/container.js";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
+import { systemClock } from "../../../../pkg/runtime/node/time.js";
+import type { SqliteStorage } from "../../../../pkg/storage/index.js";
+import { isRegionFileError } from "../../../../pkg/storage/sqlite/schema.js";
+import type { DataDirectories, NewCluster, StagedNode } from "../../../../pkg/wiring/index.js";
 import { type ApplicationKind, SNAPSHOT_FORMATS } from "../../../../pkg/wiring/node-identity.js";
+import { RestoreTarget } from "../../../../pkg/wiring/restore/restore-target.js";
 import {
   type ApplicationSource,
   stageApplication,
 } from "../../../../pkg/wiring/restore/stage-application.js";
+import {
+  type RestoreSource,
+  type StageOptions,
+  stageNode,
+} from "../../../../pkg/wiring/restore/stage-node.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";

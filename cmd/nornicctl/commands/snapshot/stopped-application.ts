@@ -2,7 +2,7 @@ import { createReadStream } from "node:fs";
 import { join } from "node:path";
 import { commandOf } from "../../../../pkg/backup/entry-codec.js";
 import { decodeSnapshot, encodeSnapshot } from "../../../../pkg/replication/snapshot/container.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/index.js";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { SNAPSHOT_NAME } from "../../../../pkg/state-machine/snapshot-store.js";
 import { readLog } from "../../../../pkg/wal/index.js";
 import { type DataDirectories, walDirectory } from "../../../../pkg/wiring/data-layout.js";

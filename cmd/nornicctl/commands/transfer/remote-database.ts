@@ -1,6 +1,6 @@
 import type { JsonObject, JsonValue } from "../../../../pkg/base/index.js";
 import { toTyped } from "../../../../pkg/frontend/http/neo4j/typed-json.js";
-import { systemClock, systemTimers } from "../../../../pkg/runtime/node/index.js";
+import { systemClock, systemTimers } from "../../../../pkg/runtime/node/time.js";
 import type {
   CypherTransaction,
   DumpOptions,
@@ -15,7 +15,7 @@ import {
   type Statement,
   TransferError,
 } from "../../../../pkg/transfer/index.js";
-import { plainName } from "../../../../pkg/values/index.js";
+import { plainName } from "../../../../pkg/values/stored.js";
 import { Client, type ClientOptions, hintFor, type SendOptions } from "../../client.js";
 import { causeText, Failure } from "../../failure.js";
 import type { Io } from "../../io.js";

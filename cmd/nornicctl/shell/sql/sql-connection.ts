@@ -1,7 +1,7 @@
 import { connect } from "node:net";
 import pg from "pg";
 import { DatabaseError, serialize } from "pg-protocol";
-import { connectionReason } from "../../../../pkg/runtime/node/index.js";
+import { connectionReason } from "../../../../pkg/runtime/node/system-error.js";
 import { EXIT, type ExitCode } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { printable, printableLines } from "../../printable.js";

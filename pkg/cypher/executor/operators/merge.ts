@@ -1,3 +1,4 @@
+import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { Key } from "../../../storage/keyed-graph.js";
 import { runtimeError } from "../../errors.js";
 import type { EdgeEntry, MergeOrigin, NodeEntry } from "../../graph/entries.js";
@@ -59,7 +60,7 @@ function recordOrigins({ entities }: StepOf<"merge">, run: ExecutionState): void
   for (const creation of entities) {
     const entry = createdEntry(creation, run);
     const isUndirected = creation.kind === "edge" && creation.isUndirected;
-    const origin = { ...UNWRITTEN, pattern: entry.value.properties, isUndirected };
+    const origin = { ...STABLE_SHAPE, ...UNWRITTEN, pattern: entry.value.properties, isUndirected };
     run.writeSet.annotate(entry, { origin });
   }
 }
@@ -75,7 +76,9 @@ function recordBranch({ entities, branching }: StepOf<"merge">, run: ExecutionSt
   });
   const first = entries[0] as NodeEntry | EdgeEntry;
   const once = branching === "once" || undefined;
-  run.writeSet.annotate(first, { origin: { ...(first.origin as MergeOrigin), onCreate, once } });
+  run.writeSet.annotate(first, {
+    origin: { ...STABLE_SHAPE, ...(first.origin as MergeOrigin), onCreate, once },
+  });
 }
 
 /** Null equals nothing, so MERGE would create its pattern again and again. */

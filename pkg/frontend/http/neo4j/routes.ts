@@ -1,5 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import type { JsonValue } from "../../../base/index.js";
+import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { ReplicationError } from "../../../service/index.js";
 import {
   type DatabaseName,
@@ -80,7 +81,7 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
     const data = await dataOf(context, call, handler).catch((error: unknown) => {
       throw handler.withOutcome(error);
     });
-    return { ...data, bookmarks: [context.service.bookmark(handler.bookmark)] };
+    return { ...STABLE_SHAPE, ...data, bookmarks: [context.service.bookmark(handler.bookmark)] };
   });
   add("POST", "/tx", "Begin an explicit transaction", (call, parsed) =>
     transactions.begin(call, parsed, (transaction) => run(transaction, call, parsed)),
@@ -152,7 +153,11 @@ async function respond(
   const { request, reply } = call;
   try {
     const database = databaseOf(call);
-    const { data, ...rest } = await handler(call, { ...parseRequest(call, isOptional), database });
+    const { data, ...rest } = await handler(call, {
+      ...STABLE_SHAPE,
+      ...parseRequest(call, isOptional),
+      database,
+    });
     const members = [data === undefined ? "" : `"data":${data}`, JSON.stringify(rest).slice(1, -1)];
     const text = `{${members.filter(Boolean).join(",")}}`;
     sendVerbatim(reply, request.method === "DELETE" ? 200 : 202, text, typedResponse(call));

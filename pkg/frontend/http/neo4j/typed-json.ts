@@ -1,5 +1,5 @@
 import { type JsonObject, type JsonValue, numberLiteral } from "../../../base/index.js";
-import { setOwn } from "../../../values/index.js";
+import { setOwn } from "../../../values/stored.js";
 import { pointText, withSeconds } from "./value-text.js";
 
 /** The media types of Neo4j's typed JSON, in which every value carries its type. */

@@ -1,11 +1,11 @@
 import type { FastifyInstance } from "fastify";
+import type { Health } from "../../../service/index.js";
 import {
   CHECK_NAMES,
   type CheckName,
   type CheckResult,
-  type Health,
   toCheckName,
-} from "../../../service/index.js";
+} from "../../../service/monitoring/health-checks.js";
 import type { AdminContext } from "../context.js";
 import { booleanParam, integerParam } from "../query-string.js";
 import { sendJson } from "../response.js";

@@ -6,7 +6,8 @@ import {
 } from "../../../base/index.js";
 import { CypherEngine } from "../../../cypher/index.js";
 import type { Clock } from "../../../runtime/index.js";
-import { GraphSnapshots, LOW_LATENCY_TUNING } from "../../../storage/index.js";
+import { LOW_LATENCY_TUNING } from "../../../storage/cache/read-cache.js";
+import { GraphSnapshots } from "../../../storage/sqlite/graph/graph-snapshots.js";
 import { QUERY_LIMITS } from "../../limits.js";
 import { HostedTransaction, type HostedTransactionDeps } from "../hosted-transaction.js";
 import type { TransactionStart } from "../protocol.js";

@@ -1,4 +1,5 @@
 import { type ByteBudget, NO_POSITION, type Position } from "../../../base/index.js";
+import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { Clock, Timers } from "../../../runtime/index.js";
 import { QUERY_LIMITS } from "../../limits.js";
 import type { HostedTransaction } from "../hosted-transaction.js";
@@ -130,7 +131,7 @@ export class InlineRunner {
     const { clock } = this.#deps;
     const startMs = clock.monotonicMs();
     const transaction = this.#engine.begin(
-      mayBeStale ? { ...start, isolation: "serializable" } : start,
+      mayBeStale ? { ...STABLE_SHAPE, ...start, isolation: "serializable" } : start,
     );
     const started = runWhole(transaction, statement);
     const ms = clock.monotonicMs() - startMs;

@@ -1,1 +1,0 @@
-export function withStableSpreads(text: string): string;
