@@ -100,7 +100,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   ) {
     this.#definition = definition;
     this.#deps = deps;
-    this.validate = definition.validate;
+    const { validate } = definition;
+    this.validate = validate && ("~standard" in validate ? validate : validate.bind(definition));
     this.#state = image
       ? MachineState.fromImage(definition, image)
       : MachineState.initial(definition);

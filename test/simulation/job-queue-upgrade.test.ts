@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { expect, it } from "vitest";
 import { type SimulationRandom, simulate } from "../../cmd/testing/index.js";
 import type { CommandContext, StateMachineDefinition } from "../../pkg/state-machine/index.js";
-import { runsOf } from "../support/lane-sampling.js";
+import { runsOf, scaled } from "../support/lane-sampling.js";
 
 interface Queue {
   waiting: Map<string, unknown>;
@@ -54,9 +54,9 @@ function workload() {
 }
 
 it.each([
-  ["raft", runsOf(4)],
-  ["ha_standby", runsOf(2)],
-  ["standalone", runsOf(2)],
+  ["raft", runsOf(scaled(24, 200))],
+  ["ha_standby", runsOf(16)],
+  ["standalone", runsOf(8)],
 ] as const)(
   "the job queue goes from version 1 to 2 in %s on %i seeds",
   { timeout: 3_600_000 },

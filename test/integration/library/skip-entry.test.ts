@@ -1,7 +1,9 @@
+import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
 import type { RequestId } from "../../../pkg/base/index.js";
 import type { Entry } from "../../../pkg/replication/ports/index.js";
 import { decodeEntry } from "../../../pkg/state-machine/decode-entry.js";
+import { testDirectory } from "../../harness/access.js";
 import {
   clusterEnvironments,
   type Environment,
@@ -47,6 +49,39 @@ it("SM-12 nornicctl takes a cluster past a command that throws", async () => {
     await expect
       .poll(() => node.read(({ values }) => [...values.keys()]), WAIT)
       .toEqual(["before", "after"]);
+});
+
+it("SM-12 a backup restores across a skipped entry and a migration", async () => {
+  const NORNICDB_BACKUP_URL = pathToFileURL(testDirectory()).href;
+  const single = { NORNICDB_CLUSTER_THREADS: "single" };
+  const env = { ...single, NORNICDB_DATA_DIR: testDirectory(), NORNICDB_BACKUP_URL };
+  const lines: LogLine[] = [];
+  let node = await openStateMachine(store, { env }, { logger: recordingLogger(lines) });
+  onTestFinished(() => node.close());
+  await node.apply(set("before"));
+  await expect(node.apply(set(5 as never))).rejects.toThrow("toLowerCase");
+  await node.close();
+  await followHint(lines, env);
+  const second: typeof store = {
+    ...store,
+    version: 2,
+    migrate: ({ values }) => void values.set("migrated", ""),
+  };
+  node = await openStateMachine(second, { env });
+  await node.apply(set("after"));
+  await node.close();
+  const restored = { ...single, NORNICDB_DATA_DIR: testDirectory() };
+  const { code, err } = await runNode(
+    [NORNICCTL, "restore", "--from", NORNICDB_BACKUP_URL],
+    restored,
+  );
+  expect(code, err).toBe(0);
+  node = await openStateMachine(second, { env: restored });
+  expect(await node.read(({ values }) => [...values.keys()])).toEqual([
+    "before",
+    "migrated",
+    "after",
+  ]);
 });
 
 class HangingMachine extends CounterMachine {

@@ -1,0 +1,47 @@
+import { pathToFileURL } from "node:url";
+import { expect, it, onTestFinished } from "vitest";
+import { clusterEnvironments } from "../harness/embedded-cluster.js";
+import { openStateMachine } from "../harness/library.js";
+import { buildReleased } from "../harness/released.js";
+import { type Release, set, store } from "../support/release-cluster.js";
+
+const WAIT = { timeout: 60_000, interval: 50 };
+const second: Release = {
+  ...store,
+  version: 2,
+  migrate: ({ values }) => void values.set("migrated", ""),
+};
+
+it("SM-8 a state machine of 20ce6cc can be downgraded until its version rises, and is refused afterwards", async () => {
+  const library = new URL("../../lib/index.js", pathToFileURL(await buildReleased("20ce6cc")));
+  const openReleased: typeof openStateMachine = (await import(library.href)).openStateMachine;
+  const environments = await clusterEnvironments("raft", { NORNICDB_CLUSTER_THREADS: "single" });
+  const nodes = await Promise.all(environments.map((env) => openReleased(store, { env })));
+  onTestFinished(async () => void (await Promise.allSettled(nodes.map((node) => node.close()))));
+  const written: string[] = [];
+  const write = async (at: number) => {
+    const requestId = `k${written.length}`;
+    await expect.poll(() => nodes[at]?.apply(set(requestId), { requestId }), WAIT).toBeDefined();
+    written.push(requestId);
+  };
+  const deploy = async (at: number, open: typeof openStateMachine, release: Release) => {
+    await nodes[at]?.close();
+    nodes[at] = await open(release, { env: { ...environments[at] } });
+    await write(at);
+  };
+  for (const at of [0, 1, 2]) await write(at);
+  await deploy(0, openStateMachine, second);
+  await deploy(1, openStateMachine, second);
+  expect(await nodes[0]?.replicator.order("verify", {}, { timeoutMs: 30_000 })).toMatchObject({
+    rounds: [{ result: "equal" }],
+  });
+  await deploy(0, openReleased, store);
+  await deploy(0, openStateMachine, second);
+  expect(nodes[0]?.version).toBe(1);
+  await deploy(2, openStateMachine, second);
+  for (const node of nodes)
+    await expect
+      .poll(() => node.read(({ values }) => [...values.keys()].sort()), WAIT)
+      .toEqual([...written, "migrated"]);
+  await expect(deploy(0, openReleased, store)).rejects.toThrow("from a newer version");
+});
