@@ -64,7 +64,7 @@ export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));
  */
 export async function openHost(deps: OpenHostDeps): Promise<Host> {
   const { logger } = deps;
-  const { fileSystem, clock, timers } = deps.system;
+  const { fileSystem, clock } = deps.system;
   const log = await openLog(deps);
   let skipping: Skipping | undefined;
   try {
@@ -96,7 +96,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       ...levelled,
       log,
       watchdog,
-      fileSystem,
+      ...deps.system,
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
       onlyDeletes: graphRules?.onlyDeletes,
@@ -105,8 +105,6 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
         (graphRules && ((host: GateHost) => graphRules.openGate(host, clock))),
       openArchive: setup.backup && (await (await loadBackup()).prepareArchive(levelled, log)),
       renew: (proof: PeerCredentials) => links.renew(proof),
-      clock,
-      timers,
     };
     const { nodeId, clusterId } = setup.identity;
     if (setup.ha !== undefined) {
@@ -116,11 +114,8 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     }
     if (setup.raft === undefined) {
       const identity = { mode: "standalone" as const, nodeId, clusterId };
-      return new NodeHost({
-        ...common,
-        identity,
-        mode: new StandaloneMode({ nodeId, log, level }),
-      });
+      const mode = new StandaloneMode({ nodeId, log, level });
+      return new NodeHost({ ...common, identity, mode });
     }
     const { openRaftMode, openRegionMode } = await loadRaftMode();
     const { region } = setup.raft;

@@ -28,7 +28,7 @@ import { checkStateKind } from "./state-kind.js";
  */
 const errorsAsWarnings: Logger = {
   log: (level, event, message, fields = {}) => {
-    if (level !== "error" && event !== "clock_skew") return;
+    if (level !== "error" && event !== "clock_skew" && event !== "result_changed") return;
     process.emitWarning(message, { code: event, detail: JSON.stringify(fields) });
   },
   child: () => errorsAsWarnings,

@@ -76,6 +76,7 @@ const longerLeases = (release: Release): Release => ({
 });
 const { migrate: _migrate, ...unmigrated } = second;
 const initial = (): Queue => ({ ...first.initial(), attempts: new Map() });
+let migrations = 0;
 const SHORT = { seeds: 3, commands: 45 };
 
 it.each<[string, Release, string, string]>([
@@ -89,12 +90,12 @@ it.each<[string, Release, string, string]>([
     "migration is missing",
   ],
   [
-    "a migration that reads the clock",
+    "a migration that reads an outside variable",
     {
       ...second,
       migrate: (state, version) => {
         second.migrate?.(state, version);
-        state.attempts?.set("migrated", Date.now());
+        state.attempts?.set("migrated", migrations++);
       },
     },
     "nondeterminism",
