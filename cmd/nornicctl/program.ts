@@ -21,6 +21,7 @@ import {
 } from "./commands/conflicts.js";
 import { TOPICS, type Topic } from "./commands/explain/explanation.js";
 import {
+  keepReplica,
   memberAdd,
   memberList,
   memberPromote,
@@ -209,7 +210,14 @@ function addNodeCommands(program: Command, io: Io, print: Print): void {
   program
     .command("verify")
     .description("verifies checksums and compares the replicas; exit 2 on a mismatch")
-    .action(async (_options, command: Command) => print(await verify(clientOf(command, io), io)));
+    .option(
+      "--keep <id>",
+      "replace every replica that differs from this one; old data is set aside",
+    )
+    .action(async ({ keep }: { keep?: string }, command: Command) => {
+      const client = clientOf(command, io);
+      print(await (keep === undefined ? verify(client, io) : keepReplica(client, keep)));
+    });
 }
 
 function addCypher(program: Command, io: Io): void {

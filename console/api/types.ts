@@ -41,6 +41,7 @@ export interface OwnHealth {
   readonly healthy: boolean;
   readonly region: string | null;
   readonly history?: HistoryHealth;
+  readonly divergence?: { readonly nodes: readonly string[] };
   readonly set_aside?: { readonly items: number; readonly blocked: string | null };
 }
 

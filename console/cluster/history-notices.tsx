@@ -9,7 +9,7 @@ function conflictText({ peer, relation, common_index }: HistoryConflict): string
     : `${peer} forked after entry ${number(common_index)}`;
 }
 
-/** History conflicts, protections that wait for an upgrade, and this node's set-aside data. */
+/** History conflicts, divergence, protections that wait for an upgrade, and this node's set-aside data. */
 export function HistoryNotices({ node: { own, status } }: { readonly node: NodeState }) {
   const conflicts = [own, status].flatMap(({ history }) => history?.conflicts ?? []);
   const inactive = own.history?.inactive ?? [];
@@ -22,6 +22,15 @@ export function HistoryNotices({ node: { own, status } }: { readonly node: NodeS
           <p>
             Both sides keep their data and exchange none. Run <code>nornicctl rejoin</code> on
             either side to see what each would lose.
+          </p>
+        </Notice>
+      )}
+      {own.divergence && (
+        <Notice tone="bad">
+          <strong>{`The replicas have diverged: ${own.divergence.nodes.join(", ")}`}</strong>
+          <p>
+            Name the replica to keep with <code>nornicctl verify --keep ID</code>. The others set
+            their data aside and copy it.
           </p>
         </Notice>
       )}

@@ -32,7 +32,7 @@ export function VerificationCard({ diagnostics, isStandalone }: VerificationProp
       title: "Verify all data?",
       body: (
         <p>
-          This reads every row
+          This reads all data
           {isStandalone ? "" : " on every replica, and repairs replicas that differ"}. It can take
           minutes on a large database. Clients are still served.
         </p>
@@ -88,6 +88,7 @@ function roundFacts(round: VerificationRound | undefined) {
 
 function checkText(check: FullCheck | undefined) {
   if (check === undefined) return "–";
+  if (check.running && !check.of) return "running";
   if (check.running)
     return `running: ${number(check.read ?? 0)} of ${number(check.of ?? 0)} entities`;
   if (check.report === undefined) return check.error ?? "none since this node started";

@@ -93,6 +93,8 @@ export type {
   StateMachine,
 } from "../replication/ports/index.js";
 export { StateMachineError } from "../replication/ports/index.js";
+export type { Divergence } from "../replication/replicator.js";
+export type { KeepReplicaResult } from "../replication/verification/report.js";
 export type {
   Address,
   ConnectOptions,

@@ -237,6 +237,8 @@ export interface Health {
   readonly clockSkewMs?: number | undefined;
   /** Absent unless continuous backup is configured. */
   readonly backup?: BackupHealth | undefined;
+  /** Present while replicas differ and verification cannot tell which is right; see `keepReplica`. */
+  readonly divergence?: Divergence | undefined;
   readonly setAside?: SetAsideHealth | undefined;
   readonly history?: HistoryHealth | undefined;
   readonly peers: readonly PeerHealth[];
@@ -322,4 +324,11 @@ export interface Replicator extends AsyncDisposable {
   onEvent(listener: (event: ReplicatorEvent) => void): () => void;
   /** Refuses new writes, drains in-flight ones, flushes and closes. Idempotent. */
   shutdown(): Promise<void>;
+}
+
+export interface Divergence {
+  /** The log index at which this node first learned of the difference. */
+  readonly index: number;
+  /** The replicas that differ from the majority; all of them if there is no majority. */
+  readonly nodes: readonly string[];
 }

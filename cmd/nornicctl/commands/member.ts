@@ -67,6 +67,28 @@ export async function reseed(client: Client, id: string): Promise<CommandResult>
   };
 }
 
+const AFTER_KEEP: Json = {
+  equal: "all replicas are equal",
+  different:
+    "the replicas differ again\nnext: make apply deterministic or stop the writes, then repeat the command",
+  unknown: "not all replicas could be compared\nnext: run nornicctl verify when all are back",
+};
+
+/** Replaces the replicas that differ from `id`; exit 2 unless all are equal afterwards. */
+export async function keepReplica(client: Client, id: string): Promise<CommandResult> {
+  const body = await client.admin("keep replica", { node_id: id });
+  if (!Array.isArray(body.replaced)) throw unexpected(client, "/admin/verify/keep");
+  const replaced =
+    body.replaced.length === 0
+      ? "nothing"
+      : `${body.replaced.join(", ")} (old data: nornicctl set-aside list)`;
+  return {
+    exit: body.result === "equal" ? EXIT.ok : EXIT.problemFound,
+    json: { endpoint: client.endpoint, ...body },
+    text: `kept ${id}, replaced ${replaced}\n${AFTER_KEEP[String(body.result)]}\n`,
+  };
+}
+
 /**
  * Transfers leadership to another member.
  * @param target - the new leader; defaults to the most up-to-date member

@@ -240,5 +240,7 @@ function replicasText({ equal, result, rounds, reason: cause }: Json): string {
   ]);
   const unequal = result === "different" ? "different" : "not all could be compared,";
   const end = equal ? (more.length > 0 ? "equal after repairs" : "equal") : unequal;
-  return `replicas: ${end} at index ${show((more.at(-1) ?? first)?.index)}\n${table(nodes)}`;
+  const isUndecided = list((more.at(-1) ?? first)?.nodes).some(({ action }) => action === "report");
+  const next = isUndecided ? "next: name the replica to keep: nornicctl verify --keep ID\n" : "";
+  return `replicas: ${end} at index ${show((more.at(-1) ?? first)?.index)}\n${table(nodes)}${next}`;
 }

@@ -54,6 +54,12 @@ const TABLE = {
   failovers: REPLICATED,
   verify: { ...REPLICATED, ...BULK },
   reseed: { ...REPLICATED, ...BULK, args: { node_id: string }, routes: ["POST /admin/reseed"] },
+  "keep replica": {
+    ...REPLICATED,
+    ...BULK,
+    args: { node_id: string },
+    routes: ["POST /admin/verify/keep"],
+  },
   "transfer leadership": {
     ...REPLICATED,
     args: { target: string },

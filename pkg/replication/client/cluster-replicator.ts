@@ -1,7 +1,7 @@
 import type { Position } from "../../base/index.js";
 import type { FailoverEvent } from "../failover-log.js";
 import type { Mode } from "../replicator.js";
-import type { RoundReport } from "../verification/report.js";
+import type { KeepReplicaResult, RoundReport } from "../verification/report.js";
 import { BaseReplicator, type OperationOptions } from "./base-replicator.js";
 
 export interface TransferOptions extends OperationOptions {
@@ -60,6 +60,14 @@ export abstract class ClusterReplicator<M extends Mode> extends BaseReplicator<M
     { timeoutMs }: OperationOptions = {},
   ): Promise<{ readonly index: number }> {
     return this.admin("reseed", { node_id: nodeId }, { timeoutMs });
+  }
+
+  /**
+   * Resolves a divergence: replaces every replica that differs from `nodeId`, even a majority. A
+   * leader that differs transfers leadership first.
+   */
+  keepReplica(nodeId: string, options?: OperationOptions): Promise<KeepReplicaResult> {
+    return this.admin("keep replica", { node_id: nodeId }, options);
   }
 
   /** Role changes that this node has recorded. */

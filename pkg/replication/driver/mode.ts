@@ -4,7 +4,7 @@ import type { PendingBatch } from "../core/state.js";
 import type { ReplicationError } from "../errors.js";
 import type { TimelineCause } from "../history/index.js";
 import type { ContentCheck, Entry } from "../ports/index.js";
-import type { Health, ReadLevel, ReplicatorEvent } from "../replicator.js";
+import type { Divergence, Health, ReadLevel, ReplicatorEvent } from "../replicator.js";
 import type { Core, CoreView, Input } from "./effects.js";
 import type { LatencyMinute } from "./latency-history.js";
 import type { TicketBook, Write } from "./tickets.js";
@@ -111,6 +111,7 @@ export interface Mode<State, I, E> {
    * The node is not ready while one is reported.
    */
   defect?(): string | undefined;
+  divergence?(): Divergence | undefined;
   /** Why this node became the leader that appends `first`. Defaults to `election`. */
   timelineCause?(first: Entry): TimelineCause;
   /** HI-10: gives up a side of a fork that holds no write. Only a pair can. */

@@ -720,6 +720,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const obstacle = failed?.message ?? view.reason;
     const ofMode = mode.health();
     const catchingUp = ofMode.catchingUp ?? null;
+    const reason = obstacle ?? (leaderId === null ? "no leader is known" : catchingUp);
     return {
       mode: identity.mode,
       nodeId: identity.nodeId,
@@ -728,7 +729,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       isLeader: view.isLeader && failed === undefined,
       leaderId,
       state: failed === undefined ? view.state : "failed",
-      reason: obstacle ?? (leaderId === null ? "no leader is known" : catchingUp),
+      reason,
       healthy: failed === undefined && view.state === "ready" && leaderId !== null && !catchingUp,
       term: view.term,
       lastIndex: log.last.index,
@@ -746,6 +747,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       ...(failed === undefined && this.#history?.health(ofMode.peers)),
       ...this.#gate?.health?.(),
       ...(this.#archive && { backup: this.#archive.health() }),
+      ...(failed === undefined && divergenceHealth(mode.divergence?.(), reason)),
       ...(damage === undefined || failed !== undefined ? {} : { healthy: false, reason: damage }),
       ...(outage === undefined ? {} : { state: "unavailable", healthy: false, reason: outage }),
     };
@@ -807,4 +809,11 @@ function nextStep(error: Error): string {
   if (error instanceof ReplicationError && error.details.hint) return error.details.hint;
   const isDamage = error instanceof StateMachineError && error.code === "STORAGE_DAMAGED";
   return isDamage ? "next: nornicctl damage repair" : "restart it to recover from the log";
+}
+
+/** VF-21: a node of a diverged cluster stays ready, because no other node is known to be better. */
+function divergenceHealth(divergence: Health["divergence"], reason: string | null) {
+  if (divergence === undefined) return undefined;
+  const text = `the replicas have diverged (${divergence.nodes.join(", ")}); name the one to keep: nornicctl verify --keep ID`;
+  return { divergence, healthy: false, reason: reason ?? text };
 }

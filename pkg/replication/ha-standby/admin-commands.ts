@@ -42,6 +42,7 @@ const PRIMARY_ACTIONS: ReadonlySet<string> = new Set([
   "describe",
   "verify",
   "reseed",
+  "keep replica",
 ]);
 const FLAGS = ["force", "others_stopped"] as const;
 

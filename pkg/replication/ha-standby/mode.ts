@@ -125,7 +125,9 @@ export class HaMode
         deps.pause.work(action, args) ??
         this.#salvage.work(action, args),
     });
-    this.verification = deps.openVerification(this.verificationHost("switch over"));
+    this.verification = deps.openVerification(
+      this.verificationHost("switch over", (id) => this.#peers.nameOf(id)),
+    );
     this.upgrade = this.#openUpgrade();
     this.#reads = new HaReads({
       ...deps,
@@ -146,7 +148,8 @@ export class HaMode
    */
   #commandTimeoutMs(action: string): number {
     const { retryMs, callTimeoutMs } = this.#deps.timing;
-    if (action === "verify" || action === "reseed") return 2 * VERIFY_LIMITS.responseMsMax;
+    if (action === "verify" || action === "reseed" || action === "keep replica")
+      return 2 * VERIFY_LIMITS.responseMsMax;
     return action === DIAGNOSTICS_ACTION ? callTimeoutMs : retryMs;
   }
 
@@ -438,6 +441,13 @@ export class HaMode
 
   #handlerOf(action: string, args: AdminCommand["args"]): (() => Promise<JsonValue>) | undefined {
     if (action === "verify") return () => this.verification.verify();
+    if (action === "keep replica") {
+      return async () =>
+        this.verification.keep(
+          this.adminCommands.nodeOf(args.node_id, "node_id"),
+          args.successor === true,
+        );
+    }
     if (action === "reseed") {
       return async () =>
         this.verification.reseed(this.adminCommands.nodeOf(args.node_id, "node_id"));

@@ -13,7 +13,7 @@ import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { ContentCheck, Entry, RegionInfo } from "../ports/index.js";
 import type { RaftCore, RaftInput, RaftMode, RaftOwnEffect, RaftState } from "../raft/index.js";
-import type { ReadLevel, RegionHealth } from "../replicator.js";
+import type { Divergence, ReadLevel, RegionHealth } from "../replicator.js";
 import type { LinkedClusters } from "../upgrade/index.js";
 import { RegionAdminCommands } from "./admin-commands.js";
 import { RegionBootstrap } from "./bootstrap.js";
@@ -266,6 +266,10 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
 
   atMarker(marker: Entry): Promise<void> {
     return this.#raft.atMarker(marker);
+  }
+
+  divergence(): Divergence | undefined {
+    return this.#raft.divergence?.();
   }
 
   damaged(found: ContentCheck | undefined): void {

@@ -61,9 +61,11 @@ export type RaftOwnEffect = Exclude<RaftEffect, { readonly kind: SharedKind }>;
 
 const VERIFY = "verify";
 const RESEED = "reseed";
+const KEEP = "keep replica";
 const LONG_COMMANDS: ReadonlySet<string> = new Set([
   VERIFY,
   RESEED,
+  KEEP,
   "verify regions",
   "repair region",
   "rejoin region",
@@ -348,6 +350,10 @@ export class RaftMode
       return () => this.bound().withImmediateApply(() => this.#levels.here());
     }
     if (command.action === VERIFY) return () => this.verification.verify();
+    if (command.action === KEEP) {
+      const { node_id, successor } = command.args;
+      return async () => this.verification.keep(toId(node_id, "node_id"), successor === true);
+    }
     if (command.action === RESEED) {
       return async () => this.verification.reseed(toId(command.args.node_id, "node_id"));
     }

@@ -47,10 +47,15 @@ export class OutcomeReview {
     for (const peer of reviewed.spared) {
       const text =
         "[verification] A differing replica is not replaced, because it may hold acknowledged writes that the others lack";
-      const hint = "run one release on all nodes, then name the replica to keep: nornicctl reseed";
+      const hint =
+        "run one release on all nodes, then name the replica to keep: nornicctl verify --keep ID";
       logger.log("error", "repair_withheld", text, { index, peer, hint });
     }
     return reviewed;
+  }
+
+  statesDiffer(one: readonly number[], other: readonly number[]): boolean {
+    return differences(one, other).some((shard) => shard !== this.#deps.resultsShard());
   }
 
   #withoutResults(one: ReplicaChecksums): ReplicaChecksums {

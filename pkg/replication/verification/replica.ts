@@ -11,6 +11,7 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
+import type { Divergence } from "../replicator.js";
 import type { KeptCopy, SetAside } from "../set-aside/index.js";
 import { majorityChecksums, NO_CHECKSUM, placeholderChecksum } from "./core/judge.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
@@ -104,6 +105,8 @@ export class Replica {
   #outgoing: LogIndex | undefined;
   #incoming: IncomingSnapshot | undefined;
   #arrival: Deferred<void> | undefined;
+  /** VF-21: the unresolved difference that the leader last reported. */
+  unresolved: Divergence | undefined;
   /** See `Digest.resultsShard`. Known from the first marker on. */
   resultsShard: number | undefined;
   /** Called with the id of every marker that this node has applied. */
@@ -196,6 +199,7 @@ export class Replica {
     this.onMarker(marker.id, entry.index);
     if (marker.action === "sync" && marker.source === this.#deps.host.self) {
       await this.#sendSnapshot(marker.node, entry.index);
+      if (marker.chosen) await this.#flush();
     }
     if (isTarget) {
       const isRepaired = await this.#runRepair(marker, entry.index);
@@ -203,6 +207,15 @@ export class Replica {
     }
     if (this.#incoming !== undefined && this.#incoming.index <= entry.index)
       await this.#discardIncoming();
+  }
+
+  /** After a crash, a replay of the log would not reproduce the state that the operator chose. */
+  async #flush(): Promise<void> {
+    try {
+      await this.#deps.stateMachine.flush();
+    } catch (error) {
+      this.#logFailure("flush_failed", error);
+    }
   }
 
   async #discardIncoming(): Promise<void> {
@@ -284,6 +297,7 @@ export class Replica {
       if (query.matchesMajority && this.#corruption === undefined) this.#quarantined = false;
       await this.#release();
       this.#recordVerdict(index, query);
+      this.#recordDivergence(index, query);
       return null;
     }
     // VF-20: a leader of any release orders no repair for a replica that it cannot compare.
@@ -311,6 +325,16 @@ export class Replica {
     const { evidence } = this.#deps;
     if (evidence === undefined) throw new Error("this state machine records no outcomes");
     return readEvidence(evidence, index);
+  }
+
+  /** A diverged replica stays listed while it is unreachable. */
+  #recordDivergence(
+    index: LogIndex,
+    { diverged = [], unconfirmed = [] }: VerifyQuery & { kind: "end" },
+  ): void {
+    const known = this.unresolved;
+    const nodes = unconfirmed.filter((id) => diverged.includes(id) || known?.nodes.includes(id));
+    this.unresolved = nodes.length === 0 ? undefined : { index: known?.index ?? index, nodes };
   }
 
   #recordVerdict(index: LogIndex, { verified, rejected = 0 }: VerifyQuery & { kind: "end" }): void {

@@ -27,7 +27,7 @@ export interface NodeReport {
    * - `sync`: replace the state with a snapshot.
    * - `hand_over`: the replica is the leader and transfers leadership first.
    * - `wait`: another replica is repaired first.
-   * - `report`: there is no majority, so nothing is repaired.
+   * - `report`: there is no majority, or the replica may hold acknowledged writes; nothing is repaired.
    */
   readonly action: "none" | "repair" | "recount" | "sync" | "hand_over" | "wait" | "report";
   /** The first differing records, sorted by key. */
@@ -48,3 +48,12 @@ export interface RoundReport {
   /** Path of the report file; null if none was written. */
   readonly dump: string | null;
 }
+
+export type KeepReplicaResult = {
+  readonly kept: string;
+  /** The replicas that differed. Each has set its old state aside. */
+  readonly replaced: readonly string[];
+  /** The comparison of all replicas afterwards, at log index `index`. */
+  readonly result: RoundReport["result"];
+  readonly index: number;
+};

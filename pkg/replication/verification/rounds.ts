@@ -43,6 +43,7 @@ export interface RoundsHost extends Pick<ReplicaHost, "self" | "members" | "ask"
    */
   mark(request: MarkerRequest, isFull?: boolean): Promise<LogIndex>;
   readonly review: OutcomeReview;
+  nameOf(id: NodeId): string;
   /** Transfers leadership to another node. */
   handOver(): void;
   pause(ms: number): Promise<void>;
@@ -76,6 +77,8 @@ export class Rounds {
    * correct.
    */
   #ends: (readonly [NodeId, boolean])[] = [];
+  /** The replicas that the last round did not find equal. */
+  #unconfirmed: readonly NodeReport[] = [];
   /** The judgement of this round, if it is a full one. */
   #review: Review | undefined;
   /** The marker at which a majority was last found equal, with no replica differing. */
@@ -124,12 +127,7 @@ export class Rounds {
 
   async #full(members: Members, index: LogIndex): Promise<RoundReport> {
     const digests = await this.#queryDigests(members, index, null);
-    const stored = await Promise.all(
-      digests.map(async ([id, reply]): Promise<Reply<"sums">> => {
-        if (reply.status === "unknown") return [id, reply];
-        return [id, await this.#host.ask(id, index, { kind: "sums" }, VERIFY_LIMITS.responseMsMax)];
-      }),
-    );
+    const stored = await this.#querySums(digests, index);
     const nodes: ReplicaChecksums[] = [];
     // A replica that has lost its data does not count as a voter, so it cannot block a majority.
     let votersCount = members.voters.length;
@@ -233,7 +231,8 @@ export class Rounds {
     const correct = nodes.filter(({ id, status }) => id !== node && status === "equal");
     const source = (correct.find(({ id }) => id !== self) ?? correct[0])?.id;
     if (source === undefined) {
-      const hint = "inspect the differences: nornicctl verify";
+      const hint =
+        "inspect the differences with nornicctl verify, then name the replica to keep: nornicctl verify --keep ID";
       throw new ReplicationError("CONFLICT", "no other node is known to have correct data", {
         hint,
       });
@@ -243,12 +242,58 @@ export class Rounds {
     this.#ends = nodes.flatMap(({ id, status }) => (status === "unknown" ? [] : [[id, false]]));
     await this.finish();
     if (isDone) return index;
-    const hint = "check its log for the cause, then run the command again";
-    throw new ReplicationError(
-      "CONFLICT",
-      `${node} did not install a snapshot and keeps its data`,
-      { hint },
+    throw notInstalled(node);
+  }
+
+  /**
+   * VF-22: replaces each follower that differs from `source`, whatever the majority holds.
+   * @throws ReplicationError `NOT_FOUND` | `CONFLICT`
+   */
+  async alignWith(
+    source: NodeId,
+  ): Promise<{ readonly replaced: readonly NodeId[]; readonly leaderDiffers: boolean }> {
+    const { self, nameOf, review } = this.#host;
+    const { members, index } = await this.#mark();
+    const digests = await this.#queryDigests(members, index, null);
+    const stored = await this.#querySums(digests, index);
+    const kept = stored.find(([id]) => id === source)?.[1];
+    if (kept === undefined) {
+      const details = { field: "node_id", hint: "name a member: nornicctl member list" };
+      throw new ReplicationError("NOT_FOUND", `${source} is not a member`, details);
+    }
+    if (kept.status === "unknown" || kept.quarantined) {
+      const cause =
+        kept.status === "unknown"
+          ? `does not answer: ${kept.reason}`
+          : "has data that is corrupt or being repaired";
+      const hint = "name another replica, or repeat the command when this one is back";
+      throw new ReplicationError("CONFLICT", `${nameOf(source)} ${cause}; nothing was replaced`, {
+        hint,
+      });
+    }
+    // A majority that was not replaced would overrule the choice when it returns.
+    const reached = stored.filter(
+      ([id, reply]) => reply.status === "ready" && members.voters.includes(id),
     );
+    if (2 * reached.length <= members.voters.length) {
+      const hint = "find the cause: nornicctl verify";
+      throw new ReplicationError(
+        "CONFLICT",
+        "no majority of the voters can be compared; nothing was replaced",
+        { hint },
+      );
+    }
+    const differing = stored.flatMap(([id, reply]) =>
+      reply.status === "ready" && review.statesDiffer(reply.result.sums, kept.result.sums)
+        ? [id]
+        : [],
+    );
+    const replaced = differing.filter((id) => id !== self);
+    for (const node of replaced) {
+      const marker = await this.#host.mark({ action: "sync", node, source, chosen: true });
+      if (!(await this.#awaitRepair(node, marker))) throw notInstalled(nameOf(node));
+    }
+    return { replaced, leaderDiffers: differing.includes(self) };
   }
 
   /** Runs the planned repair, if any, then tells all replicas that the round has ended. */
@@ -258,6 +303,10 @@ export class Rounds {
     if (planned !== undefined) await this.#repair(planned.node, planned.wanted);
     const ends = this.#ends;
     this.#ends = [];
+    const names = (nodes: readonly NodeReport[]) =>
+      nodes.map(({ id }) => this.#host.nameOf(id)).sort();
+    const unconfirmed = names(this.#unconfirmed);
+    const diverged = names(this.#unconfirmed.filter(({ action }) => action === "report"));
     for (const [id, matchesMajority] of ends) {
       const verified = this.#verifiedMark === this.#lastMark;
       const end = {
@@ -265,6 +314,7 @@ export class Rounds {
         matchesMajority,
         verified,
         rejected: this.#review?.rejecting.get(id),
+        ...(unconfirmed.length > 0 && { diverged, unconfirmed }),
       };
       void this.#host.ask(id, this.#lastMark, end, VERIFY_LIMITS.responseMsMax);
     }
@@ -376,6 +426,19 @@ export class Rounds {
     return Promise.all([...voters, ...learners].map(ask));
   }
 
+  /** Collects the recomputed checksums from the replicas that returned a digest. */
+  #querySums(
+    digests: readonly Reply<"digest">[],
+    index: LogIndex,
+  ): Promise<readonly Reply<"sums">[]> {
+    return Promise.all(
+      digests.map(async ([id, reply]): Promise<Reply<"sums">> => {
+        if (reply.status === "unknown") return [id, reply];
+        return [id, await this.#host.ask(id, index, { kind: "sums" }, VERIFY_LIMITS.responseMsMax)];
+      }),
+    );
+  }
+
   /** Builds the round's report, and records which replicas to notify when it ends. */
   #buildReport(
     members: Members,
@@ -395,6 +458,7 @@ export class Rounds {
       }
       return { id, status: differs ? "different" : "equal", reason: null, ...one };
     });
+    this.#unconfirmed = nodes.filter(({ status }) => status !== "equal");
     const undecided = verdict?.undecided ?? [];
     const isEqual = !members.joint && nodes.every(({ status }) => status === "equal");
     const differs = undecided.length > 0 || nodes.some(({ status }) => status === "different");
@@ -430,4 +494,11 @@ function differ(replies: readonly Reply<"digest">[]): boolean {
 /** Returns true if the replica diverged earlier and has not been verified as correct since. */
 function isQuarantined([, reply]: Reply<"digest">): boolean {
   return reply.status === "ready" && reply.quarantined;
+}
+
+function notInstalled(node: string): ReplicationError {
+  const hint = "check its log for the cause, then run the command again";
+  return new ReplicationError("CONFLICT", `${node} did not install a snapshot and keeps its data`, {
+    hint,
+  });
 }

@@ -26,6 +26,7 @@ import type {
   SnapshotReader,
   StateMachine,
 } from "../ports/index.js";
+import type { Divergence } from "../replicator.js";
 import type { SetAside } from "../set-aside/index.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
@@ -35,7 +36,7 @@ import type { EvidenceDeps } from "./evidence.js";
 import { Markers } from "./markers.js";
 import { OutcomeReview } from "./outcome-review.js";
 import { type IncomingSnapshot, type Members, Replica } from "./replica.js";
-import type { RoundReport } from "./report.js";
+import type { KeepReplicaResult, RoundReport } from "./report.js";
 import { Rounds } from "./rounds.js";
 import { replyFromPeer, replyToPeer, requestFromPeer, requestToPeer } from "./wire.js";
 
@@ -57,6 +58,10 @@ export interface VerificationHost {
   handOver(): void;
   /** Asks the leader to run a full verification. */
   verifyAtLeader(leader: NodeId): Promise<JsonValue>;
+  /** Asks the successor of a leader that differed from `source` to complete `keep`. */
+  keepAtLeader(leader: NodeId, source: NodeId): Promise<JsonValue>;
+  /** The name by which operators know a member. Defaults to its id. */
+  nameOf?(id: NodeId): string;
   fail(error: unknown): void;
 }
 
@@ -174,6 +179,7 @@ export class Verification {
       self: host.self,
       members: () => host.members(),
       ask,
+      nameOf: (id) => this.#nameOf(id),
       review: new OutcomeReview({
         ask,
         recordsOutcomes: deps.evidence !== undefined,
@@ -228,6 +234,10 @@ export class Verification {
    */
   get defect(): string | undefined {
     return this.#replica.defect ?? this.#deps.setAside.blocked;
+  }
+
+  get divergence(): Divergence | undefined {
+    return this.#replica.unresolved;
   }
 
   /** The last round that this node ran as leader; undefined if it ran none since startup. */
@@ -298,6 +308,45 @@ export class Verification {
       );
       return { index: await this.#rounds.reseed(node, report) };
     });
+  }
+
+  /**
+   * Makes all reachable replicas copies of `source`. Leader only. A leader cannot install a snapshot,
+   * so one that differs hands over last, and its successor replaces it.
+   * @param isSuccessor - prevents endless transfers while new writes keep diverging
+   */
+  async keep(source: NodeId, isSuccessor: boolean): Promise<KeepReplicaResult> {
+    while (this.#running !== undefined) await this.#running.promise;
+    return this.#exclusively(async () => {
+      const aligned = await this.#rounds.alignWith(source);
+      const kept = this.#nameOf(source);
+      const replaced = aligned.replaced.map((id) => this.#nameOf(id));
+      const text = "[verification] An operator has named the replica to keep";
+      this.#deps.logger.log("warn", "replica_kept", text, {
+        peer: kept,
+        replaced: replaced.join(", "),
+      });
+      if (aligned.leaderDiffers && !isSuccessor) {
+        this.#host.handOver();
+        const next = (await this.#atNextLeader((leader) =>
+          this.#host.keepAtLeader(leader, source),
+        )) as KeepReplicaResult | null;
+        if (next !== null)
+          return { ...next, replaced: [...new Set([...replaced, ...next.replaced])] };
+        const hint = `run nornicctl transfer-leader ${kept}, then the command again`;
+        throw new ReplicationError(
+          "CONFLICT",
+          "the leader still differs, because no other node took over",
+          { hint },
+        );
+      }
+      const { result, index } = await this.#publish(() => this.#rounds.full());
+      return { kept, replaced, result, index };
+    });
+  }
+
+  #nameOf(id: NodeId): string {
+    return this.#host.nameOf?.(id) ?? id;
   }
 
   /** Cancels pending markers and queries. */
@@ -457,7 +506,12 @@ export class Verification {
   }
 
   /** VF-8: after a divergent leader has stepped down, asks its successor to verify again. */
-  async #verifyAtNextLeader(): Promise<JsonValue> {
+  #verifyAtNextLeader(): Promise<JsonValue> {
+    return this.#atNextLeader((leader) => this.#host.verifyAtLeader(leader));
+  }
+
+  /** @returns null if no other node becomes leader */
+  async #atNextLeader(call: (leader: NodeId) => Promise<JsonValue>): Promise<JsonValue> {
     const { timers, clock } = this.#deps;
     const untilMs = clock.monotonicMs() + LEADER_WAIT_MS_MAX;
     while (clock.monotonicMs() < untilMs && !this.#closed) {
@@ -467,7 +521,7 @@ export class Verification {
         // Otherwise two nodes that transfer leadership to each other would deadlock.
         this.#running?.resolve();
         this.#running = undefined;
-        return this.#host.verifyAtLeader(leader);
+        return call(leader);
       }
       await delay(timers, LEADER_POLL_MS);
     }

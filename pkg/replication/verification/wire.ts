@@ -40,7 +40,14 @@ export function decodeMarker(payload: Uint8Array): Marker | undefined {
     const action = fields.oneOf("ask", ["compare", "repair", "sync"] as const);
     if (action === "compare") return { id, action };
     const node = fields.nodeId("node");
-    if (action === "sync") return { id, action, node, source: fields.nodeId("source") };
+    if (action === "sync")
+      return {
+        id,
+        action,
+        node,
+        source: fields.nodeId("source"),
+        ...(fields.value("chosen") === true && { chosen: true }),
+      };
     return { id, action, node, keys: toKeys(fields, "keys", VERIFY_LIMITS.repairKeysMax) };
   } catch {
     return undefined;
@@ -84,6 +91,10 @@ function toQuery(fields: PayloadFields): VerifyQuery {
         matchesMajority: fields.flag("proven"),
         ...(fields.value("verified") === true && { verified: true }),
         ...(fields.value("rejected") !== undefined && { rejected: fields.count("rejected") }),
+        ...(fields.value("unconfirmed") !== undefined && {
+          diverged: toKeys(fields, "diverged", keysMax),
+          unconfirmed: toKeys(fields, "unconfirmed", keysMax),
+        }),
       };
     case "digest": {
       if (fields.value("sample") === null) return { kind, sample: null };

@@ -33,6 +33,10 @@ export class ReplicationGauges {
       term: gauge("nornicdb_raft_term", "Current term"),
       walPosition: gauge("nornicdb_wal_position", "Last index in the write-ahead log"),
       pending: gauge("nornicdb_proposals_pending", "Writes waiting for acknowledgement"),
+      diverged: gauge(
+        "nornicdb_diverged_replicas",
+        "Replicas that differ until an operator names the one to keep",
+      ),
       conflicts: gauge("nornicdb_history_conflicts", "Peers with a forked or foreign history"),
       setAside: gauge("nornicdb_set_aside_bytes", "Size of the replaced data that this node keeps"),
       blocked: gauge("nornicdb_repair_blocked", "1 while a repair cannot set the old data aside"),
@@ -57,6 +61,7 @@ export class ReplicationGauges {
     gauges.term.set(health.term);
     gauges.walPosition.set(health.lastIndex);
     gauges.pending.set(health.pendingProposals);
+    gauges.diverged.set(health.divergence?.nodes.length ?? 0);
     gauges.conflicts.set(health.history?.conflicts.length ?? 0);
     gauges.setAside.set(health.setAside?.bytes ?? 0);
     gauges.blocked.set(health.setAside?.blocked ? 1 : 0);

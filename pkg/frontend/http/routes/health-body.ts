@@ -26,6 +26,7 @@ export function replicationHealth(health: Health) {
     ...(health.stage === undefined ? {} : pairHealth(health)),
     ...(health.backup && { backup: backupHealth(health.backup) }),
     ...(health.history && { history: historyHealth(health.history) }),
+    ...(health.divergence && { divergence: health.divergence }),
     ...(health.setAside && { set_aside: setAsideHealth(health.setAside) }),
     peers: health.peers.map(({ lastContactMs, lagMs, lagBytes, ...peer }) => ({
       ...peer,

@@ -12,6 +12,7 @@ import {
   type PeerMessage,
 } from "../../ports/index.js";
 import { CatchUp, type ReplicaPosition } from "../../progress/index.js";
+import type { Divergence } from "../../replicator.js";
 import type { SnapshotTransfers } from "../../snapshot/index.js";
 import type { Upgrade } from "../../upgrade/index.js";
 import type { Verification, VerificationHost } from "../../verification/index.js";
@@ -210,6 +211,10 @@ export abstract class PeerMode<State extends PeerState, I> {
     this.verification.setCorruption(found);
   }
 
+  divergence(): Divergence | undefined {
+    return this.verification.divergence;
+  }
+
   defect(): string | undefined {
     return this.verification.defect;
   }
@@ -257,7 +262,10 @@ export abstract class PeerMode<State extends PeerState, I> {
    * Returns the callbacks through which replica verification uses this mode.
    * @param transferAction - the name of the admin command that transfers leadership
    */
-  protected verificationHost(transferAction: string): VerificationHost {
+  protected verificationHost(
+    transferAction: string,
+    nameOf: (id: NodeId) => string = (id) => id,
+  ): VerificationHost {
     const self = this.#deps.own.id;
     return {
       self,
@@ -274,6 +282,12 @@ export abstract class PeerMode<State extends PeerState, I> {
       },
       handOver: () => void this.adminCommands.at(self, { action: transferAction, args: {} }),
       verifyAtLeader: (leader) => this.#callOrThrow(leader, { action: "verify", args: {} }),
+      keepAtLeader: (leader, source) =>
+        this.#callOrThrow(leader, {
+          action: "keep replica",
+          args: { node_id: nameOf(source), successor: true },
+        }),
+      nameOf,
       fail: (error) => this.bound().fail(error),
     };
   }

@@ -12,7 +12,13 @@ export type Marker = { readonly id: string } & (
   /** Repair: replica `node` fetches the records in `keys` from its peers, as of this marker. */
   | { readonly action: "repair"; readonly node: NodeId; readonly keys: readonly string[] }
   /** Full resync: replica `node` installs a snapshot that replica `source` takes at this marker. */
-  | { readonly action: "sync"; readonly node: NodeId; readonly source: NodeId }
+  | {
+      readonly action: "sync";
+      readonly node: NodeId;
+      readonly source: NodeId;
+      /** An operator has named `source`; the log may not reproduce its state. */
+      readonly chosen?: true;
+    }
 );
 
 /**
@@ -45,6 +51,10 @@ export type VerifyQuery =
       readonly verified?: boolean | undefined;
       /** The index of an acknowledged command that the receiving node rejected. */
       readonly rejected?: number | undefined;
+      /** The names of the replicas that differ and that only an operator may replace. */
+      readonly diverged?: readonly string[] | undefined;
+      /** The names of the replicas that were not found equal, for any reason. */
+      readonly unconfirmed?: readonly string[] | undefined;
     };
 
 export interface VerifyAnswers extends ContentResults {
