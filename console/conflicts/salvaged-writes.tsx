@@ -42,7 +42,10 @@ export function SalvagedWrites({ path }: { readonly path: string }) {
 }
 
 function Write({ index, operations, data }: Entry) {
-  const all = isMap(operations) && isList(operations.ops) ? operations.ops.filter(isMap) : [];
+  // The current value of an entity comes from a data route.
+  const hasData = !useSession().identity.admin_listener;
+  const all =
+    hasData && isMap(operations) && isList(operations.ops) ? operations.ops.filter(isMap) : [];
   const shown = all.filter(({ op }) => ENTITY_WRITE.test(String(op))).slice(0, OPERATIONS_MAX);
   const title = `Entry ${number(index)}`;
   // SQL rows and schema changes have no single entity to compare with.

@@ -130,7 +130,7 @@ export class Archiver {
   }
 
   async #round(isLast: boolean): Promise<void> {
-    const { ledTerm, term, isLeader } = await this.#deps.source.status();
+    const { ledTerm, term, isLeader, chosenIndex = 0 } = await this.#deps.source.status();
     const previous = this.#writer;
     if (previous !== undefined && previous.term !== term) {
       this.#writer = undefined;
@@ -160,7 +160,7 @@ export class Archiver {
       if (standing === "displaced") this.#writer = undefined;
       // A deposed leader must not add a snapshot to a part of the history that its successor has pruned.
       if (standing === "owner" && isLeader && !isLast && !this.#isMaintaining)
-        void this.#maintain(writer);
+        void this.#maintain(writer, chosenIndex);
     } catch (error) {
       if (!(error instanceof NotOwner) || this.#isRefused) throw error;
       // A former leader is behind its successor, which has archived its entries.
@@ -323,12 +323,14 @@ export class Archiver {
   }
 
   /** Takes a snapshot if one is due, and then does a step of housekeeping. Never rejects. */
-  async #maintain(writer: TimelineWriter): Promise<void> {
+  async #maintain(writer: TimelineWriter, chosenIndex: number): Promise<void> {
     const { clock, schedule } = this.#deps;
     const housekeeper = this.#housekeeper as Housekeeper;
     if (clock.monotonicMs() < this.#retentionFromMs) return;
     const { snapshot, archived } = writer;
-    const isDue = clock.wallMs() - snapshot.timeMs >= schedule.snapshotIntervalMs;
+    const isDue =
+      clock.wallMs() - snapshot.timeMs >= schedule.snapshotIntervalMs ||
+      snapshot.index < chosenIndex;
     this.#isMaintaining = true;
     try {
       if (

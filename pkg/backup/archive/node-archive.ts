@@ -1,8 +1,10 @@
 import { type LogIndex, toLogIndex } from "../../base/index.js";
 import type { History, NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, BackupHealth, LogArchive } from "../../replication/index.js";
+import type { Entry } from "../../replication/ports/entry.js";
 import type { Digest, LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { SkipList } from "../../replication/skip/skip-list.js";
+import { decodeMarker } from "../../replication/verification/wire.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import { commandOf, digestHash, packEntries } from "../entry-codec.js";
 import { BACKUP_LIMITS } from "../limits.js";
@@ -57,6 +59,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   readonly #targets: { readonly upTo: number; readonly atMs: number }[] = [];
   /** The log may be compacted up to this index. */
   #released = 0;
+  #chosenIndex: number | undefined;
   #isClosed = false;
   /** When the backup last held every committed write, or else when it was first configured. */
   #completeAtMs: number;
@@ -168,6 +171,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       startedAtMs: this.#startedAtMs,
       emptyAtMs: startedEmpty && log.firstIndex === 1 ? this.#startedAtMs : undefined,
       firstIndex: log.firstIndex,
+      chosenIndex: this.#chosenIndex,
       appliedIndex: host.applied().index,
       mayMerge: (this.#deps.formatLevel() ?? MERGE_LEVEL) >= MERGE_LEVEL,
     };
@@ -202,6 +206,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     const term = read[0]?.term;
     if (term === undefined) return undefined;
     const entries = read.at(-1)?.term === term ? read : read.filter((one) => one.term === term);
+    this.#chosenIndex = entries.findLast(isChoiceOfReplica)?.index ?? this.#chosenIndex;
     let commands = 0;
     for (const entry of entries) if (commandOf(entry) !== undefined) commands += 1;
     const index = after.index + entries.length;
@@ -232,4 +237,9 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     if (this.#isClosed) throw new Error("the node has stopped");
     return this.#deps;
   }
+}
+
+function isChoiceOfReplica({ kind, payload }: Entry): boolean {
+  const marker = kind === "marker" ? decodeMarker(payload) : undefined;
+  return marker?.action === "sync" && marker.chosen === true;
 }

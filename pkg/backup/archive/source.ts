@@ -17,6 +17,8 @@ export interface SourceStatus {
   /** The oldest entry in the log. */
   readonly firstIndex: number;
   readonly appliedIndex: number;
+  /** The last archived entry at which an operator chose a state that a replay may not reproduce. */
+  readonly chosenIndex?: number | undefined;
   /** Whether the format level allows merging segments. */
   readonly mayMerge: boolean;
 }

@@ -29,8 +29,10 @@ export function backupLog(options: LogOptions, io: Io): Promise<CommandResult> {
   return withBackup(options, io, async ({ url, repository, catalog }) => {
     const history = chooseHistory(catalog, url, { timeline, atMs: until });
     const { after, upTo } = await rangeOf(history, options, repository);
-    if (!isGraphModel((await repository.readOrigin(startOf(history).name)).model))
-      return commandLog({ ...options, url, history, after, upTo }, repository);
+    if (!isGraphModel((await repository.readOrigin(startOf(history).name)).model)) {
+      const commands = await commandLog({ ...options, url, history, after, upTo }, repository);
+      return withOtherHistories(commands, catalog, history, options);
+    }
     const matches = ({ timeMs, deleted }: TransactionSummary) =>
       timeMs >= (since ?? 0) && timeMs <= (until ?? timeMs) && totalOf(deleted) >= minDeleted;
     // Each snapshot starts a replay of its own, so go back only as far as the limit requires.
