@@ -116,7 +116,7 @@ async function stateOf(path: string): Promise<{
   readonly chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 }> {
   const { manifest, chunks } = await decodeSnapshot(createReadStream(path));
-  if (manifest.storage === "sqlite") return { format: "a SQLite database", chunks: chunks() };
+  if (manifest.storage.endsWith("sqlite")) return { format: "a SQLite database", chunks: chunks() };
   // The snapshot of `defineStateMachine` is a container again; any other body fails to decode.
   const image = await decodeImage(chunks()).catch(() => undefined);
   if (image !== undefined)

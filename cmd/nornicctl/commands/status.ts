@@ -44,7 +44,8 @@ export async function status(client: Client): Promise<CommandResult> {
   ];
   const members = membersText(list(cluster.members), 2);
   const conflicts = conflictsText(own, cluster) + regionProblemsText(cluster.regions);
-  const next = conflicts || (isHealthy ? "" : "next: nornicctl explain\n");
+  const next =
+    conflicts || (isHealthy ? "" : `next: nornicctl ${own.divergence ? "verify" : "explain"}\n`);
   return {
     exit: isHealthy && !conflicts && !backup?.isFailing ? EXIT.ok : EXIT.problemFound,
     json: {

@@ -316,6 +316,17 @@ export class Verification {
    * @param isSuccessor - prevents endless transfers while new writes keep diverging
    */
   async keep(source: NodeId, isSuccessor: boolean): Promise<KeepReplicaResult> {
+    const { clock, timers } = this.#deps;
+    const host = this.#host;
+    const untilMs = clock.monotonicMs() + LEADER_WAIT_MS_MAX;
+    // A new leader is known to its predecessor before it accepts entries.
+    while (
+      host.leader() === host.self &&
+      !host.leads() &&
+      !this.#closed &&
+      clock.monotonicMs() < untilMs
+    )
+      await delay(timers, LEADER_POLL_MS);
     while (this.#running !== undefined) await this.#running.promise;
     return this.#exclusively(async () => {
       const aligned = await this.#rounds.alignWith(source);

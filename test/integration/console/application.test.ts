@@ -50,8 +50,7 @@ it("shows an application's diverged cluster, keeps one replica and backs it up",
   expect(await page.getByRole("navigation").getByRole("link").allTextContents()).toEqual([
     "Cluster",
   ]);
-  await page.screenshot({ path: "/tmp/admin/shot.png" });
-  console.log((await ctl("explain")).out); // TEMP
+  await sees(page, "0 of 3 healthy");
   expect(browser.incidents).toEqual([]);
   await browser.closePages();
 

@@ -109,7 +109,7 @@ export function members(health: Health) {
       address,
       state,
       role,
-      healthy,
+      healthy: healthy && !health.divergence?.nodes.includes(id),
       match_index: lag === null ? null : Math.max(0, health.lastIndex - lag),
       lag,
       lag_ms: lagMs ?? null,
