@@ -139,6 +139,7 @@ export type {
   ExportResult,
   ExportTarget,
   ImportOptions,
+  ImportPlan,
   ImportResult,
   ImportSource,
   Progress as TransferProgress,

@@ -27,7 +27,7 @@ function* fileRecords(scanner: Scanner, dialect: FileCsv): Generator<CsvRecord> 
   let isGuessed = dialect.delimiter === undefined && hint === undefined;
   for (let record = scanner.next(resolved); record; record = scanner.next(resolved)) {
     // Skip records with only empty fields, which spreadsheets append after the last row.
-    if (record.fields.every((field) => field === null)) continue;
+    if (!dialect.keepsEmptyRecords && record.fields.every((field) => field === null)) continue;
     if (isGuessed) checkCommaDelimited(record);
     isGuessed = false;
     yield record;
@@ -163,7 +163,7 @@ class Scanner {
     for (let at = this.#start; ; at = this.#end + 1) {
       const field =
         dialect.kind === "file-csv"
-          ? this.#readFileField(at, dialect.delimiter)
+          ? this.#readFileField(at, dialect.delimiter, dialect.quote ?? '"')
           : dialect.kind === "postgres-csv"
             ? this.#readPostgresCsvField(at, dialect)
             : this.#readPostgresTextField(at, dialect);
@@ -186,21 +186,21 @@ class Scanner {
     return !this.#isComplete && at + 1 >= this.#text.length;
   }
 
-  #readFileField(start: number, delimiter: string): Field | undefined {
+  #readFileField(start: number, delimiter: string, quote: string): Field | undefined {
     const text = this.#text;
     const open = skipBlanks(text, start, delimiter);
-    if (text[open] === '"') {
-      const close = this.#closingQuote(open, '"');
+    if (text[open] === quote) {
+      const close = this.#closingQuote(open, quote);
       if (close === undefined) return undefined;
       this.#quotedEndsInBackslash ||= text[close - 1] === "\\";
       this.#end = skipBlanks(text, close + 1, delimiter);
-      return text.slice(open + 1, close).replaceAll('""', '"');
+      return text.slice(open + 1, close).replaceAll(quote + quote, quote);
     }
     this.#end = endOfPlainText(text, start, delimiter, delimiter);
     const field = text.slice(start, this.#end);
     // Backslash escapes are not supported. A stray quote after a quoted field that ended in `\"`
     // shows that the file uses them, so reject the record instead of misreading it.
-    if (this.#quotedEndsInBackslash && field.includes('"')) throw this.#strayQuote(this.#end);
+    if (this.#quotedEndsInBackslash && field.includes(quote)) throw this.#strayQuote(this.#end);
     const isOnlyField = start === this.#start && text[this.#end] !== delimiter;
     return (isOnlyField ? field.trim() && field : field) || null;
   }

@@ -16,6 +16,10 @@ export interface FileCsv {
    * case, a first record that seems to use another delimiter is an error.
    */
   readonly delimiter?: string | undefined;
+  /** Defaults to the double quote. The empty string disables quoting. */
+  readonly quote?: string | undefined;
+  /** Also yields the records without a value. */
+  readonly keepsEmptyRecords?: boolean | undefined;
   /**
    * Maximum record length in characters. Bounds the memory that an unterminated quote can consume.
    */

@@ -37,7 +37,7 @@ export function* decodeFileText(
   yield decodeChunk(decoder, undefined, remedy);
 }
 
-function markedEncoding([first, second, third, fourth]: Uint8Array): string | undefined {
+export function markedEncoding([first, second, third, fourth]: Uint8Array): string | undefined {
   const isLittleEndian = first === 0xff && second === 0xfe;
   if (isLittleEndian && third === 0 && fourth === 0)
     throw new EncodingError(0, `is in UTF-32: ${SAVE_AS}`);

@@ -64,6 +64,9 @@ export const usageError = (message: string, hint: string) =>
 export const inputError = (file: string, message: string, hint: string) =>
   new TransferError("BAD_INPUT", `${file}: ${message}`, hint);
 
+export const incompleteError = (file: string, message: string) =>
+  inputError(file, message, "export it again, or pass --allow-incomplete to import what it has");
+
 /** Thrown while a record is converted. The message is the reason for which the record is bad. */
 export class RecordError extends Error {}
 

@@ -44,7 +44,17 @@ export function rejectOptions<T extends object>(
 
 /** Accepts the names that shells make easier to type than the character. */
 export function delimiterOf(given: string): string {
-  const delimiter = /^(\\t|tab)$/i.test(given) ? "\t" : given;
+  const delimiter = /^(\\t|tab)$/i.test(given) ? "\t" : given.replace(/^space$/i, " ");
   if (/^[^"\r\n]$/.test(delimiter)) return delimiter;
-  throw usageError(`${JSON.stringify(given)} is not a delimiter`, "pass one character, or tab");
+  throw usageError(
+    `${JSON.stringify(given)} is not a delimiter`,
+    "pass one character, tab or space",
+  );
+}
+
+/** @returns the empty string for `none` */
+export function quoteOf(given: string): string {
+  if (given === "none") return "";
+  if (/^[^\s\w,;]$/.test(given)) return given;
+  throw usageError(`${JSON.stringify(given)} is not a quote`, "pass one character, or none");
 }

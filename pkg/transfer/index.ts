@@ -9,6 +9,7 @@
  *
  * Invariants:
  * - Repeating an interrupted import writes each record once.
+ * - Each record that is read is counted once as created, matched, executed, skipped or rejected.
  * - Memory does not grow with the input: ids are checked in a hash table that spills to disk.
  * - Input that can be read in two ways is rejected, with the option that decides it.
  *
@@ -23,6 +24,7 @@ export type {
   ExportResult,
   ExportTarget,
   ImportOptions,
+  ImportPlan,
   ImportResult,
   ImportSource,
   Progress,

@@ -6,6 +6,7 @@ import {
   decodeFileText,
   decompress,
   EncodingError,
+  markedEncoding,
 } from "../csv/index.js";
 import { inputError, usageError } from "./errors.js";
 import { TRANSFER_LIMITS } from "./limits.js";
@@ -81,10 +82,18 @@ export class InputFile {
 
   /** Adds the file's name to an error of a decoder. */
   locate(error: unknown, line = 1): unknown {
-    const hint = "correct the file or the option, then run the import again";
+    const hint =
+      error instanceof CsvError && /quote|too_long/.test(error.code)
+        ? "correct the file, or pass --quote none if quotes are ordinary characters in it"
+        : "correct the file or the option, then run the import again";
     if (error instanceof CsvError) return inputError(this.path, error.message, hint);
     if (!(error instanceof EncodingError)) return error;
     return inputError(this.path, `line ${line + error.lineOffset} ${error.message}`, hint);
+  }
+
+  get encoding(): string {
+    const [first = new Uint8Array()] = decompress(this.#bytes(false));
+    return markedEncoding(first) ?? this.#encoding() ?? "utf-8";
   }
 
   #encoding(): string | undefined {

@@ -14,6 +14,8 @@ export interface HeaderLine {
   readonly nodes?: number;
   readonly relationships?: number;
   readonly tables?: number;
+  /** The part of the store that the file holds. The counts are those of the whole store. */
+  readonly only?: "graph" | "tables" | undefined;
 }
 
 /** Properties are in the stored form, with type tags. */

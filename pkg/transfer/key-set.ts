@@ -2,11 +2,10 @@ import { readSync, writeSync } from "node:fs";
 import { TRANSFER_LIMITS } from "./limits.js";
 import { openScratchFile, type ScratchFile } from "./scratch-file.js";
 
-/** A page holds a count and 85 hashes of three words each. */
+/** A page holds a count, and slots of three words for a hash and optionally one for a value. */
 const PAGE_WORDS = 256;
 const PAGE_BYTES = PAGE_WORDS * 4;
-const SLOTS = 85;
-const ENTRIES_MAX = 80;
+const FREE_SLOTS_MIN = 5;
 
 /**
  * A set of strings in bounded memory: a hash table of pages, which are cached in a direct-mapped
@@ -14,22 +13,27 @@ const ENTRIES_MAX = 80;
  * a collision has a probability of about 10^-11.
  */
 export class KeySet {
-  readonly #words: Int32Array;
+  #words = new Int32Array(PAGE_WORDS);
   /** For each frame of the buffer, the page that it holds. */
-  readonly #pageOf: Int32Array;
-  readonly #isDirty: Uint8Array;
+  #pageOf = new Int32Array(1);
+  #isDirty = new Uint8Array(1);
+  readonly #framesMax: number;
+  readonly #slotWords: number;
+  readonly #slots: number;
   #pages = 1;
   #file: ScratchFile | undefined;
   #a = 0;
   #b = 0;
   #c = 0;
 
-  /** @param memoryBytes - a power of two */
-  constructor(memoryBytes: number = TRANSFER_LIMITS.keySetBytes) {
-    const frames = memoryBytes / PAGE_BYTES;
-    this.#words = new Int32Array(frames * PAGE_WORDS);
-    this.#pageOf = Int32Array.from({ length: frames }, (_, frame) => frame);
-    this.#isDirty = new Uint8Array(frames);
+  /**
+   * @param memoryBytes - a power of two
+   * @param hasValues - reserves the space that `get` and `set` need
+   */
+  constructor(memoryBytes: number = TRANSFER_LIMITS.keySetBytes, hasValues = false) {
+    this.#slotWords = hasValues ? 4 : 3;
+    this.#slots = Math.floor((PAGE_WORDS - 1) / this.#slotWords);
+    this.#framesMax = memoryBytes / PAGE_BYTES;
   }
 
   /** @param space - separates kinds of keys, without the cost of concatenating a prefix */
@@ -41,9 +45,23 @@ export class KeySet {
   /** @returns false if the key was present */
   add(space: number, key: string): boolean {
     if (this.has(space, key)) return false;
-    while (this.#words[this.#load(this.#a & (this.#pages - 1))] === ENTRIES_MAX) this.#grow();
-    this.#insert(this.#a, this.#b, this.#c);
+    while (this.#words[this.#load(this.#a & (this.#pages - 1))] === this.#slots - FREE_SLOTS_MIN)
+      this.#grow();
+    this.#insert(this.#a, this.#b, this.#c, 0);
     return true;
+  }
+
+  /** @returns the key's unsigned 32-bit value; 0 if the key is absent */
+  get(space: number, key: string): number {
+    this.#hash(space, key);
+    return (this.#words[this.#find(this.#a, this.#b, this.#c) + 3] as number) >>> 0;
+  }
+
+  set(space: number, key: string, value: number): void {
+    this.add(space, key);
+    const at = this.#find(this.#a, this.#b, this.#c);
+    this.#words[at + 3] = value;
+    this.#isDirty[Math.floor(at / PAGE_WORDS)] = 1;
   }
 
   close(): void {
@@ -74,20 +92,21 @@ export class KeySet {
   #find(a: number, b: number, c: number): number {
     const words = this.#words;
     const first = this.#load(a & (this.#pages - 1)) + 1;
-    for (let slot = (b >>> 1) % SLOTS; ; slot = (slot + 1) % SLOTS) {
-      const at = first + 3 * slot;
+    for (let slot = (b >>> 1) % this.#slots; ; slot = (slot + 1) % this.#slots) {
+      const at = first + this.#slotWords * slot;
       const third = words[at + 2];
       if (third === 0 || (third === c && words[at] === a && words[at + 1] === b)) return at;
     }
   }
 
-  #insert(a: number, b: number, c: number): void {
+  #insert(a: number, b: number, c: number, value: number): void {
     const words = this.#words;
     const at = this.#find(a, b, c);
     const frame = Math.floor(at / PAGE_WORDS);
     words[at] = a;
     words[at + 1] = b;
     words[at + 2] = c;
+    if (this.#slotWords === 4) words[at + 3] = value;
     words[frame * PAGE_WORDS] = (words[frame * PAGE_WORDS] as number) + 1;
     this.#isDirty[frame] = 1;
   }
@@ -96,6 +115,13 @@ export class KeySet {
   #grow(): void {
     const half = this.#pages;
     this.#pages *= 2;
+    if (this.#pages <= this.#framesMax) {
+      const words = this.#words;
+      this.#words = new Int32Array(2 * words.length);
+      this.#words.set(words);
+      this.#pageOf = new Int32Array(this.#pages).map((_, frame) => frame);
+      this.#isDirty = new Uint8Array(this.#pages);
+    }
     for (let page = 0; page < half; page += 1) {
       const start = this.#load(page);
       const old = this.#words.slice(start, start + PAGE_WORDS);
@@ -103,10 +129,10 @@ export class KeySet {
       this.#isDirty[start / PAGE_WORDS] = 1;
       // The two halves may share a frame, so each is filled in one go.
       for (const bit of [0, half])
-        for (let at = 1; at < PAGE_WORDS; at += 3) {
+        for (let at = 1; at < PAGE_WORDS; at += this.#slotWords) {
           const a = old[at] as number;
           if (old[at + 2] !== 0 && (a & half) === bit)
-            this.#insert(a, old[at + 1] as number, old[at + 2] as number);
+            this.#insert(a, old[at + 1] as number, old[at + 2] as number, old[at + 3] ?? 0);
         }
     }
   }

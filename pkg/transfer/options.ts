@@ -3,13 +3,13 @@ import type { ReadLevel } from "./database.js";
 export const FORMATS = ["jsonl", "apoc", "csv", "graphml", "cypher", "sql"] as const;
 export type Format = (typeof FORMATS)[number];
 
-export const EXISTING_POLICIES = ["keep", "replace", "fail"] as const;
+export const EXISTING_POLICIES = ["keep", "update", "replace", "fail"] as const;
 
 /** CSV files with one header. */
 export interface CsvFiles {
   /** With several files, the first holds the header. */
   readonly file: string | readonly string[];
-  /** The column names of files without a header, separated by commas. */
+  /** Column names, separated by commas, which supply or replace the header of the files. */
   readonly header?: string | undefined;
   /** Only these columns become properties. */
   readonly properties?: readonly string[] | undefined;
@@ -26,6 +26,10 @@ export interface RelationshipFiles extends CsvFiles {
   /** The column with the id of the start node, as `COLUMN` or `Label:COLUMN`. */
   readonly from?: string | undefined;
   readonly to?: string | undefined;
+  /** The column that identifies a relationship among those of its type. An empty string means none. */
+  readonly id?: string | undefined;
+  /** Creates missing endpoints. A string is the label of those for which `from` or `to` names none. */
+  readonly createEndpoints?: boolean | string | undefined;
 }
 
 /** A file, whose extension selects the format; or CSV files for the graph or for a table. */
@@ -39,6 +43,16 @@ export type ImportSource =
 
 export interface CsvOptions {
   readonly delimiter?: string | undefined;
+  /** One character, or `none`. */
+  readonly quote?: string | undefined;
+  /** Overrides inference: `NAME=string`, `NAME=decimal-point` or `NAME=decimal-comma`. */
+  readonly column?: readonly string[] | undefined;
+  /** Reads the missing last fields of a row as null. */
+  readonly padShortRows?: boolean | undefined;
+  /** Whether rows without any value are data. */
+  readonly emptyRows?: "keep" | "skip" | undefined;
+  /** Whether rows that equal the header are data. */
+  readonly repeatedHeaders?: "keep" | "skip" | undefined;
   readonly arrayDelimiter?: string | undefined;
   readonly decimal?: "." | "," | undefined;
   readonly dateOrder?: "dmy" | "mdy" | undefined;
@@ -83,17 +97,51 @@ export interface ImportOptions extends RunOptions, CsvOptions {
   readonly dryRun?: boolean | undefined;
   readonly skipBadRows?: boolean | undefined;
   /**
-   * What happens to an entity whose id exists with other content. The default is `keep` for this
-   * package's own `.jsonl` files, and `fail` for all others.
+   * What happens to an entity that exists with other content. The default is `keep` for this
+   * package's own `.jsonl` files and `update` for entities that `key` covers. Otherwise a row that
+   * would change a stored value is bad.
    */
   readonly existing?: (typeof EXISTING_POLICIES)[number] | undefined;
+  /**
+   * The properties that identify the entities of a label or type, as `Person:email` or
+   * `PAID:from,to,day`. For a relationship, `from` and `to` are its endpoints.
+   */
+  readonly key?: readonly string[] | undefined;
   /** Is prepended to every id in the files. */
   readonly idPrefix?: string | undefined;
-  /** Adds rows to a non-empty table that has no key to detect duplicates. */
+  /** Adds rows that have no key, although the table or graph may already hold them. */
   readonly append?: boolean | undefined;
   /** Discards the progress of an interrupted import of a script or table. */
   readonly restart?: boolean | undefined;
+  /** Resumes such an import although data that it wrote is missing. */
+  readonly resume?: boolean | undefined;
+  /** Accepts an empty file, and an export that lacks its trailer or some of its records. */
+  readonly allowIncomplete?: boolean | undefined;
   readonly onBadRow?: ((row: BadRow) => void) | undefined;
+  /** Called for each input before the first write. */
+  readonly onPlan?: ((plan: ImportPlan) => void) | undefined;
+}
+
+/** How one input is read. The texts are meant for people, and may change between releases. */
+export interface ImportPlan {
+  readonly file: string;
+  readonly dialect: string;
+  readonly columns: readonly { readonly name: string; readonly type: string }[];
+  /** What the records become, with the labels and keys that relationships join. */
+  readonly target: string;
+}
+
+/** Rows, entities and statements of the input. `read` is the sum of the others. */
+export interface RecordCounts {
+  readonly read: number;
+  readonly created: number;
+  /** Found in the store, whether or not they were changed. */
+  readonly matched: number;
+  /** Statements, and definitions of indexes and constraints. */
+  readonly executed: number;
+  /** Titles, comments, empty rows, repeated headers, and what an interrupted import has written. */
+  readonly skipped: number;
+  readonly rejected: number;
 }
 
 export interface EntityCounts {
@@ -103,10 +151,14 @@ export interface EntityCounts {
   /** Existed with other content, which was kept. */
   kept: number;
   replaced: number;
+  /** Received the values of the input, and kept their other labels and properties. */
+  updated: number;
 }
 
 export interface ImportResult {
   readonly dryRun: boolean;
+  readonly plan: readonly ImportPlan[];
+  readonly records: RecordCounts;
   readonly nodes: Readonly<EntityCounts>;
   readonly relationships: Readonly<EntityCounts>;
   /** Indexes and constraints of the graph. */

@@ -38,6 +38,10 @@ export function textTypeNamed(given: string): TextType | undefined {
   return Object.hasOwn(SYNONYMS, name) ? SYNONYMS[name] : TYPES.find((one) => one === name);
 }
 
+/** The name of the type in Cypher. */
+export const typeName = (type: TextType): string =>
+  type === "long" ? "integer" : type === "double" ? "float" : type;
+
 export interface TextStyle {
   readonly decimal?: Decimal | undefined;
   readonly dateOrder?: "dmy" | "mdy" | undefined;
@@ -109,11 +113,19 @@ function parseInstant(text: string, type: Temporal["kind"], style: TextStyle): V
   if (type === "duration") return parseTemporal(type, text);
   const iso = type.includes("date")
     ? isoDate(text, style.dateOrder).replace(/^(\S+) (?=\d)/, "$1T")
-    : text;
+    : isoTime(text);
   const hasZone = /(Z|:\d\d(\.\d+)?[-+]\d\d(:?\d\d)?|\])$/.test(iso);
   const { timezone } = style;
   if (timezone === undefined || hasZone) return parseTemporal(type, iso);
   return parseTemporal(type, /^[-+Z]/.test(timezone) ? iso + timezone : `${iso}[${timezone}]`);
+}
+
+/** Rewrites `9:05` and `9:05 PM` as ISO 8601. */
+function isoTime(text: string): string {
+  const [, hour, rest, half] = /^(0?[1-9]|1[0-2])(:[\d:.]+)\s*([ap])\.?m\.?$/i.exec(text) ?? [];
+  const time =
+    half === undefined ? text : `${(Number(hour) % 12) + (/p/i.test(half) ? 12 : 0)}${rest}`;
+  return time.replace(/^\d:/, "0$&");
 }
 
 /**
@@ -125,7 +137,7 @@ export function isoDate(text: string, order: TextStyle["dateOrder"]): string {
     /^(\d{1,2}|\d{4})([-./])(\d{1,2})\2(\d{4}|\d{1,2})((?:[ T].*)?)$/.exec(text) ?? [];
   if (rest === undefined) return text;
   const join = (year: string, month: string, day: string) =>
-    `${year}-${month.padStart(2, "0")}-${day.padStart(2, "0")}${rest}`;
+    `${year}-${month.padStart(2, "0")}-${day.padStart(2, "0")}${rest.slice(0, 1)}${isoTime(rest.slice(1).trim())}`;
   if (first.length === 4) return join(first, second, third);
   if (third.length < 4)
     throw new RecordError(`${shown(text)} is ambiguous: write the year with four digits`);

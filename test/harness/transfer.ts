@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import pg from "pg";
-import { afterAll, beforeAll, beforeEach } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect } from "vitest";
 import type { Graph } from "../../pkg/api/index.js";
 import { run } from "../support/nornicctl.js";
 import { openGraph } from "./library.js";
@@ -49,6 +49,31 @@ export class TransferNode {
   async ctl(args: readonly string[], input?: string | Buffer) {
     const result = await run([...args, "--endpoint", this.graph.httpUrl as string], {}, input);
     return { ...result, err: result.err.replace(/^\w+ing: [\d,]+ records?, .*\n/gm, "") };
+  }
+
+  /**
+   * Writes the files and runs `nornicctl import`, whose record counts must add up.
+   * @param line - the arguments, separated by spaces, with file names relative to the directory
+   * @returns the output, which begins with "failed" if the exit code is not 0
+   */
+  async import(
+    line: string,
+    files: Readonly<Record<string, string | Uint8Array>> = {},
+  ): Promise<string> {
+    for (const [name, content] of Object.entries(files)) this.file(name, content);
+    const args = line
+      .split(" ")
+      .map((arg) =>
+        arg.replace(/\w+\.(csv|txt|jsonl?|graphml|cypher|sql)\b/g, (name) => this.file(name)),
+      );
+    const { exit, out, err } = await this.ctl(["import", ...args]);
+    const [read, ...parts] = /^records .*/m.exec(out)?.[0].replaceAll(",", "").match(/\d+/g) ?? [];
+    if (exit === 0)
+      expect(
+        parts.reduce((sum, part) => sum + Number(part), 0),
+        out,
+      ).toBe(Number(read));
+    return (exit === 0 ? out + err : `failed: ${err}${out}`).replaceAll(`${this.#folder}/`, "");
   }
 
   /** The rows of the last statement, as arrays of text. */

@@ -1,139 +1,162 @@
 /** Infers the types of columns, and their decimal separators, from all their values. */
-import { inputError, shown } from "../errors.js";
+import { inputError, shown, usageError } from "../errors.js";
 import type { ImportRun } from "../import/import-run.js";
+import { KeySet } from "../key-set.js";
 import { TRANSFER_LIMITS } from "../limits.js";
+import type { CsvOptions } from "../options.js";
+import { ColumnStats } from "./column-stats.js";
 import type { CsvTable } from "./csv-table.js";
-import { type Decimal, isNumber, NULL_MARKER, normalizeNumber } from "./numbers.js";
+import { type Decimal, normalizeNumber } from "./numbers.js";
 
-export interface SurveyedColumn {
+interface Reading {
   readonly type: "long" | "double" | "boolean" | "string";
   readonly decimal: Decimal | undefined;
 }
 
-const DECIMALS: readonly Decimal[] = [".", ","];
-const PLAIN_INTEGER = /^(0|-?[1-9]\d{0,14})$/;
-/** A postal code, a telephone number, and a product code that resembles an exponent. */
-const CODE = /^(-?0\d|\+\d+$|\d+[eE]\d+$)/;
-const DOUBLE_DIGITS = 17;
-const DATE = /^(\d{4}[-./]\d\d?[-./]\d\d?|\d\d?[-./]\d\d?[-./]\d{4})([ T]\d.*)?$/;
-/** A column with this many more words than numbers is not looked at any further. */
-const WORDS_LEAD = 100;
-
-class ColumnStats {
-  /** Whether all values are numbers with this separator, and whether one then has a fraction. */
-  readonly isValid = { ".": true, ",": true };
-  readonly hasFraction = { ".": false, ",": false };
-  /** The first value with a point or comma. */
-  example: { readonly line: number; readonly text: string } | undefined;
-  hasValues = false;
-  hasMarkers = false;
-  isBoolean = true;
-  #hasLongIntegers = false;
-  #numbers = 0;
-  #dates = 0;
-  /** The values that are not numbers, and the first of them. */
-  #words = 0;
-  #firstWord: ColumnStats["example"];
-
-  /** @param isNumeric - the column is declared as a number, so other values are bad rows */
-  constructor(readonly isNumeric: boolean) {}
-
-  get isText(): boolean {
-    const hasNoType = !this.isBoolean && !this.isValid["."] && !this.isValid[","];
-    return hasNoType && this.#words > this.#numbers + WORDS_LEAD;
-  }
-
-  /** Why a column that seems to have another type stays a string. */
-  get doubt(): string | undefined {
-    if (this.#firstWord === undefined) return undefined;
-    const { line, text } = this.#firstWord;
-    if (this.#numbers > this.#words) return `because line ${line} has ${shown(text)}`;
-    return this.#dates === this.#words
-      ? "although it holds dates, because no type is declared"
-      : undefined;
-  }
-
-  add(text: string, line: number): void {
-    if (PLAIN_INTEGER.test(text)) {
-      this.isBoolean = false;
-      this.#numbers += 1;
-    } else if (NULL_MARKER.test(text)) {
-      this.hasMarkers = true;
-      return;
-    } else this.#addOther(text, line);
-    this.hasValues = true;
-  }
-
-  /** The separators with which no value would lose digits. */
-  get candidates(): readonly Decimal[] {
-    const losesDigits = (one: Decimal) => this.#hasLongIntegers && this.hasFraction[one];
-    return DECIMALS.filter((one) => this.isValid[one] && (this.isNumeric || !losesDigits(one)));
-  }
-
-  #addOther(text: string, line: number): void {
-    this.isBoolean &&= /^(true|false)$/i.test(text);
-    if (isNumber(text, ".") || isNumber(text, ",")) this.#numbers += 1;
-    else if (this.isNumeric) return;
-    else {
-      this.#words += 1;
-      this.#dates += Number(DATE.test(text));
-      this.#firstWord ??= { line, text };
-    }
-    for (const decimal of DECIMALS) {
-      const number = this.isValid[decimal] ? normalizeNumber(text, decimal) : undefined;
-      this.isValid[decimal] =
-        number !== undefined && (this.isNumeric || this.#isExact(text, number));
-      if (number !== undefined && /[.eE]/.test(number)) this.hasFraction[decimal] = true;
-    }
-    if (/[.,]/.test(text)) this.example ??= { line, text };
-  }
-
-  #isExact(text: string, number: string): boolean {
-    if (CODE.test(text) || !Number.isFinite(Number(number))) return false;
-    if (/[.eE]/.test(number))
-      return number.replace(/[eE].*|\D/g, "").replace(/^0+|0+$/g, "").length <= DOUBLE_DIGITS;
-    this.#hasLongIntegers ||= !Number.isSafeInteger(Number(number));
-    return BigInt.asIntN(64, BigInt(number)) === BigInt(number);
-  }
+export interface SurveyedColumn extends Reading {
+  readonly stats: ColumnStats;
 }
 
-/** @param columns - for each position to survey, whether its column is declared as a number */
+export interface OpenColumn {
+  readonly at: number;
+  readonly name: string;
+  /**
+   * - `number`: declared as a number, so only its separator is unknown.
+   * - `id`: its values must stay as they are written.
+   * - `property`, `column`: any type. A fraction becomes a float or a `numeric`, respectively.
+   */
+  readonly use: "number" | "id" | "property" | "column";
+  /** Its declared type has no fractions. */
+  readonly isInteger?: boolean;
+}
+
+type Column = OpenColumn & { readonly stats: ColumnStats };
+
+const OVERRIDES = { string: "string", "decimal-point": ".", "decimal-comma": "," } as const;
+/** In such columns, 3.10 follows 3.9. */
+const NUMBERING = /(^|[\s_-])(id|ver|rev|code)$|version|release|revision|section|chapter/i;
+
+function overridesOf({ column = [] }: CsvOptions): ReadonlyMap<string, Decimal | "string"> {
+  return new Map(
+    [column].flat().map((text) => {
+      const [, name = "", kind = ""] = /^(.+)=(.*)$/s.exec(text) ?? [];
+      if (Object.hasOwn(OVERRIDES, kind)) return [name, OVERRIDES[kind as keyof typeof OVERRIDES]];
+      throw usageError(
+        `--column cannot be ${shown(text)}`,
+        "pass NAME=string, NAME=decimal-point or NAME=decimal-comma",
+      );
+    }),
+  );
+}
+
+/** @throws TransferError `USAGE` if an override applies to none of the columns */
+export function checkOverrides(options: CsvOptions, columns: readonly OpenColumn[]): void {
+  for (const [name, kind] of overridesOf(options))
+    if (!columns.some((one) => one.name === name && (kind !== "string" || one.use !== "number")))
+      throw usageError(
+        `there is no column ${shown(name)} whose type is inferred`,
+        "correct --column",
+      );
+}
+
+/** @returns the readings by the position of their column */
 export async function surveyColumns(
   run: ImportRun,
   table: CsvTable,
-  columns: ReadonlyMap<number, boolean>,
+  open: readonly OpenColumn[],
 ): Promise<ReadonlyMap<number, SurveyedColumn>> {
-  const all = [...columns].map(([at, isNumeric]) => ({ at, stats: new ColumnStats(isNumeric) }));
-  if (all.length === 0) return new Map();
+  const columns = open.map((column) => ({
+    ...column,
+    stats: new ColumnStats(column.use === "number"),
+  }));
+  await visitValues(run, table, columns, ({ stats }, text, line) => stats.add(text, line));
+  const overrides = overridesOf(run.options);
+  const witnesses = columns.filter(
+    ({ name, stats, use }) => use !== "id" && !NUMBERING.test(name) && provenDecimal(stats, table),
+  );
+  const proven = new Set(witnesses.map(({ stats }) => provenDecimal(stats, table)));
+  const usesGroups = witnesses.some(({ stats }) => stats.hasBothSeparators);
+  const common = run.options.decimal ?? (proven.size === 1 ? [...proven][0] : undefined);
+  const surveyed = new Map<number, SurveyedColumn>();
+  for (const column of columns) {
+    const { at, name, stats, use } = column;
+    const override = overrides.get(name);
+    const note = (text: string) => run.warn(`${table.path}: column ${shown(name)} ${text}`);
+    const isText =
+      override === "string" || (override === undefined && use === "id" && !stats.isCanonical);
+    let reading: Reading = isText
+      ? { type: "string", decimal: common }
+      : decide(column, table, { given: override ?? run.options.decimal, common, usesGroups, note });
+    if (override === undefined && use === "property" && reading.type === "double") {
+      const loss = await lossAsFloat(run, table, column, reading.decimal ?? ".");
+      if (loss !== undefined) {
+        note(
+          `is read as strings, because ${loss}; --column ${name}=decimal-${reading.decimal === "," ? "comma" : "point"} reads numbers`,
+        );
+        reading = { ...reading, type: "string" };
+      } else if (stats.padded !== undefined && stats.fractionLengths.size > 1)
+        note(
+          `is read as floats, so ${shown(stats.padded)} loses its last zero; --column ${name}=string keeps it`,
+        );
+    }
+    if (stats.hasMarkers && run.options.null === undefined && reading.type !== "string")
+      note("has markers such as NULL and \\N, which are read as null");
+    if (reading.type === "string" && override !== "string" && stats.doubt !== undefined)
+      note(`is read as strings, ${stats.doubt}`);
+    surveyed.set(at, { ...reading, stats });
+  }
+  return surveyed;
+}
+
+async function visitValues(
+  run: ImportRun,
+  table: CsvTable,
+  columns: readonly Column[],
+  visit: (column: Column, text: string, line: number) => void,
+): Promise<void> {
+  if (columns.length === 0) return;
   run.beginPhase("checking", table.size);
   let count = 0;
   for (const { line, fields } of table.rows()) {
-    // The values of a row with too many fields are in the wrong columns.
+    // The values of a row with another number of fields may be in the wrong columns.
     if (table.fits(fields))
-      for (const { at, stats } of all) {
-        const text = stats.isText ? undefined : fields[at]?.trim();
-        if (text) stats.add(text, line);
+      for (const column of columns) {
+        const text = column.stats.isText ? undefined : fields[column.at]?.trim();
+        if (text) visit(column, text, line);
       }
     count += 1;
     if (count % TRANSFER_LIMITS.batchEntities === 0)
       await run.advance(TRANSFER_LIMITS.batchEntities);
   }
-  const proven = new Set(all.flatMap(({ stats }) => provenDecimal(stats, table) ?? []));
-  const common = run.options.decimal ?? (proven.size === 1 ? [...proven][0] : undefined);
-  return new Map(
-    all.map(({ at, stats }) => {
-      const column = decide(stats, table, at, { given: run.options.decimal, common });
-      if (stats.hasMarkers && run.options.null === undefined && column.type !== "string")
-        run.warn(
-          `${table.path}: in column ${shown(table.names[at] ?? "")}, markers such as NULL and \\N are read as null`,
-        );
-      if (column.type === "string" && stats.doubt !== undefined)
-        run.warn(
-          `${table.path}: column ${shown(table.names[at] ?? "")} is read as strings, ${stats.doubt}`,
-        );
-      return [at, column];
-    }),
-  );
+}
+
+/** @returns the evidence that trailing zeros distinguish the column's values, if there is any */
+async function lossAsFloat(
+  run: ImportRun,
+  table: CsvTable,
+  column: Column,
+  decimal: Decimal,
+): Promise<string | undefined> {
+  const { padded, fractionLengths } = column.stats;
+  if (padded === undefined) return undefined;
+  if (NUMBERING.test(column.name)) return `${shown(padded)} would lose its last zero`;
+  if (fractionLengths.size === 1) return undefined;
+  const seen = new KeySet();
+  let loss: string | undefined;
+  try {
+    await visitValues(run, table, [column], (_, text, line) => {
+      const number = normalizeNumber(text, decimal) ?? "";
+      if (
+        /\.\d*[1-9]0*$/.test(number) &&
+        seen.add(0, number) &&
+        !seen.add(1, number.replace(/0+$/, ""))
+      )
+        loss ??= `${shown(text)} on line ${line} would equal an earlier value that is written differently`;
+    });
+    return loss;
+  } finally {
+    seen.close();
+  }
 }
 
 /** Between comma delimiters, "1,2" may also be a list, unless the column is declared as a number. */
@@ -143,15 +166,23 @@ function provenDecimal(stats: ColumnStats, { delimiter }: CsvTable): Decimal | u
   return only === delimiter && !stats.isNumeric ? undefined : only;
 }
 
+interface DecisionContext {
+  readonly given: Decimal | undefined;
+  /** The separator that the other columns prove. */
+  readonly common: Decimal | undefined;
+  /** Whether they prove that the file groups digits. */
+  readonly usesGroups: boolean;
+  readonly note: (text: string) => void;
+}
+
 function decide(
-  stats: ColumnStats,
+  { name, stats, isInteger }: Column,
   table: CsvTable,
-  at: number,
-  { given, common }: { readonly given: Decimal | undefined; readonly common: Decimal | undefined },
-): SurveyedColumn {
+  { given, common, usesGroups, note }: DecisionContext,
+): Reading {
   const { candidates, example, hasFraction } = stats;
-  const text = { type: "string", decimal: common } as const;
-  const number = (decimal: Decimal): SurveyedColumn =>
+  const text = { type: "string", decimal: given ?? common } as const;
+  const number = (decimal: Decimal): Reading =>
     candidates.includes(decimal)
       ? { type: hasFraction[decimal] ? "double" : "long", decimal }
       : text;
@@ -160,15 +191,31 @@ function decide(
   if (given !== undefined) return number(given);
   if (candidates.length === 0) return text;
   if (example === undefined) return { ...number("."), decimal: common };
-  const decimal =
-    provenDecimal(stats, table) ?? (common && candidates.includes(common) ? common : undefined);
-  if (decimal !== undefined) return number(decimal);
-  if (!candidates.some((one) => hasFraction[one])) return text;
-  // Only the locales with a decimal comma write semicolons, and there a point separates thousands.
-  if (candidates.includes(".") && hasFraction["."] && table.delimiter !== ";") return number(".");
+  const proven = provenDecimal(stats, table);
+  if (proven !== undefined) return number(proven);
+  if (common !== undefined && candidates.includes(common)) {
+    if (hasFraction[common] || isInteger) return number(common);
+    // A decimal separator in another column does not show that this one's are to be dropped.
+    if ((usesGroups || candidates.length === 1) && (stats.hasUnevenGroups || stats.isNumeric)) {
+      note(
+        `has digit groups: ${shown(example.text)} is read as an integer; --column overrides this`,
+      );
+      return number(common);
+    }
+  } else if (!candidates.some((one) => hasFraction[one])) return text;
+  else if (candidates.includes(".") && hasFraction["."] && table.delimiter !== ";") {
+    // Locales in which a point separates thousands write semicolons or tabs, but not commas.
+    if (table.delimiter === "," || stats.isNumeric) return number(".");
+    if (!stats.hasPlainIntegers && !stats.isRound) {
+      note(
+        `is read with a decimal point; pass --decimal , if ${shown(example.text)} is an integer`,
+      );
+      return number(".");
+    }
+  }
   throw inputError(
     table.path,
-    `line ${example.line}: ${shown(example.text)} in column ${shown(table.names[at] ?? "")} is ambiguous`,
-    "name the decimal separator with --decimal , or --decimal .",
+    `line ${example.line}: ${shown(example.text)} in column ${shown(name)} is ambiguous`,
+    `pass --decimal , or --decimal . for all columns, or --column ${name}=decimal-point, =decimal-comma or =string`,
   );
 }

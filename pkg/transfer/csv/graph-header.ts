@@ -16,17 +16,22 @@ export interface HeaderColumn {
   /** Undefined if the header declares none. */
   readonly type?: TextType | undefined;
   readonly isList?: boolean;
+  /** The length of a vector. */
+  readonly dimensions?: number;
   readonly options: Readonly<Record<string, string | undefined>>;
 }
 
 export interface GraphHeader {
-  /** `admin` has the roles of `neo4j-admin`, or Gremlin's, and `apoc` those of APOC's export. */
-  readonly style: "admin" | "apoc" | "plain";
+  /** The program whose names of roles the header uses. */
+  readonly style: "neo4j-admin" | "Gremlin" | "APOC" | "plain";
+  /** Whether a column without a type holds strings. */
+  readonly isTyped: boolean;
   readonly columns: readonly HeaderColumn[];
 }
 
-const FIELD = /^(.*?):\s*(\w+)(\[\])?(?:\((.*)\))?(?:\{(.*)\})?$/s;
+const FIELD = /^(.*?):\s*(\w+)(\[\])?(?:\((.*)\))?(?:\s*\{(.*)\}(?:\((.*)\))?)?$/s;
 const OPTIONS = ["label", "id-type", "crs", "timezone"];
+const VECTOR_OPTIONS = ["coordinatetype", "dimensions"];
 const APOC = {
   _id: "ID",
   _labels: "LABEL",
@@ -36,8 +41,13 @@ const APOC = {
 } as const;
 const GREMLIN = { "~id": "ID", "~label": "LABEL", "~from": "START_ID", "~to": "END_ID" } as const;
 
-export function parseGraphHeader({ names, path }: CsvTable): GraphHeader {
-  const isApoc = names.includes("_id") && names.includes("_labels");
+/** @param needsId - the file may hold nodes, and no option names their id column */
+export function parseGraphHeader({ names: given, path }: CsvTable, needsId: boolean): GraphHeader {
+  const names = given.map((name) =>
+    name.replace(/^(_id|_start|_end):id$|^(_labels|_type):label$/, "$1$2"),
+  );
+  const usesTypes = names.some((name, at) => name !== given[at]);
+  const isApoc = usesTypes || (names.includes("_id") && names.includes("_labels"));
   const aliases: Readonly<Record<string, Role>> = isApoc
     ? APOC
     : { ...GREMLIN, "~label": names.includes("~from") ? "TYPE" : "LABEL" };
@@ -47,19 +57,15 @@ export function parseGraphHeader({ names, path }: CsvTable): GraphHeader {
       `the column ${shown(text)} ${problem}`,
       "correct the header, or replace it with --header",
     );
+  const has = (pattern: RegExp) => names.some((name) => pattern.test(name));
+  // neo4j-admin ignores case, but in a name such as `dc:type` the suffix is not a role.
+  const caselessRoles: Role[] = ["IGNORE", "START_ID", "END_ID"];
+  const ids = names.filter((name) => /(^|:|~)id($|[({:])/i.test(name));
+  if (has(/:start_id\b/i)) caselessRoles.push("TYPE");
+  else if (needsId && ids.length === 1 && has(/:id\b/i)) caselessRoles.push("ID", "LABEL");
   const columns = names.map((text, at): HeaderColumn => {
     if (Object.hasOwn(aliases, text)) return { at, name: "", role: aliases[text], options: {} };
-    const [, name = "", word = "", list, group, settings] = FIELD.exec(text) ?? [];
-    const role = ROLES.find((one) => one === word.toUpperCase());
-    const type = textTypeNamed(word);
-    // In a name such as `dc:type`, the suffix is not a role.
-    const isRole = role !== undefined && (word === role || name === "" || role === "IGNORE");
-    if (!isRole && type === undefined) return { at, name: text, options: {} };
-    const options = parseOptions(settings);
-    const unknown = Object.keys(options).find((one) => !OPTIONS.includes(one));
-    if (unknown !== undefined) throw fail(text, `has the unsupported option ${unknown}`);
-    if (!isRole) return { at, name: name.trim(), type, isList: list !== undefined, options };
-    return { at, name: role === "ID" ? name.trim() : "", role, group, options };
+    return parseColumn(text, at, isApoc ? [] : caselessRoles, (problem) => fail(text, problem));
   });
   const hasRoles = columns.some(({ role }) => role !== undefined && role !== "IGNORE");
   for (const column of columns) {
@@ -75,7 +81,40 @@ export function parseGraphHeader({ names, path }: CsvTable): GraphHeader {
     // APOC lists the properties of the nodes and those of the relationships separately.
     if (columns.some(isTwin) && !isApoc) throw fail(text, "occurs twice");
   }
-  return { style: isApoc ? "apoc" : hasRoles ? "admin" : "plain", columns };
+  if (isApoc) return { style: "APOC", isTyped: usesTypes, columns };
+  const style = has(/^~(id|from)$/) ? "Gremlin" : hasRoles ? "neo4j-admin" : "plain";
+  return { style, isTyped: hasRoles, columns };
+}
+
+function parseColumn(
+  text: string,
+  at: number,
+  caselessRoles: readonly Role[],
+  fail: (problem: string) => Error,
+): HeaderColumn {
+  const [, given = "", word = "", list, group, settings, lateGroup] = FIELD.exec(text) ?? [];
+  const name = given.trim();
+  const role = ROLES.find((one) => one === word.toUpperCase());
+  const isRole =
+    role !== undefined && (word === role || name === "" || caselessRoles.includes(role));
+  const isVector = word.toLowerCase() === "vector" && settings !== undefined;
+  if (/:(START_|END_)?ID\s*[({]/.test(text) && !isRole) throw fail("is malformed");
+  const options = parseOptions(settings);
+  const type = textTypeNamed(isVector ? (options.coordinatetype ?? "") : word);
+  if (!isRole && !isVector && type === undefined) return { at, name: text, options: {} };
+  const unknown = Object.keys(options).find(
+    (one) => !(isVector ? VECTOR_OPTIONS : OPTIONS).includes(one),
+  );
+  if (unknown !== undefined) throw fail(`has the unsupported option ${unknown}`);
+  if (textTypeNamed(options["id-type"] ?? "string") === undefined)
+    throw fail("has an unknown id-type");
+  if (isRole)
+    return { at, name: role === "ID" ? name : "", role, group: group ?? lateGroup, options };
+  if (!isVector) return { at, name, type, isList: list !== undefined, options };
+  const dimensions = Number(options.dimensions);
+  if ((type === "long" || type === "double") && dimensions > 0)
+    return { at, name, type, isList: true, dimensions, options };
+  throw fail("needs a numeric coordinateType and dimensions");
 }
 
 function parseOptions(text = ""): Record<string, string> {

@@ -3,19 +3,25 @@
 import { type CsvRecord, decodeRecords } from "../../csv/decoder.js";
 import { CsvError } from "../../csv/errors.js";
 import { inputError } from "../errors.js";
-import { delimiterOf } from "../file-format.js";
+import { delimiterOf, quoteOf } from "../file-format.js";
 import type { InputFile } from "../input-file.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import type { CsvOptions } from "../options.js";
 
 export interface CsvLayout {
   readonly delimiter: string;
+  /** Empty if quotes are ordinary characters. */
+  readonly quote: string;
   /** The lines above the header, or above the first row of a file without a header. */
   readonly skipLines: number;
   /** Whether those lines hold text that no option has asked to skip. */
   readonly hasTitle: boolean;
   /** Whether every field is quoted, so that the file can write null only as `""`. */
   readonly quotesAll?: boolean;
+  /** Lines that begin with `#` or `%` are comments, and a run of spaces is one delimiter. */
+  readonly isEdgeList?: boolean;
+  /** The column names of an edge list without a header. */
+  readonly names?: readonly string[] | undefined;
 }
 
 const SAMPLE_CHARS = 64 * 1024;
@@ -24,9 +30,22 @@ const TITLE_RECORDS_MAX = 20;
 const DELIMITERS = [",", ";", "\t", "|"];
 const LINE = /[^\r\n]*(?:\r\n|\r|\n|$)/y;
 
-export function readRecords(chunks: Iterable<string>, delimiter: string): Iterable<CsvRecord> {
+/** The options of a column, whose commas `neo4j-admin` accepts without quotes. */
+const COLUMN_OPTIONS = /(:\w+(?:\[\])?(?:\([^()\r\n]*\))?)\{[^{}"\r\n]*\}/g;
+const SINGLE_QUOTED_HEADER = /^(?:[^,;\t|"']*[\r\n])?'[^'\r\n]+'([,;\t|]'[^'\r\n]+')+[\r\n]/;
+
+export function readRecords(
+  chunks: Iterable<string>,
+  { delimiter, quote }: Pick<CsvLayout, "delimiter" | "quote">,
+): Iterable<CsvRecord> {
   const { recordCharsMax } = TRANSFER_LIMITS;
-  return decodeRecords(chunks, { kind: "file-csv", delimiter, recordCharsMax });
+  return decodeRecords(chunks, {
+    kind: "file-csv",
+    delimiter,
+    quote,
+    recordCharsMax,
+    keepsEmptyRecords: true,
+  });
 }
 
 /** Empties the first lines, so that they are skipped whatever they hold and still counted. */
@@ -54,17 +73,19 @@ const widthOf = ({ fields }: CsvRecord) => fields.findLastIndex((field) => !isBl
 
 /** @param width - the number of columns, if the file has no header */
 export function detectLayout(file: InputFile, options: CsvOptions, width?: number): CsvLayout {
-  const text = sampleOf(file, options.skipLines ?? 0);
+  const text = sampleOf(file, options.skipLines ?? 0).replace(COLUMN_OPTIONS, "$1");
+  const quote = quoteOf(options.quote ?? (SINGLE_QUOTED_HEADER.test(text) ? "'" : '"'));
   const declared = options.delimiter ?? /^"?sep=([^"\r\n])"?[\r\n]/i.exec(text)?.[1];
   const allowsTitle = options.skipLines === undefined;
   const candidates = (declared === undefined ? DELIMITERS : [delimiterOf(declared)])
-    .map((delimiter) => evaluate(text, delimiter, allowsTitle, width))
+    .map((delimiter) => evaluate(text, { delimiter, quote }, allowsTitle, width))
     .sort((one, other) => other.score - one.score);
   const [best, second] = candidates as [Candidate, Candidate?];
   const hasColumns = best.score > best.records && 2 * best.records > best.skipped;
   if (!hasColumns)
     return {
       delimiter: delimiterOf(declared ?? ","),
+      quote,
       skipLines: options.skipLines ?? 0,
       hasTitle: false,
     };
@@ -75,17 +96,17 @@ export function detectLayout(file: InputFile, options: CsvOptions, width?: numbe
   }
   const skipLines = options.skipLines ?? best.line - 1;
   const lines = text
-    .replace(/"[^"]*"/g, "q")
+    .replace(quote === "'" ? /'[^']*'/g : /"[^"]*"/g, "\0")
     .split(/\r\n?|\n/)
     .slice(skipLines, -1)
     .filter(Boolean);
   const isQuoted = (line: string) =>
-    line.split(best.delimiter).every((field) => /^q+$/.test(field));
-  const quotesAll = lines.length > 0 && lines.every(isQuoted);
-  return { delimiter: best.delimiter, skipLines, hasTitle: best.skipped > 0, quotesAll };
+    line.split(best.delimiter).every((field) => /^\0+$/.test(field));
+  const quotesAll = quote !== "" && lines.length > 0 && lines.every(isQuoted);
+  return { delimiter: best.delimiter, quote, skipLines, hasTitle: best.skipped > 0, quotesAll };
 }
 
-function sampleOf(file: InputFile, skipLines: number): string {
+export function sampleOf(file: InputFile, skipLines: number): string {
   let text = "";
   for (const chunk of withoutLines(file.checkedText(), skipLines)) {
     text += chunk;
@@ -107,13 +128,13 @@ interface Candidate {
 /** Scores a delimiter by the number of records that it splits like the header. */
 function evaluate(
   text: string,
-  delimiter: string,
+  { delimiter, quote }: Pick<CsvLayout, "delimiter" | "quote">,
   allowsTitle: boolean,
   width?: number,
 ): Candidate {
   const all: CsvRecord[] = [];
   try {
-    for (const record of readRecords([text], delimiter))
+    for (const record of readRecords([text], { delimiter, quote }))
       if (filled(record) > 0 && all.push(record) === SAMPLE_RECORDS) break;
   } catch (error) {
     // The sample may end inside a record, and a wrong delimiter misplaces quotes.

@@ -20,3 +20,12 @@ export function normalizeNumber(text: string, decimal: Decimal): string | undefi
 
 /** Stands for a missing value in a column that does not hold text. */
 export const NULL_MARKER = /^(\\N|null|n\/a|#n\/a|na)$/i;
+
+/** Whether the text is a 64-bit integer in the form in which it would be printed. */
+export const isCanonicalInteger = (text: string): boolean =>
+  /^(0|-?[1-9]\d{0,18})$/.test(text) &&
+  (text.length < 19 || BigInt.asIntN(64, BigInt(text)) === BigInt(text));
+
+/** Rewrites the integers `007` and `+7` as `7`. */
+export const withoutPadding = (text: string): string =>
+  text.replace(/^(?:\+|(-))?0*(?=\d+$)/, "$1");

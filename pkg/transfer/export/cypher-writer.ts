@@ -7,6 +7,9 @@ import { type GraphData, type Output, propertiesOf, tagOf, unsupported } from ".
 /** A script cannot choose ids, so relationships find their nodes by a temporary label and key. */
 const LABEL = "`_Imported`";
 const KEY = "`_importId`";
+/** An import rejects a script that has the first of these and lacks the last. */
+export const FIRST_STATEMENT = `CREATE INDEX imported_ids IF NOT EXISTS FOR (n:${LABEL}) ON (n.${KEY})`;
+export const LAST_STATEMENT = "DROP INDEX imported_ids";
 const BATCH_ROWS = 2_000;
 const BUFFER_CHARS = 1024 * 1024;
 const CLEANUP_NODES = 5_000;
@@ -56,7 +59,7 @@ function rowOf(entity: EntityLine): readonly [clauses: string, row: string] {
 }
 
 export function* writeCypher(data: GraphData): Output {
-  yield `CREATE INDEX imported_ids IF NOT EXISTS FOR (n:${LABEL}) ON (n.${KEY});\nCALL db.awaitIndexes(300);\n`;
+  yield `${FIRST_STATEMENT};\nCALL db.awaitIndexes(300);\n`;
   const batches = new Map<string, string[]>();
   let [chars, rows, nodes] = [0, 0, 0];
   let previous = "node";
@@ -79,6 +82,6 @@ export function* writeCypher(data: GraphData): Output {
   yield* flush();
   for (let done = 0; done < nodes; done += CLEANUP_NODES)
     yield `MATCH (n:${LABEL}) WITH n LIMIT ${CLEANUP_NODES} REMOVE n:${LABEL}, n.${KEY};\n`;
-  yield "DROP INDEX imported_ids;\n";
   for (const statement of data.schema) yield `${statement};\n`;
+  yield `${LAST_STATEMENT};\n`;
 }

@@ -37,6 +37,7 @@ export async function* dumpLines(
       nodes: state?.counts.nodes ?? 0,
       relationships: state?.counts.edges ?? 0,
       tables: entries.filter(([kind]) => kind === "table").length,
+      only,
     });
     if (only !== "tables") {
       for (const index of await documents<StoredIndex>("indexes"))

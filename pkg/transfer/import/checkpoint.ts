@@ -25,6 +25,13 @@ export const changedInputError = (file: string, { done }: Checkpoint) =>
     "resume it with the original file, or pass --restart to import this file from its start",
   );
 
+export const undoneImportError = (file: string, { done }: Checkpoint, place: string) =>
+  new TransferError(
+    "CONFLICT",
+    `an import of ${file} was interrupted after ${done} statements or rows, but what they wrote is missing from ${place}`,
+    "pass --restart to import the file from its start, or --resume to continue after them",
+  );
+
 export const concurrentImportError = (file: string) =>
   new TransferError(
     "CONFLICT",
@@ -33,4 +40,4 @@ export const concurrentImportError = (file: string) =>
   );
 
 export const resumeWarning = ({ done }: Checkpoint): string =>
-  `resumed an interrupted import after ${done} statements or rows, which are not counted`;
+  `resumed an interrupted import after ${done} statements or rows, which are skipped; --restart imports the file from its start`;

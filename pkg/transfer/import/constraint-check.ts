@@ -5,7 +5,9 @@ import { plainName, storedName } from "../../values/stored.js";
 import { shown } from "../errors.js";
 import type { KeySet } from "../key-set.js";
 import { cypherName } from "../quoting.js";
-import { type EntityKind, type EntityRecord, NO_ID, type Put } from "./graph-input.js";
+import { covers } from "./entity-key.js";
+import type { KeyedRecord } from "./existing-entities.js";
+import { type EntityKind, NO_ID } from "./graph-input.js";
 import type { ImportRun } from "./import-run.js";
 
 interface Constraint {
@@ -40,21 +42,18 @@ export interface ConstraintContext {
   /** The key space of the constraint's values. */
   readonly space: number;
   readonly searchesStore: boolean;
-  readonly reject: (record: EntityRecord, reason: string) => void;
+  readonly reject: (record: KeyedRecord, reason: string) => void;
 }
-
-const covers = ({ label }: Constraint, put: Put) =>
-  put.op === "put_edge" ? put.type === label : put.labels?.includes(label) === true;
 
 /** Finds the violations that the node would otherwise report in the middle of the import. */
 export async function checkConstraint(
   constraint: Constraint,
-  records: readonly EntityRecord[],
+  records: readonly KeyedRecord[],
   { run, keys, space, searchesStore, reject }: ConstraintContext,
 ): Promise<void> {
   const { name, properties, label } = constraint;
   const violates = `violates the constraint ${shown(name)}`;
-  const candidates: { readonly record: EntityRecord; readonly values: JsonValue[] }[] = [];
+  const candidates: { readonly record: KeyedRecord; readonly values: JsonValue[] }[] = [];
   for (const record of records) {
     if (!covers(constraint, record.put)) continue;
     const own = record.put.properties ?? {};
@@ -77,6 +76,9 @@ export async function checkConstraint(
   for (const [at, id] of await run.query(text, { rows })) {
     const { record } = candidates[at as number] as (typeof candidates)[number];
     if (id !== record.put.id)
-      reject(record, `${violates}: ${constraint.kind} ${shown(id as string)} has the same value`);
+      reject(
+        record,
+        `${violates}: ${constraint.kind} ${shown(id as string)} has the same value; --key ${label}:${properties.map(plainName).join()} matches it`,
+      );
   }
 }

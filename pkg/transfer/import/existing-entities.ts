@@ -1,6 +1,11 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
 import { canonicalText } from "../../storage/canonical.js";
-import type { EntityKind, Put } from "./graph-input.js";
+import type { Operation } from "../../storage/graph/graph.js";
+import { storedName } from "../../values/index.js";
+import { shown } from "../errors.js";
+import type { EntityCounts, ImportOptions } from "../options.js";
+import { covers, type EntityKey, keyName, keyText } from "./entity-key.js";
+import type { EntityKind, EntityRecord, Put } from "./graph-input.js";
 import type { ImportRun } from "./import-run.js";
 
 const PATTERNS: Readonly<Record<EntityKind, string>> = { node: "(e)", relationship: "()-[e]->()" };
@@ -12,32 +17,120 @@ export async function hasEntities(run: ImportRun, kind: EntityKind): Promise<boo
   return (await run.query(`MATCH ${PATTERNS[kind]} RETURN 1 LIMIT 1`)).length > 0;
 }
 
-export async function existingNodeIds(run: ImportRun, ids: readonly string[]): Promise<string[]> {
-  if (ids.length === 0) return [];
-  return (await run.query(lookup("node", "id"), { ids })).map(([id]) => id as string);
-}
-
-/** @returns for each id that exists, whether the stored entity has the same content */
-export async function compareWithStore(
+export async function existingIds(
   run: ImportRun,
   kind: EntityKind,
-  puts: readonly Put[],
-): Promise<ReadonlyMap<string, boolean>> {
-  if (puts.length === 0) return new Map();
-  const byId = new Map(puts.map((put) => [put.id, put]));
-  const rows = await run.query(lookup(kind, "e"), { ids: [...byId.keys()] });
+  ids: readonly string[],
+): Promise<ReadonlySet<string>> {
+  if (ids.length === 0) return new Set();
+  return new Set((await run.query(lookup(kind, "id"), { ids })).map(([id]) => id as string));
+}
+
+export async function readStored(
+  run: ImportRun,
+  kind: EntityKind,
+  ids: readonly string[],
+): Promise<ReadonlyMap<string, Put>> {
+  if (ids.length === 0) return new Map();
+  const op = kind === "node" ? "put_node" : "put_edge";
+  const rows = await run.query(lookup(kind, "e"), { ids });
   return new Map(
     rows.map(([tagged]) => {
-      const stored = Object.values(tagged as JsonObject)[0] as unknown as Put;
-      return [stored.id, contentOf(stored) === contentOf(byId.get(stored.id) as Put)];
+      const stored = { ...(Object.values(tagged as JsonObject)[0] as object), op } as Put;
+      return [stored.id, stored];
     }),
   );
 }
 
-function contentOf(entity: Put): string {
-  const shape =
-    "from" in entity ? [entity.from, entity.type, entity.to] : [...new Set(entity.labels)].sort();
-  // Cypher does not distinguish a null property from an absent one.
-  const values = Object.entries(entity.properties ?? {}).filter(([, value]) => value !== null);
-  return canonicalText([shape, Object.fromEntries(values)] as JsonValue);
+export interface KeyedRecord extends EntityRecord {
+  /** Its place among the records of all passes. */
+  readonly position: number;
+  /** The id in the input. Matching replaces that of `put` with the stored one. */
+  readonly inputId: string;
+  readonly key: EntityKey | undefined;
+  /** `extend` updates if that changes no stored value, and otherwise fails. */
+  readonly policy: NonNullable<ImportOptions["existing"]> | "extend";
+  /** As in `GraphInput`. */
+  readonly columns: readonly string[] | undefined;
 }
+
+export interface Decision {
+  readonly outcome: keyof EntityCounts | "bad";
+  readonly operation?: Operation;
+  /** The entity after the operation. */
+  readonly result?: Put;
+}
+
+const ABSENT = { exists: false } as const;
+const PRESENT = { exists: true } as const;
+
+/** Decides what a record does to the entity that has its id. */
+export function decide(record: KeyedRecord, stored: Put | undefined): Decision {
+  const { put, policy } = record;
+  if (stored === undefined) {
+    put.if = ABSENT;
+    return { outcome: "created", operation: put, result: put };
+  }
+  delete put.if;
+  if (contentOf(stored) === contentOf(put)) return { outcome: "unchanged" };
+  if (policy === "replace") return { outcome: "replaced", operation: put, result: put };
+  if (policy === "update" || policy === "extend") return update(record, stored);
+  return { outcome: policy === "keep" ? "kept" : "bad" };
+}
+
+/** Patches the entity, so that concurrent writes to its other properties survive. */
+function update({ put, key, policy, columns = [] }: KeyedRecord, stored: Put): Decision {
+  const before = valuesOf(stored);
+  const given = valuesOf(put);
+  const hasKey =
+    key !== undefined && covers(key, stored) && keyText(key, stored) === keyText(key, put);
+  // The stored key keeps its type.
+  const fixed = hasKey ? key.properties.map(storedName) : [];
+  const changes = [...new Set([...columns, ...given.keys()])]
+    .map((name) => [name, given.get(name) ?? null] as const)
+    .filter(
+      ([name, value]) =>
+        !fixed.includes(name) && canonicalText(value) !== canonicalText(before.get(name) ?? null),
+    );
+  const result = {
+    ...put,
+    properties: Object.fromEntries(
+      [...new Map([...before, ...changes])].filter(([, value]) => value !== null),
+    ),
+  };
+  if (result.op === "put_node" && stored.op === "put_node")
+    result.labels = [...new Set([...(stored.labels ?? []), ...(result.labels ?? [])])];
+  const isReshaped = canonicalText(shapeOf(result)) !== canonicalText(shapeOf(stored));
+  const isMoved = isReshaped && put.op === "put_edge";
+  if (policy === "extend" && (!hasKey || isMoved || changes.some(([name]) => before.has(name))))
+    return { outcome: "bad" };
+  if (changes.length === 0 && !isReshaped) return { outcome: "unchanged" };
+  const patch = { id: put.id, properties: Object.fromEntries(changes), if: PRESENT };
+  const operation: Operation =
+    result.op === "put_edge"
+      ? { op: "patch_edge", ...patch }
+      : { op: "patch_node", ...patch, ...(isReshaped && { labels: result.labels ?? [] }) };
+  return { outcome: "updated", operation: isMoved ? result : operation, result };
+}
+
+export function differs({ put, inputId, key }: KeyedRecord): string {
+  const kind = put.op === "put_node" ? "node" : "relationship";
+  const match =
+    key === undefined || put.id === inputId ? "" : `, which has the same key ${keyName(key)},`;
+  const apart = key?.isDeclared
+    ? ""
+    : `; ${inputId === "" ? "--append" : "--id-prefix"} adds the row beside it`;
+  return `${kind} ${shown(put.id)}${match} exists with other content: choose --existing update, --existing keep or --existing replace${apart}`;
+}
+
+/** Cypher does not distinguish a null property from an absent one. */
+const valuesOf = ({ properties = {} }: Put): ReadonlyMap<string, JsonValue> =>
+  new Map(Object.entries(properties).filter(([, value]) => value !== null));
+
+const shapeOf = (entity: Put): string[] =>
+  entity.op === "put_edge"
+    ? [entity.from, entity.type, entity.to]
+    : [...new Set(entity.labels)].sort();
+
+const contentOf = (entity: Put): string =>
+  canonicalText([shapeOf(entity), Object.fromEntries(valuesOf(entity))]);

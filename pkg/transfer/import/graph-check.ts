@@ -1,33 +1,48 @@
-import { createHash } from "node:crypto";
+import { createHash, hash } from "node:crypto";
 import { ReplicationError } from "../../replication/errors.js";
 import { inspectOperations } from "../../storage/graph/validate.js";
 import { shown } from "../errors.js";
 import { KeySet } from "../key-set.js";
+import type { BadRow } from "../options.js";
 import { checkConstraint, readConstraints } from "./constraint-check.js";
-import { compareWithStore, existingNodeIds, hasEntities } from "./existing-entities.js";
+import type { EntityMatcher, Reject } from "./entity-matcher.js";
+import { decide, differs, hasEntities, type KeyedRecord, readStored } from "./existing-entities.js";
 import {
   ENTITY_KINDS,
   type EntityKind,
   type EntityRecord,
   type GraphInput,
-  type GraphRecord,
   inBatches,
   isEntity,
+  type Linker,
   NO_ID,
+  type NodeGroup,
   type Put,
+  prefixOf,
 } from "./graph-input.js";
 import type { ImportRun } from "./import-run.js";
 
-/** The key spaces. Those of the constraints follow. */
-const [NODES, RELATIONSHIPS, STORED_NODES, REJECTED_NODES, BAD_RECORDS, CONSTRAINTS] = [
-  0, 1, 2, 3, 4, 5,
-] as const;
+/** The key spaces. Those of the constraints come last. */
+const SPACES = {
+  node: 0,
+  relationship: 1,
+  storedNode: 2,
+  rejectedNode: 3,
+  ambiguousNode: 4,
+  omitted: 5,
+  matched: 6,
+  constraints: 7,
+} as const;
+const BARE_IDS: NodeGroup = { label: "" };
 
-/** One pass over an input, which yields only its valid records, each with an id. */
+/** One pass over an input, which yields only its valid records, each with its id in the store. */
 export interface CheckedPass {
   readonly kind: EntityKind;
-  readonly size: number;
-  records(): Iterable<EntityRecord>;
+  readonly input: GraphInput;
+  /** Whether a record has neither an id nor a key. */
+  readonly hasKeylessRows: boolean;
+  /** @param salt - makes the derived ids differ from those of other imports of the same input */
+  records(salt?: string): Iterable<KeyedRecord>;
   /** Whether an id was derived from the input's content, because the input has none. */
   isDerived(id: string): boolean;
 }
@@ -35,15 +50,18 @@ export interface CheckedPass {
 /** Finds the bad rows of a graph import before anything is written. */
 export class GraphCheck {
   readonly #run: ImportRun;
-  readonly #failsOnExisting: boolean;
+  readonly #matcher: EntityMatcher;
   readonly #keys = new KeySet();
   readonly #isStored = { node: false, relationship: false };
+  readonly #digests = new Set<string>();
   #constraints: Awaited<ReturnType<typeof readConstraints>> = [];
   #hasRejectedNodes = false;
+  #hasOmitted = false;
+  #position = 0;
 
-  constructor(run: ImportRun, failsOnExisting: boolean) {
+  constructor(run: ImportRun, matcher: EntityMatcher) {
     this.#run = run;
-    this.#failsOnExisting = failsOnExisting;
+    this.#matcher = matcher;
   }
 
   /** Whether the store had entities of this kind before the import. */
@@ -51,18 +69,20 @@ export class GraphCheck {
     return this.#isStored[kind];
   }
 
-  async run(inputs: readonly GraphInput[]): Promise<readonly CheckedPass[]> {
+  async run(inputs: readonly GraphInput[], link?: Linker): Promise<readonly CheckedPass[]> {
     const run = this.#run;
     for (const kind of ENTITY_KINDS) this.#isStored[kind] = await hasEntities(run, kind);
     this.#constraints = await readConstraints(run);
     const total = inputs.reduce((sum, { size, kinds }) => sum + size * kinds.length, 0);
     run.beginPhase("checking", total);
     const passes: CheckedPass[] = [];
-    for (const kind of ENTITY_KINDS)
-      for (const input of inputs.filter(({ kinds }) => kinds.includes(kind))) {
-        if (kind === "relationship") await input.resolveEndpoints?.((ids) => this.#probe(ids));
-        passes.push(await this.#checkPass(input, kind, passes.length));
-      }
+    const check = async (kind: EntityKind, some: readonly GraphInput[] = []) => {
+      for (const input of some)
+        if (input.kinds.includes(kind)) passes.push(await this.#checkPass(input, kind));
+    };
+    await check("node", inputs);
+    await check("node", await link?.((group, values) => this.#probe(group, values)));
+    await check("relationship", inputs);
     return passes;
   }
 
@@ -70,40 +90,97 @@ export class GraphCheck {
     this.#keys.close();
   }
 
-  async #checkPass(input: GraphInput, kind: EntityKind, pass: number): Promise<CheckedPass> {
-    const { idPrefix = "" } = this.#run.options;
-    const read = () => (idPrefix === "" ? input.read(kind) : prefixed(input.read(kind), idPrefix));
-    const digest = createHash("sha256").update(idPrefix);
-    let count = 0;
-    let hasBadRecords = false;
-    for (const batch of inBatches(read())) {
-      const reasons = await this.#checkBatch(kind, batch.filter(isEntity));
-      const anonymous: Put[] = [];
-      for (const record of batch) {
-        const reason = isEntity(record) ? reasons.get(record) : record.reason;
-        if (isEntity(record) && record.put.id === NO_ID) anonymous.push(record.put);
-        if (reason !== undefined) {
-          this.#run.addBadRow({ file: record.file, line: record.line, reason });
-          hasBadRecords = this.#keys.add(BAD_RECORDS, `${pass} ${count}`);
-        }
-        count += 1;
-      }
-      if (anonymous.length > 0) digest.update(`${JSON.stringify(anonymous).slice(1, -1)},`);
-      await this.#run.advance(batch.length);
+  *#read(input: GraphInput, kind: EntityKind, position: number): Generator<KeyedRecord | BadRow> {
+    const { idPrefix } = this.#run.options;
+    for (const record of input.read(kind)) {
+      if (idPrefix && isEntity(record)) addPrefix(record.put, idPrefix);
+      yield isEntity(record) ? this.#matcher.withKey(record, position, input) : record;
+      position += 1;
     }
-    const stem = `${idPrefix}${digest.digest("base64url").slice(0, 10)}.`;
-    const isBad = (at: number) => hasBadRecords && this.#keys.has(BAD_RECORDS, `${pass} ${at}`);
-    const records = () => validRecords(read(), stem, isBad);
-    return { kind, size: input.size, records, isDerived: (id) => id.startsWith(stem) };
+  }
+
+  async #checkPass(input: GraphInput, kind: EntityKind): Promise<CheckedPass> {
+    const run = this.#run;
+    const { idPrefix = "" } = run.options;
+    const start = this.#position;
+    const content = createHash("sha256").update(idPrefix);
+    let hasKeylessRows = false;
+    for (const batch of inBatches(this.#read(input, kind, start))) {
+      const entities = batch.filter((record) => "put" in record);
+      const anonymous = entities.filter(({ inputId }) => inputId === NO_ID);
+      if (anonymous.length > 0)
+        content.update(`${JSON.stringify(anonymous.map(({ put }) => put)).slice(1, -1)},`);
+      hasKeylessRows ||= anonymous.some(({ key }) => key === undefined);
+      const { impliedGroup } = input;
+      const reasons = await this.#checkBatch(
+        input,
+        kind,
+        impliedGroup ? await this.#missing(impliedGroup, entities) : entities,
+      );
+      for (const record of batch) {
+        const reason = "put" in record ? reasons.get(record) : record.reason;
+        if (reason === undefined) continue;
+        run.addBadRow({ file: record.file, line: record.line, reason }, impliedGroup ? 0 : 1);
+        if ("put" in record) this.#omit(record);
+      }
+      this.#position += batch.length;
+      if (!impliedGroup) run.records.read += batch.length;
+      await run.advance(batch.length);
+    }
+    let digest = content.digest("base64url");
+    // Two files of one import may have the same rows.
+    while (this.#digests.has(digest)) digest = hash("sha256", digest, "base64url");
+    this.#digests.add(digest);
+    const stem = `${idPrefix}${digest.slice(0, 10)}.`;
+    const records = (salt = "") => this.#validRecords(this.#read(input, kind, start), stem + salt);
+    return { kind, input, hasKeylessRows, records, isDerived: (id) => id.startsWith(stem) };
+  }
+
+  /** Derived ids ascend, so that they append to the store's index of ids. */
+  *#validRecords(records: Iterable<KeyedRecord | BadRow>, stem: string): Generator<KeyedRecord> {
+    let derived = 0;
+    for (const record of records) {
+      if (!("put" in record)) continue;
+      if (record.inputId === NO_ID) {
+        record.put.id = stem + derived.toString(36).padStart(6, "0");
+        derived += 1;
+      }
+      if (this.#hasOmitted && this.#keys.has(SPACES.omitted, String(record.position))) continue;
+      this.#matcher.apply(record);
+      yield record;
+    }
+  }
+
+  #omit({ position }: KeyedRecord): void {
+    this.#hasOmitted = true;
+    this.#keys.add(SPACES.omitted, String(position));
+  }
+
+  /** Omits the endpoints that the input or the store has. */
+  async #missing(
+    group: NodeGroup,
+    records: readonly KeyedRecord[],
+  ): Promise<readonly KeyedRecord[]> {
+    const unknown = await this.#unknownNodes(
+      group,
+      records.map(({ inputId }) => inputId),
+    );
+    for (const record of records) if (!unknown.has(record.inputId)) this.#omit(record);
+    return records.filter(({ inputId }) => unknown.has(inputId));
   }
 
   /** @returns the reason for each bad record */
-  async #checkBatch(kind: EntityKind, records: readonly EntityRecord[]) {
-    const reasons = new Map<EntityRecord, string>();
-    const valid = () => (reasons.size === 0 ? records : records.filter((one) => !reasons.has(one)));
-    const reject = (record: EntityRecord, reason: string): void => {
+  async #checkBatch(
+    input: GraphInput,
+    kind: EntityKind,
+    records: readonly KeyedRecord[],
+  ): Promise<ReadonlyMap<KeyedRecord, string>> {
+    const reasons = new Map<KeyedRecord, string>();
+    const valid = (some = records) =>
+      reasons.size === 0 ? some : some.filter((one) => !reasons.has(one));
+    const reject: Reject = (record, reason) => {
       reasons.set(record, reason);
-      if (kind === "node" && this.#keys.add(REJECTED_NODES, record.put.id))
+      if (kind === "node" && this.#keys.add(SPACES.rejectedNode, record.inputId))
         this.#hasRejectedNodes = true;
     };
     if (problemOf(records) !== undefined)
@@ -113,77 +190,101 @@ export class GraphCheck {
       }
     for (const record of valid()) {
       const { id } = record.put;
-      if (id !== NO_ID && !this.#keys.add(kind === "node" ? NODES : RELATIONSHIPS, id))
+      if (id !== NO_ID && !this.#keys.add(SPACES[kind], id))
         reasons.set(record, `an earlier ${kind} of the input has the id ${shown(id)}`);
     }
-    if (kind === "relationship") await this.#checkEndpoints(valid(), reject);
-    const existing = await this.#checkExisting(kind, valid(), reject);
-    const isReplacing = this.#run.options.existing === "replace";
+    if (kind === "relationship") {
+      for (const side of ["from", "to"] as const)
+        await this.#checkEndpoints(side, input.endpoints?.[side] ?? BARE_IDS, valid(), reject);
+      for (const record of valid()) this.#matcher.apply(record);
+    }
+    this.#matcher.checkKeys(valid(), input, reject);
+    if (this.#isStored[kind]) await this.#matcher.match(kind, valid(), input, reject);
+    const written = await this.#checkExisting(kind, valid(), reject);
+    const searchesStore = this.#isStored[kind] && this.#run.options.existing !== "replace";
     for (const [at, constraint] of this.#constraints.entries()) {
       if (constraint.kind !== kind) continue;
-      const written = valid().filter(({ put }) => isReplacing || !existing.has(put.id));
-      const searchesStore = this.#isStored[kind] && !isReplacing;
-      const context = { run: this.#run, keys: this.#keys, space: CONSTRAINTS + at };
-      await checkConstraint(constraint, written, { ...context, searchesStore, reject });
+      const context = { run: this.#run, keys: this.#keys, space: SPACES.constraints + at };
+      await checkConstraint(constraint, valid(written), { ...context, searchesStore, reject });
     }
     return reasons;
   }
 
+  /** @returns the records that will be written, with the content that they will have */
   async #checkExisting(
     kind: EntityKind,
-    records: readonly EntityRecord[],
-    reject: (record: EntityRecord, reason: string) => void,
-  ): Promise<ReadonlyMap<string, boolean>> {
-    const isNeeded = this.#failsOnExisting || this.#constraints.some((one) => one.kind === kind);
-    if (!isNeeded || !this.#isStored[kind]) return new Map();
-    const puts = records.map(({ put }) => put).filter(({ id }) => id !== NO_ID);
-    const existing = await compareWithStore(this.#run, kind, puts);
-    for (const record of this.#failsOnExisting ? records : [])
-      if (existing.get(record.put.id) === false) reject(record, differs(kind, record.put.id));
-    return existing;
+    records: readonly KeyedRecord[],
+    reject: Reject,
+  ): Promise<readonly KeyedRecord[]> {
+    const isNeeded =
+      records.some(({ policy, key }) => policy === "fail" || key !== undefined) ||
+      this.#constraints.some((one) => one.kind === kind);
+    if (!isNeeded || !this.#isStored[kind]) return records;
+    const existing = await readStored(
+      this.#run,
+      kind,
+      records.map(({ put }) => put.id).filter((id) => id !== NO_ID),
+    );
+    return records.filter((record) => {
+      const { put } = record;
+      const stored = existing.get(put.id);
+      if (stored === undefined) return true;
+      const { outcome, result } = decide(record, stored);
+      if (outcome === "bad") reject(record, differs(record));
+      else if (!this.#keys.add(SPACES.matched, `${kind} ${put.id}`))
+        reject(record, `an earlier row matches the same stored ${kind} ${shown(put.id)}`);
+      Object.assign(put, result);
+      return result !== undefined || record.policy === "replace";
+    });
   }
 
   async #checkEndpoints(
-    records: readonly EntityRecord[],
-    reject: (record: EntityRecord, reason: string) => void,
+    side: "from" | "to",
+    group: NodeGroup,
+    records: readonly KeyedRecord[],
+    reject: Reject,
   ): Promise<void> {
-    const unknown = new Set<string>();
-    for (const { put } of records) {
-      if (put.op !== "put_edge") continue;
-      if (!this.#isKnown(put.from)) unknown.add(put.from);
-      if (!this.#isKnown(put.to)) unknown.add(put.to);
-    }
-    for (const id of await this.#findStored([...unknown])) unknown.delete(id);
+    const ids = records.map(({ put }) => (put as Extract<Put, { op: "put_edge" }>)[side]);
+    const unknown = await this.#unknownNodes(group, ids);
     if (unknown.size === 0 && !this.#hasRejectedNodes) return;
-    for (const record of records) {
-      const { from, to } = record.put as Extract<Put, { op: "put_edge" }>;
-      const isRejected = (id: string) => this.#keys.has(REJECTED_NODES, id);
-      const id = [from, to].find((one) => unknown.has(one) || isRejected(one));
-      if (id === undefined) continue;
-      const problem = isRejected(id) ? "is a bad row" : "is neither in the input nor in the store";
-      reject(record, `the ${id === from ? "start" : "end"} node ${shown(id)} ${problem}`);
+    if (unknown.size > 0 && group !== BARE_IDS)
+      this.#run.badRowsHint =
+        "--create-endpoints Label creates missing nodes, and --key Label:property finds stored ones by a property";
+    for (const [at, id] of ids.entries()) {
+      const fail = (problem: string) =>
+        reject(
+          records[at] as KeyedRecord,
+          `the ${side === "from" ? "start" : "end"} node ${shown(id)} ${problem}`,
+        );
+      if (this.#keys.has(SPACES.rejectedNode, id)) fail("is a bad row");
+      else if (this.#keys.has(SPACES.ambiguousNode, id))
+        fail(`is ambiguous: several stored nodes have that ${group.property}`);
+      else if (unknown.has(id)) fail("is neither in the input nor in the store");
     }
   }
 
-  #isKnown(id: string): boolean {
-    return this.#keys.has(NODES, id) || this.#keys.has(STORED_NODES, id);
+  async #unknownNodes(group: NodeGroup, ids: readonly string[]): Promise<ReadonlySet<string>> {
+    const unknown = new Set(
+      ids.filter(
+        (id) => !this.#keys.has(SPACES.node, id) && !this.#keys.has(SPACES.storedNode, id),
+      ),
+    );
+    if (unknown.size === 0 || !this.#isStored.node) return unknown;
+    for (const [id, isUnique] of await this.#matcher.findNodes(group, [...unknown])) {
+      unknown.delete(id);
+      this.#keys.add(SPACES.storedNode, id);
+      if (!isUnique && this.#keys.add(SPACES.ambiguousNode, id)) this.#hasRejectedNodes = true;
+    }
+    return unknown;
   }
 
-  async #findStored(ids: readonly string[]): Promise<readonly string[]> {
-    const found = this.#isStored.node ? await existingNodeIds(this.#run, ids) : [];
-    for (const id of found) this.#keys.add(STORED_NODES, id);
-    return found;
-  }
-
-  async #probe(ids: readonly string[]): Promise<ReadonlySet<string>> {
-    const { idPrefix = "" } = this.#run.options;
-    await this.#findStored(ids.map((id) => idPrefix + id).filter((id) => !this.#isKnown(id)));
-    return new Set(ids.filter((id) => this.#isKnown(idPrefix + id)));
+  async #probe(group: NodeGroup, values: readonly string[]): Promise<boolean> {
+    const prefix = (this.#run.options.idPrefix ?? "") + prefixOf(group.label);
+    const ids = values.map((value) => prefix + value);
+    const unknown = await this.#unknownNodes(group, ids);
+    return ids.some((id) => !unknown.has(id));
   }
 }
-
-export const differs = (kind: EntityKind, id: string): string =>
-  `${kind} ${shown(id)} exists with other content: choose --existing keep, --existing replace or --id-prefix`;
 
 /** Applies the node's own validation, so that it rejects nothing that has passed the check. */
 function problemOf(records: readonly EntityRecord[]): string | undefined {
@@ -197,31 +298,9 @@ function problemOf(records: readonly EntityRecord[]): string | undefined {
   }
 }
 
-function* prefixed(records: Iterable<GraphRecord>, prefix: string): Generator<GraphRecord> {
-  for (const record of records) {
-    if (isEntity(record)) {
-      const { put } = record;
-      if (put.id !== NO_ID) put.id = prefix + put.id;
-      if (put.op === "put_edge") [put.from, put.to] = [prefix + put.from, prefix + put.to];
-    }
-    yield record;
-  }
-}
-
-/** Derived ids ascend, so that they append to the store's index of ids. */
-function* validRecords(
-  records: Iterable<GraphRecord>,
-  stem: string,
-  isBad: (at: number) => boolean,
-): Generator<EntityRecord> {
-  let at = 0;
-  let derived = 0;
-  for (const record of records) {
-    if (isEntity(record) && record.put.id === NO_ID) {
-      record.put.id = stem + derived.toString(36).padStart(6, "0");
-      derived += 1;
-    }
-    if (isEntity(record) && !isBad(at)) yield record;
-    at += 1;
-  }
+function addPrefix(put: Put, prefix: string): void {
+  if (put.id !== NO_ID) put.id = prefix + put.id;
+  if (put.op !== "put_edge") return;
+  put.from = prefix + put.from;
+  put.to = prefix + put.to;
 }

@@ -1,41 +1,86 @@
+import { basename } from "node:path";
 import { DatabaseError, isRefusal } from "../errors.js";
 import { TRANSFER_LIMITS } from "../limits.js";
-import type { EntityCounts, ImportOptions } from "../options.js";
-import { compareWithStore } from "./existing-entities.js";
-import { type CheckedPass, differs, GraphCheck } from "./graph-check.js";
-import { type EntityRecord, type GraphInput, inBatches, type SchemaRecord } from "./graph-input.js";
+import { importKey } from "./checkpoint.js";
+import { EntityMatcher } from "./entity-matcher.js";
+import {
+  type Decision,
+  decide,
+  differs,
+  type KeyedRecord,
+  readStored,
+} from "./existing-entities.js";
+import { type CheckedPass, GraphCheck } from "./graph-check.js";
+import {
+  type GraphInput,
+  inBatches,
+  type Linker,
+  NO_ID,
+  type SchemaRecord,
+} from "./graph-input.js";
 import type { ImportRun } from "./import-run.js";
-
-type Policy = NonNullable<ImportOptions["existing"]>;
+import { matchKeylessRows } from "./keyless-rows.js";
 
 /** Refusals that some record of the batch has caused. */
 const RECORD_ERRORS = ["INVALID", "TOO_LARGE", "CONFLICT", "CONSTRAINT_VIOLATED"];
-const ABSENT = { exists: false } as const;
 
 /** Checks the inputs, then writes constraints, nodes, relationships and indexes, in this order. */
 export async function importGraph(
   run: ImportRun,
   inputs: readonly GraphInput[],
-  policy: Policy,
+  link?: Linker,
 ): Promise<void> {
-  const check = new GraphCheck(run, policy === "fail");
+  const matcher = new EntityMatcher(run);
+  const check = new GraphCheck(run, matcher);
   try {
-    const passes = await check.run(inputs);
+    const passes = await check.run(inputs, link);
+    for (const input of inputs) {
+      if (input.plan) run.addPlan(input.plan());
+      run.addSkipped(input.skipped ?? 0);
+    }
     run.stopAtBadRows();
+    if (run.badRowCount === 0 && run.records.read > run.records.skipped) matcher.checkUsed(inputs);
+    const keyless = passes.filter(({ hasKeylessRows }) => hasKeylessRows);
+    if (!run.options.append)
+      await matchKeylessRows(
+        run,
+        matcher,
+        keyless.filter(({ kind }) => check.isStored(kind)),
+      );
+    else if (keyless.length === 0)
+      run.warn("--append has no effect, because every row has an id or a key");
     run.beginPhase(
       run.options.dryRun ? "checking" : "importing",
-      passes.reduce((sum, { size }) => sum + size, 0),
+      passes.reduce((sum, { input }) => sum + input.size, 0),
     );
     const schema = inputs.flatMap((input) => input.schema ?? []);
+    run.records.read += schema.length;
     const isIndex = ({ operation }: SchemaRecord) =>
       operation.op === "create_index" || operation.type === "index";
     for (const record of schema) if (!isIndex(record)) await createSchema(run, record);
-    for (const pass of passes)
-      await new PassWriter(run, pass, policy, check.isStored(pass.kind)).writeAll();
+    const write = async (salt: string) => {
+      for (const pass of passes)
+        await new PassWriter(run, pass, check.isStored(pass.kind)).writeAll(salt);
+    };
+    await (run.options.append && keyless.length > 0 ? withSalt(run, write) : write(""));
     for (const record of schema) if (isIndex(record)) await createSchema(run, record);
   } finally {
     check.close();
+    matcher.close();
   }
+}
+
+/** Appended rows need new ids, which must be the same if the import is interrupted and repeated. */
+async function withSalt(run: ImportRun, write: (salt: string) => Promise<void>): Promise<void> {
+  const key = importKey("append", ...run.result.plan.map(({ file }) => basename(file)));
+  const marker = `(p:NornicImport {key: '${key}'})`;
+  const execute = async (text: string) => {
+    if (!run.options.dryRun) await run.retry(() => run.database.autocommit({ text }));
+  };
+  await execute(`MERGE ${marker} ON CREATE SET p.salt = right(randomUUID(), 12)`);
+  const [row] = await run.query(`MATCH ${marker} RETURN p.salt`);
+  await write(`${row?.[0] ?? ""}.`);
+  await execute(`MATCH ${marker} DELETE p`);
 }
 
 async function createSchema(run: ImportRun, { file, line, operation }: SchemaRecord) {
@@ -45,6 +90,7 @@ async function createSchema(run: ImportRun, { file, line, operation }: SchemaRec
       await run.retry(() => run.database.write([operation]));
     }
     run.schema += 1;
+    run.records.executed += 1;
   } catch (error) {
     if (!isRefusal(error) || !RECORD_ERRORS.includes(error.code)) throw error;
     run.addBadRow({ file, line, reason: error.message });
@@ -52,7 +98,7 @@ async function createSchema(run: ImportRun, { file, line, operation }: SchemaRec
   }
 }
 
-type Outcome = keyof EntityCounts | "bad";
+type Outcome = Decision["outcome"];
 
 /**
  * Every entity has a fixed id and is created on condition that it is absent, so a batch can be
@@ -61,21 +107,22 @@ type Outcome = keyof EntityCounts | "bad";
 class PassWriter {
   readonly #run: ImportRun;
   readonly #pass: CheckedPass;
-  readonly #policy: Policy;
+  /** 0 for created endpoints, which are not records of the input. */
+  readonly #weight: number;
   /** Looking the ids up first is wasted on new data, and saves a refused write on existing data. */
   #expectsExisting: boolean;
 
-  constructor(run: ImportRun, pass: CheckedPass, policy: Policy, expectsExisting: boolean) {
+  constructor(run: ImportRun, pass: CheckedPass, expectsExisting: boolean) {
     this.#run = run;
     this.#pass = pass;
-    this.#policy = policy;
+    this.#weight = pass.input.impliedGroup ? 0 : 1;
     this.#expectsExisting = expectsExisting;
   }
 
-  async writeAll(): Promise<void> {
+  async writeAll(salt: string): Promise<void> {
     const inFlight: Promise<void>[] = [];
     try {
-      for (const batch of inBatches(this.#pass.records())) {
+      for (const batch of inBatches(this.#pass.records(salt))) {
         const writing = this.#write(batch);
         // It is awaited below, but may fail earlier.
         writing.catch(() => {});
@@ -90,15 +137,15 @@ class PassWriter {
   }
 
   /** Bisects a refused batch to find the records that cause the refusal. */
-  async #write(records: readonly EntityRecord[]): Promise<void> {
+  async #write(records: readonly KeyedRecord[]): Promise<void> {
     const run = this.#run;
     try {
       const attempts: Outcome[][] = [];
       this.#count(records, await run.retry(() => this.#attempt(records, attempts)));
     } catch (error) {
       if (!isRefusal(error) || !RECORD_ERRORS.includes(error.code)) throw error;
-      const [{ file, line }] = records as readonly [EntityRecord];
-      if (records.length === 1) run.addBadRow({ file, line, reason: error.message });
+      const [{ file, line }] = records as readonly [KeyedRecord];
+      if (records.length === 1) run.addBadRow({ file, line, reason: error.message }, this.#weight);
       else {
         await this.#write(records.slice(0, records.length >> 1));
         await this.#write(records.slice(records.length >> 1));
@@ -108,18 +155,15 @@ class PassWriter {
   }
 
   /** @param uncertain - the plans of earlier attempts that may have taken effect */
-  async #attempt(records: readonly EntityRecord[], uncertain: Outcome[][]): Promise<Outcome[]> {
+  async #attempt(records: readonly KeyedRecord[], uncertain: Outcome[][]): Promise<Outcome[]> {
     const run = this.#run;
-    const outcomes = await this.#plan(records, uncertain.length > 0);
-    const puts = records.flatMap(({ put }, at) => {
-      if (outcomes[at] === "created") put.if = ABSENT;
-      else delete put.if;
-      return outcomes[at] === "created" || outcomes[at] === "replaced" ? put : [];
-    });
+    const decisions = await this.#plan(records, uncertain.length > 0);
+    const outcomes = decisions.map(({ outcome }) => outcome);
+    const operations = decisions.flatMap(({ operation }) => operation ?? []);
     try {
-      if (puts.length > 0 && !run.options.dryRun) {
+      if (operations.length > 0 && !run.options.dryRun) {
         run.mayHaveWritten = true;
-        await run.database.write(puts);
+        await run.database.write(operations);
       }
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
@@ -133,27 +177,35 @@ class PassWriter {
     );
   }
 
-  async #plan(records: readonly EntityRecord[], mustLook: boolean): Promise<Outcome[]> {
-    if (!mustLook && !this.#expectsExisting) return records.map(() => "created");
-    const puts = records.map(({ put }) => put);
-    const existing = await compareWithStore(this.#run, this.#pass.kind, puts);
+  async #plan(records: readonly KeyedRecord[], mustLook: boolean): Promise<Decision[]> {
+    if (!mustLook && !this.#expectsExisting)
+      return records.map((record) => decide(record, undefined));
+    const existing = await readStored(
+      this.#run,
+      this.#pass.kind,
+      records.map(({ put }) => put.id),
+    );
     if (existing.size === 0 && !this.#run.options.dryRun) this.#expectsExisting = false;
-    return puts.map(({ id }) => {
-      const isEqual = existing.get(id);
-      if (isEqual !== false) return isEqual ? "unchanged" : "created";
-      if (this.#policy === "replace") return "replaced";
-      // A derived id proves that this input created the entity, so the difference is a later write.
-      return this.#policy === "keep" || this.#pass.isDerived(id) ? "kept" : "bad";
+    return records.map((record) => {
+      const decision = decide(record, existing.get(record.put.id));
+      // A row without an id or key matches only its own copy, so the difference is a later write.
+      const isKeyless = record.inputId === NO_ID && record.key === undefined;
+      return decision.outcome === "bad" && isKeyless ? { outcome: "kept" } : decision;
     });
   }
 
-  #count(records: readonly EntityRecord[], outcomes: readonly Outcome[]): void {
+  #count(records: readonly KeyedRecord[], outcomes: readonly Outcome[]): void {
     const { kind } = this.#pass;
     const counts = kind === "node" ? this.#run.nodes : this.#run.relationships;
     for (const [at, outcome] of outcomes.entries()) {
-      const { file, line, put } = records[at] as EntityRecord;
-      if (outcome === "bad") this.#run.addBadRow({ file, line, reason: differs(kind, put.id) });
-      else counts[outcome] += 1;
+      const record = records[at] as KeyedRecord;
+      const { file, line } = record;
+      if (outcome === "bad")
+        this.#run.addBadRow({ file, line, reason: differs(record) }, this.#weight);
+      else {
+        counts[outcome] += 1;
+        this.#run.records[outcome === "created" ? outcome : "matched"] += this.#weight;
+      }
     }
   }
 }

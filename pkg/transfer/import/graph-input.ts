@@ -1,7 +1,7 @@
 import type { Operation, PutEdge, PutNode } from "../../storage/graph/graph.js";
 import { RecordError } from "../errors.js";
 import { TRANSFER_LIMITS } from "../limits.js";
-import type { BadRow } from "../options.js";
+import type { BadRow, ImportPlan } from "../options.js";
 
 export type EntityKind = "node" | "relationship";
 export const ENTITY_KINDS: readonly EntityKind[] = ["node", "relationship"];
@@ -11,6 +11,9 @@ export type Put = Mutable<PutNode> | Mutable<PutEdge>;
 
 /** The `id` of an entity that the input does not identify. */
 export const NO_ID = "";
+
+/** The type of a relationship in a format that has none. */
+export const DEFAULT_TYPE = "RELATED";
 
 export interface EntityRecord {
   readonly file: string;
@@ -28,8 +31,27 @@ export interface SchemaRecord {
   readonly operation: Extract<Operation, { readonly op: "create_index" | "create_schema" }>;
 }
 
-/** Finds out which of the ids belong to a node of the input or of the store. */
-export type NodeProbe = (ids: readonly string[]) => Promise<ReadonlySet<string>>;
+/** The nodes that the values of an endpoint column refer to. */
+export interface NodeGroup {
+  /** A label or an id group; empty for bare element ids. */
+  readonly label: string;
+  /** The property with the value, for nodes whose element id is not `Label:value`. */
+  readonly property?: string | undefined;
+  /** The property was named by `--key`, so the element ids of stored nodes are irrelevant. */
+  readonly isDeclared?: boolean;
+}
+
+/** The id of a node from CSV is its id group, or its label, and its value: `Person:42`. */
+export const prefixOf = (group: string | undefined): string => (group ? `${group}:` : "");
+
+/** Finds out whether any of the values refers to a node of the input or of the store. */
+export type NodeProbe = (group: NodeGroup, values: readonly string[]) => Promise<boolean>;
+
+/**
+ * Decides the `endpoints` of the inputs, after all nodes have been checked.
+ * @returns inputs with the endpoints that are to be created if they are missing
+ */
+export type Linker = (probe: NodeProbe) => Promise<readonly GraphInput[]>;
 
 /** Files with nodes, relationships or both. Every pass over them yields the same records. */
 export interface GraphInput {
@@ -37,8 +59,19 @@ export interface GraphInput {
   /** The bytes that one pass reads. */
   readonly size: number;
   read(kind: EntityKind): Iterable<GraphRecord>;
-  /** Called after all nodes have been checked, before the first pass over the relationships. */
-  resolveEndpoints?(probe: NodeProbe): Promise<void>;
+  /** Called after the check. */
+  plan?(): ImportPlan;
+  /** Its ids come from a store of ours, so they take precedence over keys. */
+  readonly isLossless?: boolean;
+  /** The property of the id column, and for nodes the label within which it is unique. */
+  readonly idColumn?: { readonly label?: string; readonly property: string } | undefined;
+  /** The stored names of the properties that an update removes if a record has no value for them. */
+  readonly columns?: readonly string[];
+  readonly endpoints?: { readonly from: NodeGroup; readonly to: NodeGroup } | undefined;
+  /** Set if the nodes are the endpoints of other records, rather than records themselves. */
+  readonly impliedGroup?: NodeGroup;
+  /** The records that a pass does not yield, such as comments. */
+  readonly skipped?: number;
   /** Complete after the first pass over the nodes. */
   readonly schema?: readonly SchemaRecord[];
 }

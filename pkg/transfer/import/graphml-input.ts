@@ -1,12 +1,14 @@
 /** Reads GraphML, with the conventions of APOC and TinkerPop for labels and types. */
-import sax from "sax";
+
 import type { JsonValue } from "../../base/index.js";
-import { setOwn, storedName } from "../../values/stored.js";
-import { inputError, RecordError, shown } from "../errors.js";
+import { setOwn, storedName } from "../../values/index.js";
+import { RecordError, shown } from "../errors.js";
 import type { InputFile } from "../input-file.js";
 import { KeySet } from "../key-set.js";
-import { parseText, type TextType, textTypeNamed } from "../typed-text.js";
+import type { ImportPlan } from "../options.js";
+import { parseText, type TextType, textTypeNamed, typeName } from "../typed-text.js";
 import {
+  DEFAULT_TYPE,
   ENTITY_KINDS,
   type EntityKind,
   type GraphInput,
@@ -15,26 +17,11 @@ import {
   type Put,
   toBadRow,
 } from "./graph-input.js";
+import { type Attributes, type Element, type Key, Scanner } from "./graphml-scanner.js";
 import type { ImportRun } from "./import-run.js";
 
 /** Declares a type that GraphML lacks, and that a key named `label` is an ordinary property. */
 export const TYPE_ATTRIBUTE = "nornic:type";
-const DEFAULT_TYPE = "RELATED";
-
-type Attributes = Readonly<Record<string, string | undefined>>;
-
-interface Key {
-  readonly attributes: Attributes;
-  fallback?: string;
-}
-
-interface Element {
-  readonly kind: EntityKind;
-  readonly line: number;
-  readonly attributes: Attributes;
-  /** Texts by the id of their key. */
-  readonly data: Map<string, string>;
-}
 
 export const declaredXmlEncoding = (start: string): string | undefined =>
   /^<\?xml[^>]*\sencoding\s*=\s*["'](?!utf-?16)([\w-]+)/i.exec(start)?.[1];
@@ -46,6 +33,7 @@ export class GraphmlInput implements GraphInput {
   readonly #file: InputFile;
   /** NetworkX numbers the edges of each pair of nodes from 0, so such ids identify nothing. */
   #hasEdgeIds: boolean | undefined;
+  readonly #columns = new Map<string, ImportPlan["columns"][number]>();
 
   constructor(run: ImportRun, file: InputFile) {
     this.#run = run;
@@ -67,7 +55,7 @@ export class GraphmlInput implements GraphInput {
         if (isRepeated) this.#hasEdgeIds = false;
         if (element.kind !== kind) continue;
         try {
-          const chars = [...data].reduce((sum, [, text]) => sum + text.length + 40, 100);
+          const chars = data.reduce((sum, [, text]) => sum + text.length + 40, 100);
           yield { file, line, chars, put: this.#put(element, scanner.keys) };
         } catch (error) {
           yield toBadRow(file, line, error);
@@ -79,34 +67,60 @@ export class GraphmlInput implements GraphInput {
     }
   }
 
-  #put({ kind, attributes, data }: Element, keys: ReadonlyMap<string, Key>): Put {
-    const isNode = kind === "node";
+  plan(): ImportPlan {
+    const { path, encoding } = this.#file;
+    const target = "nodes and relationships, joined by the ids of the nodes";
+    return {
+      file: path,
+      dialect: `GraphML, ${encoding}`,
+      columns: [...this.#columns.values()],
+      target,
+    };
+  }
+
+  #properties(data: readonly Datum[], captions: readonly string[]): Record<string, JsonValue> {
     const properties: Record<string, JsonValue> = {};
-    let label = isNode ? attributes.labels : attributes.label;
-    for (const [id, { attributes: key, fallback }] of keys)
+    const set = ({ name, text, key }: Datum) => {
+      const value = propertyValue(name, text, key);
+      if (value === null) return;
+      const stored = storedName(name);
       if (
-        fallback !== undefined &&
-        !data.has(id) &&
-        [isNode ? "node" : "edge", "all"].includes(key.for ?? "all")
+        Object.hasOwn(properties, stored) &&
+        JSON.stringify(properties[stored]) !== JSON.stringify(value)
       )
-        data.set(id, fallback);
-    for (const [id, text] of data) {
-      const key = (keys.get(`${isNode ? "node" : "edge"} ${id}`) ?? keys.get(id))?.attributes ?? {};
-      const name = key["attr.name"] ?? id;
-      const isLabel = (isNode ? /^(labels|labelV)$/ : /^(label|labelE)$/).test(name);
-      if (isLabel && key[TYPE_ATTRIBUTE] === undefined) label = text.trim();
-      else {
-        const value = propertyValue(name, text, key);
-        if (value !== null) setOwn(properties, storedName(name), value);
-      }
+        throw new RecordError(`property ${shown(name)} has two values`);
+      setOwn(properties, stored, value);
+      const type =
+        typeName(textTypeNamed(declaredType(key)) ?? "string") + (key["attr.list"] ? "[]" : "");
+      this.#columns.set(`${type} ${name}`, { name, type });
+    };
+    data.forEach(set);
+    for (const text of captions) {
+      let name = "label";
+      for (let count = 2; Object.hasOwn(properties, name); count += 1) name = `label${count}`;
+      set({ name, text, key: {} });
     }
+    return properties;
+  }
+
+  #put(element: Element, keys: ReadonlyMap<string, Key>): Put {
+    const { kind, attributes, captions } = element;
+    const isNode = kind === "node";
+    const data = dataOf(element, keys);
+    const attribute = isNode ? attributes.labels : attributes.label;
+    const marker = labelDatum(data, isNode, attribute);
+    const label = marker?.text.trim() ?? attribute;
+    const properties = this.#properties(
+      data.filter((one) => one !== marker),
+      captions,
+    );
     const required = (name: string) => {
       const value = attributes[name];
       if (value) return value;
       throw new RecordError(`the ${isNode ? "node" : "edge"} has no attribute ${name}`);
     };
     if (isNode) {
-      const labels = label?.split(label.startsWith(":") ? ":" : "::").filter(Boolean) ?? [];
+      const labels = splitLabels(label ?? "", required("id"));
       return { op: "put_node", id: required("id"), labels, properties };
     }
     const id = (this.#hasEdgeIds && attributes.id) || NO_ID;
@@ -115,8 +129,56 @@ export class GraphmlInput implements GraphInput {
   }
 }
 
+interface Datum {
+  readonly name: string;
+  readonly text: string;
+  readonly key: Attributes;
+}
+
+const declaredType = (key: Attributes): string =>
+  key[TYPE_ATTRIBUTE] ?? key["attr.list"] ?? key["attr.type"] ?? "string";
+
+/** The element's own data, followed by the defaults that apply to it. */
+function dataOf({ kind, data }: Element, keys: ReadonlyMap<string, Key>): readonly Datum[] {
+  const domain = kind === "node" ? "node" : "edge";
+  const all = data.map(([id, text]): Datum => {
+    const key = (keys.get(`${domain} ${id}`) ?? keys.get(id))?.attributes ?? {};
+    return { name: key["attr.name"] ?? id, text, key };
+  });
+  for (const [id, { attributes: key, fallback }] of keys) {
+    if (fallback === undefined || ![domain, "all"].includes(key.for ?? "all")) continue;
+    const name = key["attr.name"] ?? id;
+    if (!all.some((one) => one.name === name)) all.push({ name, text: fallback, key });
+  }
+  return all.filter(({ key }) => key["yfiles.type"] === undefined);
+}
+
+/**
+ * Finds the datum with the labels or the type. APOC repeats its attribute as the first datum, and
+ * uses the same key for a property of that name.
+ */
+function labelDatum(
+  data: readonly Datum[],
+  isNode: boolean,
+  attribute: string | undefined,
+): Datum | undefined {
+  const isMarker = ({ text, key }: Datum) =>
+    key[TYPE_ATTRIBUTE] === undefined &&
+    (attribute
+      ? text.trim() === attribute.trim()
+      : key["attr.list"] === undefined && /^string$/i.test(declaredType(key)));
+  const named = (name: string) => data.find((one) => one.name === name && isMarker(one));
+  return isNode ? (named("labelV") ?? named("labels")) : (named("labelE") ?? named("label"));
+}
+
+/** APOC, whose ids are `n0`, `n1`, …, writes `:A:B` or `A:B`. TinkerPop writes `A::B`. */
+function splitLabels(text: string, id: string): string[] {
+  const hasNamespace = /^[a-z]+:[^:]/.test(text) && !/^n\d+$/.test(id);
+  return text.split(hasNamespace || /^[^:].*::|:\/\//.test(text) ? "::" : ":").filter(Boolean);
+}
+
 function propertyValue(name: string, text: string, key: Attributes): JsonValue {
-  const declared = key[TYPE_ATTRIBUTE] ?? key["attr.list"] ?? key["attr.type"] ?? "string";
+  const declared = declaredType(key);
   const type: TextType | undefined = textTypeNamed(declared);
   try {
     if (type === undefined) throw new RecordError(`the type ${shown(declared)} is unknown`);
@@ -129,98 +191,5 @@ function propertyValue(name: string, text: string, key: Attributes): JsonValue {
   } catch (error) {
     if (!(error instanceof RecordError)) throw error;
     throw new RecordError(`property ${shown(name)}: ${error.message}`);
-  }
-}
-
-/** Turns the parser's events into keys and elements. */
-class Scanner {
-  /** By id; and by domain and id, because APOC uses one id for a node's and an edge's key. */
-  readonly keys = new Map<string, Key>();
-  readonly #parser = sax.parser(true);
-  readonly #file: string;
-  readonly #warn: (message: string) => void;
-  /** A node may contain a graph. */
-  readonly #open: Element[] = [];
-  #complete: Element[] = [];
-  #key: Key | undefined;
-  /** The open `data` or `default` element. Its text is undefined if it contains markup. */
-  #value: { readonly key: string; text: string | undefined; depth: number } | undefined;
-  #hasRoot = false;
-
-  constructor(file: string, warn: (message: string) => void) {
-    this.#file = file;
-    this.#warn = warn;
-    const onText = (text: string) => {
-      if (this.#value?.text !== undefined) this.#value.text += text;
-    };
-    const local = (name: string) => name.slice(name.indexOf(":") + 1);
-    const parser = this.#parser;
-    parser.ontext = onText;
-    parser.oncdata = onText;
-    parser.onopentag = ({ name, attributes }) =>
-      this.#onOpen(local(name), attributes as Attributes);
-    parser.onclosetag = (name) => this.#onClose(local(name));
-    parser.onerror = ({ message }) =>
-      this.#fail(`it is not well-formed XML: ${message.split("\n")[0]}`);
-  }
-
-  *elements(chunks: Iterable<string>): Generator<Element> {
-    let endsInReturn = false;
-    for (const chunk of chunks) {
-      // XML reads every line ending as a line feed, which the parser leaves to its caller.
-      this.#parser.write((endsInReturn ? chunk.replace(/^\n/, "") : chunk).replace(/\r\n?/g, "\n"));
-      endsInReturn = chunk.endsWith("\r");
-      const complete = this.#complete;
-      this.#complete = [];
-      yield* complete;
-    }
-    if (!this.#hasRoot) this.#fail("it has no graphml element");
-    this.#parser.close();
-  }
-
-  #fail(message: string): never {
-    throw inputError(this.#file, `line ${this.#parser.line + 1}: ${message}`, "correct the file");
-  }
-
-  #onOpen(name: string, attributes: Attributes): void {
-    if (!this.#hasRoot && name !== "graphml")
-      this.#fail(`the root element is ${name}, not graphml`);
-    this.#hasRoot = true;
-    if (attributes.edgedefault === "undirected" || attributes.directed === "false")
-      this.#warn("each undirected edge is one relationship, from its source to its target");
-    if (this.#value !== undefined) {
-      this.#value.depth += 1;
-      this.#value.text = undefined;
-    } else if (name === "data" || name === "default")
-      this.#value = { key: attributes.key ?? "", text: "", depth: 0 };
-    else if (name === "key") {
-      this.#key = { attributes };
-      this.keys.set(attributes.id ?? "", this.#key);
-    } else if (name === "node" || name === "edge") {
-      const kind = name === "node" ? name : "relationship";
-      if (this.#open.length > 0) this.#warn("nested graphs are flattened");
-      this.#open.push({ kind, line: this.#parser.line + 1, attributes, data: new Map() });
-    } else if (name === "hyperedge" || name === "locator") this.#fail(`${name} is not supported`);
-    else if (name === "port") this.#warn("ports are ignored");
-  }
-
-  #onClose(name: string): void {
-    const value = this.#value;
-    if (value === undefined) {
-      if (name === "node" || name === "edge") this.#complete.push(this.#open.pop() as Element);
-      else if (name === "key") {
-        const { attributes } = this.#key as Key;
-        this.keys.set(`${attributes.for} ${attributes.id}`, { attributes });
-      }
-    } else if (value.depth > 0) value.depth -= 1;
-    else {
-      this.#value = undefined;
-      const owner = this.#open.at(-1);
-      if (value.text === undefined)
-        this.#warn("data with XML markup, such as drawing styles, is ignored");
-      else if (name === "default" && this.#key !== undefined) this.#key.fallback = value.text;
-      else if (owner !== undefined) owner.data.set(value.key, value.text);
-      else this.#warn("the data of the graph itself is ignored");
-    }
   }
 }

@@ -1,5 +1,4 @@
-import { CsvGraphInput } from "../csv/graph-input.js";
-import type { IdGroups } from "../csv/id-groups.js";
+import { importCsvGraph } from "../csv/import-csv-graph.js";
 import { TransferError, usageError } from "../errors.js";
 import { formatOf, rejectOptions } from "../file-format.js";
 import {
@@ -7,21 +6,23 @@ import {
   type ImportOptions,
   type ImportResult,
   type ImportSource,
-  type NodeFiles,
-  type RelationshipFiles,
 } from "../options.js";
 import { importCypher } from "../script/import-cypher.js";
 import { importCsvTable } from "../tables/import-csv-table.js";
 import { importSql } from "../tables/import-tables.js";
 import { declaredSqlEncoding, readSqlScript } from "../tables/sql-script.js";
 import { importGraph } from "./graph-import.js";
-import type { EntityKind } from "./graph-input.js";
 import { declaredXmlEncoding, GraphmlInput } from "./graphml-input.js";
 import { ImportRun, type TransferDeps } from "./import-run.js";
 import { JsonlInput } from "./jsonl-input.js";
 
 const CSV = [
   "delimiter",
+  "quote",
+  "column",
+  "padShortRows",
+  "emptyRows",
+  "repeatedHeaders",
   "decimal",
   "dateOrder",
   "null",
@@ -30,12 +31,15 @@ const CSV = [
   "spreadsheet",
 ] as const;
 const GRAPH_CSV = ["arrayDelimiter", "idType"] as const;
-const GRAPH = ["existing", "idPrefix"] as const;
+const GRAPH = ["existing", "idPrefix", "key"] as const;
+const DUMP = ["only", "restart", "resume", "allowIncomplete"] as const;
 const CHOICES = {
   existing: EXISTING_POLICIES,
   only: ["graph", "tables"],
   decimal: [".", ","],
   dateOrder: ["dmy", "mdy"],
+  emptyRows: ["keep", "skip"],
+  repeatedHeaders: ["keep", "skip"],
   idType: ["string", "integer"],
 } as const;
 
@@ -50,6 +54,7 @@ export async function importData(
     if (value !== undefined && !choices.includes(value))
       throw usageError(`${name} cannot be ${JSON.stringify(value)}`, `use ${choices.join(" or ")}`);
   }
+  if (options.restart) rejectOptions(options, ["resume"], "an import with --restart");
   const run = new ImportRun(deps, options);
   try {
     await (typeof source === "string" ? importFile(run, source) : importCsv(run, source));
@@ -67,28 +72,51 @@ export async function importData(
 async function importFile(run: ImportRun, path: string): Promise<void> {
   const { options } = run;
   const format = formatOf(path, options.format);
-  if (format === "csv") return importCsvGraph(run, [[undefined, { file: path }]]);
   const subject = `the format ${format}`;
-  rejectOptions(options, [...CSV, ...GRAPH_CSV, "append"], subject);
+  if (format === "csv" || format === "graphml") rejectOptions(options, DUMP, subject);
+  if (format === "csv") return importCsvGraph(run, [[undefined, { file: path }]]);
+  rejectOptions(options, [...CSV, ...GRAPH_CSV], subject);
   if (format === "jsonl" || format === "apoc") return importJsonl(run, path);
-  rejectOptions(options, format === "graphml" ? ["only", "restart"] : ["only", ...GRAPH], subject);
+  if (format !== "graphml") rejectOptions(options, ["only", "append", ...GRAPH], subject);
   if (format === "cypher") return importCypher(run, path);
   if (format === "graphml") {
     const input = new GraphmlInput(run, run.open(path, declaredXmlEncoding));
-    return importGraph(run, [input], options.existing ?? "fail");
+    return importGraph(run, [input]);
   }
   const file = run.open(path, declaredSqlEncoding);
   const [start = ""] = file.checkedText();
   const isDump = start.slice(0, 200).includes("PostgreSQL database dump");
-  return importSql(run, { path, size: file.size, isDump, read: () => readSqlScript(file) });
+  run.addPlan({
+    file: path,
+    dialect: `SQL ${isDump ? "dump" : "script"}, ${file.encoding}`,
+    columns: [],
+    target: "statements and rows",
+  });
+  return importSql(run, {
+    path,
+    size: file.size,
+    isDump,
+    read: () => readSqlScript(file, options.allowIncomplete),
+  });
 }
 
 function importJsonl(run: ImportRun, path: string): Promise<void> {
-  const { only, existing } = run.options;
-  const input = new JsonlInput(run.open(path));
+  const { only, key = [] } = run.options;
+  if (only === "tables") rejectOptions(run.options, ["key", "append"], "--only tables");
+  const file = run.open(path);
+  const input = new JsonlInput(run, file);
+  input.checkComplete();
+  run.addPlan({
+    file: path,
+    dialect: `${input.isLossless ? "lossless" : "APOC's"} JSON Lines, ${file.encoding}`,
+    columns: [],
+    target:
+      only === "tables"
+        ? only
+        : `nodes and relationships by ${[key, "element id"].flat().join(" or ")}`,
+  });
   const graph = async () => {
-    if (only !== "tables")
-      await importGraph(run, [input], existing ?? (input.isLossless ? "keep" : "fail"));
+    if (only !== "tables") await importGraph(run, [input]);
   };
   if (only === "graph") return graph();
   return importSql(
@@ -102,9 +130,10 @@ function importCsv(run: ImportRun, source: Exclude<ImportSource, string>): Promi
   const { options } = run;
   if ((options.format ?? "csv") !== "csv") rejectOptions(options, ["format"], "CSV files");
   if ("table" in source) {
-    rejectOptions(options, [...GRAPH, ...GRAPH_CSV, "only"], "a table");
+    rejectOptions(options, [...GRAPH, ...GRAPH_CSV, "only", "allowIncomplete"], "a table");
     return importCsvTable(run, source.table, source);
   }
+  rejectOptions(options, DUMP, "CSV files for the graph");
   const { nodes = [], relationships = [] } = source;
   if (nodes.length + relationships.length === 0)
     throw usageError(
@@ -115,15 +144,4 @@ function importCsv(run: ImportRun, source: Exclude<ImportSource, string>): Promi
     ...nodes.map((spec) => ["node", spec] as const),
     ...relationships.map((spec) => ["relationship", spec] as const),
   ]);
-}
-
-async function importCsvGraph(
-  run: ImportRun,
-  specs: readonly (readonly [EntityKind | undefined, NodeFiles & RelationshipFiles])[],
-): Promise<void> {
-  rejectOptions(run.options, ["only", "append", "restart"], "CSV files for the graph");
-  const groups: IdGroups = new Map();
-  const inputs = specs.map(([kind, spec]) => new CsvGraphInput(run, spec, kind, groups));
-  for (const input of inputs) await input.survey();
-  await importGraph(run, inputs, run.options.existing ?? "fail");
 }

@@ -3,7 +3,14 @@ import type { Database, QueryRows, Statement } from "../database.js";
 import { DatabaseError, TransferError } from "../errors.js";
 import { InputFile, type InputOptions } from "../input-file.js";
 import { TRANSFER_LIMITS } from "../limits.js";
-import type { BadRow, EntityCounts, ImportOptions, ImportResult, Progress } from "../options.js";
+import type {
+  BadRow,
+  EntityCounts,
+  ImportOptions,
+  ImportPlan,
+  ImportResult,
+  Progress,
+} from "../options.js";
 
 export interface TransferDeps {
   readonly database: Database;
@@ -11,21 +18,31 @@ export interface TransferDeps {
   readonly timers: Timers;
 }
 
-const noEntities = (): EntityCounts => ({ created: 0, unchanged: 0, kept: 0, replaced: 0 });
+const noEntities = (): EntityCounts => ({
+  created: 0,
+  unchanged: 0,
+  kept: 0,
+  replaced: 0,
+  updated: 0,
+});
 
 /** The state that the stages of one import share: counts, bad rows, progress and retries. */
 export class ImportRun {
   readonly database: Database;
   readonly nodes = noEntities();
   readonly relationships = noEntities();
+  readonly records = { read: 0, created: 0, matched: 0, executed: 0, skipped: 0, rejected: 0 };
   schema = 0;
   statements = 0;
   rows = 0;
   badRowCount = 0;
+  /** A further remedy for some of the bad rows. */
+  badRowsHint = "";
   /** Set before the first request that may change the store. */
   mayHaveWritten = false;
   readonly #deps: TransferDeps;
   readonly #badRows: BadRow[] = [];
+  readonly #plan: ImportPlan[] = [];
   readonly #warnings = new Set<string>();
   #phase = { name: "checking" as Progress["phase"], total: 0, bytes: 0, records: 0, startMs: 0 };
 
@@ -67,7 +84,20 @@ export class ImportRun {
     this.#warnings.add(message);
   }
 
-  addBadRow(row: BadRow): void {
+  addPlan(plan: ImportPlan): void {
+    this.#plan.push(plan);
+    this.options.onPlan?.(plan);
+  }
+
+  /** Counts records that are dropped as they are read. */
+  addSkipped(count: number): void {
+    this.records.read += count;
+    this.records.skipped += count;
+  }
+
+  /** @param records - those that are rejected with it, such as the statements of a transaction */
+  addBadRow(row: BadRow, records = 1): void {
+    this.records.rejected += records;
     this.badRowCount += 1;
     if (this.#badRows.length < TRANSFER_LIMITS.listedBadRowsMax) this.#badRows.push(row);
     this.options.onBadRow?.(row);
@@ -81,7 +111,7 @@ export class ImportRun {
     throw new TransferError(
       "BAD_ROWS",
       `${first.file}: line ${first.line}: ${first.reason}${more}`,
-      "correct the input and run the import again, or pass --skip-bad-rows",
+      `correct the input and run the import again, or pass --skip-bad-rows${this.badRowsHint && `; ${this.badRowsHint}`}`,
     );
   }
 
@@ -111,10 +141,21 @@ export class ImportRun {
     });
   }
 
+  /** Like `query`, in bounded memory. A retry visits rows again. */
+  scan(statement: Statement, visit: (row: QueryRows["rows"][number]) => void): Promise<void> {
+    const { signal } = this.options;
+    return this.retry(async () => {
+      for await (const { rows } of this.database.read(statement, { level: "LEADER", signal }))
+        for (const row of rows) visit(row);
+    });
+  }
+
   get result(): ImportResult {
     const { nodes, relationships, schema, statements, rows, badRowCount } = this;
     return {
       dryRun: this.options.dryRun === true,
+      plan: this.#plan,
+      records: this.records,
       ...{ nodes, relationships, schema, statements, rows, badRowCount },
       badRows: this.#badRows,
       warnings: [...this.#warnings],

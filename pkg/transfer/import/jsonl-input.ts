@@ -1,14 +1,12 @@
 /** Reads the lossless format and APOC's JSON Lines. */
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import { ValueError } from "../../values/error.js";
-import { constructPoint } from "../../values/geometry.js";
-import type { Value } from "../../values/index.js";
-import { fromStored, setOwn, storedName, toStored } from "../../values/stored.js";
-import { inputError, RecordError, shown } from "../errors.js";
+import { fromStored, setOwn, storedName, toStored, ValueError } from "../../values/index.js";
+import { incompleteError, inputError, RecordError, shown } from "../errors.js";
 import type { InputFile } from "../input-file.js";
 import { type DumpLine, FORMAT_NAME, FORMAT_VERSION, typeOfLine } from "../jsonl.js";
 import { copyLine } from "../quoting.js";
 import type { SqlUnit } from "../tables/sql-unit.js";
+import { fromApoc, isMap, withTypedNumbers } from "./apoc-values.js";
 import {
   ENTITY_KINDS,
   type EntityKind,
@@ -19,6 +17,7 @@ import {
   type SchemaRecord,
   toBadRow,
 } from "./graph-input.js";
+import type { ImportRun } from "./import-run.js";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -27,6 +26,11 @@ const OTHER_LINES: readonly unknown[] = [...TABLE_LINES, "header", "schema", "in
 /** Long lines are cheaper to skip than to parse. */
 const SKIPPABLE: readonly unknown[] = [...ENTITY_KINDS, "row"];
 
+const KNOWN_FIELDS: Readonly<Record<EntityKind, readonly string[]>> = {
+  node: ["type", "id", "labels", "properties"],
+  relationship: ["type", "id", "label", "start", "end", "properties"],
+};
+
 export class JsonlInput implements GraphInput {
   readonly kinds = ENTITY_KINDS;
   readonly size: number;
@@ -34,8 +38,11 @@ export class JsonlInput implements GraphInput {
   readonly isLossless: boolean;
   schema: SchemaRecord[] = [];
   readonly #file: InputFile;
+  readonly #run: ImportRun;
+  readonly #header: Fields;
 
-  constructor(file: InputFile) {
+  constructor(run: ImportRun, file: InputFile) {
+    this.#run = run;
     this.#file = file;
     this.size = file.size;
     const [[, first] = [0, ""]] = this.#lines();
@@ -45,35 +52,62 @@ export class JsonlInput implements GraphInput {
         "it is one JSON document, not one node or relationship per line",
         "export it with APOC's default jsonFormat, JSON_LINES",
       );
-    const { format, version } = /"header"/.test(first) ? parseOrEmpty(first) : ({} as Fields);
+    if (first === "" && !run.options.allowIncomplete)
+      throw incompleteError(file.path, "it is empty");
+    this.#header = /"header"/.test(first) ? parseOrEmpty(first) : {};
+    const { format, version } = this.#header;
     this.isLossless = format === FORMAT_NAME;
     if (this.isLossless && version !== FORMAT_VERSION)
       throw inputError(file.path, `its format has version ${version}`, "use a newer release");
   }
 
+  /** @throws TransferError if a lossless file lacks its end line, or records that its header counts */
+  checkComplete(): void {
+    if (!this.isLossless || this.#run.options.allowIncomplete) return;
+    const { path } = this.#file;
+    const counts = new Map<unknown, number>();
+    let last = "";
+    for (const [, text] of this.#lines()) {
+      const type = typeOfLine(text) ?? parseOrEmpty(text).type;
+      counts.set(type, (counts.get(type) ?? 0) + 1);
+      last = text;
+    }
+    if (parseOrEmpty(last).type !== "end")
+      throw incompleteError(path, "it is truncated: the end line is missing");
+    // The header of 0.3.0 does not say that the export was restricted to one part.
+    const hasGraph = counts.has("node") || counts.has("relationship");
+    const only = this.#header.only ?? (counts.has("sql") ? !hasGraph && "tables" : "graph");
+    for (const type of [...ENTITY_KINDS, "table"]) {
+      const expected = Number(this.#header[`${type}s`]);
+      const count = counts.get(type) ?? 0;
+      if (only !== (type === "table" ? "graph" : "tables") && count < expected)
+        throw incompleteError(
+          path,
+          `it has ${count} of the ${expected} ${type}s that its header counts`,
+        );
+    }
+  }
+
   *read(kind: EntityKind): Generator<GraphRecord> {
     const file = this.#file.path;
     const schema: SchemaRecord[] = [];
-    let lastType: unknown;
     for (const [line, text] of this.#lines()) {
-      lastType = typeOfLine(text);
-      if (lastType !== kind && SKIPPABLE.includes(lastType)) continue;
+      let type: unknown = typeOfLine(text);
+      if (type !== kind && SKIPPABLE.includes(type)) continue;
       try {
         const fields = parseLine(this.isLossless ? text : withTypedNumbers(text));
-        lastType = fields.type;
-        if (lastType === kind) yield { file, line, chars: text.length, put: this.#put(fields) };
-        else if (lastType === "schema" || lastType === "index")
+        type = fields.type;
+        if (type === kind) yield { file, line, chars: text.length, put: this.#put(fields) };
+        else if (type === "schema" || type === "index")
           schema.push({ file, line, operation: schemaOperation(fields) });
-        else if (![...ENTITY_KINDS, ...OTHER_LINES].includes(lastType))
+        else if (![...ENTITY_KINDS, ...OTHER_LINES].includes(type))
           throw new RecordError('its "type" is neither "node" nor "relationship"');
       } catch (error) {
         // A line of no known kind is reported in the pass over the nodes.
-        if (lastType === kind || kind === "node") yield toBadRow(file, line, error);
+        if (type === kind || kind === "node") yield toBadRow(file, line, error);
       }
     }
     this.schema = schema;
-    if (this.isLossless && lastType !== "end")
-      throw inputError(file, "it is truncated: the end line is missing", "export it again");
   }
 
   /** The definitions and rows of the tables. */
@@ -106,7 +140,21 @@ export class JsonlInput implements GraphInput {
     }
   }
 
+  /** Beside `properties`, an unknown field is metadata. Without it, the field is probably data. */
+  #checkFields(fields: Fields): void {
+    const known = KNOWN_FIELDS[fields.type as EntityKind];
+    const unknown = Object.keys(fields).filter((name) => !known.includes(name));
+    if (unknown.length === 0) return;
+    const list = unknown.map(shown).join(", ");
+    if (fields.properties === undefined || unknown.some((name) => /^labels?$/i.test(name)))
+      throw new RecordError(
+        `it has the unknown fields ${list}; a ${fields.type} has ${known.join(", ")}`,
+      );
+    this.#run.warn(`${this.#file.path}: ignored the unknown fields ${list}`);
+  }
+
   #put(fields: Fields): Put {
+    this.#checkFields(fields);
     const given = fields.properties ?? {};
     if (!isMap(given)) throw new RecordError('"properties" is not an object');
     const properties = checkedProperties(given, this.isLossless);
@@ -124,9 +172,6 @@ export class JsonlInput implements GraphInput {
     return { op: "put_edge", id, from: endpoint("start"), to: endpoint("end"), type, properties };
   }
 }
-
-const isMap = (value: unknown): value is JsonObject =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
 
 const isRow = (values: unknown): values is readonly (string | null)[] =>
   Array.isArray(values) && values.every((one) => one === null || typeof one === "string");
@@ -164,22 +209,6 @@ function schemaOperation({ type, definition, label, property }: Fields) {
   return operation as SchemaRecord["operation"];
 }
 
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?/g;
-
-/** Tags the numbers whose type or digits `JSON.parse` would lose, such as `1.0` and `2^63 - 1`. */
-function withTypedNumbers(text: string): string {
-  if (!/\.0+(?!\d)|\d{16}|\d[eE]/.test(text)) return text;
-  return text.replace(STRING_OR_NUMBER, (token: string, at: number) => {
-    if (token.startsWith('"') || /"\$float":\s*$/.test(text.slice(Math.max(0, at - 12), at)))
-      return token;
-    const isSafe = Number.isSafeInteger(Number(token));
-    if (/[.eE]/.test(token)) return isSafe ? `{"$float":"${token}"}` : token;
-    return isSafe ? token : `{"$int":"${token}"}`;
-  });
-}
-
-const TAG = /^\$(float|int|date|time|localtime|datetime|localdatetime|duration|point|bytes)$/;
-
 function checkedProperties(given: JsonObject, isLossless: boolean): JsonObject {
   const properties: Record<string, JsonValue> = {};
   for (const name of Object.keys(given)) {
@@ -195,18 +224,4 @@ function checkedProperties(given: JsonObject, isLossless: boolean): JsonObject {
     }
   }
   return properties;
-}
-
-/** APOC writes a point as a map. Tags are honoured too, for lines cut from a lossless file. */
-function fromApoc(value: JsonValue): Value {
-  if (Array.isArray(value)) return value.map(fromApoc);
-  if (!isMap(value)) return fromStored(value);
-  const entries = Object.entries(value);
-  if (entries.length === 1 && TAG.test(entries[0]?.[0] ?? "")) return fromStored(value);
-  const map = new Map(entries.map(([key, item]) => [key, fromApoc(item)]));
-  const isPoint =
-    /^(wgs-84|cartesian)(-3d)?$/.test(String(value.crs)) &&
-    entries.length >= 3 &&
-    entries.every(([key]) => /^(crs|[xyz]|latitude|longitude|height)$/.test(key));
-  return isPoint ? constructPoint(new Map([...map].filter(([, item]) => item !== null))) : map;
 }

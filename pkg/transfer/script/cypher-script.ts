@@ -32,7 +32,9 @@ export function parameterMap(argument: string): string | undefined {
 export function* readCypherScript(
   input: InputFile,
   open: (path: string) => InputFile,
+  warn: (message: string) => void,
 ): Generator<ScriptStep> {
+  let database: string | undefined;
   let transaction: ScriptStatement[] | undefined;
   let begin = 0;
   for (const { kind, ...statement } of inputsOf(input, open, 0)) {
@@ -55,10 +57,23 @@ export function* readCypherScript(
         throw fail("the parameter is malformed", "write :param {name: value}");
       yield { ...statement, kind: "parameters", text };
     } else if (name === ":exit") break;
-    else if (name !== ":use" || argument !== "neo4j")
+    else if (name.toLowerCase() === ":use") {
+      const named = argument.replace(/`|;?\s*\/\/.*/g, "").toLowerCase() || "neo4j";
+      if (named === "system") continue;
+      database ??= named;
+      if (named !== database)
+        throw fail(
+          `the script uses the databases ${database} and ${named}, and there is only one`,
+          "split the script, or remove :use",
+        );
+      if (named !== "neo4j")
+        warn(
+          `${statement.file}: the statements for the database ${named} run in the only database`,
+        );
+    } else
       throw fail(
         `${name} is not supported here`,
-        "use :begin, :commit, :rollback, :param and :source",
+        "use :begin, :commit, :rollback, :param, :source and :use",
       );
   }
   if (transaction !== undefined)

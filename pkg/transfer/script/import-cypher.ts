@@ -2,7 +2,8 @@ import { basename } from "node:path";
 import { crc32 } from "node:zlib";
 import type { JsonObject } from "../../base/index.js";
 import type { Counters } from "../database.js";
-import { DatabaseError, inputError, isRefusal, TransferError } from "../errors.js";
+import { DatabaseError, incompleteError, inputError, isRefusal, TransferError } from "../errors.js";
+import { FIRST_STATEMENT, LAST_STATEMENT } from "../export/cypher-writer.js";
 import {
   type Checkpoint,
   changedInputError,
@@ -10,10 +11,12 @@ import {
   importKey,
   resumeWarning,
   START,
+  undoneImportError,
 } from "../import/checkpoint.js";
 import type { ImportRun } from "../import/import-run.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import { readCypherScript, type ScriptStatement, type ScriptStep } from "./cypher-script.js";
+import { ExpectedEntities, type Growth } from "./expected-entities.js";
 
 /** Statements that are cheap to repeat and need no commit of their own, unlike schema commands. */
 const GROUPABLE = /^(CREATE\s*\(|(MERGE|MATCH)\b)/i;
@@ -24,15 +27,42 @@ const after = ({ done, checksum }: Checkpoint, { oneLine }: ScriptStatement): Ch
   checksum: crc32(oneLine, checksum),
 });
 
+const grown = ({ nodes, relationships }: Growth, counters: Counters): Growth => ({
+  nodes: nodes + (counters.nodesCreated ?? 0) - (counters.nodesDeleted ?? 0),
+  relationships:
+    relationships + (counters.relationshipsCreated ?? 0) - (counters.relationshipsDeleted ?? 0),
+});
+
 const isStatementError = (error: unknown): error is DatabaseError =>
   isRefusal(error) &&
   !/Security|AccessMode|Forbidden|^(UNAUTHENTICATED|FORBIDDEN|CLOSED)$/.test(error.code);
 
 export async function importCypher(run: ImportRun, path: string): Promise<void> {
   const input = run.open(path);
-  const read = () => readCypherScript(input, (other) => run.open(other));
+  const read = () =>
+    readCypherScript(
+      input,
+      (other) => run.open(other),
+      (message) => run.warn(message),
+    );
   run.beginPhase("checking", input.size);
-  for (const _ of read());
+  let awaitsLast = false;
+  for (const step of read())
+    for (const { oneLine } of step.kind === "run" ? step.statements : []) {
+      run.records.read += 1;
+      if (FIRST_STATEMENT.startsWith(oneLine)) awaitsLast = true;
+      else if (oneLine === LAST_STATEMENT) awaitsLast = false;
+    }
+  if (!run.options.allowIncomplete) {
+    if (awaitsLast) throw incompleteError(path, `it is truncated: ${LAST_STATEMENT} is missing`);
+    if (run.records.read === 0) throw incompleteError(path, "it has no statements");
+  }
+  run.addPlan({
+    file: path,
+    dialect: `Cypher script, ${input.encoding}`,
+    columns: [],
+    target: "statements",
+  });
   run.beginPhase(run.options.dryRun ? "checking" : "importing", input.size);
   await new ScriptRunner(run, path).runAll(read());
 }
@@ -47,6 +77,9 @@ class ScriptRunner {
   readonly #marker: string;
   #parameters: JsonObject = {};
   #stored = START;
+  #growth: Growth = { nodes: 0, relationships: 0 };
+  /** What the interrupted import has written, until that has been verified. */
+  #expected: ExpectedEntities | undefined;
 
   constructor(run: ImportRun, path: string) {
     this.#run = run;
@@ -61,13 +94,19 @@ class ScriptRunner {
     if (resumed === undefined) await this.#store(START);
     else if (resumed.done > 0) run.warn(resumeWarning(resumed));
     this.#stored = resumed ?? START;
+    this.#growth = resumed?.growth ?? this.#growth;
+    // The checkpoint is one of the graph's nodes.
+    if (resumed !== undefined && !run.options.resume)
+      this.#expected = new ExpectedEntities({ ...this.#growth, nodes: this.#growth.nodes + 1 });
     const remove = () => this.#autocommit(`MATCH ${this.#marker} DELETE p`);
     try {
       for (const step of grouped(this.#remaining(steps))) {
+        if (step.kind === "run") await this.#verifyResumed();
         if (step.kind === "parameters") await this.#setParameters(step);
         else await this.#apply(step.statements, step.isExplicit);
         await run.advance(step.kind === "run" ? step.statements.length : 0);
       }
+      await this.#verifyResumed();
     } catch (error) {
       const isBadInput = error instanceof TransferError && error.code.startsWith("BAD_");
       if (isBadInput && this.#stored.done === 0) await remove();
@@ -76,12 +115,21 @@ class ScriptRunner {
     await remove();
   }
 
+  async #verifyResumed(): Promise<void> {
+    const expected = this.#expected;
+    this.#expected = undefined;
+    if ((await expected?.arePresent(this.#run)) === false)
+      throw undoneImportError(this.#path, this.#stored, "the graph");
+  }
+
   *#remaining(steps: Iterable<ScriptStep>): Generator<ScriptStep> {
     const stored = this.#stored;
     let at = START;
     for (const step of steps) {
       if (step.kind === "parameters" || at.done === stored.done) yield step;
       else {
+        for (const { oneLine } of step.statements) this.#expected?.add(oneLine);
+        this.#run.records.skipped += step.statements.length;
         at = step.statements.reduce(after, at);
         if (at.done >= stored.done && at.checksum !== stored.checksum) break;
       }
@@ -117,13 +165,17 @@ class ScriptRunner {
       const needsAutocommit = !isExplicit && error.message.includes("an implicit transaction");
       const refusal = needsAutocommit ? await this.#runInBatches(failed.at) : error;
       if (refusal !== undefined) {
-        run.addBadRow({ file: failed.at.file, line: failed.at.line, reason: refusal.message });
+        run.addBadRow(
+          { file: failed.at.file, line: failed.at.line, reason: refusal.message },
+          statements.length,
+        );
         run.stopAtBadRows();
         run.statements -= statements.length;
       }
       await this.#store(to);
     }
     run.statements += statements.length;
+    run.records.executed = run.statements;
     this.#stored = to;
   }
 
@@ -161,7 +213,7 @@ class ScriptRunner {
         }
         await transaction.run({
           text: `CREATE ${this.#marker} SET p += $to`,
-          parameters: { to: { ...to } },
+          parameters: { to: { ...to, ...counters.reduce(grown, this.#growth) } },
         });
         run.mayHaveWritten = true;
         await transaction.commit();
@@ -200,6 +252,7 @@ class ScriptRunner {
   }
 
   #count(all: readonly Counters[]): void {
+    this.#growth = all.reduce(grown, this.#growth);
     for (const counters of all) {
       this.#run.nodes.created += counters.nodesCreated ?? 0;
       this.#run.relationships.created += counters.relationshipsCreated ?? 0;
@@ -207,16 +260,25 @@ class ScriptRunner {
     }
   }
 
-  async #readCheckpoint(): Promise<(Checkpoint & { readonly isRunning: boolean }) | undefined> {
+  async #readCheckpoint(): Promise<
+    (Checkpoint & { readonly isRunning: boolean; readonly growth: Growth }) | undefined
+  > {
     const [row] = await this.#run.query(
-      `MATCH ${this.#marker} RETURN p.done, p.checksum, p.running`,
+      `MATCH ${this.#marker} RETURN p.done, p.checksum, p.running, p.nodes, p.relationships`,
     );
-    return row && { done: Number(row[0]), checksum: Number(row[1]), isRunning: row[2] === true };
+    return (
+      row && {
+        done: Number(row[0]),
+        checksum: Number(row[1]),
+        isRunning: row[2] === true,
+        growth: { nodes: Number(row[3]), relationships: Number(row[4]) },
+      }
+    );
   }
 
   #store({ done, checksum }: Checkpoint, running = false): Promise<void> {
     return this.#autocommit(`MERGE ${this.#marker} SET p += $to`, {
-      to: { done, checksum, running },
+      to: { done, checksum, running, ...this.#growth },
     });
   }
 

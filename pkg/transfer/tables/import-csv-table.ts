@@ -1,6 +1,11 @@
 import { basename } from "node:path";
-import { type SurveyedColumn, surveyColumns } from "../csv/column-survey.js";
-import { CsvTable } from "../csv/csv-table.js";
+import {
+  checkOverrides,
+  type OpenColumn,
+  type SurveyedColumn,
+  surveyColumns,
+} from "../csv/column-survey.js";
+import { type Conventions, CsvTable } from "../csv/csv-table.js";
 import { NULL_MARKER, normalizeNumber } from "../csv/numbers.js";
 import type { SqlResult } from "../database.js";
 import { inputError, isRefusal, RecordError, shown, TransferError, usageError } from "../errors.js";
@@ -16,7 +21,8 @@ import { NAME, type SqlUnit } from "./sql-unit.js";
 
 /** By the OID of the type. */
 const TEXT_TYPES = [25, 1042, 1043, 114, 3802];
-export const NUMBER_TYPES = [20, 21, 23, 700, 701, 1700];
+const INTEGER_TYPES = [20, 21, 23];
+export const NUMBER_TYPES = [...INTEGER_TYPES, 700, 701, 1700];
 const DATE_TYPES = [1082, 1114, 1184];
 const INFERRED = {
   long: ["bigint", 20],
@@ -24,6 +30,8 @@ const INFERRED = {
   boolean: ["boolean", 16],
   string: ["text", 25],
 } as const;
+
+const ID = /^id$/i;
 
 interface TableColumn {
   /** The position in the file. */
@@ -51,29 +59,99 @@ export async function importCsvTable(run: ImportRun, name: string, files: CsvFil
     const known = existing && matchColumns(csv, name, existing);
     if (known && hasRows && !resumed && !run.options.append) await requireKey(loader, name, known);
     const named = csv.names.flatMap((text, at) => (text === "" ? [] : { at, name: text }));
-    const open = known?.filter(({ type }) => NUMBER_TYPES.includes(type)) ?? named;
-    const surveyed = await surveyColumns(
-      run,
-      csv,
-      new Map(open.map(({ at }) => [at, known !== undefined])),
+    const open = (known?.filter(({ type }) => NUMBER_TYPES.includes(type)) ?? named).map(
+      ({ at, type = 0 }: { readonly at: number; readonly type?: number }): OpenColumn => {
+        const own = csv.names[at] as string;
+        return {
+          at,
+          name: own,
+          use: known ? "number" : ID.test(own) ? "id" : "column",
+          isInteger: INTEGER_TYPES.includes(type),
+        };
+      },
     );
+    checkOverrides(run.options, open);
+    csv.singleQuotedColumn();
+    const surveyed = await surveyColumns(run, csv, open);
     const inferred = (at: number) => INFERRED[surveyed.get(at)?.type ?? "string"];
     const columns = known ?? named.map((column) => ({ ...column, type: inferred(column.at)[1] }));
     const list = columns
       .map((column) => `${sqlName(column.name)} ${inferred(column.at)[0]}`)
       .join(", ");
     if (!known) run.warn(`the table is new: ${name} (${list})`);
+    const definitions = known && (await readDefinitions(loader, name));
+    const isRequired = columns.some((column) => definitions?.get(column.name)?.isRequired);
+    csv.conventions = conventionsOf(csv, columns, isRequired, known === undefined);
+    run.addPlan({
+      file: csv.path,
+      dialect: csv.dialect,
+      columns: columns.map(({ at, name: column }) => {
+        const { decimal, type } = surveyed.get(at) ?? {};
+        const comma = decimal === "," && type === "double" ? " (decimal comma)" : "";
+        return { name: column, type: (definitions?.get(column)?.type ?? inferred(at)[0]) + comma };
+      }),
+      target: `rows of the table ${name}`,
+    });
     const text = known ? "SELECT 1" : `CREATE TABLE ${name} (${list})`;
     const read = function* (): Generator<SqlUnit> {
       yield { kind: "statement", file: csv.path, line: 1, text, isGenerated: true };
       yield* rowUnits(run, csv, name, columns, surveyed);
     };
     await surveyUnits(run, { size: csv.size, read });
+    run.addSkipped(csv.skipped);
+    if (
+      csv.skipped > 0 &&
+      !csv.isFormatted &&
+      !run.options.emptyRows &&
+      !run.options.repeatedHeaders
+    )
+      run.warn(
+        `${csv.path}: skipped empty rows or repeated headers; --empty-rows keep and --repeated-headers keep import them`,
+      );
     run.beginPhase(run.options.dryRun ? "checking" : "importing", csv.size);
     await loader.load(read(), resumed);
   } finally {
     await loader.close();
   }
+}
+
+/**
+ * An export writes a row of nulls as a spreadsheet writes an unused row, and may have a row that
+ * equals the header. Such rows are data wherever the table could hold them.
+ */
+function conventionsOf(
+  csv: CsvTable,
+  columns: readonly TableColumn[],
+  isRequired: boolean,
+  isNew: boolean,
+): Conventions {
+  // Our exports end their lines with CRLF. In other files, an id is taken to be mandatory.
+  const mayBeExport = csv.usesCrLf && csv.delimiter !== ";";
+  if (csv.isFormatted || (!mayBeExport && columns.some(({ name }) => ID.test(name)))) return {};
+  const isText = columns.every(({ type }) => TEXT_TYPES.includes(type));
+  return {
+    keepsBlankRows: true,
+    emptyRows: isRequired ? "skip" : mayBeExport && !isNew ? "keep" : "inner",
+    repeatedHeaders: isText ? "keep" : "skip",
+  };
+}
+
+async function readDefinitions(
+  loader: SqlLoader,
+  table: string,
+): Promise<ReadonlyMap<string, { readonly type: string; readonly isRequired: boolean }>> {
+  const { rows } = await loader.use((client) =>
+    client.query(
+      `SELECT attname, format_type(atttypid, atttypmod), attnotnull FROM pg_attribute
+       WHERE attrelid = ${sqlString(table)}::regclass`,
+    ),
+  );
+  return new Map(
+    rows.map(([name, type, notNull]) => [
+      String(name),
+      { type: String(type), isRequired: notNull === "t" },
+    ]),
+  );
 }
 
 async function describe(loader: SqlLoader, name: string): Promise<SqlResult | undefined> {

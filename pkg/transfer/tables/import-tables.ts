@@ -5,7 +5,7 @@ import type { ImportRun } from "../import/import-run.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import { DumpOrder } from "./dump-order.js";
 import { SqlLoader } from "./sql-loader.js";
-import { NAME, type SqlUnit } from "./sql-unit.js";
+import { isGenerated, NAME, type SqlUnit } from "./sql-unit.js";
 
 export interface SqlInput {
   readonly path: string;
@@ -25,6 +25,7 @@ export async function surveyUnits(
   run.beginPhase("checking", size);
   let count = 0;
   for (const unit of read()) {
+    if (!isGenerated(unit)) run.records.read += 1;
     if (unit.kind !== "bad") visit(unit);
     else if (reportsNow) run.addBadRow({ file: unit.file, line: unit.line, reason: unit.reason });
     count += 1;
@@ -48,13 +49,17 @@ export async function importSql(run: ImportRun, input: SqlInput, graph?: () => P
     if (input.isDump) order.survey(unit);
     if (unit.kind === "statement") created.push(...(CREATE.exec(unit.text)?.slice(1) ?? []));
   });
+  const { read } = run.records;
   if (isEmpty) return graph?.();
   const loader = new SqlLoader(run, input.path, importKey(basename(input.path)));
   try {
     const resumed = await loader.interrupted();
     const isPresent = graph && !resumed && (await existsAlready(run, loader, created));
     await graph?.();
-    if (isPresent) return;
+    if (isPresent) {
+      run.records.skipped += read;
+      return;
+    }
     const { passes, units } = order.plan(input.read);
     run.beginPhase(run.options.dryRun ? "checking" : "importing", passes * input.size);
     await loader.load(units, resumed);

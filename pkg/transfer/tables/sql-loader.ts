@@ -7,11 +7,13 @@ import {
   concurrentImportError,
   resumeWarning,
   START,
+  undoneImportError,
 } from "../import/checkpoint.js";
 import type { ImportRun } from "../import/import-run.js";
 import { TRANSFER_LIMITS } from "../limits.js";
+import { ExpectedRows } from "./expected-rows.js";
 import { SqlProgress } from "./sql-progress.js";
-import type { SqlUnit } from "./sql-unit.js";
+import { isGenerated, type SqlUnit } from "./sql-unit.js";
 
 const SESSION_STATEMENT =
   /^((SET|RESET)\s(?!\s*(LOCAL|TRANSACTION|CONSTRAINTS)\b)|SELECT (pg_catalog\.)?set_config\()/i;
@@ -25,7 +27,7 @@ const isSetting = (unit: SqlUnit) =>
 
 const after = ({ done, checksum }: Checkpoint, unit: SqlUnit): Checkpoint => ({
   done: done + 1,
-  checksum: unit.kind === "statement" && unit.isGenerated ? checksum : crc32(unit.text, checksum),
+  checksum: isGenerated(unit) ? checksum : crc32(unit.text, checksum),
 });
 
 /**
@@ -40,6 +42,8 @@ export class SqlLoader {
   readonly #settings = new Set<string>();
   #client: SqlClient | undefined;
   #stored = START;
+  /** What the interrupted import has written, until that has been verified. */
+  #expected: ExpectedRows | undefined;
   /** Set once the transaction of a dry run has begun. */
   #isRehearsing = false;
 
@@ -79,6 +83,7 @@ export class SqlLoader {
     const { dryRun } = run.options;
     this.#stored = resumed ?? START;
     if (resumed !== undefined) run.warn(resumeWarning(resumed));
+    if (resumed !== undefined && !run.options.resume) this.#expected = new ExpectedRows();
     if (dryRun) await this.use((client) => client.query("BEGIN"));
     else if (resumed === undefined) {
       await this.use((client) => this.#progress.drop(client));
@@ -87,9 +92,11 @@ export class SqlLoader {
     this.#isRehearsing = dryRun === true;
     try {
       for (const batch of inBatches(this.#remaining(units))) {
+        if (!batch.some(isSetting)) await this.#verifyResumed();
         await this.#apply(batch);
         await run.advance(batch.length);
       }
+      await this.#verifyResumed();
     } catch (error) {
       if (!dryRun && this.#stored.done === 0 && this.#client !== undefined)
         await this.#progress.drop(this.#client).catch(() => {});
@@ -100,13 +107,26 @@ export class SqlLoader {
     );
   }
 
+  /** Runs after the script's settings, which decide what the names of its tables mean. */
+  async #verifyResumed(): Promise<void> {
+    const expected = this.#expected;
+    this.#expected = undefined;
+    const { skipBadRows = false } = this.#run.options;
+    const table =
+      expected && (await this.use((client) => expected.findMissing(client, skipBadRows)));
+    if (table !== undefined)
+      throw undoneImportError(this.#file, this.#stored, `the table ${table}`);
+  }
+
   /** Skips the units before the checkpoint, except for the settings. */
   *#remaining(units: Iterable<SqlUnit>): Generator<SqlUnit> {
     const stored = this.#stored;
     let at = START;
     for (const unit of units) {
+      if (this.#expected && (at.done < stored.done || isSetting(unit))) this.#expected.add(unit);
       if (at.done === stored.done || isSetting(unit)) yield unit;
       else {
+        if (!isGenerated(unit)) this.#run.records.skipped += 1;
         at = after(at, unit);
         if (at.done === stored.done && at.checksum !== stored.checksum) break;
       }
@@ -142,9 +162,10 @@ export class SqlLoader {
         await this.#apply(part);
       return;
     }
-    for (const unit of units)
-      if (unit.kind === "row") this.#run.rows += 1;
-      else if (unit.kind === "statement" && !unit.isGenerated) this.#run.statements += 1;
+    for (const { kind } of units.filter((unit) => !isGenerated(unit))) {
+      this.#run[kind === "row" ? "rows" : "statements"] += 1;
+      this.#run.records[kind === "row" ? "created" : "executed"] += 1;
+    }
   }
 
   async #set(text: string): Promise<void> {
@@ -156,7 +177,7 @@ export class SqlLoader {
   }
 
   async #reject(units: readonly SqlUnit[], { file, line }: SqlUnit, reason: string) {
-    this.#run.addBadRow({ file, line, reason });
+    this.#run.addBadRow({ file, line, reason }, units.filter((unit) => !isGenerated(unit)).length);
     this.#run.stopAtBadRows();
     if (!units.some(isSetting)) await this.#commit(units, []);
   }

@@ -1,5 +1,5 @@
 /** Reads a SQL script with inline COPY data, such as the plain format of `pg_dump`. */
-import { inputError } from "../errors.js";
+import { incompleteError, inputError } from "../errors.js";
 import type { InputFile } from "../input-file.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import { type SqlStatement, SqlStatementSplitter } from "../script/sql-splitter.js";
@@ -10,14 +10,29 @@ const LEADING_COMMENTS = /^(?:\s+|--[^\n]*|\/\*[\s\S]*?\*\/)*/;
 /** `pg_dump` brackets its output with these, to keep psql from running other commands. */
 const HARMLESS_COMMAND = /^\\(restrict|unrestrict|set\s+ON_ERROR_STOP|echo)\b/;
 /** The client decodes the file, and always sends UTF-8. */
-const CLIENT_ENCODING = /^SET\s+client_encoding\s*(?:=|TO)\s*'?([\w-]+)/im;
+const CLIENT_ENCODING =
+  /^SET\s+(?:SESSION\s+)?(?:client_encoding\s*(?:=|TO)|NAMES\b)\s*['"]?([\w-]+)/im;
 
+const DUMP_START = "--\n-- PostgreSQL database dump\n";
+
+/** PostgreSQL's names, without punctuation, that the Encoding Standard lacks or defines otherwise. */
 const ENCODINGS: Readonly<Record<string, string>> = {
-  SQL_ASCII: "utf-8",
+  UNICODE: "utf-8",
+  DEFAULT: "utf-8",
+  SQLASCII: "utf-8",
+  LATIN7: "iso-8859-13",
+  LATIN8: "iso-8859-14",
   LATIN9: "iso-8859-15",
   KOI8R: "koi8-r",
-  EUC_JP: "euc-jp",
-  EUC_KR: "euc-kr",
+  KOI8U: "koi8-u",
+  EUCJP: "euc-jp",
+  EUCKR: "euc-kr",
+  EUCCN: "gbk",
+  UHC: "euc-kr",
+  SHIFTJIS: "sjis",
+  WIN: "windows-1251",
+  WIN866: "ibm866",
+  ALT: "ibm866",
 };
 
 export function declaredSqlEncoding(start: string): string | undefined {
@@ -27,14 +42,17 @@ export function declaredSqlEncoding(start: string): string | undefined {
       "it is an archive of pg_dump",
       "convert it with pg_restore -f FILE.sql",
     );
-  const name = CLIENT_ENCODING.exec(start)?.[1]?.toUpperCase();
-  return name && (ENCODINGS[name] ?? name.replace(/^WIN(?=\d)/, "windows-"));
+  const name = CLIENT_ENCODING.exec(start)?.[1]?.toUpperCase().replace(/[_-]/g, "");
+  return name && (ENCODINGS[name] ?? name.replace(/^WIN(DOWS)?(?=\d)/, "windows-"));
 }
 
-export function* readSqlScript(input: InputFile): Generator<SqlUnit> {
+export function* readSqlScript(input: InputFile, allowsIncomplete = false): Generator<SqlUnit> {
+  const [start = ""] = input.checkedText();
+  if (!allowsIncomplete && DUMP_START.startsWith(start.trim()) && input.size < 1_024)
+    throw incompleteError(input.path, "it has no statements");
   const script = new SqlScript(input.path);
   for (const line of input.lines()) yield* script.push(line);
-  yield* script.end();
+  yield* script.end(allowsIncomplete);
 }
 
 class SqlScript {
@@ -76,9 +94,14 @@ class SqlScript {
       throw inputError(file, `the statement that includes line ${line} is too long`, "split it");
   }
 
-  *end(): Generator<SqlUnit> {
-    if (this.#copy !== undefined || this.#awaitsTrailer)
+  *end(allowsIncomplete: boolean): Generator<SqlUnit> {
+    if (this.#copy !== undefined || (this.#awaitsTrailer && this.#splitter.isOpen))
       throw inputError(this.#file, `it is truncated after line ${this.#line}`, "dump it again");
+    if (this.#awaitsTrailer && !allowsIncomplete)
+      throw incompleteError(
+        this.#file,
+        `it is truncated after line ${this.#line}: the closing comment of the dump is missing`,
+      );
     for (const statement of this.#splitter.end()) yield* this.#units(statement);
     if (this.#transaction !== undefined)
       throw inputError(

@@ -26,5 +26,8 @@ export type SqlUnit =
   | RowUnit
   | (Located & { readonly kind: "bad"; readonly reason: string });
 
+export const isGenerated = (unit: SqlUnit): boolean =>
+  unit.kind === "statement" && unit.isGenerated === true;
+
 /** The pattern of a possibly qualified and quoted name. */
 export const NAME = String.raw`(?:"(?:[^"]|"")*"|[^\s"(),;])+`;

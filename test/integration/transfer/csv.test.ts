@@ -182,6 +182,12 @@ describe("the format of neo4j-admin", () => {
 n.csv: line 5: an earlier node of the input has the id "a"
 n.csv: line 6: the id in column ":ID" is missing
 r.csv: line 3: the end node "b" is neither in the input nor in the store
+n.csv: CSV, utf-8, delimiter ",", quote ", header on line 1, as for neo4j-admin
+  columns  age integer, note string
+  imports  () by :ID
+r.csv: CSV, utf-8, delimiter ",", quote ", header on line 1, as for neo4j-admin
+  imports  ({id: :START_ID})-[:R]->({id: :END_ID}) without a key
+records        8 read: 4 created, 0 matched, 0 skipped, 4 rejected
 nodes          2 to create
 relationships  2 to create
 bad rows       4
@@ -250,5 +256,78 @@ describe("plain relationships", () => {
       'the start node "a" is a bad row',
     ]);
     expect(await pairs()).toEqual([]);
+  });
+});
+
+describe("conflicting evidence", () => {
+  const run = (text: string, flags = "") =>
+    node.import(`--nodes P=p.csv${flags && ` ${flags}`}`, { "p.csv": text });
+  const values = () => node.values("MATCH (n) RETURN n.v ORDER BY elementId(n)");
+
+  it.each<[string, string, unknown[]]>([
+    ["id;price;v\n1;9,5;52.520\n", "--column v=decimal-point", [52.52]],
+    ['id,price,v\n1,9.5,"101,102"\n', "--column v=string", ["101,102"]],
+    ['id,price,v\n1,9.5,"101,102,103"\n', "--column v=string", ["101,102,103"]],
+    ["id\tv\n1\t12.500\n2\t950\n", "--decimal ,", [12500, 950]],
+    ["id,name,v,age\n1,Ada,Rome,36\n2,Bo,41\n", "--pad-short-rows", ["Rome", "41"]],
+    ["id:ID;v\n'a';'Ada'\n", "--quote '", ["Ada"]],
+    ['id\tv\n1\t"Heroes" live\n2\tLow\n', "--quote none", ['"Heroes" live', "Low"]],
+  ])("stops %j and names %s", async (text, flags, expected) => {
+    expect(await run(text)).toMatch(new RegExp(`^failed.*${flags.split(" ")[0]}`, "s"));
+    expect(await values()).toEqual([]);
+    await run(text, flags);
+    expect(await values()).toEqual(expected);
+  });
+
+  it.each<[string, string, unknown[]]>([
+    ["id,v\n1,3.1\n2,3.10\n", "", ["3.1", "3.10"]],
+    ["id,v\n1,9.50\n2,12.25\n", "", [9.5, 12.25]],
+    ["id;price;v\n1;1.234,5;12.000\n", "", [12000]],
+    ["id,v\n1,1e-400\n", "", ["1e-400"]],
+    ["v\n1.1\n1.10\n", "--id v", ["1.1", "1.10"]],
+    ["id\tv\n1\t52.521\n", "", [52.521]],
+    ["id,name,v\na,Ada,1\n", "--header id,name,v:string", ["1"]],
+    ["id,name,zip\na,Ada,1\n", "--header :ID,name,v", ["1"]],
+    ["'id';'v'\n'a';'it''s'\n", "", ["it's"]],
+    ["v:id,name\n1,Ada\n", "", ["1"]],
+    ["v:ID(G){label:L, id-type: int},name\n007,Ada\n", "", [7]],
+    ['":ID","v"\n"a",""\n', "", [""]],
+    [":ID,v,w\na,x\n", "", ["x"]],
+    [':ID,"v:vector{coordinateType:float,dimensions:2}"\na,0.5;1.5\n', "", [[0.5, 1.5]]],
+    [
+      ":ID,v:localdatetime\na,1/2/2026 9:05\nb,1/2/2026 12:05 AM\n",
+      "--date-order mdy",
+      [{ $localdatetime: "2026-01-02T09:05" }, { $localdatetime: "2026-01-02T00:05" }],
+    ],
+  ])("is absent from %j %s", async (text, flags, expected) => {
+    expect(await run(text, flags)).not.toMatch(/^failed/);
+    expect(await values()).toEqual(expected);
+  });
+
+  it.each([
+    ['id\tv\n1\t"Heroes\n2\tLow\n3\tSingle 12"\n', "--quote none reads them as rows"],
+    [":ID,v:boolean\na,yes\n", "neo4j-admin reads it as false"],
+    ["id,version\n1,3.9\n2,3.10\n", "version string"],
+    ["Title\n\nid,v\n1,a\n,\nid,v\n", "5 read: 1 created, 0 matched, 4 skipped"],
+  ])("in %j is reported", async (text, message) => {
+    expect(await run(text)).toContain(message);
+  });
+
+  it("between files gives a property one type", async () => {
+    await node.import("--nodes P=a.csv --nodes P=b.csv", {
+      "a.csv": "id,v\n1,10001\n2,02134\n",
+      "b.csv": "id,v\n3,10001\n",
+    });
+    expect(await values()).toEqual(["10001", "02134", "10001"]);
+  });
+
+  it("between headers is resolved by name, or refused", async () => {
+    const both = (second: string) =>
+      node.import("--nodes P=a.csv,b.csv", { "a.csv": "id,v,last\na,Ada,King\n", "b.csv": second });
+    expect(await both("id,last,city\nb,Chen,Rome\n")).toMatch(
+      /^failed.*b.csv: line 1 seems to be a header/s,
+    );
+    await both("ID,last,v\nb,Chen,Bo\n");
+    expect(await values()).toEqual(["Ada", "Bo"]);
   });
 });

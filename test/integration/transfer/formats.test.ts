@@ -317,6 +317,18 @@ describe("files of other programs", () => {
     ["array.json", '[{"type":"node","id":"a"}]', "one JSON document"],
     ["book.csv", "PK\x03\x04", "Excel workbook"],
     ["open.cypher", ":begin\nCREATE ();", "the :begin on line 1 has no :commit"],
+    ["empty.jsonl", "", "it is empty"],
+    [
+      "few.jsonl",
+      '{"type":"header","format":"nornic","version":1,"nodes":2}\n{"type":"node","id":"a"}\n{"type":"end"}',
+      "1 of the 2 nodes",
+    ],
+    [
+      "flat.jsonl",
+      '{"type":"node","id":"1","label":"Person","name":"Ada"}',
+      'unknown fields "label", "name"',
+    ],
+    ["two.cypher", ":use a\nCREATE ();\n:use b\nCREATE ();", "the databases a and b"],
     ["graph.bin", "", "pass --format"],
   ])("rejects %s before it writes", async (name, content, message) => {
     expect((await node.ctl(["import", node.file(name, content)])).err).toContain(message);
@@ -380,5 +392,83 @@ describe("Cypher scripts", () => {
       "resumed an interrupted import after 2",
     );
     expect(await node.values("MATCH (n) RETURN n.k ORDER BY n.k")).toEqual([1, 2, 3, 4]);
+  });
+});
+
+describe("the conventions of other programs", () => {
+  const graphml = (keys: string, vertex: string, edge: string) =>
+    `<graphml xmlns:y="urn:y">${keys}<graph><node id="n0">${vertex}</node><edge source="n0" target="n0"${edge}</edge></graph></graphml>`;
+
+  it.each<[string, string, string, unknown[]]>([
+    [
+      "APOC's property named label",
+      "g.graphml",
+      graphml(
+        "",
+        "",
+        ' label="KNOWS"><data key="label">KNOWS</data><data key="label">old friend</data>',
+      ),
+      [[], {}, "KNOWS", { label: "old friend" }],
+    ],
+    [
+      "a numeric label, and APOC's labelV",
+      "g.graphml",
+      graphml(
+        '<key id="d" for="edge" attr.name="label" attr.type="double"/>',
+        '<data key="labelV">A:B</data>',
+        '><data key="d">0.75</data>',
+      ),
+      [["A", "B"], {}, "RELATED", { label: 0.75 }],
+    ],
+    [
+      "yEd's captions",
+      "g.graphml",
+      graphml(
+        "",
+        '<data key="g"><y:Realizers active="1"><y:GroupNode><y:NodeLabel>Open</y:NodeLabel></y:GroupNode><y:GroupNode><y:NodeLabel>Start<y:LabelModel/>\n</y:NodeLabel></y:GroupNode></y:Realizers></data>',
+        '><data key="g"><y:Arc><y:EdgeLabel>go</y:EdgeLabel></y:Arc></data>',
+      ),
+      [[], { label: "Start" }, "RELATED", { label: "go" }],
+    ],
+    [
+      "APOC's lists",
+      "g.csv",
+      '_id,_labels,v,_start,_end,_type\n0,:A,"[""a"",""b""]",,,\n,,,0,0,R\n',
+      [["A"], { v: ["a", "b"] }, "R", {}],
+    ],
+    [
+      "APOC's useTypes",
+      "g.csv",
+      "_id:id,_labels:label,zip,_start:id,_end:id,_type:label,n:long\n0,:A,1,,,,\n,,,0,0,R,2\n",
+      [["A"], { zip: "1" }, "R", { n: 2 }],
+    ],
+    [
+      "Gephi's direction",
+      "--relationships g.csv --create-endpoints",
+      "Source,Target,Type\na,a,Undirected\n",
+      [[], { id: "a" }, "RELATED", { Type: "Undirected" }],
+    ],
+    [
+      "the type DIRECTED",
+      "--relationships g.csv --create-endpoints",
+      "source,target,type\na,a,DIRECTED\n",
+      [[], { id: "a" }, "DIRECTED", {}],
+    ],
+    [
+      "integer ids",
+      "g.csv --id-type integer",
+      "id:ID,:START_ID,:END_ID,:TYPE\n007,,,\n,7,07,R\n",
+      [[], { id: 7 }, "R", {}],
+    ],
+    [":use", "g.cypher", ":use movies;\nCREATE (a)-[:R]->(a);", [[], {}, "R", {}]],
+  ])("include %s", async (_name, line, text, expected) => {
+    expect(await node.import(line, { [/g\.\w+/.exec(line)?.[0] ?? ""]: text })).not.toMatch(
+      /^failed/,
+    );
+    expect(
+      await node.values(
+        "MATCH (a)-[r]->(a) RETURN [labels(a), properties(a), type(r), properties(r)]",
+      ),
+    ).toEqual([expected]);
   });
 });

@@ -45,7 +45,8 @@ it.each(CASES)("an import in $topology.mode reaches the other node", async ({ to
   const entry = leader === "a" ? "b" : "a";
   const people = file("people.csv", `id,name\n${lines((at) => `${at},name ${at}`)}`);
   const knows = file("knows.csv", `from,to\n${lines((at) => `${at},${(at * 7) % PEOPLE}`)}`);
-  await nornicctl(entry, "import", `--nodes=Person=${people}`, `--relationships=KNOWS=${knows}`);
+  await nornicctl(entry, "import", `--relationships=KNOWS=${knows}`, "--create-endpoints=Person");
+  await nornicctl(entry, "import", `--nodes=Person=${people}`, "--key=id");
   await nornicctl(entry, "import", file("script.cypher", "CREATE (:Scripted);\n"));
 
   const exported: string[] = [];

@@ -1,7 +1,12 @@
 import { expect, it } from "vitest";
 import { connectRemote } from "../../../cmd/nornicctl/commands/transfer/remote-database.js";
 import { importData } from "../../../pkg/transfer/import/import-data.js";
-import { type Database, DatabaseError, type ImportSource } from "../../../pkg/transfer/index.js";
+import {
+  type Database,
+  DatabaseError,
+  type ImportOptions,
+  type ImportSource,
+} from "../../../pkg/transfer/index.js";
 import { TransferNode } from "../../harness/transfer.js";
 import { seededRandom } from "../../support/index.js";
 
@@ -16,7 +21,11 @@ class Killed extends Error {}
  * response, or end the client, in a seeded order.
  * @returns the faults that were not injected
  */
-async function importWithFaults(source: ImportSource, seed: number): Promise<readonly string[]> {
+async function importWithFaults(
+  source: ImportSource,
+  seed: number,
+  options?: ImportOptions,
+): Promise<readonly string[]> {
   const random = seededRandom(seed);
   const faults = ["request", "response", "client", "response", "client"];
   const commit = async <T>(send: () => Promise<T>): Promise<T> => {
@@ -48,7 +57,7 @@ async function importWithFaults(source: ImportSource, seed: number): Promise<rea
   };
   for (;;)
     try {
-      await importData({ ...deps, database }, source);
+      await importData({ ...deps, database }, source, options);
       return faults;
     } catch (error) {
       if (!(error instanceof Killed)) throw error;
@@ -64,14 +73,16 @@ it("creates each node and relationship once, although they have no ids", async (
       { labels: ["Person"], file: people },
       { labels: ["Note"], file: notes },
     ],
-    relationships: ["A", "B", "C"].map((type) => ({ type, file: knows })),
+    relationships: ["A", "B", "C", "D"].map((type) => ({ type, file: knows })),
   };
   for (const seed of [1, 2, 3]) {
     await node.clear();
     expect(await importWithFaults(source, seed)).toEqual([]);
     expect(
       await node.values("RETURN [COUNT { (:Person) }, COUNT { (:Note) }, COUNT { ()-->() }]"),
-    ).toEqual([[3, 3, 18]]);
+    ).toEqual([[3, 3, 24]]);
+    expect(await importWithFaults(source, seed, { append: true })).toEqual([]);
+    expect(await node.values("RETURN [COUNT { () }, COUNT { ()-->() }]")).toEqual([[9, 48]]);
   }
 });
 

@@ -35,6 +35,29 @@ describe("CSV into a table", () => {
     );
   });
 
+  it.each(["TRUNCATE t", "DROP TABLE t"])(
+    "keeps empty rows and rows like the header after %s",
+    async (statement) => {
+      await node.sql(
+        "CREATE TABLE t (a text, b text); INSERT INTO t VALUES ('x','y'), (NULL,NULL), ('',''), ('a','b')",
+      );
+      const before = await node.sql("SELECT * FROM t ORDER BY a");
+      await node.graph.export(node.file("t.csv"), { table: "t" });
+      await node.sql(statement);
+      expect(
+        await node.import("--table t t.csv --empty-rows skip --repeated-headers skip --dry-run"),
+      ).toContain("2 skipped");
+      expect(await node.import("--table t t.csv")).toContain("4 read: 4 created");
+      expect(await node.sql("SELECT * FROM t ORDER BY a")).toEqual(before);
+    },
+  );
+
+  it("skips and counts the unused rows of a spreadsheet", async () => {
+    expect(
+      await node.import("--table t t.csv", { "t.csv": "n,b\r\n1,x\r\nn,b\r\n,\r\n,\r\n" }),
+    ).toContain("1 created, 0 matched, 3 skipped");
+  });
+
   it("reports each row that the table refuses, and resumes after a correction", async () => {
     await node.sql("CREATE TABLE t (id int PRIMARY KEY, day date NOT NULL)");
     const source = (third: string) => ({
@@ -66,6 +89,14 @@ describe("SQL scripts", () => {
       "CREATE TABLE t (n int);\nBEGIN;\nINSERT INTO t VALUES (1);\nINSERT INTO t VALUES ('x');\nCOMMIT;\nINSERT INTO t VALUES (2) -- last";
     const { badRows } = await node.graph.import(node.file("t.sql", script), { skipBadRows: true });
     expect([badRows.length, await node.sql("SELECT n FROM t")]).toEqual([1, [["2"]]]);
+  });
+
+  it("may call UTF-8 UNICODE, and lack the closing comment on request", async () => {
+    const script =
+      "-- PostgreSQL database dump\nSET client_encoding TO 'UNICODE';\nCREATE TABLE t (s text);\nINSERT INTO t VALUES ('é');\n";
+    expect(await node.import("t.sql", { "t.sql": script })).toMatch(/^failed.*--allow-incomplete/s);
+    await node.import("t.sql --allow-incomplete");
+    expect(await node.sql("SELECT s FROM t")).toEqual([["é"]]);
   });
 
   it("are rejected before the first write if they are truncated", async () => {

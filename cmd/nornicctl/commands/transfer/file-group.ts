@@ -9,4 +9,5 @@ export interface FileGroup {
   from?: string;
   to?: string;
   properties?: string;
+  createEndpoints?: string | boolean;
 }

@@ -6,6 +6,7 @@ import { importData } from "../../../../pkg/transfer/import/import-data.js";
 import type {
   BadRow,
   ImportOptions,
+  ImportPlan,
   ImportResult,
   ImportSource,
 } from "../../../../pkg/transfer/index.js";
@@ -50,6 +51,7 @@ export async function runImport(
     const result = await importData(deps, source, {
       ...flags,
       onBadRow,
+      onPlan: json ? undefined : (plan) => io.out(printableLines(planText(plan))),
       onProgress: showProgress(io, json),
     });
     const exit = dryRun && result.badRowCount > 0 ? EXIT.problemFound : EXIT.ok;
@@ -97,20 +99,31 @@ function sourceOf(
   };
 }
 
+function planText({ file, dialect, columns, target }: ImportPlan): string {
+  const types = columns.map(({ name, type }) => `${name} ${type}`).join(", ");
+  return `${file}: ${dialect}\n${types && `  columns  ${types}\n`}  imports  ${target}\n`;
+}
+
 function resultText(result: ImportResult): string {
   const { dryRun, schema, statements, rows, badRowCount, warnings } = result;
   const number = (count: number) => count.toLocaleString("en-US");
   const entities = (name: "nodes" | "relationships") => {
-    const { created, unchanged, kept, replaced } = result[name];
+    const { created, unchanged, kept, replaced, updated } = result[name];
     const parts = [
       `${number(created)} ${dryRun ? "to create" : "created"}`,
+      updated > 0 && `${number(updated)} ${dryRun ? "to update" : "updated"}`,
       replaced > 0 && `${number(replaced)} ${dryRun ? "to replace" : "replaced"}`,
       unchanged > 0 && `${number(unchanged)} already present`,
       kept > 0 && `${number(kept)} kept with other content`,
     ];
     return [name, parts.filter(Boolean).join(", ")];
   };
+  const { read, ...outcomes } = result.records;
+  const accounts = Object.entries(outcomes)
+    .filter(([name, count]) => name !== "executed" || count > 0)
+    .map(([name, count]) => `${number(count)} ${name}`);
   const lines = [
+    ["records", `${number(read)} read: ${accounts.join(", ")}`],
     entities("nodes"),
     entities("relationships"),
     schema > 0 && ["schema", countText(schema, "index or constraint", "indexes and constraints")],

@@ -11,6 +11,8 @@ type Print = (result: CommandResult) => void;
 const choice = (flags: string, text: string, choices: readonly string[]) =>
   new Option(flags, text).choices(choices);
 
+const collect = (text: string, before: readonly string[] = []) => [...before, text];
+
 export function addTransferCommands(program: Command, io: Io, print: Print): void {
   addImport(program, io, print);
   addExport(program, io, print);
@@ -30,28 +32,58 @@ function addImport(program: Command, io: Io, print: Print): void {
     .option("--dry-run", "report what would be created, and each bad row; exit 2 if there is one")
     .option("--skip-bad-rows", "import the other rows instead of stopping")
     .addOption(
-      choice("--existing <policy>", "for ids that exist with other content", EXISTING_POLICIES),
+      choice(
+        "--existing <policy>",
+        "for entities that exist with other content",
+        EXISTING_POLICIES,
+      ),
+    )
+    .option(
+      "--key <[Label:]properties>",
+      "match and update stored entities by these properties, or by from,to; repeatable",
+      (text: string, before: readonly string[] = []) => {
+        const label = groups.at(-1)?.name?.split(":").find(Boolean);
+        return [...before, text.includes(":") || label === undefined ? text : `${label}:${text}`];
+      },
     )
     .option("--id-prefix <text>", "prepend this to every id")
     .addOption(choice("--only <part>", "import part of a .jsonl file", ["graph", "tables"]))
-    .option("--append", "add rows to a non-empty table that has no key")
+    .option("--append", "add rows that have no key, although they may be stored already")
     .option("--restart", "discard the progress of an interrupted import of a script or table")
+    .option("--resume", "continue such an import although data that it wrote is missing")
+    .option("--allow-incomplete", "accept an empty file, or an export that lacks its end")
     .option("--encoding <name>", "such as windows-1252; the default is UTF-8 or UTF-16")
+    .action(async (file: string | undefined) => {
+      const { runImport } = await import("./import.js");
+      print(await runImport(file, groups, command.optsWithGlobals(), io));
+    });
+  addCsvOptions(command);
+}
+
+function addCsvOptions(command: Command): void {
+  command
     .option("--delimiter <character>", "of CSV fields; detected by default")
+    .option("--quote <character>", 'of CSV fields, or none (default: ")')
     .option("--array-delimiter <character>", "of lists and labels in CSV (default: ;)")
     .addOption(
       choice("--decimal <character>", "decimal separator; detected by default", [".", ","]),
+    )
+    .option(
+      "--column <name=reading>",
+      "read this column as string, decimal-point or decimal-comma; repeatable",
+      collect,
     )
     .addOption(choice("--date-order <order>", "of dates such as 01/02/2026", ["dmy", "mdy"]))
     .option("--null <text>", "read CSV fields with this text as null")
     .option("--skip-lines <count>", "lines above the header; detected by default", lineCount)
     .option("--ignore-extra-columns", "drop values beyond the header's columns")
+    .option("--pad-short-rows", "read the missing last fields of a row as null")
+    .addOption(choice("--empty-rows <action>", "for rows without any value", ["keep", "skip"]))
+    .addOption(
+      choice("--repeated-headers <action>", "for rows that equal the header", ["keep", "skip"]),
+    )
     .addOption(choice("--id-type <type>", "of a named :ID column", ["string", "integer"]))
-    .option("--spreadsheet", "remove the apostrophes that export --spreadsheet adds")
-    .action(async (file: string | undefined) => {
-      const { runImport } = await import("./import.js");
-      print(await runImport(file, groups, command.optsWithGlobals(), io));
-    });
+    .option("--spreadsheet", "remove the apostrophes that export --spreadsheet adds");
 }
 
 function lineCount(text: string): number {
@@ -68,7 +100,10 @@ function addFileGroups(command: Command, groups: FileGroup[]): void {
     groups.push(isBare ? { kind, name: text, file: [] } : { kind, name, file });
   };
   const refine =
-    (name: "header" | "id" | "from" | "to" | "properties", ...kinds: FileGroup["kind"][]) =>
+    (
+      name: "header" | "id" | "from" | "to" | "properties" | "createEndpoints",
+      ...kinds: FileGroup["kind"][]
+    ) =>
     (text: string) => {
       const last = groups.at(-1);
       if (last === undefined || !kinds.includes(last.kind))
@@ -93,10 +128,14 @@ function addFileGroups(command: Command, groups: FileGroup[]): void {
     )
     .option(
       "--header <names>",
-      "column names for the preceding files, which have none",
+      "column names for the preceding files, which supply or replace their header",
       refine("header", "nodes", "relationships", "table"),
     )
-    .option("--id <column>", "id column of the preceding --nodes", refine("id", "nodes"))
+    .option(
+      "--id <column>",
+      "id column of the preceding files",
+      refine("id", "nodes", "relationships"),
+    )
     .option(
       "--from <[Label:]column>",
       "start column of the preceding --relationships",
@@ -111,11 +150,15 @@ function addFileGroups(command: Command, groups: FileGroup[]): void {
       "--properties <columns>",
       "only these columns of the preceding files become properties",
       refine("properties", "nodes", "relationships"),
+    )
+    .addOption(
+      new Option("--create-endpoints [Label]", "create the nodes that the preceding files lack")
+        .preset(true)
+        .argParser(refine("createEndpoints", "relationships")),
     );
 }
 
 function addExport(program: Command, io: Io, print: Print): void {
-  const collect = (text: string, before: readonly string[]) => [...before, text];
   program
     .command("export")
     .description("exports everything, or the result of a query, at one log position")

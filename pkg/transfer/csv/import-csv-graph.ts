@@ -1,0 +1,148 @@
+/** The decisions that span the CSV files of one import: types, keys and endpoints. */
+import { inputError, shown } from "../errors.js";
+import { importGraph } from "../import/graph-import.js";
+import type { EntityKind, GraphInput, NodeProbe } from "../import/graph-input.js";
+import type { ImportRun } from "../import/import-run.js";
+import { KeySet } from "../key-set.js";
+import type { NodeFiles, RelationshipFiles } from "../options.js";
+import { type TextType, typeName } from "../typed-text.js";
+import { checkOverrides } from "./column-survey.js";
+import { EndpointInput } from "./endpoint-input.js";
+import type { HeaderColumn } from "./graph-header.js";
+import { CsvGraphInput, type IdGroup, type PropertyColumn } from "./graph-input.js";
+import { IdGroups } from "./id-groups.js";
+
+/** @param specs - each with its kind; undefined if the header decides */
+export async function importCsvGraph(
+  run: ImportRun,
+  specs: readonly (readonly [EntityKind | undefined, NodeFiles & RelationshipFiles])[],
+): Promise<void> {
+  const inputs = specs.map(([kind, spec]) => new CsvGraphInput(run, spec, kind));
+  checkOverrides(
+    run.options,
+    inputs.flatMap(({ open }) => open),
+  );
+  for (const input of inputs) await input.survey();
+  unifyTypes(run, inputs);
+  chooseRelationshipIds(run, inputs);
+  const groups = new IdGroups(run, inputs);
+  for (const input of inputs) await compareWithStoredTypes(run, input, groups);
+  await importGraph(run, inputs, (probe) => link(inputs, groups, probe));
+}
+
+/** Gives the inferred columns of one label and property a type that holds the values of all. */
+function unifyTypes(run: ImportRun, inputs: readonly CsvGraphInput[]): void {
+  const pools = new Map<string, PropertyColumn[]>();
+  for (const { kinds, labels, spec, properties } of inputs)
+    for (const owner of labels.length > 0 ? labels : [spec.type ?? `the ${kinds[0]}s`])
+      for (const column of properties) {
+        const name = `${shown(column.name)} of ${owner}`;
+        if (!column.isList && column.stats?.hasValues !== false)
+          pools.set(name, [...(pools.get(name) ?? []), column]);
+      }
+  // A file with two labels is in two pools, so one change can require another.
+  for (let isChanged = true; isChanged; ) {
+    isChanged = false;
+    for (const [name, pool] of pools) {
+      const type = commonType(pool);
+      for (const column of pool.filter((one) => one.stats && one.type !== type)) {
+        column.type = type;
+        isChanged = true;
+        run.warn(
+          `the property ${name} is read as ${typeName(type)}s in all files, because their types differ`,
+        );
+      }
+    }
+  }
+}
+
+function commonType(pool: readonly PropertyColumn[]): TextType {
+  const [only = "string", other] = new Set(pool.map(({ type }) => type));
+  if (other === undefined) return only;
+  const fitsFloat = ({ type, stats }: PropertyColumn) =>
+    type === "double" || (type === "long" && !stats?.hasLongIntegers);
+  return pool.every(fitsFloat) ? "double" : "string";
+}
+
+async function compareWithStoredTypes(
+  run: ImportRun,
+  { labels: [label = ""], properties, table }: CsvGraphInput,
+  groups: IdGroups,
+): Promise<void> {
+  const nodes = await groups.sample(label);
+  for (const { name, key, type, stats } of properties) {
+    const stored = nodes.map((node) => node.properties[key]).filter((value) => value !== undefined);
+    const isOther = (value: unknown) => (typeof value === "string") !== (type === "string");
+    if (stats?.hasValues && stored.length > 0 && stored.every(isOther))
+      run.warn(
+        `${table.path}: column ${shown(name)} is read as ${typeName(type)}s, unlike the stored values of ${label}; ${type === "string" ? "--header can declare its type" : `--column ${name}=string reads strings`}`,
+      );
+  }
+}
+
+/** A column named `id` identifies relationships unless its values show that it does not. */
+function chooseRelationshipIds(run: ImportRun, inputs: readonly CsvGraphInput[]): void {
+  const candidates = inputs.filter(({ roles }) => roles.key !== undefined);
+  for (const type of new Set(candidates.map(({ spec }) => spec.type))) {
+    const files = candidates.filter(({ spec }) => spec.type === type);
+    const isKey = !run.options.append && haveUniqueIds(files);
+    for (const input of files)
+      if (isKey || input.spec.id)
+        input.idColumn = { property: (input.roles.key as HeaderColumn).name };
+  }
+}
+
+function haveUniqueIds(inputs: readonly CsvGraphInput[]): boolean {
+  const seen = new KeySet();
+  try {
+    for (const {
+      table,
+      roles: { key, type },
+    } of inputs)
+      for (const { fields } of table.rows()) {
+        const id = key && fields[key.at]?.trim();
+        if (table.fits(fields) && !(id && seen.add(0, `${type && fields[type.at]} ${id}`)))
+          return false;
+      }
+    return true;
+  } finally {
+    seen.close();
+  }
+}
+
+async function link(
+  inputs: readonly CsvGraphInput[],
+  groups: IdGroups,
+  probe: NodeProbe,
+): Promise<readonly GraphInput[]> {
+  const created = new Map<string, IdGroup>();
+  for (const input of inputs) {
+    const {
+      table,
+      kinds,
+      roles: { start, end },
+      spec: { createEndpoints },
+    } = input;
+    if (start === undefined || end === undefined) continue;
+    const usual =
+      kinds.length > 1 ? "" : typeof createEndpoints === "string" ? createEndpoints : undefined;
+    const resolve = (column: HeaderColumn, flag: string) => {
+      const label = column.group ?? usual;
+      return label === undefined ? groups.find(table, column, flag, probe) : groups.named(label);
+    };
+    const from = await resolve(start, "--from");
+    const to = await resolve(end, "--to");
+    const bare = await groups.named("");
+    input.endpoints = { from: from ?? bare, to: to ?? bare };
+    if (createEndpoints && !(from && to) && (from ?? to)?.label)
+      throw inputError(
+        table.path,
+        `the label of the ${from ? "end" : "start"} nodes is unknown`,
+        "name it, as in --create-endpoints Label",
+      );
+    for (const group of createEndpoints ? [from ?? bare, to ?? bare] : [])
+      created.set(group.label, group);
+  }
+  const sources = inputs.filter(({ spec }) => spec.createEndpoints);
+  return [...created.values()].map((group) => new EndpointInput(group, sources));
+}
