@@ -104,7 +104,8 @@ export interface ImportOptions extends RunOptions, CsvOptions {
   readonly existing?: (typeof EXISTING_POLICIES)[number] | undefined;
   /**
    * The properties that identify the entities of a label or type, as `Person:email` or
-   * `PAID:from,to,day`. For a relationship, `from` and `to` are its endpoints.
+   * `PAID:from,to,day`. For a relationship, `from` and `to` are its endpoints. For a table, the
+   * columns of a unique constraint.
    */
   readonly key?: readonly string[] | undefined;
   /** Is prepended to every id in the files. */

@@ -19,7 +19,7 @@ export function headerNames(fields: Fields): string[] {
 }
 
 export type HeaderMatch =
-  /** `renamed` has some of the names, in their places; `other` has some elsewhere, or another width. */
+  /** `renamed` has several of the names, in their places; `other` only resembles a header. */
   | { readonly kind: "data" | "same" | "renamed" | "other" }
   /** `order` holds the position of each name in the line. */
   | { readonly kind: "reordered"; readonly order: readonly number[] };
@@ -44,5 +44,5 @@ export function matchHeader(names: readonly string[], fields: Fields): HeaderMat
   const startsAlike = order[0] === 0 && (own[0] as string).length > 1;
   const hasNumber = texts.some((text) => /^-?[\d.,]+$/.test(text) && !/^(19|20)\d\d$/.test(text));
   if (hasNumber || (shared < 2 && !startsAlike)) return { kind: "data" };
-  return { kind: hasWidth && isInPlace ? "renamed" : "other" };
+  return { kind: hasWidth && isInPlace && shared > 1 ? "renamed" : "other" };
 }

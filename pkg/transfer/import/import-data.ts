@@ -130,7 +130,8 @@ function importCsv(run: ImportRun, source: Exclude<ImportSource, string>): Promi
   const { options } = run;
   if ((options.format ?? "csv") !== "csv") rejectOptions(options, ["format"], "CSV files");
   if ("table" in source) {
-    rejectOptions(options, [...GRAPH, ...GRAPH_CSV, "only", "allowIncomplete"], "a table");
+    rejectOptions(options, ["idPrefix", ...GRAPH_CSV, "only", "allowIncomplete"], "a table");
+    if (options.key !== undefined) rejectOptions(options, ["append"], "a table with --key");
     return importCsvTable(run, source.table, source);
   }
   rejectOptions(options, DUMP, "CSV files for the graph");

@@ -58,7 +58,11 @@ export class JsonlInput implements GraphInput {
     const { format, version } = this.#header;
     this.isLossless = format === FORMAT_NAME;
     if (this.isLossless && version !== FORMAT_VERSION)
-      throw inputError(file.path, `its format has version ${version}`, "use a newer release");
+      throw inputError(
+        file.path,
+        `its format has version ${JSON.stringify(version)}`,
+        "use a newer release",
+      );
   }
 
   /** @throws TransferError if a lossless file lacks its end line, or records that its header counts */

@@ -12,12 +12,14 @@ import { inputError, isRefusal, RecordError, shown, TransferError, usageError } 
 import { importKey } from "../import/checkpoint.js";
 import { toBadRow } from "../import/graph-input.js";
 import type { ImportRun } from "../import/import-run.js";
+import { KeySet } from "../key-set.js";
 import type { CsvFiles } from "../options.js";
 import { copyLine, sqlName, sqlString } from "../quoting.js";
 import { isoDate } from "../typed-text.js";
 import { surveyUnits } from "./import-tables.js";
 import { SqlLoader } from "./sql-loader.js";
 import { NAME, type SqlUnit } from "./sql-unit.js";
+import { planUpsert, readUniqueKeys, type Upsert } from "./table-key.js";
 
 /** By the OID of the type. */
 const TEXT_TYPES = [25, 1042, 1043, 114, 3802];
@@ -57,46 +59,14 @@ export async function importCsvTable(run: ImportRun, name: string, files: CsvFil
     // A checkpoint is void once its table has been dropped or emptied.
     const resumed = hasRows ? await loader.interrupted() : undefined;
     const known = existing && matchColumns(csv, name, existing);
-    if (known && hasRows && !resumed && !run.options.append) await requireKey(loader, name, known);
-    const named = csv.names.flatMap((text, at) => (text === "" ? [] : { at, name: text }));
-    const open = (known?.filter(({ type }) => NUMBER_TYPES.includes(type)) ?? named).map(
-      ({ at, type = 0 }: { readonly at: number; readonly type?: number }): OpenColumn => {
-        const own = csv.names[at] as string;
-        return {
-          at,
-          name: own,
-          use: known ? "number" : ID.test(own) ? "id" : "column",
-          isInteger: INTEGER_TYPES.includes(type),
-        };
-      },
-    );
-    checkOverrides(run.options, open);
-    csv.singleQuotedColumn();
-    const surveyed = await surveyColumns(run, csv, open);
-    const inferred = (at: number) => INFERRED[surveyed.get(at)?.type ?? "string"];
-    const columns = known ?? named.map((column) => ({ ...column, type: inferred(column.at)[1] }));
-    const list = columns
-      .map((column) => `${sqlName(column.name)} ${inferred(column.at)[0]}`)
-      .join(", ");
-    if (!known) run.warn(`the table is new: ${name} (${list})`);
-    const definitions = known && (await readDefinitions(loader, name));
-    const isRequired = columns.some((column) => definitions?.get(column.name)?.isRequired);
-    csv.conventions = conventionsOf(csv, columns, isRequired, known === undefined);
-    run.addPlan({
-      file: csv.path,
-      dialect: csv.dialect,
-      columns: columns.map(({ at, name: column }) => {
-        const { decimal, type } = surveyed.get(at) ?? {};
-        const comma = decimal === "," && type === "double" ? " (decimal comma)" : "";
-        return { name: column, type: (definitions?.get(column)?.type ?? inferred(at)[0]) + comma };
-      }),
-      target: `rows of the table ${name}`,
-    });
-    const text = known ? "SELECT 1" : `CREATE TABLE ${name} (${list})`;
-    const read = function* (): Generator<SqlUnit> {
-      yield { kind: "statement", file: csv.path, line: 1, text, isGenerated: true };
-      yield* rowUnits(run, csv, name, columns, surveyed);
-    };
+    const unique = known && (await loader.use((client) => readUniqueKeys(client, name)));
+    const names = known?.map((column) => column.name) ?? csv.names.filter(Boolean);
+    const upsert = planUpsert(run.options, name, names, unique);
+    if (unique && hasRows && !resumed && !run.options.append) {
+      const supplied = requireKey(name, names, unique);
+      if (!upsert) run.badRowsHint = `--key ${supplied.join()} updates existing rows`;
+    }
+    const read = await planRows(run, loader, csv, { name, known, upsert });
     await surveyUnits(run, { size: csv.size, read });
     run.addSkipped(csv.skipped);
     if (
@@ -113,6 +83,65 @@ export async function importCsvTable(run: ImportRun, name: string, files: CsvFil
   } finally {
     await loader.close();
   }
+}
+
+interface Target {
+  readonly name: string;
+  /** Undefined if the table is to be created. */
+  readonly known: readonly TableColumn[] | undefined;
+  readonly upsert: Upsert | undefined;
+}
+
+/** Decides the types of the columns and reports the plan. */
+async function planRows(
+  run: ImportRun,
+  loader: SqlLoader,
+  csv: CsvTable,
+  { name, known, upsert }: Target,
+): Promise<() => Generator<SqlUnit>> {
+  const named = csv.names.flatMap((text, at) => (text === "" ? [] : { at, name: text }));
+  const open: readonly OpenColumn[] =
+    known
+      ?.filter(({ type }) => NUMBER_TYPES.includes(type))
+      .map(({ at, type }) => ({
+        at,
+        name: csv.names[at] as string,
+        use: "number",
+        isInteger: INTEGER_TYPES.includes(type),
+      })) ??
+    named.map((column) => ({
+      ...column,
+      use: ID.test(column.name) || upsert?.key.includes(column.name) ? "id" : "column",
+    }));
+  checkOverrides(run.options, open);
+  csv.singleQuotedColumn();
+  const surveyed = await surveyColumns(run, csv, open);
+  const inferred = (at: number) => INFERRED[surveyed.get(at)?.type ?? "string"];
+  const columns = known ?? named.map((column) => ({ ...column, type: inferred(column.at)[1] }));
+  const list = columns
+    .map((column) => `${sqlName(column.name)} ${inferred(column.at)[0]}`)
+    .concat(upsert ? `PRIMARY KEY (${upsert.key.map(sqlName).join(", ")})` : [])
+    .join(", ");
+  if (!known) run.warn(`the table is new: ${name} (${list})`);
+  const definitions = known && (await readDefinitions(loader, name));
+  const isRequired =
+    upsert !== undefined || columns.some((column) => definitions?.get(column.name)?.isRequired);
+  csv.conventions = conventionsOf(csv, columns, isRequired, known === undefined);
+  run.addPlan({
+    file: csv.path,
+    dialect: csv.dialect,
+    columns: columns.map(({ at, name: column }) => {
+      const { decimal, type } = surveyed.get(at) ?? {};
+      const comma = decimal === "," && type === "double" ? " (decimal comma)" : "";
+      return { name: column, type: (definitions?.get(column)?.type ?? inferred(at)[0]) + comma };
+    }),
+    target: `rows of the table ${name}${upsert ? ` by ${upsert.key.join()}` : ""}`,
+  });
+  const text = known ? "SELECT 1" : `CREATE TABLE ${name} (${list})`;
+  return function* (): Generator<SqlUnit> {
+    yield { kind: "statement", file: csv.path, line: 1, text, isGenerated: true };
+    yield* withUniqueKeys(rowUnits(run, csv, name, columns, surveyed, upsert));
+  };
 }
 
 /**
@@ -180,17 +209,13 @@ function matchColumns(csv: CsvTable, table: string, { columns, types }: SqlResul
 }
 
 /** Without a key, a repetition of a finished import would silently duplicate its rows. */
-async function requireKey(loader: SqlLoader, table: string, columns: readonly TableColumn[]) {
-  const { rows } = await loader.use((client) =>
-    client.query(
-      `SELECT c.conname, a.attname FROM pg_constraint c
-       JOIN pg_attribute a ON a.attrelid = c.conrelid AND a.attnum = ANY (c.conkey)
-       WHERE c.conrelid = ${sqlString(table)}::regclass AND c.contype IN ('p', 'u')`,
-    ),
-  );
-  const isSupplied = (key: unknown) =>
-    rows.every(([other, column]) => other !== key || columns.some(({ name }) => name === column));
-  if (rows.some(([key]) => isSupplied(key))) return;
+function requireKey(
+  table: string,
+  columns: readonly string[],
+  unique: readonly (readonly string[])[],
+): readonly string[] {
+  const supplied = unique.find((key) => key.every((name) => columns.includes(name)));
+  if (supplied !== undefined) return supplied;
   throw new TransferError(
     "CONFLICT",
     `the table ${table} has rows, and the file has no key of it that would reveal duplicates`,
@@ -204,6 +229,7 @@ function* rowUnits(
   table: string,
   columns: readonly TableColumn[],
   surveyed: ReadonlyMap<number, SurveyedColumn>,
+  upsert: Upsert | undefined,
 ): Generator<SqlUnit> {
   const copy = `COPY ${table} (${columns.map(({ name }) => sqlName(name)).join(", ")}) FROM stdin`;
   const convert = (field: string | null, { at, type }: TableColumn): string | null => {
@@ -221,10 +247,36 @@ function* rowUnits(
     const { file, line, fields } = row;
     try {
       csv.checkWidth(row);
-      const text = copyLine(columns.map((column) => convert(fields[column.at] ?? null, column)));
-      yield { kind: "row", file, line, text, table, copy };
+      const values = columns.map((column) => convert(fields[column.at] ?? null, column));
+      yield {
+        kind: "row",
+        file,
+        line,
+        text: copyLine(values),
+        table,
+        copy,
+        keyed: upsert && { upsert, values },
+      };
     } catch (error) {
       yield { kind: "bad", text: copyLine(fields), ...toBadRow(file, line, error) };
     }
+  }
+}
+
+/** A null key would match nothing, and a repeated one would overwrite an earlier row. */
+function* withUniqueKeys(units: Iterable<SqlUnit>): Generator<SqlUnit> {
+  const seen = new KeySet();
+  try {
+    for (const unit of units) {
+      const keyed = unit.kind === "row" ? unit.keyed : undefined;
+      const key = keyed?.upsert.key.map((name) => keyed.values[keyed.upsert.columns.indexOf(name)]);
+      if (key?.includes(null))
+        yield { ...unit, kind: "bad", reason: "it has no value for the key" };
+      else if (key && !seen.add(0, JSON.stringify(key)))
+        yield { ...unit, kind: "bad", reason: "an earlier row has the same key" };
+      else yield unit;
+    }
+  } finally {
+    seen.close();
   }
 }

@@ -13,7 +13,8 @@ import type { ImportRun } from "../import/import-run.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import { ExpectedRows } from "./expected-rows.js";
 import { SqlProgress } from "./sql-progress.js";
-import { isGenerated, type SqlUnit } from "./sql-unit.js";
+import { isGenerated, type RowUnit, type SqlUnit } from "./sql-unit.js";
+import { upsertRows } from "./table-key.js";
 
 const SESSION_STATEMENT =
   /^((SET|RESET)\s(?!\s*(LOCAL|TRANSACTION|CONSTRAINTS)\b)|SELECT (pg_catalog\.)?set_config\()/i;
@@ -149,9 +150,10 @@ export class SqlLoader {
     const [first] = units;
     if (first === undefined) return;
     if (first.kind === "bad") return this.#reject(units, first, first.reason);
+    let matched = 0;
     try {
       if (isSetting(first)) await this.#set(first.text);
-      else await this.#commit(units, units);
+      else matched = await this.#commit(units, units);
     } catch (error) {
       if (!isRefusal(error) || FATAL_STATES.test(error.code)) throw error;
       const row = Number(/^COPY .*?, line (\d+)/.exec(error.context)?.[1]);
@@ -166,6 +168,8 @@ export class SqlLoader {
       this.#run[kind === "row" ? "rows" : "statements"] += 1;
       this.#run.records[kind === "row" ? "created" : "executed"] += 1;
     }
+    this.#run.records.created -= matched;
+    this.#run.records.matched += matched;
   }
 
   async #set(text: string): Promise<void> {
@@ -183,16 +187,20 @@ export class SqlLoader {
   }
 
   /** Moves the checkpoint past `units`, and executes `executed` in the same transaction. */
-  async #commit(units: readonly SqlUnit[], executed: readonly SqlUnit[]): Promise<void> {
+  async #commit(units: readonly SqlUnit[], executed: readonly SqlUnit[]): Promise<number> {
     const from = this.#stored;
     const to = units.reduce(after, from);
+    let matched = 0;
     await this.use(async (client) => {
-      if (this.#run.options.dryRun) return rehearse(client, executed);
+      if (this.#run.options.dryRun) {
+        matched = await rehearse(client, executed);
+        return;
+      }
       await client.query("BEGIN");
       try {
         // After a commit with an unknown outcome, this waits for that transaction's lock.
         if (await this.#progress.advance(client, from, to))
-          await execute(client, commands(executed));
+          matched = await execute(client, commands(executed));
         else if ((await this.#progress.read(client))?.done !== to.done)
           throw concurrentImportError(this.#file);
         await client.query("COMMIT");
@@ -204,6 +212,7 @@ export class SqlLoader {
       this.#run.mayHaveWritten = true;
     });
     this.#stored = to;
+    return matched;
   }
 }
 
@@ -212,7 +221,7 @@ function reasonOf({ message, context }: DatabaseError): string {
   return column === undefined ? message : `${column}: ${message}`;
 }
 
-type Command = string | { readonly copy: string; readonly lines: string[] };
+type Command = string | [RowUnit, ...RowUnit[]];
 
 function commands(units: readonly SqlUnit[]): readonly Command[] {
   const all: Command[] = [];
@@ -222,43 +231,55 @@ function commands(units: readonly SqlUnit[]): readonly Command[] {
       // The statement may end in a line comment.
       if (typeof last === "string") all[all.length - 1] = `${last}\n;${unit.text}`;
       else all.push(unit.text);
-    } else if (typeof last === "object" && last.copy === unit.copy) last.lines.push(unit.text);
-    else all.push({ copy: unit.copy, lines: [unit.text] });
+    } else if (typeof last === "object" && last[0].copy === unit.copy) last.push(unit);
+    else all.push([unit]);
   }
   return all;
 }
 
-async function execute(client: SqlClient, all: readonly Command[]): Promise<void> {
+/** @returns the number of rows that were matched by their key */
+async function execute(client: SqlClient, all: readonly Command[]): Promise<number> {
+  let matched = 0;
   for (const command of all)
     if (typeof command === "string") await client.query(command);
-    else await client.query(command.copy, `${command.lines.join("\n")}\n`);
+    else if (command[0].keyed)
+      matched += await upsertRows(
+        client,
+        command[0].keyed.upsert,
+        command.map(({ keyed }) => keyed?.values ?? []),
+      );
+    else await client.query(command[0].copy, `${command.map(({ text }) => text).join("\n")}\n`);
+  return matched;
 }
 
 /**
  * A dry run is one transaction, which keeps the definitions and rolls back each batch of rows. It
  * cannot check foreign keys for that reason, and it omits queries, since `setval` is not undone.
  */
-async function rehearse(client: SqlClient, units: readonly SqlUnit[]): Promise<void> {
+async function rehearse(client: SqlClient, units: readonly SqlUnit[]): Promise<number> {
   const definitions = units.filter(({ kind, text }) => kind === "statement" && DDL.test(text));
   const data = units.filter(({ kind, text }) => kind === "row" || DML.test(text));
   if (definitions.length > 0) await inSavepoint(client, true, commands(definitions));
   try {
-    if (data.length > 0) await inSavepoint(client, false, commands(data));
+    if (data.length > 0) return await inSavepoint(client, false, commands(data));
   } catch (error) {
     if (!isRefusal(error) || error.code !== "23503") throw error;
   }
+  return 0;
 }
 
 async function inSavepoint(client: SqlClient, keeps: boolean, all: readonly Command[]) {
   const undo = "ROLLBACK TO rehearsal; RELEASE rehearsal";
   await client.query("SAVEPOINT rehearsal");
+  let matched: number;
   try {
-    await execute(client, all);
+    matched = await execute(client, all);
   } catch (error) {
     if (isRefusal(error)) await client.query(undo);
     throw error;
   }
   await client.query(keeps ? "RELEASE rehearsal" : undo);
+  return matched;
 }
 
 /** Rows of one table and DML statements are batched; any other statement has its own transaction. */
@@ -287,7 +308,11 @@ function canJoin(first: SqlUnit, next: SqlUnit, count: number, chars: number): b
     return first.transaction === next.transaction;
   if (chars > TRANSFER_LIMITS.batchChars) return false;
   if (first.kind === "row")
-    return next.kind === "row" && next.copy === first.copy && count < TRANSFER_LIMITS.batchRows;
+    return (
+      next.kind === "row" &&
+      next.copy === first.copy &&
+      count < TRANSFER_LIMITS[first.keyed ? "batchEntities" : "batchRows"]
+    );
   const isDml = ({ kind, text }: SqlUnit) => kind === "statement" && DML.test(text);
   return count < TRANSFER_LIMITS.groupStatements && isDml(first) && isDml(next);
 }

@@ -80,7 +80,7 @@ class SqlScript {
       else yield { kind: "row", file, line, text: row, ...this.#copy };
       return;
     }
-    if (text.startsWith("-- PostgreSQL database dump"))
+    if (/^--\sPostgreSQL\sdatabase\sdump/.test(text))
       this.#awaitsTrailer = !text.includes("complete");
     const isCommand = text.startsWith("\\") && !this.#splitter.isOpen;
     if (isCommand && !HARMLESS_COMMAND.test(text)) {

@@ -1,3 +1,5 @@
+import type { Upsert } from "./table-key.js";
+
 interface Located {
   readonly file: string;
   readonly line: number;
@@ -18,6 +20,10 @@ export interface RowUnit extends Located {
   readonly table: string;
   /** The COPY statement that reads the row. */
   readonly copy: string;
+  /** Set if the row is matched by a key instead of being copied. */
+  readonly keyed?:
+    | { readonly upsert: Upsert; readonly values: readonly (string | null)[] }
+    | undefined;
 }
 
 /** The unit in which the progress of an import into tables is counted. */

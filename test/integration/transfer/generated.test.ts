@@ -166,24 +166,32 @@ it.each(SEEDS)(
   },
 );
 
-it.each(SEEDS)("a table imports exactly, and again from its export (seed %i)", async (seed) => {
-  const random = seededRandom(seed);
-  const rows = generateRows(random, random.between(1, 8), (n) => ({ n }));
-  const names = Object.keys(rows[0] as Row);
-  const stored = () =>
-    node.sql(`SELECT ${names.map((name) => `"${name}"::text`).join()} FROM t ORDER BY n`);
-  const expected = rows.map((row) => Object.values(row).map((cell) => cell?.toString() ?? null));
-  const output = await importWithHints(random, "--table t t.csv", { "t.csv": rows });
-  expect(await stored(), output).toEqual(expected);
-  await node.sql("INSERT INTO t (n) VALUES (NULL)");
-  await node.graph.export(node.file("t.csv"), {
-    table: "t",
-    delimiter: random.pick([",", "\t", "|"]),
-  });
-  await node.sql("TRUNCATE t");
-  await node.import("--table t t.csv");
-  expect(await stored()).toEqual([...expected, names.map(() => null)]);
-});
+it.each(SEEDS)(
+  "a table imports exactly, again by key, and from its export (seed %i)",
+  async (seed) => {
+    const random = seededRandom(seed);
+    const rows = generateRows(random, random.between(1, 8), (n) => ({ n }));
+    const names = Object.keys(rows[0] as Row);
+    const stored = () =>
+      node.sql(`SELECT ${names.map((name) => `"${name}"::text`).join()} FROM t ORDER BY n`);
+    const expected = rows.map((row) => Object.values(row).map((cell) => cell?.toString() ?? null));
+    const output = await importWithHints(random, "--table t t.csv", { "t.csv": rows });
+    expect(await stored(), output).toEqual(expected);
+    await node.sql("ALTER TABLE t ADD UNIQUE (n)");
+    expect(await importWithHints(random, "--table t t.csv --key n", { "t.csv": rows })).toContain(
+      `0 created, ${rows.length} matched`,
+    );
+    expect(await stored()).toEqual(expected);
+    await node.sql("INSERT INTO t (n) VALUES (NULL)");
+    await node.graph.export(node.file("t.csv"), {
+      table: "t",
+      delimiter: random.pick([",", "\t", "|"]),
+    });
+    await node.sql("TRUNCATE t");
+    await node.import("--table t t.csv");
+    expect(await stored()).toEqual([...expected, names.map(() => null)]);
+  },
+);
 
 it.each(["jsonl", "graphml", "cypher", "sql"])(
   "an export to .%s is rejected wherever it is cut",

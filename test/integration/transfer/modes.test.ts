@@ -61,6 +61,8 @@ it.each(CASES)("an import in $topology.mode reaches the other node", async ({ to
     const target = path.join(directory, `${id}.csv`);
     const query = "MATCH (x:Person)-[:KNOWS]->(y) RETURN x.name AS p, y.name AS f ORDER BY x.id";
     await nornicctl(id, "export", target, "--query", query);
+    await nornicctl(id, "export", file("all.jsonl"));
+    await nornicctl(id, "import", path.join(directory, "all.jsonl"), "--only=tables");
     exported.push(readFileSync(target, "utf8").replaceAll("\r", ""));
   }
   const expected = `p,f\n${lines((at) => `name ${at},name ${(at * 7) % PEOPLE}`)}`;

@@ -52,6 +52,27 @@ describe("CSV into a table", () => {
     },
   );
 
+  it("updates rows by a key, and leaves their other columns", async () => {
+    await node.sql(
+      "CREATE TABLE t (id int PRIMARY KEY, v text, own int); INSERT INTO t VALUES (1, 'a', 7)",
+    );
+    expect(
+      await node.import("--table t t.csv", { "t.csv": "ID,v\n1,it's\n2,\n2,x\n,y\n" }),
+    ).toMatch(/^failed.*--key id/s);
+    expect(await node.import("--table t t.csv --key v")).toContain("ADD UNIQUE");
+    const line = "--table t t.csv --key ID --skip-bad-rows";
+    for (const flag of ["--dry-run", "--existing keep"])
+      expect(await node.import(`${line} ${flag}`)).toContain(
+        "1 created, 1 matched, 0 skipped, 2 rejected",
+      );
+    expect(await node.sql("SELECT v FROM t ORDER BY id")).toEqual([["a"], [null]]);
+    await node.import(line);
+    expect(await node.sql("SELECT * FROM t ORDER BY id")).toEqual([
+      ["1", "it's", "7"],
+      ["2", null, null],
+    ]);
+  });
+
   it("skips and counts the unused rows of a spreadsheet", async () => {
     expect(
       await node.import("--table t t.csv", { "t.csv": "n,b\r\n1,x\r\nn,b\r\n,\r\n,\r\n" }),
