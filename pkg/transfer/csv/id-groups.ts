@@ -1,6 +1,6 @@
 /** Decides which nodes the values of an endpoint column refer to. */
 import type { JsonObject } from "../../base/index.js";
-import { plainName } from "../../values/index.js";
+import { plainName } from "../../values/stored.js";
 import { inputError, shown } from "../errors.js";
 import { declaredKeys, valueText } from "../import/entity-key.js";
 import { type NodeProbe, prefixOf } from "../import/graph-input.js";

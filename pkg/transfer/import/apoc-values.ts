@@ -1,13 +1,10 @@
 /** Property values in the JSON that APOC writes. */
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import {
-  constructPoint,
-  fromStored,
-  PointValue,
-  toStored,
-  type Value,
-  ValueError,
-} from "../../values/index.js";
+import { ValueError } from "../../values/error.js";
+import { constructPoint } from "../../values/geometry.js";
+import type { Value } from "../../values/index.js";
+import { PointValue } from "../../values/point.js";
+import { fromStored, toStored } from "../../values/stored.js";
 
 export const isMap = (value: unknown): value is JsonObject =>
   typeof value === "object" && value !== null && !Array.isArray(value);

@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import { storedName } from "../../values/index.js";
+import { storedName } from "../../values/stored.js";
 import { shown, usageError } from "../errors.js";
 import { KeyMap } from "../key-map.js";
 import {

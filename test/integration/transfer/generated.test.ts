@@ -3,9 +3,10 @@ import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { TransferNode } from "../../harness/transfer.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
+import { runsOf } from "../../support/lane-sampling.js";
 
 const node = new TransferNode();
-const SEEDS = Array.from({ length: Number(process.env.SIM_COUNT ?? 6) }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: runsOf(32) }, (_, at) => at + 1);
 
 type Cell = string | number | boolean | null;
 type Row = Readonly<Record<string, Cell>>;
