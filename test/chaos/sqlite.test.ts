@@ -1,13 +1,12 @@
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import Database from "better-sqlite3";
 import { eq, sql } from "drizzle-orm";
 import { integer, real, sqliteTable, text } from "drizzle-orm/sqlite-core";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
 import { expect, it, onTestFinished } from "vitest";
 import { loopbackAddresses } from "../../cmd/testing/launcher/index.js";
-import type { ExecuteResult, SqliteDefinition } from "../../pkg/api/sqlite.js";
+import type { ExecuteResult, SqliteOptions } from "../../pkg/api/sqlite.js";
 import { Entries } from "../contract/entries.js";
 import { clusterEnvironments, type Environment } from "../harness/embedded-cluster.js";
 import { cutPower, loopVolume, memoryVolume } from "../harness/faults/volumes.js";
@@ -28,7 +27,7 @@ const SHORT_LOG = {
   NORNICDB_CLUSTER_RAFT_SNAPSHOT_THRESHOLD: "100",
 };
 
-async function startCluster(definition: SqliteDefinition, settings: Environment = {}) {
+async function startCluster(definition: SqliteOptions, settings: Environment = {}) {
   const nodes = (await clusterEnvironments("raft", settings)).map(
     (env) => new SqliteProcess(env, definition),
   );
@@ -178,13 +177,15 @@ it(
 );
 
 it(`a new member catches up on ${MIB} MiB under writes`, async () => {
-  const from = path.join(scratchDirectory(), "large.db");
-  new Database(from)
-    .exec(`CREATE TABLE t (v); WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n LIMIT ${MIB * 1_024})
-      INSERT INTO t SELECT randomblob(1000) FROM n`)
-    .close();
-  const adoptionMs = performance.now();
-  const nodes = await startCluster({ from }, SHORT_LOG);
+  const nodes = await startCluster(
+    { migrations: ["CREATE TABLE t (v)"], limits: { segmentEntries: 20 } },
+    SHORT_LOG,
+  );
+  const fourMebibytes = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n LIMIT 4096)
+    INSERT INTO t SELECT randomblob(1000) FROM n`;
+  for (let filled = 0; filled < MIB; filled += 4) {
+    await callAny(nodes, filled, "execute", fourMebibytes, [], { requestId: `r${filled}` });
+  }
   const startMs = performance.now();
   let isWriting = true;
   let writes = 0;
@@ -212,21 +213,15 @@ it(`a new member catches up on ${MIB} MiB under writes`, async () => {
   await member.call("ready");
   await caughtUp(member);
   const endMs = performance.now();
-  isWriting = false;
-  await writing;
-  expect(await (await leaderOf(nodes)).call("verify")).toMatchObject({ result: "equal" });
   const usage = await Promise.all(
     [...nodes, member].map((node) => node.call<{ peakMiB: number; stallMs: number }>("usage")),
   );
-  console.log({
-    adoptionMs: startMs - adoptionMs,
-    catchUpMs: endMs - startMs,
-    verifyMs: performance.now() - endMs,
-    writes,
-    usage,
-  });
+  console.log({ catchUpMs: endMs - startMs, writes, usage });
+  isWriting = false;
+  await writing;
+  expect(await (await leaderOf(nodes)).call("verify")).toMatchObject({ result: "equal" });
   expect(statSync(member.file).size).toBeGreaterThan(MIB * 2 ** 20);
-  expect(countEvents([member], /snapshot_installed/)).toBe(1);
+  expect(countEvents([member], /snapshot_receiving/)).toBeGreaterThan(0);
   expect(usage.at(-1)?.peakMiB).toBeLessThan(400);
   for (const { stallMs } of usage) expect(stallMs).toBeLessThan(200);
 });

@@ -1,4 +1,5 @@
 // One node of openSqlite that serves calls from its parent process.
+import { readFileSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { openSqlite } from "nornic-replication/sqlite";
 
@@ -12,8 +13,11 @@ const opening = openSqlite({ env: process.env, logger, ...JSON.parse(process.arg
 opening.catch(() => {});
 delay.enable();
 
+/** `maxRSS` would include the parent's memory at the fork. */
+const peakKiB = () => /VmHWM:\s*(\d+)/.exec(readFileSync("/proc/self/status", "utf8"))[1];
+
 const own = {
-  usage: () => ({ peakMiB: process.resourceUsage().maxRSS / 1024, stallMs: delay.max / 1e6 }),
+  usage: () => ({ peakMiB: peakKiB() / 1024, stallMs: delay.max / 1e6 }),
 };
 
 process.on("disconnect", () => process.kill(process.pid, "SIGKILL"));
