@@ -237,6 +237,13 @@ function endpoint(v: Values, program: "http" | "bolt" | "sql"): EndpointConfig {
   };
 }
 
+function adminConfig(v: Values): Pick<Config, "admin"> {
+  const address = v["admin.addr"];
+  return address === null
+    ? {}
+    : { admin: { enabled: true, address, advertise: v["admin.advertise_addr"] } };
+}
+
 function httpConfig(v: Values): HttpConfig {
   return {
     ...endpoint(v, "http"),
@@ -297,9 +304,7 @@ export function buildConfig(v: Values, derived: Derived): Config {
     dataDir: v.data_dir,
     diskReserveBytes: v.disk_reserve_bytes,
     setAsideMaxBytes: v.set_aside_max_bytes,
-    ...(v["admin.addr"] && {
-      admin: { enabled: true, address: v["admin.addr"], advertise: v["admin.advertise_addr"] },
-    }),
+    ...adminConfig(v),
     http: httpConfig(v),
     scrubIntervalMs: v.scrub_interval,
     bolt: { ...endpoint(v, "bolt"), tlsLevel: v["bolt.tls_level"] },

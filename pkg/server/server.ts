@@ -70,12 +70,7 @@ export async function startServer(
     server: { metrics: monitoring?.metrics, adminUrl: () => adminUrl },
     network: options.network,
     listeners: servesClients(loaded) ? requiredListeners(loaded, options) : undefined,
-    checkCredentials() {
-      if (!servesClients(loaded)) return;
-      authenticationOf(loaded);
-      const tls = clientTlsOf(loaded);
-      if (tls !== undefined) createSecureContext(tls);
-    },
+    checkCredentials: () => checkCredentials(loaded),
   });
   const { config, logger, replicator } = node;
   const opened: Closer[] = [() => node.close()];
@@ -93,12 +88,8 @@ export async function startServer(
     const sql = await startSql(config, components, logger, tls);
     if (sql !== null) opened.push(() => sql.close());
     const urls = { boltUrl: bolt?.url ?? null, sqlUrl: sql?.url ?? null };
-    const { http, admin } = await startHttp(
-      config,
-      { ...components, ...urls },
-      { logger, tls },
-      opened,
-    );
+    const served = { ...components, ...urls };
+    const { http, admin } = await startHttp(config, served, { logger, tls }, opened);
     adminUrl = admin?.url ?? null;
     const httpUrl = http?.url ?? null;
     await node.start();
@@ -110,8 +101,7 @@ export async function startServer(
         bolt: routed && advertised(config, config.bolt, routed.port),
       });
     return {
-      ...components,
-      ...urls,
+      ...served,
       httpUrl,
       nodeId: replicator.nodeId(),
       clusterAddress: isClustered ? formatHostPort(config.cluster.advertise) : null,
@@ -138,6 +128,13 @@ export async function startServer(
  */
 function servesClients({ bolt, sql, http, admin }: Config): boolean {
   return bolt.enabled || sql.enabled || http.enabled || admin !== undefined;
+}
+
+function checkCredentials(config: Config): void {
+  if (!servesClients(config)) return;
+  authenticationOf(config);
+  const tls = clientTlsOf(config);
+  if (tls !== undefined) createSecureContext(tls);
 }
 
 function requiredListeners(config: Config, options: ServerOptions) {

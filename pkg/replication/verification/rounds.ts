@@ -253,7 +253,7 @@ export class Rounds {
     source: NodeId,
   ): Promise<{ readonly replaced: readonly NodeId[]; readonly leaderDiffers: boolean }> {
     const { self, nameOf, review } = this.#host;
-    const { members, index } = await this.#mark();
+    const { members, index } = await this.#mark(true);
     const digests = await this.#queryDigests(members, index, null);
     const stored = await this.#querySums(digests, index);
     const kept = stored.find(([id]) => id === source)?.[1];

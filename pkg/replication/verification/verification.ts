@@ -8,10 +8,8 @@ import {
 import { messageOf } from "../../base/message-of.js";
 import {
   type Clock,
-  type Counter,
   delay,
   type FileSystem,
-  type Histogram,
   type Logger,
   type Metrics,
   type Timers,
@@ -106,12 +104,7 @@ export class Verification {
   readonly #host: VerificationHost;
   readonly #replica: Replica;
   readonly #rounds: Rounds;
-  readonly #metrics: {
-    rounds: Counter;
-    mismatches: Counter;
-    repairs: Counter;
-    duration: Histogram;
-  };
+  readonly #metrics: ReturnType<typeof declareMetrics>;
   readonly #markers: Markers;
   #round: number;
   #nextMs: number | undefined;
@@ -128,27 +121,7 @@ export class Verification {
     this.#host = host;
     const { metrics, clock } = deps;
     this.#round = Math.floor(clock.wallMs() / deps.intervalMs);
-    this.#metrics = {
-      rounds: metrics.counter(
-        "nornicdb_verification_rounds_total",
-        "Verification rounds run by this node as leader",
-        ["result"],
-      ),
-      mismatches: metrics.counter(
-        "nornicdb_verification_mismatches_total",
-        "Records that differed between replicas, or shards if the records could not be identified",
-      ),
-      repairs: metrics.counter(
-        "nornicdb_verification_repairs_total",
-        "Times that this node's data was repaired",
-        ["how"],
-      ),
-      duration: metrics.histogram(
-        "nornicdb_verification_duration_seconds",
-        "Duration of one verification round",
-        DURATION_BUCKETS,
-      ),
-    };
+    this.#metrics = declareMetrics(metrics);
     for (const result of ["equal", "different", "unknown"] as const)
       this.#metrics.rounds.add(0, { result });
     for (const how of ["repair", "sync"] as const) this.#metrics.repairs.add(0, { how });
@@ -559,4 +532,28 @@ function toJson(rounds: readonly RoundReport[], then: JsonValue): JsonValue {
       then,
     }),
   ) as JsonValue;
+}
+
+function declareMetrics(metrics: Metrics) {
+  return {
+    rounds: metrics.counter(
+      "nornicdb_verification_rounds_total",
+      "Verification rounds run by this node as leader",
+      ["result"],
+    ),
+    mismatches: metrics.counter(
+      "nornicdb_verification_mismatches_total",
+      "Records that differed between replicas, or shards if the records could not be identified",
+    ),
+    repairs: metrics.counter(
+      "nornicdb_verification_repairs_total",
+      "Times that this node's data was repaired",
+      ["how"],
+    ),
+    duration: metrics.histogram(
+      "nornicdb_verification_duration_seconds",
+      "Duration of one verification round",
+      DURATION_BUCKETS,
+    ),
+  };
 }

@@ -1,5 +1,5 @@
+import { USER_ROLES, type UserRole } from "../../base/user-roles.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { USER_ROLES, type UserRole } from "../../storage/users/user.js";
 
 /**
  * An access role. In ascending order: `monitor`, `read`, `write`, `admin`; each includes the rights

@@ -1,6 +1,7 @@
 /** Cypher's commands about users. The host parses them; the client's thread executes them. */
 
 import type { JsonObject } from "../../base/index.js";
+import { USER_ROLES } from "../../base/user-roles.js";
 import {
   type Catalog,
   type CatalogRow,
@@ -9,7 +10,6 @@ import {
   type UserCommand,
 } from "../../cypher/index.js";
 import type { UserInfo, UserRequest } from "../../service/index.js";
-import { USER_ROLES } from "../../storage/users/user.js";
 import { fromStoredMap, typeName } from "../../values/index.js";
 
 /** @throws CypherError if a parameter is missing or not a string */

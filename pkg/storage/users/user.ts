@@ -1,9 +1,6 @@
+import type { UserRole } from "../../base/user-roles.js";
 import { corruptionError } from "../integrity/corruption.js";
 import { type RowRecord, rowHash } from "../tables/row.js";
-
-/** The roles that a user can hold. The list and its order are part of format level 7. */
-export const USER_ROLES = ["monitor", "read", "write", "admin", "backup"] as const;
-export type UserRole = (typeof USER_ROLES)[number];
 
 /** A user in the replicated state. */
 export interface User {

@@ -10,7 +10,7 @@ import type { ArchiveHost, LogArchive } from "../../replication/index.js";
 import type { FormatInfo, LogStore, StateMachine } from "../../replication/ports/index.js";
 import type { SkipList } from "../../replication/skip/skip-list.js";
 import type { Logger } from "../../runtime/index.js";
-import { databaseFile, STATE_DIRECTORIES } from "../data-layout.js";
+import { databaseFile, STATE_DIRECTORIES, sqliteFile } from "../data-layout.js";
 import type { NodeSetup } from "../modes/node-setup.js";
 import type { NodeSystem } from "../node-system.js";
 import { readRestoredFrom } from "../restore/restored-from.js";
@@ -87,7 +87,8 @@ async function inThisThread(
 
 /** A snapshot is first copied beside the store, and must not take the space that writes need. */
 function checkSnapshotSpace({ setup, system }: ArchiveDeps, { location }: BackupSetup): void {
-  const store = statSync(databaseFile({ dataDir: setup.dataDirectory }), { throwIfNoEntry: false });
+  const fileOf = setup.identity.state === "sqlite" ? sqliteFile : databaseFile;
+  const store = statSync(fileOf({ dataDir: setup.dataDirectory }), { throwIfNoEntry: false });
   if (store === undefined) return;
   const free = system.fileSystem.freeBytes(setup.dataDirectory);
   const needed = store.size + location.freeBytesMin;

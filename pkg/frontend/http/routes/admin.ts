@@ -25,6 +25,15 @@ export function addAdminRoutes(
   context: AdminContext,
   { hasDatabase }: { readonly hasDatabase: boolean },
 ): void {
+  addStatusRoutes(app, context);
+  addWhoamiRoute(app, context, hasDatabase);
+  addClusterHealthRoute(app, context);
+  addVerifyAndSnapshotRoutes(app, context);
+  addAdminCommandRoutes(app, context);
+  addMetricsRoute(app, context);
+}
+
+function addStatusRoutes(app: FastifyInstance, context: AdminContext): void {
   const { service } = context;
   const addStatusRoute = (url: string, summary: string, body: () => Promise<unknown>) =>
     addRoute(app, context, {
@@ -88,11 +97,6 @@ export function addAdminRoutes(
       ]),
     );
   });
-  addWhoamiRoute(app, context, hasDatabase);
-  addClusterHealthRoute(app, context);
-  addVerifyAndSnapshotRoutes(app, context);
-  addAdminCommandRoutes(app, context);
-  addMetricsRoute(app, context);
 }
 
 function addWhoamiRoute(app: FastifyInstance, context: AdminContext, hasDatabase: boolean): void {

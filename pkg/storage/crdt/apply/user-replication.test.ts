@@ -12,8 +12,8 @@ import {
 } from "../../../../test/support/crdt.js";
 import { createUser } from "../../../../test/support/user-operations.js";
 import { NO_POSITION } from "../../../base/index.js";
+import { USER_ROLES } from "../../../base/user-roles.js";
 import { type SeededRandom, seededRandom } from "../../../simulation/index.js";
-import { USER_ROLES } from "../../users/user.js";
 import { encodeUserCommand, type UserOperation } from "../../users/user-command.js";
 import { parseChange } from "../codec/change-codec.js";
 import { encodeRegionOperation } from "../codec/region-commands.js";
