@@ -183,7 +183,7 @@ describe("one database", () => {
   });
 
   it("leaves the event loop during a function's slow statement, and writes once", async () => {
-    for (let rows = 1e6; turns < 2; rows *= 2) {
+    for (let rows = 1e5; turns < 2; rows *= 2) {
       turns = 0;
       expect((await db.transaction("slow", rows)).result).toEqual([{ own: 1 }]);
     }
