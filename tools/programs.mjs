@@ -35,6 +35,7 @@ export function toolScript(root, name) {
 export function run(program, args, options) {
   const { status, stdout, stderr, error } = spawnSync(program, args, {
     encoding: "utf8",
+    maxBuffer: Number.POSITIVE_INFINITY,
     ...options,
   });
   if (status === 0) return { stdout, stderr };

@@ -13,7 +13,7 @@ import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { check } from "./check.mjs";
 import { CHECK_STEPS, releaseSteps } from "./check-steps.mjs";
-import { npmCommand, toolScript } from "./programs.mjs";
+import { npmCommand, run as runCaptured, toolScript } from "./programs.mjs";
 import { keepPublicDeclarations } from "./public-declarations.mjs";
 import { SQLITE_FOLDER, sqliteCommands } from "./sqlite-binary.mjs";
 
@@ -64,7 +64,10 @@ function isInstalled() {
 }
 
 function installSqlite() {
-  for (const args of sqliteCommands(root)) runQuietly(...npmCommand(args));
+  for (const args of sqliteCommands(root)) {
+    process.stderr.write("Installing the SQLite binary …\n");
+    runCaptured(...npmCommand(args), { cwd: root });
+  }
 }
 
 /** npm sets this when it installs from a git URL, in the clone that it is about to pack. */
@@ -94,7 +97,7 @@ async function build() {
 
 /** Emits the type declarations of the published entry points. Only packaging needs them. */
 function buildTypes() {
-  runQuietly(process.execPath, [toolScript(root, "tsc"), "-p", "tsconfig.build.json"]);
+  runQuietly(process.execPath, [toolScript(root, "tsc"), "-p", "tsconfig.build.json", "--noCheck"]);
   // Users have better-sqlite3 but not its type package, so its declarations are shipped too.
   const folder = at("dist/types/pkg/storage/sqlite");
   const user = path.join(folder, "connection.d.ts");
@@ -221,7 +224,9 @@ if (command === undefined) {
   process.exit(64);
 }
 if (name === "prepare") {
-  if (!isGitInstall && existsSync(at(SQLITE_FOLDER))) installSqlite();
+  // npm prepares a git clone a second time as it packs it. Neither run needs the binary.
+  const isPacking = isGitInstall || process.env.npm_package_resolved !== undefined;
+  if (!isPacking && existsSync(at(SQLITE_FOLDER))) installSqlite();
   // `prepare` also runs in an installation without dev dependencies, where nothing can be built.
   if (!existsSync(at("node_modules/esbuild"))) process.exit(0);
 } else {
