@@ -61,13 +61,22 @@ export function renderReference(): string {
       `\`${environmentName(name)}\`${flag}`,
       `\`${name}\``,
       shown === null ? "(none)" : `\`${shown}\``,
-      setting.kind.allowed.replaceAll("|", "\\|"),
+      withoutSyntax(setting.kind.allowed).replaceAll("|", "\\|"),
       `${setting.doc}${modes}${setting.secret ? " Secret." : ""}${setting.live ? " *Live.*" : ""}`,
     ];
     return `| ${cell.join(" | ")} |`;
   });
   const head = ["| variable | YAML | default | allowed | description |", "|---|---|---|---|---|"];
   return [...head, ...rows].join("\n");
+}
+
+/** Omits what the page states once, under "Value syntax". */
+function withoutSyntax(allowed: string): string {
+  return allowed
+    .replace(/^a duration \(.*?\) from |^an integer from |^one of /, "")
+    .replace(/^a path that does not start .*/, "path")
+    .replace(/^true, false, 1, .*/, "boolean")
+    .replace(/ \(IPv6 in brackets\)|IPv6 in brackets, |comma-separated /g, "");
 }
 
 type Schema = { [key: string]: unknown; properties?: Record<string, Schema> };
