@@ -77,7 +77,7 @@ async function withSalt(run: ImportRun, write: (salt: string) => Promise<void>):
   const execute = async (text: string) => {
     if (!run.options.dryRun) await run.retry(() => run.database.autocommit({ text }));
   };
-  await execute(`MERGE ${marker} ON CREATE SET p.salt = right(randomUUID(), 12)`);
+  await execute(`MERGE ${marker} ON CREATE SET p.salt = toInteger(rand() * 1e15)`);
   const [row] = await run.query(`MATCH ${marker} RETURN p.salt`);
   await write(`${row?.[0] ?? ""}.`);
   await execute(`MATCH ${marker} DELETE p`);

@@ -21,16 +21,6 @@ export async function matchKeylessRows(
 ): Promise<void> {
   const isUpdate = run.options.existing === "update" || matcher.declared.length > 0;
   const counters = new KeyMap();
-  /** Takes the next stored entity with this key that no record of the input accounts for. */
-  const claim = (text: string): string | undefined => {
-    if (matcher.index.find(text, 0) === undefined) return undefined;
-    for (;;) {
-      const [id] = matcher.index.find(text, counters.increment(text)) ?? [];
-      if (id === undefined) return undefined;
-      if (!passes.some((pass) => pass.isDerived(id)) && counters.increment(`id ${id}`) === 0)
-        return id;
-    }
-  };
   async function* matches(
     pass: CheckedPass,
     properties: readonly string[],
@@ -56,7 +46,7 @@ export async function matchKeylessRows(
         }));
       await matcher.index.load(lookups);
       for (const { record, key, put } of lookups) {
-        const id = claim(keyText(key, put) as string);
+        const id = claim(matcher, passes, counters, keyText(key, put) as string);
         if (id !== undefined) yield [record, id];
       }
       await run.advance(batch.length);
@@ -91,6 +81,22 @@ export async function matchKeylessRows(
       }
   } finally {
     counters.close();
+  }
+}
+
+/** Takes the next stored entity with this key that no record of the input accounts for. */
+function claim(
+  matcher: EntityMatcher,
+  passes: readonly CheckedPass[],
+  counters: KeyMap,
+  text: string,
+): string | undefined {
+  if (matcher.index.find(text, 0) === undefined) return undefined;
+  for (;;) {
+    const [id] = matcher.index.find(text, counters.increment(text)) ?? [];
+    if (id === undefined) return undefined;
+    if (!passes.some((pass) => pass.isDerived(id)) && counters.increment(`id ${id}`) === 0)
+      return id;
   }
 }
 
