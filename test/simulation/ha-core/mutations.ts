@@ -32,7 +32,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a lease is trusted for twice its TTL",
-    seed: 181,
+    seed: 477,
     steps: 7000,
     rules: {
       isUnexpired: (request) => RULES.isUnexpired({ ...request, ttlTicks: 2 * request.ttlTicks }),
@@ -50,7 +50,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "write authority is not checked before the response (FC-101)",
-    seed: 162,
+    seed: 286,
     rules: { mayAcknowledge: always },
   },
   {
