@@ -103,6 +103,7 @@ function read(name: SettingName, options: LoadOptions): unknown {
   for (const file of files) if (file !== name) others[file] = "f";
   if (name.startsWith("cluster.previous_secret")) others["cluster.secret"] = "x".repeat(16);
   if (name === "backup.restore_if_empty") others["backup.url"] = "file:///backup";
+  if (name === "admin.advertise_addr") others["admin.addr"] = "127.0.0.1:7475";
   return loadConfig({ ...options, overrides: { ...others, ...options.overrides } }).values[name];
 }
 
