@@ -102,10 +102,22 @@ module.exports = {
 
       "^pkg/threads/",
     ]),
-    layer("sqlite", "^pkg/sqlite/", [base, "^pkg/runtime/", replication, "^pkg/(state-machine|threads)/"]),
+    layer("sqlite", "^pkg/sqlite/", [
+      base,
+      "^pkg/runtime/",
+      replication,
+      "^pkg/(state-machine|threads)/",
+    ]),
     layer("simulation", "^pkg/simulation/", [base, runtime, replication, "^pkg/transport/"]),
     layer("transport", "^pkg/transport/", [base, runtime, ports]),
-    layer("service", "^pkg/service/", [base, runtime, replication, storage, txn]),
+    layer("service", "^pkg/service/", [
+      base,
+      runtime,
+      replication,
+      storage,
+      txn,
+      "^pkg/state-machine/idempotency-cache",
+    ]),
     layer("config", "^pkg/config/", [base, "^pkg/replication/replicator"]),
     layer("frontend", "^pkg/frontend/", [
       base,
@@ -141,8 +153,12 @@ module.exports = {
     {
       name: "only-storage-opens-sqlite",
       severity: "error",
-      comment: "Data goes through storage/sqlite or sqlite/connection; kernel-lock only locks an empty file.",
-      from: { pathNot: "^(pkg/storage/sqlite/|pkg/sqlite/connection|pkg/runtime/node/(kernel-lock|sqlite)|test/)" },
+      comment:
+        "Data goes through storage/sqlite or sqlite/connection; kernel-lock only locks an empty file.",
+      from: {
+        pathNot:
+          "^(pkg/storage/sqlite/|pkg/sqlite/connection|pkg/runtime/node/(kernel-lock|sqlite)|test/)",
+      },
       to: { path: "node_modules/better-sqlite3" },
     },
     {
