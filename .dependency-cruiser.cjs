@@ -157,7 +157,7 @@ module.exports = {
         "Data goes through storage/sqlite or sqlite/connection; kernel-lock only locks an empty file.",
       from: {
         pathNot:
-          "^(pkg/storage/sqlite/|pkg/sqlite/connection|pkg/runtime/node/(kernel-lock|sqlite)|test/)",
+          "^(pkg/storage/sqlite/|pkg/sqlite/(connection|.*test)|pkg/runtime/node/(kernel-lock|sqlite)|test/)",
       },
       to: { path: "node_modules/better-sqlite3" },
     },

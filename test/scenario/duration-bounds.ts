@@ -1,4 +1,5 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { systemClock } from "../../pkg/runtime/node/time.js";
 import type { Arguments } from "./arguments.js";
 
 /** Bounds on the duration of a command's writes. Null means unbounded. */
@@ -44,9 +45,9 @@ function runQueueMs(): ReadonlyMap<string, number> {
 
 export function startTimer(): () => Duration {
   const before = runQueueMs();
-  const startMs = performance.now();
+  const startMs = systemClock.monotonicMs();
   return () => {
-    const tookMs = performance.now() - startMs;
+    const tookMs = systemClock.monotonicMs() - startMs;
     const waits = [...runQueueMs()].map(([thread, ms]) => ms - (before.get(thread) ?? 0));
     return { tookMs, netMs: Math.max(0, tookMs - Math.max(0, ...waits)) };
   };

@@ -1,7 +1,8 @@
 import { OutcomeKind } from "../../../pkg/state-machine/request-cache.js";
 import { compareOutcomes, type Definition, Instance, versionOf } from "./instance.js";
-import { describeStep, type Step } from "./recording.js";
+import { describeStep } from "./recording.js";
 import type { Failure, RunContext } from "./run-context.js";
+import type { Step } from "./step.js";
 
 /**
  * Checks that the new release applies the commands of the previous version as the previous release

@@ -5,9 +5,9 @@ import {
 import { atVersion, FIRST_VERSION } from "../../../pkg/state-machine/at-version.js";
 import { runAtOnce } from "../../../pkg/state-machine/capture/steps.js";
 import type { Outcome } from "../../../pkg/state-machine/request-cache.js";
-import type { Step } from "./recording.js";
 import type { RunContext } from "./run-context.js";
 import { createSandbox, type Sandbox } from "./simulated-globals.js";
+import type { Step } from "./step.js";
 
 export type Definition = AnyDefinition<object>;
 

@@ -6,17 +6,7 @@ import type {
 import { type Definition, versionOf } from "./instance.js";
 import type { RunContext } from "./run-context.js";
 import type { Sandbox } from "./simulated-globals.js";
-
-/** One command that the application's state machine applied. */
-export interface Step {
-  readonly index: number;
-  readonly term: number;
-  readonly version: number;
-  readonly timestampMs: number;
-  readonly requestId: string;
-  /** The command, serialized as JSON because `apply` may keep and mutate the original object. */
-  readonly command: string;
-}
+import type { Step } from "./step.js";
 
 interface RecordedSnapshot {
   readonly snapshot: unknown;

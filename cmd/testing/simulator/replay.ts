@@ -1,8 +1,9 @@
 import type { Outcome } from "../../../pkg/state-machine/request-cache.js";
 import { compareReleases } from "./compare-releases.js";
 import { compareOutcomes, Instance, versionOf } from "./instance.js";
-import { describeStep, type Step } from "./recording.js";
+import { describeStep } from "./recording.js";
 import type { Failure, RunContext } from "./run-context.js";
+import type { Step } from "./step.js";
 
 /**
  * Clock offset of the second state machine instance in a replay, which exposes commands that read

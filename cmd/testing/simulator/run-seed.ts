@@ -4,10 +4,11 @@ import { defineStateMachine } from "../../../pkg/state-machine/definition.js";
 import { OutcomeKind } from "../../../pkg/state-machine/request-cache.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { versionOf } from "./instance.js";
-import { Recording, type Step } from "./recording.js";
+import { Recording } from "./recording.js";
 import { type Reference, replay } from "./replay.js";
 import { type Failure, RunContext, type RunOptions, type Totals } from "./run-context.js";
 import { SimCluster } from "./sim-cluster.js";
+import type { Step } from "./step.js";
 import { Workload } from "./workload.js";
 
 const CONVERGENCE_TIMEOUT_MS = 120_000;

@@ -1,7 +1,7 @@
 /** Finds transactions by their timestamps, which need not increase with their positions. */
 
-import type { Entry } from "../../replication/ports/index.js";
 import { decodeEnvelope } from "../../replication/command-envelope.js";
+import type { Entry } from "../../replication/ports/index.js";
 import { type History, segmentsBetween } from "../catalog.js";
 import { commandOf } from "../entry-codec.js";
 import { unlessUnreadable } from "../errors.js";

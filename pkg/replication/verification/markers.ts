@@ -5,10 +5,7 @@ import { ReplicationError } from "../errors.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker } from "./core/messages.js";
 import type { MarkerRequest } from "./rounds.js";
-import { encodeMarker } from "./wire.js";
-
-/** Ends the id of a full comparison's marker. Earlier releases treat the whole id as opaque. */
-export const FULL_SUFFIX = "f";
+import { encodeMarker, FULL_SUFFIX } from "./wire.js";
 
 export interface MarkersDeps {
   readonly self: NodeId;

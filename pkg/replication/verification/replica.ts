@@ -18,8 +18,7 @@ import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker, VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
 import { DivergenceDiagnosis } from "./divergence-diagnosis.js";
 import { type EvidenceDeps, readEvidence } from "./evidence.js";
-import { FULL_SUFFIX } from "./markers.js";
-import { decodeMarker } from "./wire.js";
+import { decodeMarker, FULL_SUFFIX } from "./wire.js";
 
 /** The membership used to compute majorities. */
 export interface Members {

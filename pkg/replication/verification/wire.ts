@@ -260,3 +260,6 @@ function toKey(fields: PayloadFields, value: PeerPayload | undefined): string {
   if (typeof value === "string" && value.length <= KEY_CHARS_MAX) return value;
   throw fields.bad("keys", `strings of at most ${KEY_CHARS_MAX} characters`);
 }
+
+/** Ends the id of a full comparison's marker. Earlier releases treat the whole id as opaque. */
+export const FULL_SUFFIX = "f";

@@ -132,7 +132,7 @@ export class Applier {
 
   #knownResult(index: LogIndex, requestId: string, timestampMs: number): ApplyResult | undefined {
     const first = this.#requests.find(requestId, index);
-    if (first === "evicted") return resultUnavailable(index, "it is no longer cached");
+    if (first === "evicted") return resultUnavailable(index, "it is no longer cached", true);
     if (first !== undefined) return toResult(index, first, true);
     return this.#requests.isExpired(requestId, timestampMs) ? toResult(index, EXPIRED) : undefined;
   }
