@@ -111,6 +111,7 @@ export type {
 } from "../runtime/index.js";
 export { QueryError } from "../session/cypher/error.js";
 export {
+  type ApplicationNode,
   type ApplyContext,
   type CommandContext,
   type CommandOf,

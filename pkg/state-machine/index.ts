@@ -23,6 +23,7 @@ export {
   type StateMachineDefinition,
 } from "./definition.js";
 export {
+  type ApplicationNode,
   type CommandOptions,
   type CommandReceipt,
   type CommandsNode,

@@ -50,12 +50,10 @@ export interface LeaderContext<Command, Result> extends Leadership {
   readonly apply: ReplicatedStateMachine<unknown, Command, Result>["apply"];
 }
 
-/** One running node of a state machine; see `openStateMachine`. */
+/** The core of an `ApplicationNode`. Applications implement it in tests, so it gains no members. */
 export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDisposable {
   /** The underlying replicator, which exposes leadership, membership and events. */
   readonly replicator: AnyReplicator;
-  /** The version in force on this node. During a rollout it is below the definition's. */
-  readonly version: number;
   /**
    * Replicates a command through the leader, from any node.
    * @throws ReplicationError: `COMMIT_UNKNOWN` if the command may have been applied; with any other
@@ -68,6 +66,17 @@ export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDis
    * the state, later commands change that object, so copy what you keep.
    */
   read<T>(query: (state: Readonly<State>) => T, options?: StateReadOptions): Promise<T>;
+  /** As `Replicator.health`; `reason` also reports a snapshot that cannot be taken. */
+  health(): Promise<Health>;
+  /** Finishes the commands in flight, saves a snapshot and stops the node. Idempotent. */
+  close(): Promise<void>;
+}
+
+/** One running node of a state machine; see `openStateMachine`. */
+export interface ApplicationNode<State, Command, Result>
+  extends ReplicatedStateMachine<State, Command, Result> {
+  /** The version in force on this node. During a rollout it is below the definition's. */
+  readonly version: number;
   /**
    * Streams the commands that this node applies, with their results. Pass the last event as `after`
    * to resume, on any node. The stream ends when `signal` aborts or the node closes.
@@ -81,10 +90,6 @@ export interface ReplicatedStateMachine<State, Command, Result> extends AsyncDis
    * @returns a function that aborts and removes the task
    */
   whileLeader(task: (leader: LeaderContext<Command, Result>) => unknown): () => void;
-  /** As `Replicator.health`; `reason` also reports a snapshot that cannot be taken. */
-  health(): Promise<Health>;
-  /** Finishes the commands in flight, saves a snapshot and stops the node. Idempotent. */
-  close(): Promise<void>;
 }
 
 /** A node of a definition with `commands`: the command's `op` selects the type of the result. */
@@ -93,10 +98,10 @@ export type CommandsNode<State, Handlers> = {
     command: { readonly op: Op } & CommandOf<Handlers>,
     options?: CommandOptions,
   ): Promise<CommandReceipt<ResultOf<Handlers, Op>>>;
-} & ReplicatedStateMachine<State, CommandOf<Handlers>, ResultOf<Handlers>>;
+} & ApplicationNode<State, CommandOf<Handlers>, ResultOf<Handlers>>;
 
 export class StateMachineNode<State extends object, Command, Result>
-  implements ReplicatedStateMachine<State, Command, Result>
+  implements ApplicationNode<State, Command, Result>
 {
   readonly replicator: AnyReplicator;
   readonly #machine: DefinedStateMachine<State>;

@@ -4,12 +4,12 @@ import { ReplicationError } from "../replication/errors.js";
 import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import { type Logger, toLogger, type WithAnyLogger } from "../runtime/index.js";
 import {
+  type ApplicationNode,
   type CommandContext,
   type CommandsDefinition,
   type CommandsNode,
   DefinedStateMachine,
   defineStateMachine,
-  type ReplicatedStateMachine,
   SnapshotStore,
   type StateMachineDefinition,
   StateMachineNode,
@@ -51,12 +51,12 @@ export function openStateMachine<State extends object, Command, Result, Snapshot
   definition: StateMachineDefinition<State, Command, Result, Snapshot, CommandContext>,
   source: Config | ConfigSources,
   given?: WithAnyLogger<CreateReplicatorOptions>,
-): Promise<ReplicatedStateMachine<State, Command, Result>>;
+): Promise<ApplicationNode<State, Command, Result>>;
 export async function openStateMachine<State extends object, Command, Result, Snapshot>(
   members: StateMachineDefinition<State, Command, Result, Snapshot>,
   source: Config | ConfigSources,
   given: WithAnyLogger<CreateReplicatorOptions> = {},
-): Promise<ReplicatedStateMachine<State, Command, Result>> {
+): Promise<ApplicationNode<State, Command, Result>> {
   const definition = defineStateMachine(members);
   return openApplicationNode("defineStateMachine", source, given, (system, config, options) =>
     openStateMachineOn(system, definition, config, options),
@@ -108,7 +108,7 @@ export async function openStateMachineOn<State extends object, Command, Result, 
   definition: StateMachineDefinition<State, Command, Result, Snapshot>,
   config: Config,
   options: CreateReplicatorOptions & { readonly logger: Logger; readonly onClosed?: () => void },
-): Promise<ReplicatedStateMachine<State, Command, Result>> {
+): Promise<ApplicationNode<State, Command, Result>> {
   const { logger, onClosed } = options;
   checkStateKind(config, "defined", system.fileSystem);
   const store = await SnapshotStore.open({

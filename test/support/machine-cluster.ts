@@ -9,16 +9,13 @@ import {
 } from "../../pkg/simulation/index.js";
 import { SimWitness } from "../../pkg/simulation/sim-witness.js";
 import { type ModeName, sitesOf, WITNESS } from "../../pkg/simulation/topology.js";
-import type {
-  ReplicatedStateMachine,
-  StateMachineDefinition,
-} from "../../pkg/state-machine/index.js";
+import type { ApplicationNode, StateMachineDefinition } from "../../pkg/state-machine/index.js";
 import { preloadModes } from "../../pkg/wiring/create-replicator.js";
 import { openStateMachineOn } from "../../pkg/wiring/open-state-machine.js";
 
 interface Member<S, C, R> {
   readonly name: string;
-  readonly node: ReplicatedStateMachine<S, C, R>;
+  readonly node: ApplicationNode<S, C, R>;
   readonly clock: NodeTime;
   readonly network: ProcessNetwork;
 }

@@ -11,10 +11,7 @@ import {
 import { SimWitness } from "../../pkg/simulation/sim-witness.js";
 import { sitesOf, WITNESS } from "../../pkg/simulation/topology.js";
 import { defineStateMachine } from "../../pkg/state-machine/definition.js";
-import type {
-  ReplicatedStateMachine,
-  StateMachineDefinition,
-} from "../../pkg/state-machine/index.js";
+import type { ApplicationNode, StateMachineDefinition } from "../../pkg/state-machine/index.js";
 import { preloadModes } from "../../pkg/wiring/create-replicator.js";
 import { openStateMachineOn } from "../../pkg/wiring/open-state-machine.js";
 import type { EmbeddedMode, LogLine } from "../harness/embedded-cluster.js";
@@ -29,7 +26,7 @@ export interface StoreCommand {
   readonly value: string;
 }
 export type Release = StateMachineDefinition<Store, StoreCommand, unknown>;
-type StoreNode = ReplicatedStateMachine<Store, StoreCommand, unknown>;
+type StoreNode = ApplicationNode<Store, StoreCommand, unknown>;
 
 export const set = (key: string, value = "v"): StoreCommand => ({ op: "set", key, value });
 

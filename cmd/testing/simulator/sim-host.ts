@@ -8,7 +8,7 @@ import {
   SimDisk,
   type SimNetwork,
 } from "../../../pkg/simulation/index.js";
-import type { ReplicatedStateMachine } from "../../../pkg/state-machine/index.js";
+import type { ApplicationNode } from "../../../pkg/state-machine/index.js";
 import { openStateMachineOn } from "../../../pkg/wiring/open-state-machine.js";
 import type { SimulationFailureKind } from "../simulation.js";
 import type { Definition } from "./instance.js";
@@ -39,7 +39,7 @@ export interface SimProcess {
    */
   readonly crashed: Deferred<undefined>;
   /** Set once the node has started. */
-  node?: ReplicatedStateMachine<object, unknown, unknown>;
+  node?: ApplicationNode<object, unknown, unknown>;
 }
 
 export interface SimHostDeps {
