@@ -12,7 +12,8 @@ export function brokenLinks(files, read) {
   return files.flatMap((file) => {
     let targets = [];
     if (file.endsWith(".md")) targets = linkTargets(file, read(file));
-    else if (/^dist\/.*\.c?js$/.test(file)) targets = read(file).match(PAGE_IN_MESSAGE) ?? [];
+    else if (/^dist\/.*\.c?js$/.test(file))
+      targets = unwrap(read(file)).match(PAGE_IN_MESSAGE) ?? [];
     return [...new Set(targets)]
       .filter((target) => !isPackaged(target))
       .map((target) => `broken link in ${file}: ${target} is not in the package`);
@@ -20,8 +21,11 @@ export function brokenLinks(files, read) {
 }
 
 /** Our directories are lower case; the bundled fastify names its own `docs/Reference`. */
-const PAGE_IN_MESSAGE = /(?<![\w/])docs\/([a-z-]+\/)*[\w-]+\.md/g;
+const PAGE_IN_MESSAGE = /(?<![\w/-])docs\/([a-z-]+\/)*[\w-]+\.md/g;
 const LINK = /\]\(([^)\s]+)[^)]*\)|^\[[^\]]+\]: +(\S+)/gm;
+
+/** The bundler continues long strings on the next line. */
+const unwrap = (code) => code.replaceAll("\\\n", "");
 
 function linkTargets(file, text) {
   const prose = text.replace(/^ *```.*?^ *```/gms, "").replace(/`[^`\n]*`/g, "");

@@ -25,6 +25,13 @@ function cpuSeconds(): number {
 
 fc.configureGlobal({ seed: Number(process.env.SIM_SEED ?? 1) });
 
+// Importing the undici package can replace the dispatcher of Node's own fetch, which then rejects
+// some requests. Using `Headers` makes Node install its dispatcher first.
+void new Headers();
+const DISPATCHER = Symbol.for("undici.globalDispatcher.1");
+const dispatcher = Reflect.get(globalThis, DISPATCHER);
+afterAll(() => void Reflect.set(globalThis, DISPATCHER, dispatcher));
+
 const environment = { ...process.env };
 afterAll(() => {
   for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name];
