@@ -3,7 +3,7 @@ import { invariant } from "./invariant.js";
 /** A FIFO queue with a fixed capacity. `push` returns false when it is full. */
 export class BoundedQueue<T> {
   readonly #capacity: number;
-  #items: T[] = [];
+  #items: (T | undefined)[] = [];
   #head = 0;
 
   constructor(capacity: number) {
@@ -32,6 +32,8 @@ export class BoundedQueue<T> {
   shift(): T | undefined {
     const item = this.#items[this.#head];
     if (this.#head >= this.#items.length) return undefined;
+    // Items can be large, such as the chunks of a snapshot.
+    this.#items[this.#head] = undefined;
     this.#head += 1;
     if (this.#head > 1024 && this.#head * 2 > this.#items.length) {
       this.#items = this.#items.slice(this.#head);
@@ -42,7 +44,7 @@ export class BoundedQueue<T> {
 
   /** Removes and returns all items, oldest first. */
   drain(): T[] {
-    const rest = this.#items.slice(this.#head);
+    const rest = this.#items.slice(this.#head) as T[];
     this.#items = [];
     this.#head = 0;
     return rest;

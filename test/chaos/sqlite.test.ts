@@ -197,7 +197,12 @@ it(`a new member catches up on ${MIB} MiB under writes`, async () => {
       await sleep(5);
     }
   })();
-  for (const node of nodes) await node.call("compact");
+  for (const node of nodes) {
+    await until("the log is compacted", async () => {
+      await node.call("compact");
+      return (await node.call<{ firstIndex: number }>("health")).firstIndex > 1;
+    });
+  }
   const address = (await loopbackAddresses(["d"])).get("d") as string;
   const member = new SqliteProcess(
     {
