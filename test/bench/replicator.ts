@@ -10,12 +10,12 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { freePorts } from "../../cmd/testing/launcher/index.js";
-import { interleave, type Measured, SECONDS, withRatios } from "./support/closed-loop.js";
+import { type Measured, SECONDS, withRatios } from "./support/closed-loop.js";
 import { cpuSeconds } from "./support/processes.js";
 import { printTable, type Row, saveResults } from "./support/report.js";
 
 const WIDTHS = [1, 64, 1024];
-const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 5);
+const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 3);
 const VALUE_BYTES = 256;
 const LEADER_POLLS_MAX = 150;
 const MEMBER = fileURLToPath(new URL("./support/replicator-member.js", import.meta.url));
@@ -97,6 +97,21 @@ async function measure(members: readonly Member[], width: number): Promise<Measu
   throw new Error("no leader was elected");
 }
 
+/** Only one cluster exists at a time: an idle one would save its snapshots during another's turn. */
+async function runCluster(start: StartMember, folder: string): Promise<Measured[]> {
+  const all = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const members = all.map((address) => start(mkdtempSync(join(folder, "node-")), address, all));
+  try {
+    // Warms the JIT compiler up, for large and for small batches.
+    for (const width of [256, 4, 1]) await measure(members, width);
+    const measured: Measured[] = [];
+    for (const width of WIDTHS) measured.push(await measure(members, width));
+    return measured;
+  } finally {
+    for (const { child } of members) child.kill("SIGKILL");
+  }
+}
+
 export async function run(): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "bench-replicator-"));
   const baseline = process.env.BENCH_BASELINE;
@@ -111,24 +126,23 @@ export async function run(): Promise<void> {
       base: DEFINED,
     },
   ];
-  const clusters = new Map<string, Member[]>();
+  const runs = new Map<string, Measured[][]>();
   try {
-    for (const { name, start } of subjects) {
-      if (!start) continue;
-      const all = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
-      const members = all.map((address) => start(mkdtempSync(join(folder, "node-")), address, all));
-      clusters.set(name, members);
-      // Warms the JIT compiler up.
-      await measure(members, 256);
+    for (let round = 0; round < ROUNDS; round += 1) {
+      for (const { name, start } of subjects) {
+        if (start) runs.set(name, [...(runs.get(name) ?? []), await runCluster(start, folder)]);
+      }
     }
     const rows: Row[] = [];
-    for (const width of WIDTHS) {
-      const cases = [...clusters].map(([name, members]) => ({
-        name,
-        run: () => measure(members, width),
-      }));
+    for (const [at, width] of WIDTHS.entries()) {
+      const medians = [...runs].map(([name, rounds]) => {
+        const sorted = rounds
+          .map((one) => one[at] as Measured)
+          .sort((a, b) => a.opsPerSecond - b.opsPerSecond);
+        return { name, ...(sorted[sorted.length >> 1] as Measured) };
+      });
       const compared = withRatios(
-        await interleave(cases, ROUNDS),
+        medians,
         (row) => subjects.find(({ name }) => name === row.name)?.base,
       );
       rows.push(...compared.map((row) => ({ ...row, name: `${row.name}, ${width} in flight` })));
@@ -136,7 +150,6 @@ export async function run(): Promise<void> {
     printTable("Three Raft processes with a map in memory", rows);
     saveResults("replicator", rows);
   } finally {
-    for (const { child } of [...clusters.values()].flat()) child.kill("SIGKILL");
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
   }
 }

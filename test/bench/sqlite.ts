@@ -20,6 +20,7 @@ async function startCluster(home: string, kind: string): Promise<ChildProcess[]>
   const addresses = await loopbackAddresses(VOTERS);
   const nodes = VOTERS.map((id) =>
     fork(new URL("./support/sqlite-node.js", import.meta.url), [kind], {
+      serialization: "advanced",
       env: nodeEnvironment(
         { mode: "raft", voters: VOTERS },
         id,
