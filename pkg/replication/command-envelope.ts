@@ -70,7 +70,8 @@ export function replaceTimestamps(
 ): { readonly payloads: readonly Uint8Array[]; readonly firstMs: number } {
   const text = Buffer.from(timestamp, "latin1");
   const size = given.reduce((sum, { length }) => sum + length + text.length, 0);
-  const bytes = new Uint8Array(size);
+  const pooled = Buffer.allocUnsafe(size);
+  const bytes = new Uint8Array(pooled.buffer, pooled.byteOffset, size);
   let used = 0;
   let firstMs = 0;
   const payloads = given.map((payload) => {

@@ -174,32 +174,28 @@ class Watcher<State, Command, Result, View>
 
   #nextCommand(): WatchEvent<Command, Result, View> | undefined {
     const { feed } = this.#node;
-    if (this.#cursor.index < feed.base.index) this.#cursor = feed.base;
+    if (this.#cursor.index < feed.base.index) this.#cursor = { ...feed.base };
     while (this.#cursor.index < feed.position.index) {
-      const { entry, result } = feed.at(this.#cursor.index + 1);
+      const { entry, isApplied, value } = feed.at(this.#cursor.index + 1);
       this.#cursor = entry;
       if (this.#options.read && isMigration(entry)) {
         this.#isEnded = feed.isClosed;
         return feed.isClosed ? undefined : this.#reset("migration");
       }
-      if (
-        result === undefined ||
-        result.replayed ||
-        (!result.ok && (!result.applied || result.cached))
-      )
-        continue;
+      if (!isApplied) continue;
       const decoded = decodeLoggedCommand(entry) as DecodedEntry;
-      const command = this.#codec.command(decoded, result.ok ? result.value : undefined);
+      const command = this.#codec.command(decoded, value);
       if (command === undefined) continue;
       const { timestampMs, requestId } = decoded;
-      const value = result.ok ? this.#codec.result(result.value, command) : (undefined as Result);
+      const result =
+        value === undefined ? (undefined as Result) : this.#codec.result(value, command);
       return {
         kind: "command",
         ...this.#toCursor(entry),
         timestampMs,
         requestId,
         command,
-        result: value,
+        result,
       };
     }
     return undefined;

@@ -156,5 +156,6 @@ export class OutcomeLog {
 function outcomeOf(result: ApplyResult): number {
   if (!result.ok) return result.applied ? 1 : crc32(result.code) & ~1;
   const { value } = result;
+  if (value === "") return 1;
   return crc32(typeof value === "string" ? value : JSON.stringify(value)) | 1;
 }
