@@ -74,10 +74,18 @@ export function replaceTimestamps(
   const bytes = new Uint8Array(pooled.buffer, pooled.byteOffset, size);
   let used = 0;
   let firstMs = 0;
+  let tailBytes = 0;
   const payloads = given.map((payload) => {
-    const start = timestampOffset(payload);
-    const end = start === -1 ? -1 : payload.indexOf(QUOTE, start);
-    if (end === -1) return payload;
+    // The payloads of a batch mostly have request ids of one length.
+    let start = payload.length - tailBytes;
+    if (!isTimestampAt(payload, start)) {
+      // Base64 has no comma, so the second one precedes the timestamp.
+      start = payload.indexOf(COMMA, payload.indexOf(COMMA) + 1) + TIMESTAMP_KEY.length;
+      if (!isTimestampAt(payload, start)) return payload;
+      tailBytes = payload.length - start;
+    }
+    let end = start;
+    while (end < payload.length && payload[end] !== QUOTE) end += 1;
     const at = used;
     if (at === 0) firstMs = parseTimestamp(asText(payload.subarray(start, end)));
     const growth = start + text.length - end;
@@ -90,13 +98,11 @@ export function replaceTimestamps(
   return { payloads, firstMs };
 }
 
-/** Base64 has no comma, so the second one precedes the timestamp. Returns -1 if it does not. */
-function timestampOffset(payload: Uint8Array): number {
-  const comma = payload.indexOf(COMMA, payload.indexOf(COMMA) + 1);
+function isTimestampAt(payload: Uint8Array, start: number): boolean {
   for (let at = 0; at < TIMESTAMP_KEY.length; at += 1) {
-    if (payload[comma + at] !== TIMESTAMP_KEY[at]) return -1;
+    if (payload[start - TIMESTAMP_KEY.length + at] !== TIMESTAMP_KEY[at]) return false;
   }
-  return comma + TIMESTAMP_KEY.length;
+  return true;
 }
 
 /** The fields as they were written, without validation; undefined unless they form a JSON object. */

@@ -98,7 +98,7 @@ export class LeaderTasks {
   #report(error: unknown, term: number): void {
     const isFailover =
       error instanceof ReplicationError &&
-      ["NOT_LEADER", "NO_LEADER", "COMMIT_UNKNOWN"].includes(error.code);
+      ["NOT_LEADER", "NO_LEADER", "NO_STANDBY", "COMMIT_UNKNOWN"].includes(error.code);
     const text = `A leader task failed, and restarts in 1 s if this node still leads: ${error}`;
     const stack = error instanceof Error ? error.stack : undefined;
     this.#deps.logger.log(isFailover ? "warn" : "error", "leader_task_failed", text, {

@@ -81,7 +81,7 @@ export class WalApplier {
    * reported its applied position.
    */
   #applyRefused = false;
-  #results = new Map<number, ApplyResult>();
+  #results: readonly ApplyResult[] = [];
 
   constructor(deps: WalApplierDeps, host: ApplierHost, applied: Position) {
     this.#deps = deps;
@@ -231,7 +231,7 @@ export class WalApplier {
   #onApplied(results: readonly ApplyResult[], last: Position): void {
     try {
       invariant(!this.#applyRefused, "no batch may be applied after a refused one");
-      for (const result of results) this.#results.set(result.index, result);
+      this.#results = this.#results.length === 0 ? results : [...this.#results, ...results];
       this.#applied = { index: last.index, term: last.term };
       this.#host.input({ kind: "applied", upTo: this.#applied });
       this.apply(this.#applyUpTo);
@@ -278,17 +278,17 @@ export class WalApplier {
   }
 
   resultAt(index: LogIndex): ApplyResult {
-    const result = this.#results.get(index);
+    const results = this.#results;
+    // Indexes are consecutive, except after an entry that has no result.
+    const expected = results[index - (results[0]?.index ?? 0)];
+    const result =
+      expected?.index === index ? expected : results.findLast((one) => one.index === index);
     invariant(result !== undefined, "an applied command must have a result");
     return result;
   }
 
-  /**
-   * Drops the stored apply results. Allocates a new map, because a cleared long-lived `Map` keeps
-   * its old values alive until a full GC (see `InFlightMap`).
-   */
   clearResults(): void {
-    this.#results = new Map();
+    this.#results = [];
   }
 }
 
