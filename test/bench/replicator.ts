@@ -130,7 +130,8 @@ export async function run(): Promise<void> {
   try {
     for (let round = 0; round < ROUNDS; round += 1) {
       for (const { name, start } of subjects) {
-        if (start) runs.set(name, [...(runs.get(name) ?? []), await runCluster(start, folder)]);
+        if (start && name.includes(process.env.BENCH_CASES ?? ""))
+          runs.set(name, [...(runs.get(name) ?? []), await runCluster(start, folder)]);
       }
     }
     const rows: Row[] = [];
