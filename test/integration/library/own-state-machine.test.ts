@@ -45,7 +45,7 @@ async function start(mode: EmbeddedMode, settings: Environment) {
   const follower = nodes.find((node) => node !== leader) ?? leader;
   const first = { ...increment("n"), requestId: "first" as never };
   await expect.poll(() => follower.replicator.apply(first), WAIT).toBeDefined();
-  await expect.poll(() => follower.machine.state.counters.n, WAIT).toBe(1);
+  for (const { machine } of nodes) await expect.poll(() => machine.state.counters.n, WAIT).toBe(1);
   return { nodes, leader, follower };
 }
 
