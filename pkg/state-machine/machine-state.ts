@@ -37,7 +37,7 @@ export interface MachineImage {
 interface Header {
   readonly requests: RequestCacheImage;
   readonly outcomesHash: number;
-  /** The remaining fields are absent before 0.4.0, whose releases ignore them. */
+  /** The remaining fields are new in 0.4.0; earlier releases ignore them. */
   readonly markedHash?: number;
   readonly level?: number;
   readonly version?: number;

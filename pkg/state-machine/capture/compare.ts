@@ -134,7 +134,7 @@ function extend(path: Path, key: PropertyKey): Path {
   return { text, isFinal: text.length > PATH_CHARS_MAX };
 }
 
-/** `restore` creates functions and symbols anew, so their identity is not compared. */
+/** `restore` recreates functions and symbols, so their identity is not compared. */
 function isSamePrimitive(one: unknown, other: unknown): boolean {
   if (Object.is(one, other)) return true;
   if (typeof one !== typeof other) return false;

@@ -132,17 +132,19 @@ export class IdGroups {
         ? `name the id group, as in ${name}(${label})`
         : `name the label, as in ${flag} ${label}:${name}`;
     if (other !== undefined) throw inputError(table.path, problem, choice(other));
-    const rival =
+    const alternative =
       named.length === 0 &&
       only.label !== "" &&
       groups.find((group) => this.#isRival(group, only, name, values));
-    if (!rival) return only;
+    if (!alternative) return only;
     const key =
-      rival.property === undefined ? `, and its key, as in --key ${rival.label}:COLUMN` : "";
+      alternative.property === undefined
+        ? `, and its key, as in --key ${alternative.label}:COLUMN`
+        : "";
     throw inputError(
       table.path,
-      `${problem}, but it may refer to ${rival.label}`,
-      choice(rival) + key,
+      `${problem}, but it may refer to ${alternative.label}`,
+      choice(alternative) + key,
     );
   }
 
