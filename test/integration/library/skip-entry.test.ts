@@ -13,6 +13,7 @@ import {
 import { createReplicator, loadConfig, openStateMachine } from "../../harness/library.js";
 import { NORNICCTL } from "../../harness/nornicd.js";
 import { runNode } from "../../harness/run-program.js";
+import { until } from "../../harness/until.js";
 import { CounterMachine, increment } from "../../support/counter-machine.js";
 import { set, store } from "../../support/release-cluster.js";
 
@@ -39,9 +40,12 @@ it("SM-12 nornicctl takes a cluster past a command that throws", async () => {
   const close = async () => void (await Promise.allSettled(nodes.map((node) => node.close())));
   onTestFinished(close);
   await expect.poll(() => nodes[0]?.apply(set("before")), WAIT).toBeDefined();
-  const leader = nodes.findIndex(({ replicator }) => replicator.isLeader());
-  await expect(nodes[leader]?.apply(set(5 as never))).rejects.toThrow("toLowerCase");
-  expect(await followHint(lines, environments[leader] as Environment)).toContain('"key":5');
+  const leader = await until("a node leads", async () =>
+    nodes.find(({ replicator }) => replicator.isLeader()),
+  );
+  await expect(leader.apply(set(5 as never))).rejects.toThrow("toLowerCase");
+  const env = environments[nodes.indexOf(leader)] as Environment;
+  expect(await followHint(lines, env)).toContain('"key":5');
   await close();
   nodes = await start();
   await expect.poll(() => nodes[0]?.apply(set("after")), WAIT).toBeDefined();
