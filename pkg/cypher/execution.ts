@@ -55,6 +55,14 @@ export class Execution {
     return this.#run.counters;
   }
 
+  /**
+   * A deterministic measure of the cost so far: steps, reads of the graph, and probes of lists and
+   * of the write set.
+   */
+  get work(): number {
+    return this.#run.work;
+  }
+
   /** The root of the query plan. Under PROFILE it includes row counts. */
   get plan(): PlanStep {
     return explain(this.#compiled.plan, this.#columns, this.#run.profiler?.steps);

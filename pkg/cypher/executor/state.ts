@@ -56,8 +56,13 @@ export class ExecutionState {
   commitFailure: CommitFailure | undefined;
   /** Nodes deleted without DETACH. None may have relationships at the end. */
   deletedNodes: Key[] = [];
+  /** The items that expressions have compared or hashed without counting a step for each. */
+  probes = 0;
   readonly #deletes: boolean;
+  readonly #workBefore: number;
+  /** The steps since the last pause, and before it. */
   #steps = 0;
+  #earlierSteps = 0;
 
   constructor(context: QueryContext, { width, columns, deletes }: PlanShape, isProfiled: boolean) {
     this.context = context;
@@ -68,6 +73,11 @@ export class ExecutionState {
     this.written = new Reservation(this.memory);
     this.profiler = isProfiled ? new Profiler(context.writeSet) : undefined;
     this.#deletes = deletes;
+    this.#workBefore = context.writeSet.work;
+  }
+
+  get work(): number {
+    return this.#earlierSteps + this.#steps + this.probes + this.writeSet.work - this.#workBefore;
   }
 
   random(): Value {
@@ -77,6 +87,7 @@ export class ExecutionState {
   /** Counts a step. True once in a while, when the caller should pause. */
   isDue(): boolean {
     if (++this.#steps < CYPHER_LIMITS.stepsPerPause) return false;
+    this.#earlierSteps += this.#steps;
     this.#steps = 0;
     return true;
   }

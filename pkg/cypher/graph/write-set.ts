@@ -70,6 +70,11 @@ export class WriteSet {
     return this.#source;
   }
 
+  /** The hits, and the visits of written entities that are no hits. */
+  get work(): number {
+    return this.hits + this.nodes.probes + this.edges.probes;
+  }
+
   /** True if nothing was written. */
   get isClean(): boolean {
     return this.nodes.byId.size === 0 && this.edges.byId.size === 0;
@@ -109,6 +114,7 @@ export class WriteSet {
   rebase(source: QuerySource): void {
     const isRestored = this.#moveTo(source);
     const { nodes, edges } = source.keyed;
+    this.nodes.probes += this.nodes.byId.size + this.edges.byId.size;
     for (const [id, entry] of this.nodes.byId) {
       if (entry.base === undefined) continue;
       const key = nodes.find(id) ?? this.#newKey();

@@ -23,6 +23,8 @@ export class WrittenEntities<E extends Entry> {
   storedCount = 0;
   /** The new entities that have not been deleted again. */
   createdCount = 0;
+  /** The entries that have been written, visited or looked up in bulk. */
+  probes = 0;
   readonly #indexes = new Map<
     string,
     { readonly groupsOf: Grouping<E>; readonly keys: Map<unknown, Set<Key>> }
@@ -31,6 +33,7 @@ export class WrittenEntities<E extends Entry> {
   /** Sets or removes an entry. @returns the previous one */
   set(id: string, entry: E | undefined): E | undefined {
     const before = this.byId.get(id);
+    this.probes += 1;
     if (before !== undefined) this.#account(before, -1);
     // After a restore, another entry may have taken over the key already.
     if (before !== undefined && before.key !== entry?.key && this.byKey.get(before.key) === before)
@@ -52,6 +55,7 @@ export class WrittenEntities<E extends Entry> {
   }
 
   values(): E["value"][] {
+    this.probes += this.byId.size;
     return [...this.byId.values()].flatMap(({ value, deleted }) => (deleted ? [] : value));
   }
 
@@ -84,10 +88,13 @@ export class WrittenEntities<E extends Entry> {
     if (index === undefined) {
       index = { groupsOf, keys: new Map() };
       this.#indexes.set(name, index);
+      this.probes += this.byId.size;
       for (const entry of this.byId.values())
         if (!entry.deleted) update(index.keys, groupsOf(entry), entry.key, 1);
     }
-    return index.keys.get(group) ?? NONE;
+    const keys = index.keys.get(group) ?? NONE;
+    this.probes += keys.size;
+    return keys;
   }
 
   #account(entry: E, sign: 1 | -1): void {
