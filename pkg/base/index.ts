@@ -47,7 +47,6 @@ export {
 } from "./new-history.js";
 export { isNoSpace } from "./no-space.js";
 export { once } from "./once.js";
-export { passwordOffset, redactPasswords } from "./redact-passwords.js";
 export { invertNames, renameKeys } from "./rename-keys.js";
 export {
   type BudgetLedger,

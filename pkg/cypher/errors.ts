@@ -1,4 +1,4 @@
-import { passwordOffset, redactPasswords } from "../base/index.js";
+import { passwordOffset, redactPasswords } from "../base/redact-passwords.js";
 
 /**
  * The error classes of the openCypher Technology Compatibility Kit (TCK), its conformance suite.
@@ -111,11 +111,14 @@ export function positionOf(text: string, offset: number): SourcePosition {
 }
 
 const EXCERPT_MAX = 120;
+/** The excerpt, and enough of what follows it to recognize a password in it. */
+const LOOKAHEAD_CHARS = 1_024;
 
 function describePosition(text: string, position: SourcePosition): string {
   // The excerpt ends before a password, and the caret then points at the mask.
-  const shownAt = positionOf(text, Math.min(position.offset, passwordOffset(text) ?? Infinity));
-  const line = redactPasswords(text).split(/\r\n|\r|\n/)[shownAt.line - 1] ?? "";
+  const head = text.slice(0, position.offset + LOOKAHEAD_CHARS);
+  const shownAt = positionOf(head, Math.min(position.offset, passwordOffset(head) ?? Infinity));
+  const line = redactPasswords(head).split(/\r\n|\r|\n/)[shownAt.line - 1] ?? "";
   const from = Math.max(0, shownAt.column - 1 - EXCERPT_MAX / 2);
   const shown = line.slice(from, from + EXCERPT_MAX);
   const caret = `${" ".repeat(shownAt.column - 1 - from)}^`;

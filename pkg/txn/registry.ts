@@ -1,4 +1,5 @@
-import { redactPasswords, TransientMap } from "../base/index.js";
+import { TransientMap } from "../base/index.js";
+import { redactPasswords } from "../base/redact-passwords.js";
 import type { Clock, Counter, Histogram, Logger, Metrics } from "../runtime/index.js";
 import { TXN_LIMITS } from "./limits.js";
 import type { LockWait } from "./protocol.js";

@@ -1,5 +1,5 @@
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
-import { passwordOffset } from "../../../pkg/base/index.js";
+import { passwordOffset } from "../../../pkg/base/redact-passwords.js";
 
 export const HISTORY_LINES_MAX = 1000;
 

@@ -1,4 +1,4 @@
-import { passwordOffset } from "../../base/index.js";
+import { passwordOffset } from "../../base/redact-passwords.js";
 import { CypherError, syntaxError } from "../errors.js";
 import { refuseAdministration, unsupportedAdministration } from "./administration.js";
 import type { CommandArguments, SchemaCommand, Statement } from "./ast.js";

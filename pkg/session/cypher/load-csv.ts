@@ -8,6 +8,7 @@ import {
   statSync,
 } from "node:fs";
 import { isAbsolute, join, relative, resolve, sep } from "node:path";
+import { redactPasswords } from "../../base/redact-passwords.js";
 import { CsvError, csvRows, decodeFileText, decodeRecords, decompress } from "../../csv/index.js";
 import { type CsvReads, CypherError, type QueryContext } from "../../cypher/index.js";
 import type { Value } from "../../values/index.js";
@@ -67,7 +68,7 @@ function fileNameOf(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol !== "file:" || url.host !== "") {
     throw refused(
-      `LOAD CSV reads files of the import folder alone, as 'file:///people.csv', not ${JSON.stringify(text)}`,
+      `LOAD CSV reads files of the import folder alone, as 'file:///people.csv', not ${redactPasswords(JSON.stringify(text))}`,
     );
   }
   if (url.search !== "" || url.hash !== "") {

@@ -1,5 +1,6 @@
+import { passwordOffset } from "../../base/redact-passwords.js";
 import { quoteName } from "../catalog/search-path.js";
-import { unsupported } from "../errors.js";
+import { SqlError, syntaxError, unsupported } from "../errors.js";
 import { ISOLATION_LEVELS } from "../settings/parameters.js";
 import {
   type Command,
@@ -30,8 +31,19 @@ const UNSUPPORTED_STATEMENTS = new Set(
  * @throws SqlError `42601` for a syntax error, `0A000` for an unsupported feature
  */
 export function parseStatements(text: string, { isStored = false } = {}): readonly Statement[] {
-  const parser = new CommandParser(text, { isStored });
-  return parser.statements();
+  try {
+    return new CommandParser(text, { isStored }).statements();
+  } catch (error) {
+    throw error instanceof SqlError ? withoutPassword(error, text) : error;
+  }
+}
+
+/** Removes the quoted input from a syntax error that may lie in a password. */
+function withoutPassword(error: SqlError, text: string): SqlError {
+  const { position = 0 } = error.details;
+  const quoteAt = error.message.indexOf(' at or near "');
+  if (quoteAt < 0 || position <= (passwordOffset(text) ?? Infinity)) return error;
+  return syntaxError(`${error.message.slice(0, quoteAt)} at or near "******"`, position);
 }
 
 class CommandParser extends DdlParser {
