@@ -70,11 +70,10 @@ export class QueryRun {
 
   /**
    * A browser silently resends a request if a reused connection closes before the response, which
-   * must not apply a write twice. The server refuses a request id with `IN TRANSACTIONS`.
+   * must not apply a write twice.
    */
-  #idempotency({ statement, mode }: QueryRequest): Record<string, string> {
-    const isExempt = mode === "read" || /\bTRANSACTIONS\b/i.test(statement);
-    return isExempt ? {} : { "idempotency-key": this.#tag };
+  #idempotency({ mode }: QueryRequest): Record<string, string> {
+    return mode === "read" ? {} : { "idempotency-key": this.#tag };
   }
 
   async #terminate(): Promise<boolean> {

@@ -9,6 +9,7 @@ import {
 } from "../replication/index.js";
 import type { Random } from "../runtime/index.js";
 import { KEY_REUSED } from "../state-machine/idempotency-cache.js";
+import { CLAIM_MARKER } from "../storage/apply/claim-marker.js";
 import { LEVEL_FIRST } from "../storage/apply/format-level.js";
 import { shardOf } from "../storage/canonical.js";
 import { edgeKey, nodeKey } from "../storage/graph/command-keys.js";
@@ -133,6 +134,13 @@ class NodeService extends NodeAdminService implements Service {
       directory: this.#users,
       authenticator: this.authenticator,
       random: this.#deps.random,
+      findRequest: async (requestId) => this.#deps.storage.findRequest?.(requestId),
+      writeNote: (text, requestId) =>
+        this.#apply([{ op: "note", text }, CLAIM_MARKER], {
+          requestId,
+          timeoutMs: options.timeoutMs,
+          isQuery: true,
+        }),
       requireLevel: (signal) => this.#levels.require("users", "stored users", signal),
       replicate: (command, given) =>
         this.#measureWrite(() => this.#replicate(command, given, undefined)),

@@ -76,6 +76,7 @@ export {
   toCheckName,
 } from "./monitoring/health-checks.js";
 export type { HistoryEntry } from "./monitoring/history.js";
+export { type FindRequest, findOutcome } from "./request-id.js";
 export type {
   ChangesRequest,
   ReadOptions,

@@ -1,6 +1,6 @@
 import type { Awaitable, Position } from "../base/index.js";
 import type { Digest, StateMachine } from "../replication/ports/index.js";
-import type { ConflictReads, GraphReader, User } from "../storage/index.js";
+import type { CachedRequest, ConflictReads, GraphReader, User } from "../storage/index.js";
 
 /**
  * The storage methods that the service uses: reads, log positions, digests (checksums of all data)
@@ -22,6 +22,8 @@ export type ServiceStorage = GraphReader &
      * node or `e:` for an edge, followed by the id.
      */
     storedBytes?(keys: readonly string[], atLeast: Position): Promise<number>;
+    /** Looks a request id up in the idempotency cache. */
+    findRequest?(requestId: string): Promise<CachedRequest | undefined>;
     /** All users, sorted by name. */
     users?(atLeast: Position): Promise<readonly User[]>;
   } & Partial<ConflictReads>;

@@ -1,5 +1,4 @@
 import { type Command, type Receipt, ReplicationError } from "../../replication/index.js";
-import type { Random } from "../../runtime/index.js";
 import type { User } from "../../storage/index.js";
 import {
   encodeUserCommand,
@@ -10,6 +9,8 @@ import { UserWriteSet } from "../../storage/users/user-write-set.js";
 import type { Authenticator } from "../auth/authentication.js";
 import { accessError, type Principal, type Role } from "../auth/principal.js";
 import { createVerifier } from "../auth/scram.js";
+import { toRequestId } from "../request-id.js";
+import { UserClaim, type UserClaimDeps } from "./user-claim.js";
 import type { UserDirectory } from "./user-directory.js";
 import { checkName, checkPassword, toRole, USER_LIMITS, type UserRequest } from "./user-request.js";
 
@@ -22,15 +23,16 @@ export interface UserInfo {
 }
 
 export interface UserTransactionOptions {
+  /** Idempotency key: the changes take effect once, however often they are requested. */
+  readonly requestId?: string | undefined;
   readonly timeoutMs?: number | undefined;
   /** Aborts the waits before the commit. */
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface UserTransactionDeps {
+export interface UserTransactionDeps extends UserClaimDeps {
   readonly directory: UserDirectory;
   readonly authenticator: Authenticator;
-  readonly random: Random;
   /** @throws ReplicationError `INVALID` if the format level has no users */
   requireLevel(signal: AbortSignal | undefined): Promise<void>;
   replicate(command: Command, options: UserTransactionOptions): Promise<Receipt>;
@@ -52,6 +54,7 @@ export class UserTransaction {
   readonly #actor: Principal | undefined;
   readonly #options: UserTransactionOptions;
   readonly #operations: UserOperation[] = [];
+  readonly #claim: UserClaim | undefined;
   #stored: ReadonlyMap<string, User> | undefined;
   readonly #writeSet = new UserWriteSet((name) => this.#stored?.get(name));
 
@@ -63,6 +66,8 @@ export class UserTransaction {
     this.#deps = deps;
     this.#actor = actor;
     this.#options = options;
+    const requestId = toRequestId(options.requestId);
+    if (requestId !== undefined) this.#claim = new UserClaim(deps, requestId, actor?.name);
   }
 
   get hasWrites(): boolean {
@@ -88,12 +93,16 @@ export class UserTransaction {
 
   /**
    * @returns the number of changes; 0 if `ifExists` or `onConflict` skipped the request
-   * @throws ReplicationError `FORBIDDEN`, `INVALID`, `NOT_FOUND`, `CONFLICT` or `TOO_LARGE`
+   * @throws ReplicationError `FORBIDDEN`, `INVALID`, `NOT_FOUND`, `CONFLICT`, `TOO_LARGE` or
+   * `KEY_REUSED`
    */
   async add(request: UserRequest): Promise<number> {
     if (request.kind !== "change-password") this.#requireAdmin();
     await this.#deps.requireLevel(this.#options.signal);
     await this.#read();
+    const claim = this.#claim;
+    if (claim?.isEmpty) await claim.lookUp();
+    if (claim?.isApplied) return claim.add(request);
     const before = this.#writeSet.updates;
     for (const operation of await this.#operationsOf(request)) {
       if (this.#operations.length >= USER_OPERATIONS_MAX) throw tooManyOperations();
@@ -109,18 +118,25 @@ export class UserTransaction {
     }
     if (request.kind === "create" && this.#users().length > USER_LIMITS.usersMax)
       throw tooManyUsers();
-    return this.#writeSet.updates - before;
+    const updates = this.#writeSet.updates - before;
+    claim?.add(request, updates);
+    return updates;
   }
 
   /**
    * Replicates the changes, and applies them to this node's connections before it returns.
-   * @returns undefined if there are none
+   * Under a request id, requests that change nothing are replicated too, so that a retry does not
+   * apply them to a later state.
+   * @returns undefined if nothing was replicated
    */
   async commit(): Promise<Receipt | undefined> {
-    if (!this.hasWrites) return undefined;
+    const claim = this.#claim?.isEmpty ? undefined : this.#claim;
+    if (!this.hasWrites && claim === undefined) return undefined;
+    const requestId = toRequestId(await claim?.commit());
+    const command = { ...encodeUserCommand(this.#operations), requestId };
     // The change may revoke the actor's own access. That must not abort the wait for its outcome.
     const receipt = await this.#deps
-      .replicate(encodeUserCommand(this.#operations), { timeoutMs: this.#options.timeoutMs })
+      .replicate(command, { timeoutMs: this.#options.timeoutMs })
       .catch((error: unknown) => Promise.reject(aboutUser(error)));
     await this.#deps.directory.catchUp();
     return receipt;

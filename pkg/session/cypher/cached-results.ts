@@ -29,7 +29,12 @@ interface StoredNote {
   readonly told?: readonly StoredResult[] | undefined;
   /** CRC32 of the full note; replaces the results when they are too long. */
   readonly sum?: number;
+  /** In the claim of a batched statement: the request id under which that execution ends. */
+  readonly end?: string;
 }
+
+/** Ends a batched statement that committed nothing, and frees its request id for another attempt. */
+export const RELEASE_NOTE = '{"released":true}';
 
 interface StoredResult {
   readonly asked: number;
@@ -69,6 +74,15 @@ export function encodeNote(
   const full = JSON.stringify(stored);
   if (full.length <= NOTE_CHARS_MAX) return full;
   return JSON.stringify({ asked: fingerprint, sum: crc32(full) } satisfies StoredNote);
+}
+
+export function encodeClaim(fingerprint: number, endKey: string): string {
+  return JSON.stringify({ asked: fingerprint, end: endKey } satisfies StoredNote);
+}
+
+/** @returns undefined unless the note is the claim of a batched statement */
+export function endKeyOf(note: string | undefined): string | undefined {
+  return /^\{"asked":\d+,"end":"([\w-]+)"\}$/.exec(note ?? "")?.[1];
 }
 
 function encodeResult(result: CachedResult): StoredResult {
@@ -123,7 +137,8 @@ function decodePlan(steps: readonly StoredStep[], columns: readonly string[]): P
 
 /** @param result - the outcome of a command, from the idempotency cache */
 export function findNote(result: JsonValue): string | undefined {
-  const steps = result as unknown as readonly { readonly op: string; readonly text?: string }[];
+  if (!Array.isArray(result)) return undefined;
+  const steps = result as readonly { readonly op: string; readonly text?: string }[];
   return steps.find(({ op }) => op === "note")?.text;
 }
 

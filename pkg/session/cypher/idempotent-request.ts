@@ -1,19 +1,32 @@
 import { hash } from "node:crypto";
 import type { JsonValue } from "../../base/index.js";
+import { type FindRequest, findOutcome } from "../../service/index.js";
 import type { CachedRequest } from "../../storage/index.js";
 import {
   type CachedResult,
   checkFingerprint,
   decodeNote,
+  encodeClaim,
+  endKeyOf,
   findNote,
   isNoteOf,
+  RELEASE_NOTE,
 } from "./cached-results.js";
 import type { RowFormat } from "./protocol.js";
-import { resultNotCached, tookEffect } from "./refusals.js";
+import { batchesUnfinished, resultNotCached, tookEffect } from "./refusals.js";
 
-export type FindRequest = (requestId: string) => Promise<CachedRequest | undefined>;
+/** Commits a `note` operation. @returns the result of the first command with this request id */
+export type WriteNote = (text: string, requestId: string) => Promise<JsonValue>;
 
-/** A transaction's request id, and what the idempotency cache knows about it. */
+type Commit = CachedRequest & { readonly ok: true };
+
+/**
+ * A transaction's request id, and what the idempotency cache knows about it.
+ *
+ * A batched statement cannot resume, because its input may differ in each execution. Before its
+ * first batch it commits a claim under the request id, which only one execution wins. The claim
+ * names the id of that execution's last commit, which holds the result.
+ */
 export class IdempotentRequest {
   /**
    * The id under which to commit. The state machine caches refusals too, so after a write conflict
@@ -22,8 +35,12 @@ export class IdempotentRequest {
   key: string;
   /** The log index at which this request took effect earlier; undefined if it has not. */
   appliedAt: number | undefined;
+  /** Whether an earlier execution has claimed the request id for batches, and has not ended. */
+  isUnfinished = false;
   /** The results of that execution, unless they were too large to be cached. */
   #results: readonly CachedResult[] | undefined;
+  /** Set once this execution has proposed a claim. */
+  #endKey: string | undefined;
   readonly #find: FindRequest;
 
   constructor(requestId: string, find: FindRequest) {
@@ -36,12 +53,29 @@ export class IdempotentRequest {
     return this.#results !== undefined;
   }
 
-  /** Moves `key` past the refused commits. @returns the commit that took effect, if any */
-  async findCommit(): Promise<(CachedRequest & { readonly ok: true }) | undefined> {
+  get hasClaim(): boolean {
+    return this.#endKey !== undefined;
+  }
+
+  /**
+   * Moves `key` past refused commits and released claims.
+   * @returns the commit that took effect, if any; for a batched statement that has ended, its last
+   */
+  async findCommit(): Promise<Commit | undefined> {
     for (;;) {
-      const found = await this.#find(this.key);
-      if (found === undefined || found.ok) return found;
-      this.key = `retry-${hash("sha256", this.key, "base64url")}`;
+      const first = await this.#follow(this.key);
+      this.key = first.key;
+      const endKey = first.commit && endKeyOf(findNote(first.commit.value));
+      const end = endKey === undefined ? undefined : (await this.#follow(endKey)).commit;
+      if (end === undefined || findNote(end.value) !== RELEASE_NOTE) return end ?? first.commit;
+      this.key = nextKey(this.key);
+    }
+  }
+
+  async #follow(first: string): Promise<{ key: string; commit: Commit | undefined }> {
+    for (let key = first; ; key = nextKey(key)) {
+      const commit = await findOutcome(this.#find, key);
+      if (commit === undefined || commit.ok) return { key, commit };
     }
   }
 
@@ -52,9 +86,37 @@ export class IdempotentRequest {
   async lookUp(fingerprint: number): Promise<void> {
     const found = await this.findCommit();
     const note = found && findNote(found.value);
-    if (note === undefined || !isNoteOf(note, fingerprint)) return;
+    const isOwn = note !== undefined && isNoteOf(note, fingerprint);
+    this.isUnfinished = isOwn && endKeyOf(note) !== undefined;
+    if (!isOwn || this.isUnfinished) return;
     this.appliedAt = found?.index;
     this.#results = decodeNote(note, fingerprint);
+    if (this.#results !== undefined) return;
+    // Other statements run again to recompute their result, which batches must not.
+    const { commit } = await this.#follow(this.key);
+    if (commit && endKeyOf(findNote(commit.value)) !== undefined) throw resultNotCached();
+  }
+
+  /**
+   * Claims the request id for this execution's batches, and makes `endKey` the id of its last commit.
+   * @throws if another execution has used the id
+   */
+  async claim(fingerprint: number, endKey: string, write: WriteNote): Promise<void> {
+    const own = encodeClaim(fingerprint, endKey);
+    const { key } = this;
+    this.#endKey = endKey;
+    this.key = endKey;
+    const first = findNote(await write(own, key));
+    if (first === own) return;
+    this.#endKey = undefined;
+    checkFingerprint(first && isNoteOf(first, fingerprint) ? fingerprint : undefined, fingerprint);
+    throw endKeyOf(first) === undefined ? resultNotCached() : batchesUnfinished();
+  }
+
+  /** Gives up the claim, if any. Call it only if no batch can have been committed. Never rejects. */
+  async release(write: WriteNote): Promise<void> {
+    // If this write is lost, a retry is rejected, which is safe.
+    if (this.#endKey !== undefined) await write(RELEASE_NOTE, this.#endKey).catch(() => {});
   }
 
   /** @throws ReplicationError `KEY_REUSED` if the statement differs from the first execution's */
@@ -69,6 +131,8 @@ export class IdempotentRequest {
     return cached;
   }
 }
+
+const nextKey = (key: string): string => `retry-${hash("sha256", key, "base64url")}`;
 
 /**
  * Handles a commit that the state machine recognized as a duplicate, so that the results of this
@@ -90,6 +154,7 @@ export function reconcileDuplicate(
   const [first] = own.statements;
   if (before === own.note || first === undefined) return undefined;
   const results = before && decodeNote(before, first.fingerprint);
+  if (endKeyOf(before) !== undefined) throw batchesUnfinished();
   if (own.statements.every(({ columns }) => columns.length === 0)) return undefined;
   if (!results) throw resultNotCached();
   if (!isAutocommit) throw tookEffect();

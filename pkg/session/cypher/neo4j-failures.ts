@@ -43,6 +43,7 @@ const FIELD_ERROR_CODES: Readonly<Record<string, string>> = {
   "INVALID bookmarks": "Neo.ClientError.Transaction.InvalidBookmark",
   "INVALID after": "Neo.ClientError.Transaction.InvalidBookmark",
   "FORBIDDEN password": "Neo.ClientError.Security.CredentialsExpired",
+  "CONFLICT requestId": "Neo.ClientError.Transaction.TransactionMarkedAsFailed",
   "NOT_FOUND user": "Neo.ClientError.Statement.ArgumentError",
   "CONFLICT user": "Neo.ClientError.Statement.ArgumentError",
 };

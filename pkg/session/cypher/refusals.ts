@@ -1,3 +1,4 @@
+import { ReplicationError } from "../../replication/index.js";
 import { TransactionError } from "../../txn/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 import { QueryError, transient } from "./error.js";
@@ -82,6 +83,17 @@ export function resultNotCached(): QueryError {
 
 export function batchesWithRequestId(): QueryError {
   const message =
-    "A statement that commits in parts cannot take effect once under a request id: leave the id out, and make the parts repeatable, with MERGE for example";
+    "IN TRANSACTIONS with a request id needs format level 2; nothing was written. Once all members are upgraded, run: nornicctl upgrade finish";
   return new QueryError("Neo.ClientError.Statement.ArgumentError", message);
+}
+
+/** The code is one that neither drivers nor proxies retry. */
+export function batchesUnfinished(): ReplicationError {
+  const message =
+    "an earlier attempt with this request id began to commit batches, and was interrupted or is still running; this attempt wrote nothing";
+  return new ReplicationError("CONFLICT", message, {
+    field: "requestId",
+    outcome: "partial",
+    hint: "look for it with SHOW TRANSACTIONS, check what it wrote, and run the rest under a new id",
+  });
 }

@@ -65,6 +65,16 @@ export class ClientRows {
     return this.#ready;
   }
 
+  /** Like `ready`, but reads ahead to the end, or until there is more than `keptMax`. */
+  async gather(): Promise<Batch> {
+    let all = await this.ready();
+    while (all.summary === undefined && all.rows.length <= this.#keptMax) {
+      all = joinBatches(all, await this.#next());
+      this.#ready = all;
+    }
+    return all;
+  }
+
   get isReady(): boolean {
     return this.#ready !== undefined;
   }

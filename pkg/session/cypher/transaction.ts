@@ -2,7 +2,8 @@ import type { JsonObject, JsonValue, LogIndex, Position } from "../../base/index
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
 import type { Random, Timers } from "../../runtime/index.js";
-import { rolesOf, type Service, type UserRequest } from "../../service/index.js";
+import { type FindRequest, rolesOf, type Service, type UserRequest } from "../../service/index.js";
+import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
 import { mayHaveFloats } from "../../storage/graph/packed-operations.js";
 import type { Operation } from "../../storage/index.js";
 import type { Execution, Transaction, TransactionManager } from "../../txn/index.js";
@@ -17,7 +18,7 @@ import { ConstraintBuilds } from "./constraint-builds.js";
 import type { DatabaseHost, ServerInfo } from "./databases.js";
 import { QueryError } from "./error.js";
 import { execute, toBatchFailure } from "./execution.js";
-import { type FindRequest, IdempotentRequest, reconcileDuplicate } from "./idempotent-request.js";
+import { IdempotentRequest, reconcileDuplicate, type WriteNote } from "./idempotent-request.js";
 import type { InlineRunner } from "./inline/inline-runner.js";
 import { explainRefusal } from "./operation-refusals.js";
 import { afterCommit } from "./outcome.js";
@@ -45,6 +46,7 @@ import type {
   TransactionOptions,
 } from "./query-transaction.js";
 import {
+  batchesUnfinished,
   batchesWithRequestId,
   hasEnded,
   outdated,
@@ -152,6 +154,8 @@ export class OpenTransaction implements QueryTransaction {
   #writeMode: WriteMode | undefined;
   #hasWrites = false;
   #batchesCommitted = 0;
+  /** Whether a commit has failed without proof that it had no effect. */
+  #mayHaveCommitted = false;
   /** True from a commit's proposal until its outcome has been recorded. */
   #isProposing = false;
   #isCommitted = false;
@@ -365,6 +369,11 @@ export class OpenTransaction implements QueryTransaction {
     for (let activities: Parameters<QueryHost["run"]>[1]["activities"]; ; ) {
       if (this.#request && this.#statements.length === 0) await this.#request.lookUp(fingerprint);
       if (this.#request?.isCached) return undefined;
+      if (this.#request?.isUnfinished) {
+        if (this.#hasLeaderState) throw batchesUnfinished();
+        await this.#seeLeaderState();
+        continue;
+      }
       const start = this.#isInHost ? undefined : await this.#describeStart();
       this.#checkOpen();
       this.#isInHost = true;
@@ -485,23 +494,45 @@ export class OpenTransaction implements QueryTransaction {
 
   async #autocommit({ intent, isBatch }: Started): Promise<void> {
     const [{ host }, { id }] = [this.#deps, this.#own];
-    if (isBatch) await this.#commitBatches(intent as Changes);
-    await this.#commit(isBatch ? settled(await host.changes(id)) : (intent as Changes), true);
+    if (isBatch) {
+      await this.#underClaim(async () => {
+        await this.#commitBatches(intent as Changes);
+        await this.#commit(settled(await host.changes(id)), true);
+      });
+    } else await this.#commit(intent as Changes, true);
     this.#isCommitted = true;
     this.#lifetime.clearDeadline();
+  }
+
+  /** QU-31: of all executions of a batched statement under one request id, only one commits. */
+  async #underClaim(run: () => Promise<void>): Promise<void> {
+    const request = this.#request;
+    if (request === undefined) return run();
+    const { allowsNewer, random, write } = this.#deps;
+    if (!(await allowsNewer())) throw batchesWithRequestId();
+    const { timeoutMs } = this.#own.options;
+    const writeNote: WriteNote = async (text, requestId) =>
+      (await write([{ op: "note", text }, CLAIM_MARKER], { requestId, timeoutMs })).result;
+    const endKey = `end-${Buffer.from(random.bytes(16)).toString("base64url")}`;
+    try {
+      await request.claim(this.#statements[0]?.fingerprint ?? 0, endKey, writeNote);
+      await run();
+    } catch (error) {
+      if (this.#batchesCommitted === 0 && !this.#mayHaveCommitted) await request.release(writeNote);
+      throw error;
+    }
   }
 
   /** Each batch of `IN TRANSACTIONS` is a transaction, and stays whatever happens to later ones. */
   async #commitBatches(first: Changes): Promise<void> {
     const { host } = this.#deps;
     const { id } = this.#own;
-    if (this.#request !== undefined) throw batchesWithRequestId();
     let batch: Changes | undefined = first;
     const run = async ({ isRetry }: { readonly isRetry: boolean }): Promise<Execution> => {
       if (isRetry && batch !== undefined)
         batch = settled(await host.proceed(id, { kind: "retry" }));
       const operations = await this.#supported(batch?.operations ?? []);
-      return this.#committing(batch ?? { ...first, locks: {} }, operations, () => {
+      return this.#committing(batch ?? { ...first, locks: {} }, operations, undefined, () => {
         this.#batchesCommitted += 1;
       });
     };
@@ -525,12 +556,15 @@ export class OpenTransaction implements QueryTransaction {
     let duplicate: (() => void) | undefined;
     const run: Parameters<typeof execute>[1] = async ({ isRetry, cause }) => {
       if (isRetry && (await this.#isDuplicate(isAutocommit)))
-        return this.#committing({ ...first, locks: {} }, []);
+        return this.#committing({ ...first, locks: {} }, [], undefined);
       const changes = isRetry ? await this.#replay(!isAutocommit, cause) : first;
       const built = await builds.build(changes.operations);
       const note = await this.#note(isAutocommit);
       const all = note === undefined ? built : [...built, { op: "note", text: note } as const];
-      return this.#committing(changes, await this.#supported(all), ({ replayed, result }) => {
+      const operations = await this.#supported(
+        this.#request?.hasClaim ? [...all, CLAIM_MARKER] : all,
+      );
+      return this.#committing(changes, operations, this.#request?.key, ({ replayed, result }) => {
         if (replayed && note !== undefined)
           duplicate = () => this.#reconcile(result, note, isAutocommit);
       });
@@ -563,6 +597,7 @@ export class OpenTransaction implements QueryTransaction {
   #committing(
     changes: Changes,
     operations: readonly Operation[],
+    requestId: string | undefined,
     onCommit?: (receipt: Receipt) => void,
   ): Execution {
     if (operations.length === 0) return toExecution(changes, { propose: undefined });
@@ -573,9 +608,10 @@ export class OpenTransaction implements QueryTransaction {
     const propose = async (claim: JsonValue | undefined): Promise<Receipt> => {
       this.#checkOpen();
       this.#isProposing = true;
-      const options = { requestId: this.#request?.key, timeoutMs, signal, claim };
+      const options = { requestId, timeoutMs, signal, claim };
       const receipt = await this.#deps.write(operations, options).catch((error: unknown) => {
         this.#isProposing = false;
+        this.#mayHaveCommitted ||= Object(error).outcome !== "not_applied";
         if (this.#stopped !== undefined) this.#lifetime.session.cancel("closing");
         throw explainRefusal(error, operations);
       });
@@ -616,7 +652,7 @@ export class OpenTransaction implements QueryTransaction {
     if (this.#request === undefined) return undefined;
     const results: CachedResult[] = [];
     for (const { rows, ...statement } of this.#statements) {
-      const batch = isAutocommit ? await rows.ready() : rows.kept;
+      const batch = isAutocommit ? await rows.gather() : rows.kept;
       const isKnown = batch !== undefined && (!isAutocommit || batch.summary !== undefined);
       if (isKnown) results.push(toCachedResult(statement, batch));
     }

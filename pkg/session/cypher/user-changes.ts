@@ -1,5 +1,4 @@
 import type { Position } from "../../base/index.js";
-import { ReplicationError } from "../../replication/index.js";
 import type { Service, UserInfo, UserRequest, UserTransaction } from "../../service/index.js";
 import { QueryError } from "./error.js";
 import { NO_SUMMARY, type Summary } from "./protocol.js";
@@ -13,8 +12,8 @@ export class UserChanges {
   readonly #options: TransactionOptions;
 
   constructor(begin: Service["beginUsers"], options: TransactionOptions) {
-    const { client, timeoutMs, signal } = options;
-    this.#transaction = begin(client?.principal, { timeoutMs, signal });
+    const { client, requestId, timeoutMs, signal } = options;
+    this.#transaction = begin(client?.principal, { requestId, timeoutMs, signal });
     this.#options = options;
   }
 
@@ -25,7 +24,6 @@ export class UserChanges {
   /** The result is complete, so it stays readable if the change ends the client's own session. */
   async run(request: UserRequest): Promise<QueryResult> {
     if (this.#options.readOnly === true) throw readOnly();
-    if (this.#options.requestId !== undefined) throw withRequestId();
     this.isUsed = true;
     const systemUpdates = await this.#transaction.add(request);
     const { warning: subject } = this.#transaction;
@@ -60,11 +58,4 @@ export function mixedTransaction(): QueryError {
 function readOnly(): QueryError {
   const message = "This transaction may only read: open it with access mode WRITE";
   return new QueryError("Neo.ClientError.Statement.AccessMode", message);
-}
-
-function withRequestId(): ReplicationError {
-  return new ReplicationError("INVALID", "a user command does not take a request id", {
-    field: "requestId",
-    hint: "make it repeatable with IF NOT EXISTS, OR REPLACE or IF EXISTS",
-  });
 }

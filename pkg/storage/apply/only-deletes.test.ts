@@ -3,6 +3,7 @@ import { Entries } from "../../../test/contract/entries.js";
 import { CommandType } from "../../replication/command.js";
 import { encodeOperations } from "../graph/commands.js";
 import { encodeObjectOperation, ObjectCommandType } from "../objects/commands.js";
+import { CLAIM_MARKER } from "./claim-marker.js";
 import { onlyDeletes } from "./only-deletes.js";
 
 const DELETE = { op: "delete_node", id: "a" } as const;
@@ -13,6 +14,7 @@ it.each([
   ["a delete with its cached result", true, encodeOperations([DELETE, NOTE])],
   ["the removal of an object", true, encodeObjectOperation({ op: "remove", key: "a" })],
   ["a cached result alone", false, encodeOperations([NOTE])],
+  ["the claim of a request id", true, encodeOperations([NOTE, CLAIM_MARKER])],
   ["a delete with a put", false, encodeOperations([DELETE, { op: "put_node", id: "b" }])],
   ["an application's command", false, { type: ObjectCommandType.remove, data }],
   ["a malformed row command", false, { type: CommandType.rows, data }],

@@ -7,6 +7,7 @@ import { ObjectCommandType, readOperation } from "../objects/commands.js";
 import { decodeRows, type RowCommand } from "../tables/row-command.js";
 import { INDEX_KEYSPACE, NOTIFICATION_KEYSPACE } from "../tables/row-store.js";
 import { decodeUserCommand } from "../users/user-command.js";
+import { isClaimMarker } from "./claim-marker.js";
 import { LEVEL_NEWEST } from "./format-level.js";
 
 const DELETES: ReadonlySet<Operation["op"]> = new Set([
@@ -55,7 +56,8 @@ export function onlyDeletes(payload: Uint8Array): boolean {
   }
   const { operations } = readCommand(envelope, LEVEL_NEWEST);
   const writes = operations.filter(({ op }) => !BOOKKEEPING.has(op));
-  return writes.length > 0 && writes.every(({ op }) => DELETES.has(op));
+  if (writes.length === 0) return operations.some(isClaimMarker);
+  return writes.every(({ op }) => DELETES.has(op));
 }
 
 function onlyDeletesRows({ rows, drop = [] }: RowCommand): boolean {

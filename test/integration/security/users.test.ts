@@ -220,11 +220,9 @@ describe("Cypher", () => {
     expect(text).not.toContain("s3cr3t");
   });
 
-  it("rejects a user command in a read-only or an idempotent request", async () => {
+  it("rejects a user command in a read-only request", async () => {
     const statement = `CREATE USER x SET PASSWORD '${SECRET}'`;
     expect((await http("POST", "/query", { statement, mode: "read" })).status).toBe(403);
-    const headers = { ...basic(...ROOT), "idempotency-key": "k" };
-    expect((await http("POST", "/query", { statement }, headers)).text).toContain("request id");
   });
 });
 

@@ -7,7 +7,7 @@ import { invalid } from "../query-string.js";
 import { idempotencyKey } from "../request-options.js";
 import { sendJson } from "../response.js";
 import { addRoute, type Route, type RouteCall } from "../route.js";
-import { ANY, listOf, object, type Schema } from "../schemas.js";
+import { ANY, listOf, object, type Schema, WRITE_HEADERS } from "../schemas.js";
 
 type Body = Readonly<Record<string, unknown>>;
 
@@ -118,7 +118,8 @@ export function addUserRoutes(app: FastifyInstance, context: HttpContext): void 
       tag: "admin",
       role: route.admitsStoredUsers ? "monitor" : "admin",
       ...(fields === undefined ? {} : { body: object(fields, [...required]) }),
-      problems: [404, 409],
+      headers: WRITE_HEADERS,
+      problems: [404, 409, 422],
       responses: { [status]: ANY },
       handle: (call) => change(context, route, call),
     });
@@ -126,13 +127,12 @@ export function addUserRoutes(app: FastifyInstance, context: HttpContext): void 
 }
 
 function begin({ service, signals }: HttpContext, { request }: RouteCall) {
-  return service.beginUsers(principalOf(request), { signal: signals.of(request) });
+  const requestId = request.method === "GET" ? undefined : idempotencyKey(request);
+  return service.beginUsers(principalOf(request), { requestId, signal: signals.of(request) });
 }
 
 async function change(context: HttpContext, route: UserRoute, call: RouteCall): Promise<void> {
   const { request, reply } = call;
-  if (idempotencyKey(request) !== undefined)
-    throw invalid("Idempotency-Key", "is not supported for changes of users");
   const body = objectBody(request, route.fields === undefined);
   rejectUnknownFields(body, Object.keys(route.fields ?? {}));
   const { name = "" } = request.params as { readonly name?: string };
