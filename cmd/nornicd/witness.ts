@@ -8,12 +8,13 @@ import { toCredentials } from "../../pkg/frontend/http/route.js";
 import { OriginGuard } from "../../pkg/frontend/socket/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
-import { prometheusMetrics, systemClock } from "../../pkg/runtime/node/index.js";
+import { prometheusMetrics, systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
 import type { RunningServer } from "../../pkg/server/index.js";
 import { authenticationOf } from "../../pkg/server/listeners/authentication.js";
 import { clientTlsOf } from "../../pkg/server/listeners/client-tls.js";
 import { originPolicyOf } from "../../pkg/server/listeners/origin-policy.js";
 import { ProcessGauges } from "../../pkg/server/process-gauges.js";
+import { AuditLog } from "../../pkg/service/auth/audit-log.js";
 import { Authenticator } from "../../pkg/service/auth/authentication.js";
 import { openWitness, type RunningWitness } from "../../pkg/wiring/open-witness.js";
 
@@ -31,11 +32,17 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
       gauges.measure();
       return metrics.text();
     };
-    const authenticator = new Authenticator(authenticationOf(config), systemClock);
+    const audit = new AuditLog({ logger: lines, timers: systemTimers });
+    const authenticator = new Authenticator(authenticationOf(config), systemClock, {
+      logger: lines,
+      audit,
+      nodeId: witness.nodeId,
+    });
     const pages = { witness, metricsText, authenticator };
     const server = config.http.enabled ? await listen(config, pages) : undefined;
     let closing: Promise<void> | undefined;
-    const close = () => closeAllInOrder([() => server && closed(server), () => witness.close()]);
+    const close = () =>
+      closeAllInOrder([() => server && closed(server), () => audit.close(), () => witness.close()]);
     return {
       nodeId: witness.nodeId,
       httpUrl:
@@ -82,8 +89,9 @@ async function listen(config: Config, { witness, metricsText, authenticator }: P
     if (request.url !== "/metrics" || !authenticator.required) return undefined;
     try {
       const credentials = toCredentials(request.headers.authorization);
-      const source = request.socket.remoteAddress ?? "";
-      authenticator.authorize(await authenticator.authenticate(credentials, source), "read");
+      const origin = { protocol: "http", address: request.socket.remoteAddress };
+      const principal = await authenticator.signIn(credentials, origin);
+      authenticator.authorize(principal, "read", () => ({ ...origin, action: "GET /metrics" }));
       return undefined;
     } catch (error) {
       if (error instanceof ReplicationError) return error;

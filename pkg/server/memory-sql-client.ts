@@ -17,7 +17,7 @@ export function connectInMemory(sql: Sql, deps: Deps): Promise<SqlClient> {
   const [client, server] = duplexPair();
   new PostgresConnection(server, {
     sql,
-    authenticator: new Authenticator({ kind: "none" }, clock, logger),
+    authenticator: new Authenticator({ kind: "none" }, clock, { logger }),
     isReplica: async () => !replicator.isLeader(),
     isLeader: () => replicator.isLeader(),
     version: POSTGRES_VERSION,

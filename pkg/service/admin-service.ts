@@ -13,6 +13,7 @@ import { isValidContent } from "../replication/ports/content.js";
 import type { SnapshotReader } from "../replication/ports/index.js";
 import type { Clock, Logger, Metrics, Timers } from "../runtime/index.js";
 import { Admission } from "./admission.js";
+import { AuditLog } from "./auth/audit-log.js";
 import { type AuthenticationPolicy, Authenticator } from "./auth/authentication.js";
 import { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
 import { EventBroadcaster } from "./monitoring/event-broadcaster.js";
@@ -67,6 +68,7 @@ export interface AdminServiceDeps {
 /** Health, metrics, authentication and admin commands, for a node of any state machine. */
 export class NodeAdminService implements AdminService {
   readonly admission: Admission;
+  readonly audit: AuditLog;
   readonly authenticator: Authenticator;
   readonly limits: ServiceLimits;
   readonly nodeId: string;
@@ -89,7 +91,13 @@ export class NodeAdminService implements AdminService {
       requestsMax: limits.requestsInFlightMax,
       bytesMax: limits.bytesInFlightMax,
     });
-    this.authenticator = new Authenticator(deps.authentication, clock, deps.logger, users);
+    this.audit = new AuditLog(deps);
+    this.authenticator = new Authenticator(deps.authentication, clock, {
+      logger: deps.logger,
+      audit: this.audit,
+      nodeId: this.nodeId,
+      directory: users,
+    });
     this.#history = new History(limits.historyEventsMax);
     this.#events = new EventBroadcaster(deps, limits);
     this.#verifications = new VerificationRunner(
@@ -238,6 +246,7 @@ export class NodeAdminService implements AdminService {
 
   close(): void {
     this.admission.close();
+    this.audit.close();
     this.#events.close();
     for (const stop of this.#stopRecording) stop();
   }

@@ -56,11 +56,12 @@ import type {
   WriteResult,
 } from "./service.js";
 import type { ServiceStorage } from "./service-storage.js";
+import { AuditedUserTransaction } from "./users/audited-transaction.js";
 import { UserDirectory } from "./users/user-directory.js";
-import {
+import type {
   UserTransaction,
-  type UserTransactionDeps,
-  type UserTransactionOptions,
+  UserTransactionDeps,
+  UserTransactionOptions,
 } from "./users/user-transaction.js";
 
 const ENCODERS = {
@@ -142,10 +143,11 @@ class NodeService extends NodeAdminService implements Service {
           isQuery: true,
         }),
       requireLevel: (signal) => this.#levels.require("users", "stored users", signal),
+      allows: (feature) => this.#levels.allows(feature),
       replicate: (command, given) =>
         this.#measureWrite(() => this.#replicate(command, given, undefined)),
     };
-    return new UserTransaction(deps, actor, options);
+    return new AuditedUserTransaction({ ...deps, audit: this.audit }, actor, options);
   }
 
   watchUsers(): void {

@@ -48,6 +48,7 @@ export type {
 export { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../storage/index.js";
 export { Admission } from "./admission.js";
 export { isReadOnlyRequest } from "./auth/access-mode.js";
+export type { AuditEntry, Origin } from "./auth/audit-log.js";
 export {
   type AuthenticationPolicy,
   Authenticator,

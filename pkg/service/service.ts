@@ -24,6 +24,7 @@ import type {
 } from "../storage/index.js";
 import type { SessionClient } from "../txn/index.js";
 import type { Admission } from "./admission.js";
+import type { AuditLog } from "./auth/audit-log.js";
 import type { Authenticator } from "./auth/authentication.js";
 import type { Principal } from "./auth/principal.js";
 import type { ServiceLimits } from "./limits.js";
@@ -173,6 +174,7 @@ export type AdminActions = {
  */
 export interface Service {
   readonly admission: Admission;
+  readonly audit: AuditLog;
   readonly authenticator: Authenticator;
   readonly limits: ServiceLimits;
   readonly nodeId: string;
@@ -273,6 +275,7 @@ export interface Service {
 export type AdminService = Pick<
   Service,
   | "admission"
+  | "audit"
   | "authenticator"
   | "limits"
   | "nodeId"

@@ -49,6 +49,10 @@ export interface SlowStatement extends SessionClient, Pick<Activity, "id" | "sta
 export interface Viewer {
   readonly user: string;
   readonly isAdmin: boolean;
+  /** For the audit log, which shows a client's address without its port and behind a trusted proxy. */
+  readonly origin?:
+    | { readonly protocol: string; readonly address?: string | undefined }
+    | undefined;
 }
 
 export interface RegisteredSession {

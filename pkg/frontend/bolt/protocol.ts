@@ -251,9 +251,11 @@ export class BoltProtocol {
   async #authenticate(extra: ValueMap): Promise<Principal> {
     const { authenticator, remote } = this.#deps;
     try {
-      const principal = await authenticator.authenticate(credentialsOf(extra), remote);
+      const origin = { protocol: "bolt", address: remote };
+      const principal = await authenticator.signIn(credentialsOf(extra), origin);
       // A stored user may always change the password, so each statement is authorized instead.
-      if (principal.stored === undefined) authenticator.authorize(principal, "read");
+      if (principal.stored === undefined)
+        authenticator.authorize(principal, "read", () => ({ ...origin, action: "connect" }));
       return principal;
     } catch (error) {
       if (!(error instanceof ReplicationError) || error.code !== "OVERLOADED") throw error;

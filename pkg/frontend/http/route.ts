@@ -9,6 +9,7 @@ import type {
 import { type Awaitable, andThen } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Credentials, Principal, Role } from "../../service/index.js";
+import { originOf } from "./audit.js";
 import type { AdminContext } from "./context.js";
 import { type Dialect, setDialect } from "./dialect.js";
 import { orRevocation, revocationOf, setPrincipal } from "./principal.js";
@@ -131,7 +132,7 @@ export function addRoute(app: FastifyInstance, context: AdminContext, route: Rou
 /** @returns a promise only while a password is being verified */
 function admit(
   context: AdminContext,
-  { role, admitsStoredUsers }: Route,
+  { method, url, role, admitsStoredUsers }: Route,
   request: FastifyRequest,
   reply: FastifyReply,
 ): Awaitable<void> {
@@ -144,7 +145,10 @@ function admit(
   if (role === "open") return admitBody(context, request, reply);
   const authorize = (principal: Principal): void => {
     if (!admitsStoredUsers || principal.stored === undefined)
-      context.service.authenticator.authorize(principal, role);
+      context.service.authenticator.authorize(principal, role, () => ({
+        ...originOf(context, request.raw),
+        action: `${method} ${url}`,
+      }));
     setPrincipal(request, principal);
     // A reservation for a closed connection would never be released.
     if (!request.raw.socket.destroyed) admitBody(context, request, reply);
@@ -158,9 +162,9 @@ export function authenticate(
   request: IncomingMessage,
 ): Awaitable<Principal> {
   const { authenticator } = context.service;
-  if (!authenticator.readsCredentials) return authenticator.authenticate(NO_CREDENTIALS, "");
   const credentials = toCredentials(request.headers.authorization, authenticator.required);
-  return authenticator.authenticate(credentials, context.addressOf(request));
+  if (credentials.kind === "none") return authenticator.authenticate(credentials, "");
+  return authenticator.signIn(credentials, originOf(context, request));
 }
 
 function admitBody(context: AdminContext, request: FastifyRequest, reply: FastifyReply): void {

@@ -14,6 +14,7 @@ import {
   type TransactionOptions,
 } from "../../session/index.js";
 import { fromJson, type JsonFormat, toStoredMap, type ValueMap } from "../../values/index.js";
+import { originOf } from "./audit.js";
 import type { HttpContext } from "./context.js";
 import { principalOf } from "./principal.js";
 import { invalid } from "./query-string.js";
@@ -89,6 +90,7 @@ export function transactionOptions(
     ...clientOf(request),
     principal,
     isAdmin: principal?.role === "admin",
+    origin: originOf(context, request.raw),
   };
   const openMsMax = parsed.openMsMax ?? timeoutMs;
   const { database } = parsed;

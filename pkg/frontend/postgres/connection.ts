@@ -193,7 +193,7 @@ export class PostgresConnection {
       case "challenge":
         return authenticator.challenge(effect.user);
       case "authenticate":
-        return authenticator.authenticate(effect.credentials, remote);
+        return authenticator.signIn(effect.credentials, { protocol: "sql", address: remote });
       case "prove":
         return effect.challenge.prove(effect.message, effect.proof, remote);
       case "nonce":
@@ -282,7 +282,8 @@ export class PostgresConnection {
 
   async #completeStartup({ principal, user, database }: AuthenticatedClient): Promise<StartupInfo> {
     const { authenticator, isReplica, processId, onAuthenticated, startedMs, version } = this.#deps;
-    authenticator.authorize(principal, "read");
+    const request = { protocol: "sql", address: this.#deps.remote, action: "connect" };
+    authenticator.authorize(principal, "read", () => request);
     onAuthenticated();
     this.#unsubscribe = authenticator
       .grantOf(principal)

@@ -55,13 +55,13 @@ function readOptions(fields: FieldReader): ReadonlyMap<string, string> {
 
 function* authenticate(user: string, bytesMax: number): Routine<Principal> {
   const challenge = yield* perform({ kind: "challenge", user });
-  if (challenge === "none")
-    return yield* perform({ kind: "authenticate", credentials: { kind: "none" } });
-  if (challenge !== "password") return yield* authenticateScram(challenge, bytesMax);
-  yield* send(authenticationCleartextPassword());
-  const fields = yield* readPasswordMessage(bytesMax);
-  const credentials = { kind: "basic", user, password: fields.text() } as const;
-  return yield* perform({ kind: "authenticate", credentials });
+  if (typeof challenge !== "string") return yield* authenticateScram(challenge, bytesMax);
+  let password = "";
+  if (challenge === "password") {
+    yield* send(authenticationCleartextPassword());
+    password = (yield* readPasswordMessage(bytesMax)).text();
+  }
+  return yield* perform({ kind: "authenticate", credentials: { kind: "basic", user, password } });
 }
 
 function* readPasswordMessage(bytesMax: number): Routine<FieldReader> {

@@ -1,11 +1,12 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
-import { type Awaitable, invariant } from "../../base/index.js";
+import { type Awaitable, andThen, invariant } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { type Clock, type Logger, silentLogger } from "../../runtime/index.js";
+import type { AuditEntry, AuditLog, Origin } from "./audit-log.js";
 import { Grant } from "./grant.js";
 import { accessError, includesRole, type Principal, ROLES, type Role } from "./principal.js";
 import {
-  matchesStoredKey,
+  provenKeys,
   recoverStoredKey,
   type ScramChallenge,
   type ScramKeys,
@@ -14,6 +15,7 @@ import {
 } from "./scram.js";
 import { SignInThrottle } from "./sign-in-throttle.js";
 import { StoredUsers, type StoredUsersDeps } from "./stored-users.js";
+import { UncheckedNames } from "./unchecked-names.js";
 
 /**
  * The credentials that a client presented, in any protocol. If the server is configured with a file
@@ -89,6 +91,8 @@ export interface Scram {
   readonly keys: ReadonlyMap<string, readonly ScramEntry[]>;
 }
 
+type Challenge = ScramChallenge | "password" | "none";
+
 type ScramEntry = ScramKeys & Pick<TokenEntry, "role" | "token">;
 
 export interface TokenEntry {
@@ -117,8 +121,8 @@ export function parsePasswordPolicy(text: string, salts?: ScramSalts): Authentic
   const [user, password] = [text.slice(0, colon), text.slice(colon + 1)];
   const token = SecretDigest.of(password);
   const keysOf = (known: ScramSalts) =>
-    ({ ...known.keysOf(user, password), role: "admin", token }) as const;
-  const scram = salts && { salts, keys: new Map([[user, [keysOf(salts)]]]) };
+    known.keysOf(user, password).map((keys) => ({ ...keys, role: "admin", token }) as const);
+  const scram = salts && { salts, keys: new Map([[user, keysOf(salts)]]) };
   return { kind: "password", user, password: token, scram };
 }
 
@@ -155,8 +159,9 @@ type ParsedToken = TokenEntry & { readonly text?: string | undefined };
 function keysOfTokens(tokens: readonly ParsedToken[], salts: ScramSalts): Scram["keys"] {
   const keys = new Map<string, readonly ScramEntry[]>();
   for (const { name, text, role, token } of tokens) {
-    if (text !== undefined)
-      keys.set(name, [...(keys.get(name) ?? []), { ...salts.keysOf(name, text), role, token }]);
+    if (text === undefined) continue;
+    const entries = salts.keysOf(name, text).map((one) => ({ ...one, role, token }));
+    keys.set(name, [...(keys.get(name) ?? []), ...entries]);
   }
   for (const { name, text } of tokens) if (text === undefined) keys.set(name, []);
   return keys;
@@ -214,12 +219,28 @@ function entriesOf(policy: AuthenticationPolicy): readonly TokenEntry[] {
     : [{ name: policy.user, role: "admin", token: policy.password }];
 }
 
+const ANONYMOUS = "everybody";
+/** In the audit log. A name that no user has may be a password that was typed in the wrong field. */
+const UNKNOWN_NAME = "(unknown)";
+const USERS_HINT =
+  "this database has had users, so it checks every name; sign in as a user, or create one with nornicctl user add";
+
+export interface AuthenticatorDeps {
+  readonly logger?: Logger | undefined;
+  readonly audit?: AuditLog | undefined;
+  /** The target of a sign-in in the audit log. */
+  readonly nodeId?: string | undefined;
+  /** The users in the replicated state; a witness has none. */
+  readonly directory?: StoredUsersDeps["directory"] | undefined;
+}
+
 /**
  * Authentication and authorization for all front ends, with per-address rate limiting of failed
  * attempts.
  */
 export class Authenticator {
   #policy: AuthenticationPolicy;
+  readonly #deps: AuthenticatorDeps;
   readonly #throttle: SignInThrottle;
   readonly #users: StoredUsers | undefined;
   /**
@@ -233,16 +254,14 @@ export class Authenticator {
    */
   readonly #used = new Map<string, readonly UsedCredential[]>();
   readonly #grants = new WeakMap<Principal, Grant>();
-  /** The principal of every client while authentication is off. */
-  #anonymous = this.#newPrincipal("everybody", "admin");
+  /** The principal of the clients without credentials while authentication is off. */
+  #anonymous = this.#newPrincipal(ANONYMOUS, "admin");
+  readonly #unchecked = new UncheckedNames();
+  #hasWarned = false;
 
-  /** @param directory - the users in the replicated state; a witness has none */
-  constructor(
-    policy: AuthenticationPolicy,
-    clock: Clock,
-    logger: Logger = silentLogger,
-    directory?: StoredUsersDeps["directory"],
-  ) {
+  constructor(policy: AuthenticationPolicy, clock: Clock, deps: AuthenticatorDeps = {}) {
+    const { logger = silentLogger, directory } = deps;
+    this.#deps = deps;
     this.#policy = policy;
     this.#throttle = new SignInThrottle(clock, logger);
     this.#users =
@@ -253,6 +272,19 @@ export class Authenticator {
         grants: this.#grants,
         isConfigured: (name) => this.isConfigured(name),
       });
+    directory?.onChange(() => this.#onUsersChanged());
+  }
+
+  #onUsersChanged(): void {
+    if (this.required || !this.#users?.haveExisted) return;
+    const { directory, logger } = this.#deps;
+    for (const principal of this.#unchecked.remove((name) => directory?.hasKnown(name) === true))
+      this.grantOf(principal).revoke("the server now has users, and checks credentials");
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const message =
+      "This database has had users, but a client without credentials is an administrator. Set NORNICDB_AUTH or NORNICDB_AUTH_TOKENS_FILE on every node";
+    logger?.log("warn", "authentication_off", message);
   }
 
   /**
@@ -266,8 +298,11 @@ export class Authenticator {
     if (this.required) {
       const anonymous = this.#anonymous;
       this.#anonymous = this.#newPrincipal(anonymous.name, "admin");
-      this.grantOf(anonymous).revoke("the server now requires authentication");
+      for (const principal of [anonymous, ...this.#unchecked.remove(() => true)])
+        this.grantOf(principal).revoke("the server now requires authentication");
+      this.#hasWarned = false;
     }
+    this.#onUsersChanged();
     for (const [name, all] of this.#used) {
       const valid = all.filter((used) => isValid(policy, used, used.method));
       if (valid.length === 0) this.#used.delete(name);
@@ -291,11 +326,6 @@ export class Authenticator {
     return this.#policy.kind !== "none";
   }
 
-  /** Whether credentials can affect a client's access. If not, they need not be parsed. */
-  get readsCredentials(): boolean {
-    return this.required || this.#users?.isEmpty === false;
-  }
-
   /** Whether `NORNICDB_AUTH` or the tokens file defines the name. It then hides a stored user. */
   isConfigured(name: string): boolean {
     return entriesOf(this.#policy).some((entry) => entry.name === name);
@@ -317,18 +347,50 @@ export class Authenticator {
     };
   }
 
+  /** Like `authenticate`, and records a failure in the audit log. */
+  signIn(credentials: Credentials, origin: Origin): Awaitable<Principal> {
+    // Browsers and the console first try without credentials.
+    if (credentials.kind === "none") return this.authenticate(credentials, "");
+    const fail = (error: unknown): never => {
+      throw this.#signInFailure(nameOf(credentials), origin, error);
+    };
+    try {
+      const principal = this.authenticate(credentials, origin.address ?? "");
+      return principal instanceof Promise ? principal.catch(fail) : principal;
+    } catch (error) {
+      return fail(error);
+    }
+  }
+
+  /** Records a failed sign-in. @returns the error for the client */
+  #signInFailure(name: string | undefined, origin: Origin, error: unknown): unknown {
+    const { audit, directory, nodeId = "" } = this.#deps;
+    const isKnown = name !== undefined && (this.isConfigured(name) || directory?.hasKnown(name));
+    const actor = isKnown ? name : UNKNOWN_NAME;
+    const entry = { ...origin, actor, action: "sign in", target: nodeId };
+    audit?.failed({ ...entry, event: "sign_in_failed" }, error);
+    const isWrong = error instanceof ReplicationError && error.code === "UNAUTHENTICATED";
+    if (this.required || !isWrong) return error;
+    return new ReplicationError(error.code, `${error.message}: ${USERS_HINT}`);
+  }
+
   /**
-   * Verifies credentials and returns their principal. Only the first use of a stored user's password,
-   * and a wrong password, are asynchronous. Without authentication a client is anonymous, unless it
-   * names a stored user.
+   * Verifies credentials and returns their principal. Only the first use of a name or of a stored
+   * user's password, and a wrong password, are asynchronous. Without authentication a client is
+   * anonymous if it sends no credentials, or if there has never been a user.
    * @param source - the client address, for rate limiting
    * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures from `source`
    */
   authenticate(credentials: Credentials, source: string): Awaitable<Principal> {
     const users = this.#users;
     if (this.#policy.kind === "none") {
-      if (credentials.kind !== "basic" || !users?.has(credentials.user)) return this.#anonymous;
-      return users.authenticate(credentials, fingerprintOf(credentials), source);
+      if (users === undefined || credentials.kind === "none" || isBlank(credentials))
+        return this.#anonymous;
+      if (!users.haveExisted) {
+        const name = nameOf(credentials);
+        const admit = () => this.authenticate(credentials, source);
+        return this.#unchecked.get(name) ?? this.#addUnchecked(name).then(admit);
+      }
     }
     if (credentials.kind === "none") {
       throw new ReplicationError(
@@ -346,6 +408,15 @@ export class Authenticator {
     return this.#throttle.serialize(source, async () => this.#accept(credentials, source));
   }
 
+  /** This node may lag behind the first user, so it consults the leader once for each name. */
+  async #addUnchecked(name: string | undefined): Promise<void> {
+    const { directory } = this.#deps;
+    const isConfirmed = (await directory?.catchUp()) === true;
+    if (this.required || this.#users?.haveExisted) return;
+    if (directory?.failure !== undefined) throw directory.failure;
+    this.#unchecked.add(name, this.#newPrincipal(ANONYMOUS, "admin"), isConfirmed);
+  }
+
   #accept(credentials: Exclude<Credentials, { kind: "none" }>, source: string): Principal {
     this.#throttle.check(source);
     const [fingerprint, principal] = [fingerprintOf(credentials), this.#find(credentials)];
@@ -358,17 +429,35 @@ export class Authenticator {
    * Chooses how a SQL client authenticates.
    * @param user - the user or token name
    * @returns `password` if the server has only a hash of the secret, so the client must send it in
-   * cleartext; `none` if the client is anonymous
+   * cleartext; `none` if no password is needed
    */
-  challenge(user: string): Awaitable<ScramChallenge | "password" | "none"> {
+  challenge(user: string): Awaitable<Challenge> {
+    return andThen(this.#challenge(user), (challenge): Challenge => {
+      if (typeof challenge === "string") return challenge;
+      const prove: ScramChallenge["prove"] = (message, proof, address) => {
+        try {
+          return challenge.prove(message, proof, address);
+        } catch (error) {
+          throw this.#signInFailure(user, { protocol: "sql", address }, error);
+        }
+      };
+      return { ...challenge, prove };
+    });
+  }
+
+  #challenge(user: string): Awaitable<Challenge> {
     const users = this.#users;
     const configured = () => this.#configuredChallenge(user);
-    const mayBeStored = this.required ? !this.isConfigured(user) : users?.has(user);
-    if (users === undefined || !mayBeStored) return configured();
+    if (users === undefined || this.isConfigured(user)) return configured();
+    if (!this.required && !users.haveExisted) {
+      if (this.#unchecked.get(user) !== undefined) return "none";
+      // A failure is reported by the sign-in that follows.
+      return this.#addUnchecked(user).then(() => this.#challenge(user), configured);
+    }
     return users.challenge(user).then((challenge) => challenge ?? configured());
   }
 
-  #configuredChallenge(user: string): ScramChallenge | "password" | "none" {
+  #configuredChallenge(user: string): Challenge {
     if (this.#policy.kind === "none") return "none";
     if (this.#policy.scram === undefined) return "password";
     const { salts, keys } = this.#policy.scram;
@@ -381,9 +470,7 @@ export class Authenticator {
         const first: ScramKeys = known?.[0] ?? salts.mockKeys(user);
         const fingerprint = `scram ${user} ${recoverStoredKey(first, message, proof).toString("base64")}`;
         if (!this.#knownGood.has(fingerprint)) this.#throttle.check(source);
-        const right = known?.find((one) =>
-          matchesStoredKey(one, recoverStoredKey(one, message, proof)),
-        );
+        const right = provenKeys(known ?? [], message, proof);
         // The credential is checked against the current policy, which may have been reloaded since
         // the SCRAM challenge was sent.
         const entry = right && { name: user, role: right.role, token: right.token };
@@ -396,10 +483,21 @@ export class Authenticator {
     };
   }
 
-  /** @throws ReplicationError `FORBIDDEN` */
-  authorize(principal: Principal, requiredRole: Role): void {
+  /**
+   * @param describe - the request, for the audit log
+   * @throws ReplicationError `FORBIDDEN`
+   */
+  authorize(
+    principal: Principal,
+    requiredRole: Role,
+    describe?: () => Origin & Pick<AuditEntry, "action">,
+  ): void {
     const error = accessError(principal, requiredRole);
-    if (error !== undefined) throw error;
+    if (error === undefined) return;
+    const { audit, nodeId = "" } = this.#deps;
+    const entry = { event: "access_denied", actor: principal.name, target: nodeId } as const;
+    if (describe !== undefined) audit?.failed({ ...entry, ...describe() }, error);
+    throw error;
   }
 
   #find(credentials: Exclude<Credentials, { kind: "none" }>): Principal | undefined {
@@ -418,7 +516,7 @@ export class Authenticator {
       for (const entry of policy.tokens) if (entry.token.matches(digest)) found = entry;
       return found && this.#principalOf(found, "secret");
     }
-    return this.#anonymous;
+    return undefined;
   }
 
   #principalOf({ name, role, token }: TokenEntry, method: Method): Principal {
@@ -438,6 +536,15 @@ export class Authenticator {
     return principal;
   }
 }
+
+const nameOf = (credentials: Credentials): string | undefined =>
+  credentials.kind === "basic" ? credentials.user : undefined;
+
+/** Some clients send empty fields in place of no credentials. */
+const isBlank = (credentials: Exclude<Credentials, { kind: "none" }>): boolean =>
+  credentials.kind === "basic"
+    ? credentials.user === "" && credentials.password === ""
+    : credentials.token === "";
 
 /** A fingerprint that identifies credentials without revealing them. */
 function fingerprintOf(credentials: Exclude<Credentials, { kind: "none" }>): string {

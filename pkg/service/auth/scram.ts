@@ -16,6 +16,8 @@ export interface ScramKeys {
 export interface Verifier extends ScramKeys {
   readonly salt: Buffer;
   readonly iterations: number;
+  /** The keys of the password without SASLprep, if that changes it. See `spellingsOf`. */
+  readonly rawKeys?: ScramKeys | undefined;
 }
 
 export interface ScramChallenge extends Pick<Verifier, "salt" | "iterations"> {
@@ -61,9 +63,11 @@ export class ScramSalts {
     return { storedKey: key, serverKey: key };
   }
 
-  keysOf(user: string, secret: string): ScramKeys {
-    const text = saslPrep(secret);
-    return toKeys(pbkdf2Sync(text, this.saltOf(user), ITERATIONS, KEY_BYTES, "sha256"));
+  /** The keys of each spelling of the secret. */
+  keysOf(user: string, secret: string): readonly ScramKeys[] {
+    return spellingsOf(secret).map((text) =>
+      toKeys(pbkdf2Sync(text, this.saltOf(user), ITERATIONS, KEY_BYTES, "sha256")),
+    );
   }
 }
 
@@ -73,30 +77,47 @@ const toKeys = (salted: Buffer): ScramKeys => ({
 });
 
 /** Runs on libuv's thread pool. */
-async function deriveKeys(password: string, salt: Buffer, iterations: number): Promise<ScramKeys> {
-  return toKeys(await promisify(pbkdf2)(saslPrep(password), salt, iterations, KEY_BYTES, "sha256"));
+async function deriveKeys(text: string, salt: Buffer, iterations: number): Promise<ScramKeys> {
+  return toKeys(await promisify(pbkdf2)(text, salt, iterations, KEY_BYTES, "sha256"));
 }
 
-/** A verifier with a random salt, in PostgreSQL's text form (RFC 5803). */
-export async function createVerifier(password: string, random: Random): Promise<string> {
+/**
+ * A verifier with a random salt, in PostgreSQL's text form (RFC 5803).
+ * @param allowsRawKeys - whether the format level allows a second pair of keys
+ */
+export async function createVerifier(
+  password: string,
+  random: Random,
+  allowsRawKeys?: () => Promise<boolean>,
+): Promise<string> {
   const salt = Buffer.from(random.bytes(SALT_BYTES));
-  const { storedKey, serverKey } = await deriveKeys(password, salt, ITERATIONS);
-  const keys = `${storedKey.toString("base64")}:${serverKey.toString("base64")}`;
-  return `SCRAM-SHA-256$${ITERATIONS}:${salt.toString("base64")}$${keys}`;
+  const spellings = spellingsOf(password);
+  const kept =
+    spellings.length > 1 && (await allowsRawKeys?.()) ? spellings : spellings.slice(0, 1);
+  const keys = await Promise.all(kept.map((text) => deriveKeys(text, salt, ITERATIONS)));
+  const pairs = keys.map(
+    ({ storedKey, serverKey }) => `${storedKey.toString("base64")}:${serverKey.toString("base64")}`,
+  );
+  return `SCRAM-SHA-256$${ITERATIONS}:${salt.toString("base64")}$${pairs.join("$")}`;
 }
 
-const VERIFIER = /^SCRAM-SHA-256\$([1-9]\d{0,6}):([\w+/=]+)\$([\w+/]{43}=):([\w+/]{43}=)$/;
+const VERIFIER =
+  /^SCRAM-SHA-256\$([1-9]\d{0,6}):([\w+/=]+)\$([\w+/]{43}=):([\w+/]{43}=)(?:\$([\w+/]{43}=):([\w+/]{43}=))?$/;
 
 /** @returns undefined for any other form, such as a later version's */
 export function parseVerifier(text: string): Verifier | undefined {
   const [, iterations, ...parts] = VERIFIER.exec(text) ?? [];
-  const [salt, storedKey, serverKey] = parts.map((part) => Buffer.from(part, "base64"));
+  const [salt, storedKey, serverKey, rawStoredKey, rawServerKey] = parts
+    .filter((part) => part !== undefined)
+    .map((part) => Buffer.from(part, "base64"));
   if (salt === undefined || storedKey === undefined || serverKey === undefined) return undefined;
-  return { salt, iterations: Number(iterations), storedKey, serverKey };
+  const rawKeys = rawStoredKey &&
+    rawServerKey && { storedKey: rawStoredKey, serverKey: rawServerKey };
+  return { salt, iterations: Number(iterations), storedKey, serverKey, rawKeys };
 }
 
 export async function matchesPassword(verifier: Verifier, password: string): Promise<boolean> {
-  const { storedKey } = await deriveKeys(password, verifier.salt, verifier.iterations);
+  const { storedKey } = await deriveKeys(saslPrep(password), verifier.salt, verifier.iterations);
   return matchesStoredKey(verifier, storedKey);
 }
 
@@ -109,6 +130,12 @@ const saslPrep = (secret: string): string =>
   secret.replace(NON_ASCII_SPACE, " ").replace(MAPPED_TO_NOTHING, "").normalize("NFKC") || secret;
 
 /**
+ * What clients hash: first the result of SASLprep, then the secret itself if it differs. libpq hashes
+ * that if SASLprep prohibits one of its characters, such as an emoji; node-postgres never does.
+ */
+const spellingsOf = (secret: string): readonly string[] => [...new Set([saslPrep(secret), secret])];
+
+/**
  * Recovers the ClientKey from a SCRAM proof and hashes it into the StoredKey (RFC 5802). The result
  * is the same for every login attempt with the same secret.
  */
@@ -118,8 +145,17 @@ export function recoverStoredKey({ storedKey }: ScramKeys, message: string, proo
   return sha256(proof.map((byte, at) => byte ^ (signature[at] as number)));
 }
 
-export const matchesStoredKey = ({ storedKey }: ScramKeys, key: Buffer): boolean =>
+const matchesStoredKey = ({ storedKey }: ScramKeys, key: Buffer): boolean =>
   key.length === storedKey.length && timingSafeEqual(key, storedKey);
+
+/** The keys that a SCRAM proof was made for. */
+export function provenKeys<Keys extends ScramKeys>(
+  candidates: readonly Keys[],
+  message: string,
+  proof: Buffer,
+): Keys | undefined {
+  return candidates.find((keys) => matchesStoredKey(keys, recoverStoredKey(keys, message, proof)));
+}
 
 export const serverSignature = ({ serverKey }: ScramKeys, message: string): Buffer =>
   hmac(serverKey, message);

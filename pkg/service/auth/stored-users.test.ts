@@ -24,9 +24,9 @@ const ANN: UserRequest & { readonly kind: "create" } = {
 let nodes = 0;
 const policyOf = (text: string) => parsePasswordPolicy(text, new ScramSalts(Buffer.of(nodes++)));
 
-function startNode(storage?: ReturnType<typeof createMemoryStorage>) {
+function startNode(storage?: ReturnType<typeof createMemoryStorage>, policy = "root:configured") {
   const time = new VirtualTime();
-  const deps = { clock: time, timers: time, authentication: policyOf("root:configured") };
+  const deps = { clock: time, timers: time, authentication: policyOf(policy) };
   const { service, replicator } = createTestService(
     { ...deps, random: systemRandom },
     undefined,
@@ -156,5 +156,57 @@ describe("SV-8 stored users", () => {
     await replicator.apply(encodeUserCommand(Array.from({ length: 999 }, (_, n) => copyOf(n))));
     await change(ANN);
     await expect(change({ ...ANN, name: "one more" })).rejects.toMatchObject({ code: "TOO_LARGE" });
+  });
+});
+
+describe("SV-9 without authentication", () => {
+  const DROP: UserRequest = { kind: "drop", name: "ann", ifExists: false };
+  const startOpenNodes = () => {
+    const storage = createMemoryStorage();
+    return [startNode(storage, "none"), startNode(storage, "none")] as const;
+  };
+
+  it("any credentials are an administrator's while there has never been a user", async () => {
+    const [{ signIn, authenticator }] = startOpenNodes();
+    const principal = await signIn("neo4j", "anything");
+    expect(principal.role).toBe("admin");
+    expect(signIn("neo4j", "something else")).toBe(principal);
+    expect(await authenticator.challenge("postgres")).toBe("none");
+    authenticator.reload(policyOf("root:configured"));
+    expect(authenticator.grantOf(principal).revocation).toBeDefined();
+  });
+
+  it("a node that never saw the dropped user refuses its name, other names and tokens", async () => {
+    const [one, other] = startOpenNodes();
+    await one.change(ANN);
+    await one.change(DROP);
+    for (const name of ["ann", "neo4j", ":dropped"])
+      expect(await other.outcome(name, PASSWORD)).toBe("UNAUTHENTICATED");
+    expect(() => other.authenticator.authenticate({ kind: "bearer", token: "t" }, "")).toThrow();
+    expect(await other.authenticator.challenge("ann")).toHaveProperty("salt");
+    expect(await other.outcome("", "")).toBe("everybody");
+    expect(await other.service.beginUsers(undefined).list()).toEqual([]);
+  });
+
+  it("a node closes what it admitted without a leader, once it learns of users", async () => {
+    const [one, other] = startOpenNodes();
+    const grantOf = async (name: string) =>
+      other.authenticator.grantOf(await other.signIn(name, PASSWORD));
+    const confirmed = await grantOf("neo4j");
+    other.replicator.read = () => Promise.reject(new ReplicationError("NO_LEADER", "no leader"));
+    const unconfirmed = await grantOf("ann");
+    await one.change(ANN, DROP);
+    other.service.watchUsers();
+    await settle();
+    other.service.close();
+    expect(unconfirmed.revocation?.code).toBe("UNAUTHENTICATED");
+    expect(confirmed.revocation).toBeUndefined();
+  });
+
+  it("corrupt users admit nobody by name", async () => {
+    const { outcome, replicator } = startNode(undefined, "none");
+    replicator.storage.users = () =>
+      Promise.reject(new ReplicationError("STORAGE_FAILED", "corrupt"));
+    expect(await outcome("ann", PASSWORD)).toBe("STORAGE_FAILED");
   });
 });

@@ -5,8 +5,8 @@ import { Grant } from "./grant.js";
 import { highestRole, includesRole, type Principal } from "./principal.js";
 import {
   matchesPassword,
-  matchesStoredKey,
   parseVerifier,
+  provenKeys,
   recoverStoredKey,
   type ScramChallenge,
   ScramSalts,
@@ -16,7 +16,10 @@ import {
 import type { SignInThrottle } from "./sign-in-throttle.js";
 
 export interface StoredUsersDeps {
-  readonly directory: Pick<UserDirectory, "get" | "mockKey" | "catchUp" | "onChange">;
+  readonly directory: Pick<
+    UserDirectory,
+    "get" | "hasKnown" | "mockKey" | "failure" | "catchUp" | "onChange"
+  >;
   readonly throttle: SignInThrottle;
   readonly grants: WeakMap<Principal, Grant>;
   /** Whether the node's configuration defines the name, which then hides a stored user. */
@@ -50,12 +53,9 @@ export class StoredUsers {
     deps.directory.onChange(() => this.reconcile());
   }
 
-  get isEmpty(): boolean {
-    return this.#deps.directory.mockKey === undefined;
-  }
-
-  has(name: string): boolean {
-    return this.#find(name) !== undefined;
+  /** Whether there is a user, or has been one. */
+  get haveExisted(): boolean {
+    return this.#deps.directory.mockKey !== undefined;
   }
 
   /** Revokes the access of each user who has lost a permission. Added roles apply in place. */
@@ -90,7 +90,7 @@ export class StoredUsers {
       if (earlier !== undefined) return earlier;
       throttle.check(source);
       const user = this.#find(name);
-      const matches = !this.isEmpty && (await matchesPassword(this.#verifierOf(name), password));
+      const matches = this.haveExisted && (await matchesPassword(this.#verifierOf(name), password));
       const signedIn = matches ? this.#signIn(user, source) : undefined;
       if (signedIn === undefined) throw throttle.fail(source, fingerprint);
       signedIn.fingerprint = fingerprint;
@@ -98,20 +98,21 @@ export class StoredUsers {
     });
   }
 
-  /** @returns undefined if there are no users at all */
+  /** @returns undefined if there has never been a user */
   async challenge(name: string): Promise<ScramChallenge | undefined> {
     const { directory, throttle } = this.#deps;
     await directory.catchUp();
-    if (this.isEmpty) return undefined;
+    if (!this.haveExisted) return undefined;
     const user = this.#find(name);
     const verifier = this.#verifierOf(name);
     const prove: ScramChallenge["prove"] = (message, proof, source) => {
+      const keys = provenKeys([verifier, verifier.rawKeys ?? verifier], message, proof);
+      if (!keys || !this.#signedIn.get(name)?.sources.has(source)) throttle.check(source);
+      const signedIn = keys && this.#signIn(user, source);
+      if (keys && signedIn)
+        return { principal: signedIn.principal, signature: serverSignature(keys, message) };
       const key = recoverStoredKey(verifier, message, proof);
-      const matches = matchesStoredKey(verifier, key);
-      if (!matches || !this.#signedIn.get(name)?.sources.has(source)) throttle.check(source);
-      const signedIn = matches ? this.#signIn(user, source) : undefined;
-      if (signedIn === undefined) throw throttle.fail(source, `scram ${key.toString("base64")}`);
-      return { principal: signedIn.principal, signature: serverSignature(verifier, message) };
+      throw throttle.fail(source, `scram ${key.toString("base64")}`);
     };
     return { salt: verifier.salt, iterations: verifier.iterations, prove };
   }

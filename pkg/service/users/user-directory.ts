@@ -2,12 +2,15 @@ import { NO_POSITION, type Position } from "../../base/index.js";
 import { ReplicationError, type Replicator } from "../../replication/index.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
 import type { User } from "../../storage/index.js";
+import { DROPPED_MARKER } from "../../storage/users/user.js";
 import type { ServiceStorage } from "../service-storage.js";
 
 /** Interval at which a node looks for changes that were made through other nodes. */
 const POLL_MS = 100;
 /** How long a sign-in waits for the leader's state before it uses this node's. */
 const CATCH_UP_MS = 1_000;
+/** Names of present and former users that are remembered. The oldest is evicted first. */
+const KNOWN_NAMES_MAX = 10_000;
 
 interface UserDirectoryDeps {
   readonly storage: Pick<ServiceStorage, "users">;
@@ -23,16 +26,18 @@ const NO_USERS: readonly User[] = [];
  * restored snapshot, a repair and the changes of other regions.
  */
 export class UserDirectory {
-  /** See `User.mockKey`. Undefined if there are no users. */
+  /** See `User.mockKey`. Undefined if there has never been a user. */
   mockKey: string | undefined;
+  /** Set while the stored users are corrupt. */
+  failure: ReplicationError | undefined;
   readonly #deps: UserDirectoryDeps;
   readonly #listeners: (() => void)[] = [];
   #all = NO_USERS;
   #byName: ReadonlyMap<string, User> = new Map();
-  #lastCatchUp: Promise<void> = Promise.resolve();
-  #nextCatchUp: Promise<void> | undefined;
+  readonly #knownNames = new Set<string>();
+  #lastCatchUp = Promise.resolve(false);
+  #nextCatchUp: Promise<boolean> | undefined;
   #cancelPoll: Cancel | undefined;
-  #isUnreadable = false;
   #isClosed = false;
 
   constructor(deps: UserDirectoryDeps) {
@@ -41,6 +46,11 @@ export class UserDirectory {
 
   get(name: string): User | undefined {
     return this.#byName.get(name);
+  }
+
+  /** Whether the name is a user's, or has been since this node started. */
+  hasKnown(name: string): boolean {
+    return this.#byName.has(name) || this.#knownNames.has(name);
   }
 
   onChange(listener: () => void): void {
@@ -57,17 +67,20 @@ export class UserDirectory {
   /** The users as of the leader's state. @throws the errors of `Replicator.read` */
   async read(options: Parameters<Replicator["read"]>[1]): Promise<readonly User[]> {
     await this.#load(await this.#deps.replicator.read("LEADER", options));
-    return this.#all;
+    return [...this.#byName.values()];
   }
 
   /**
    * Loads every change that was acknowledged before the call, if a leader responds. Concurrent
    * calls share one read barrier. Never rejects.
+   * @returns whether the leader's state was loaded
    */
-  catchUp(): Promise<void> {
+  catchUp(): Promise<boolean> {
     this.#nextCatchUp ??= this.#lastCatchUp.then(() => {
       this.#nextCatchUp = undefined;
-      this.#lastCatchUp = this.#leaderPosition().then((at) => this.#tryLoad(at));
+      this.#lastCatchUp = this.#leaderPosition().then(
+        async (at) => (await this.#tryLoad(at ?? NO_POSITION)) && at !== undefined,
+      );
       return this.#lastCatchUp;
     });
     return this.#nextCatchUp;
@@ -78,36 +91,45 @@ export class UserDirectory {
     this.#cancelPoll?.();
   }
 
-  async #leaderPosition(): Promise<Position> {
+  async #leaderPosition(): Promise<Position | undefined> {
     const { replicator } = this.#deps;
-    if (replicator.leaderId() === null) return NO_POSITION;
-    return replicator.read("LEADER", { timeoutMs: CATCH_UP_MS }).catch(() => NO_POSITION);
+    if (replicator.leaderId() === null) return undefined;
+    return replicator.read("LEADER", { timeoutMs: CATCH_UP_MS }).catch(() => undefined);
   }
 
   async #load(at: Position): Promise<void> {
     this.#replace((await this.#deps.storage.users?.(at)) ?? NO_USERS);
-    this.#isUnreadable = false;
+    this.failure = undefined;
   }
 
   /** Corrupt users could hide a revocation, so none is accepted until they are repaired. */
-  async #tryLoad(at: Position): Promise<void> {
+  async #tryLoad(at: Position): Promise<boolean> {
     try {
       await this.#load(at);
+      return true;
     } catch (error) {
       const isCorrupt = error instanceof ReplicationError && error.code === "STORAGE_FAILED";
-      if (!isCorrupt || this.#isUnreadable) return;
-      this.#isUnreadable = true;
+      if (!isCorrupt || this.failure !== undefined) return false;
+      this.failure = error;
       this.#replace(NO_USERS);
       const message = "Stored users cannot sign in on this node until its data is repaired";
       this.#deps.logger.log("error", "users_unreadable", message, { reason: error.message });
+      return false;
     }
   }
 
   #replace(all: readonly User[]): void {
     if (all === this.#all) return;
     this.#all = all;
-    this.#byName = new Map(all.map((user) => [user.name, user]));
-    this.mockKey = all.map(({ mockKey }) => mockKey).sort()[0];
+    const users = all.filter(({ name }) => name !== DROPPED_MARKER);
+    this.#byName = new Map(users.map((user) => [user.name, user]));
+    for (const { name } of users) this.#knownNames.add(name);
+    for (const name of this.#knownNames) {
+      if (this.#knownNames.size <= KNOWN_NAMES_MAX) break;
+      this.#knownNames.delete(name);
+    }
+    // Below format level 8, and while the users are corrupt, only this process remembers them.
+    this.mockKey = all.map(({ mockKey }) => mockKey).sort()[0] ?? this.mockKey;
     for (const listener of this.#listeners) listener();
   }
 }

@@ -6,6 +6,7 @@ import {
   type UserOperation,
 } from "../../storage/users/user-command.js";
 import { UserWriteSet } from "../../storage/users/user-write-set.js";
+import type { Origin } from "../auth/audit-log.js";
 import type { Authenticator } from "../auth/authentication.js";
 import { accessError, type Principal, type Role } from "../auth/principal.js";
 import { createVerifier } from "../auth/scram.js";
@@ -28,6 +29,8 @@ export interface UserTransactionOptions {
   readonly timeoutMs?: number | undefined;
   /** Aborts the waits before the commit. */
   readonly signal?: AbortSignal | undefined;
+  /** For the audit log. The default is the embedding program. */
+  readonly origin?: Origin | undefined;
 }
 
 export interface UserTransactionDeps extends UserClaimDeps {
@@ -35,13 +38,14 @@ export interface UserTransactionDeps extends UserClaimDeps {
   readonly authenticator: Authenticator;
   /** @throws ReplicationError `INVALID` if the format level has no users */
   requireLevel(signal: AbortSignal | undefined): Promise<void>;
+  allows(feature: "rawPasswords"): Promise<boolean>;
   replicate(command: Command, options: UserTransactionOptions): Promise<Receipt>;
 }
 
 type Request<Kind extends UserRequest["kind"]> = Extract<UserRequest, { readonly kind: Kind }>;
 
 const NO_AUTHENTICATION =
-  "This node does not require authentication: a client that names no stored user is an administrator. Set NORNICDB_AUTH or NORNICDB_AUTH_TOKENS_FILE on every node to require it";
+  "This node does not require authentication: a client without credentials is an administrator, and one with a name that is no user's is refused. Set NORNICDB_AUTH or NORNICDB_AUTH_TOKENS_FILE on every node to require it";
 
 /**
  * The user changes of one transaction, which become one command. Each request is checked against the
@@ -188,7 +192,7 @@ export class UserTransaction {
       op: "create",
       name,
       roles: [...new Set(request.roles.map(toRole))],
-      verifier: await createVerifier(password, this.#deps.random),
+      verifier: await this.#verifierOf(password),
       changeRequired,
       suspended,
       generation: this.#randomToken(),
@@ -207,9 +211,7 @@ export class UserTransaction {
       name,
       ifExists,
       ...(roles === undefined ? {} : { roles: [...new Set(roles.map(toRole))] }),
-      ...(password === undefined
-        ? {}
-        : { verifier: await createVerifier(password, this.#deps.random) }),
+      ...(password === undefined ? {} : { verifier: await this.#verifierOf(password) }),
       ...(changeRequired === undefined ? {} : { changeRequired }),
       ...(suspended === undefined ? {} : { suspended }),
       ...(closesConnections ? { generation: this.#randomToken() } : {}),
@@ -230,8 +232,12 @@ export class UserTransaction {
       const isWrong = error instanceof ReplicationError && error.code === "UNAUTHENTICATED";
       throw isWrong ? invalidPassword("the old password is wrong") : error;
     }
-    const verifier = await createVerifier(password, this.#deps.random);
+    const verifier = await this.#verifierOf(password);
     return { op: "alter", name, verifier, changeRequired: false, ifVerifier: user.verifier };
+  }
+
+  #verifierOf(password: string): Promise<string> {
+    return createVerifier(password, this.#deps.random, () => this.#deps.allows("rawPasswords"));
   }
 
   #randomToken(): string {

@@ -13,7 +13,8 @@ export class UserChanges {
 
   constructor(begin: Service["beginUsers"], options: TransactionOptions) {
     const { client, requestId, timeoutMs, signal } = options;
-    this.#transaction = begin(client?.principal, { requestId, timeoutMs, signal });
+    const origin = client?.origin ?? client;
+    this.#transaction = begin(client?.principal, { requestId, timeoutMs, signal, origin });
     this.#options = options;
   }
 

@@ -70,6 +70,10 @@ export const FEATURE_LEVELS = {
   historyIdentity: 8,
   /** A user command may have version preconditions, which a salvage replay adds. */
   userGuards: 8,
+  /** The first drop of a user leaves a record. */
+  droppedUsers: 8,
+  /** A user's verifier may have a second pair of keys, for the password without SASLprep. */
+  rawPasswords: 8,
   /** Regions replicate what a command wrote instead of the difference that it made. */
   writeIntents: 8,
 } as const;

@@ -29,7 +29,7 @@ export function readUserCommand(rows: RowStore, data: Buffer, level: number): Pa
 function prepare(rows: RowStore, data: Buffer, version: number, level: number): Prepared {
   try {
     if (isFeatureEnabled("userGuards", level)) checkUserGuards(rows, data);
-    const writeSet = evaluateUserCommand(rows, data);
+    const writeSet = evaluateUserCommand(rows, data, level);
     const users = [...writeSet.writes].map(([name, { user }]) => [name, user] as const);
     return {
       outcome: { ok: true, value: resultOf(writeSet) },
@@ -44,8 +44,9 @@ function prepare(rows: RowStore, data: Buffer, version: number, level: number): 
 }
 
 /** @throws ReplicationError if the command is refused */
-export function evaluateUserCommand(rows: RowStore, data: Buffer): UserWriteSet {
-  const writeSet = new UserWriteSet((name) => storedUser(rows, name));
+export function evaluateUserCommand(rows: RowStore, data: Buffer, level: number): UserWriteSet {
+  const marksDrops = isFeatureEnabled("droppedUsers", level);
+  const writeSet = new UserWriteSet((name) => storedUser(rows, name), marksDrops);
   for (const operation of decodeUserCommand(data)) writeSet.apply(operation);
   return writeSet;
 }

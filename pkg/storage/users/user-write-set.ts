@@ -1,7 +1,7 @@
 import { unreachable } from "../../base/index.js";
 import { USER_ROLES, type UserRole } from "../../base/user-roles.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { User } from "./user.js";
+import { DROPPED_MARKER, droppedMarker, type User } from "./user.js";
 import type { UserOperation } from "./user-command.js";
 
 /** The fields of a user other than its name and roles. */
@@ -34,9 +34,12 @@ export class UserWriteSet {
   /** The number of operations that were not skipped. */
   updates = 0;
   readonly #stored: (name: string) => User | undefined;
+  readonly #marksDrops: boolean;
 
-  constructor(stored: (name: string) => User | undefined) {
+  /** @param marksDrops - whether a drop leaves the record `DROPPED_MARKER` */
+  constructor(stored: (name: string) => User | undefined, marksDrops = false) {
     this.#stored = stored;
+    this.#marksDrops = marksDrops;
   }
 
   user(name: string): User | undefined {
@@ -73,6 +76,8 @@ export class UserWriteSet {
       }
       case "drop":
         this.#set(name, undefined, []);
+        if (this.#marksDrops && this.user(DROPPED_MARKER) === undefined)
+          this.#set(DROPPED_MARKER, droppedMarker(user), USER_FIELDS);
         break;
       case "grant":
         this.#set(name, withRoles(user, [...user.roles, ...operation.roles]), operation.roles);

@@ -27,6 +27,22 @@ export interface User {
  */
 export const USER_KEYSPACE = "_users";
 
+/**
+ * The name of the record that the first drop leaves, so that a database whose users were all dropped
+ * differs from one that never had any. No user can have this name, because it contains a colon.
+ */
+export const DROPPED_MARKER = ":dropped";
+
+export const droppedMarker = ({ mockKey }: User): User => ({
+  name: DROPPED_MARKER,
+  verifier: "none",
+  roles: [],
+  changeRequired: false,
+  suspended: true,
+  generation: "none",
+  mockKey,
+});
+
 export function encodeUser(user: User): string {
   const { verifier, roles, changeRequired, suspended, generation, mockKey } = user;
   const flags = [Number(changeRequired), Number(suspended)];

@@ -8,6 +8,8 @@ import {
 } from "../../../pkg/api/storage.js";
 import type { RegionId } from "../../../pkg/base/index.js";
 import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
+import { createVerifier } from "../../../pkg/service/auth/scram.js";
+import { seededRandom } from "../../../pkg/simulation/index.js";
 import { encodeUserCommand, type UserOperation } from "../../../pkg/storage/index.js";
 import { withUserGuards } from "../../../pkg/storage/users/user-guards.js";
 import { createUser } from "../../support/user-operations.js";
@@ -107,4 +109,21 @@ it("the guards of a user command keep their bytes, and take effect from format l
         `${bytes} ${outcomeOf(await store.apply({ type, data: bytes }))}`;
   }
   expectFixture("user-guards", cases);
+});
+
+it("the record of the first drop keeps its bytes at format level 8", async () => {
+  const store = await openStateLog((path) => openSqliteStorage({ path, threads: "single" }));
+  await store.raiseLevel(8);
+  await store.apply(encodeUserCommand([createUser("ann"), createUser("bob")]));
+  const cases: Cases = {};
+  for (const name of ["ann", "bob"])
+    cases[`drop ${name}`] = outcomeOf(await store.apply(encodeUserCommand([{ op: "drop", name }])));
+  await store.machine.close();
+  expectFixture("dropped-users", { ...cases, ...readStored(store.path, STORED) });
+});
+
+it("a verifier with the keys of the raw password keeps its bytes", async () => {
+  const verifierAt = (level: number) =>
+    createVerifier("cats😀and❤️dogs", seededRandom("salt"), async () => level >= 8);
+  expectFixture("raw-password", { "level 7": await verifierAt(7), "level 8": await verifierAt(8) });
 });

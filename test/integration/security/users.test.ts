@@ -303,7 +303,7 @@ it("shows neither passwords nor verifiers in lists, logs, streams or exports", a
   for (const output of outputs) expect(output).not.toMatch(/s3cr3t|SCRAM-SHA/);
 });
 
-it("without authentication, warns that users do not protect the node, and checks those named", async () => {
+it("without authentication, warns that users do not protect the node, and checks every name", async () => {
   const open = await startServingNode();
   const { execute, rows } = await cypherAs("neo4j", "anything", open);
   const { summary } = await execute(
@@ -319,7 +319,7 @@ it("without authentication, warns that users do not protect the node, and checks
     SECRET,
   );
   expect(added.err).toMatch(/^warning: This node does not require authentication/);
-  expect(await signIn(open, "neo4j", "anything")).toEqual(ACCEPTED);
+  expect(await signIn(open, "neo4j", "anything")).toEqual(REJECTED);
   expect(await signIn(open, "gus", "anything")).toEqual(REJECTED);
   const put = async (headers: Record<string, string>) =>
     (await httpRequest(`${open.url}/nodes/a`, "PUT", {}, headers)).status;

@@ -1,7 +1,8 @@
 import type { FastifyInstance } from "fastify";
-import type { JsonValue } from "../../../base/index.js";
+import { type JsonValue, stringifyJson } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
 import { ADMIN_COMMANDS, type AdminAction, routesOf } from "../../../replication/admin/commands.js";
+import { auditEntry } from "../audit.js";
 import type { AdminContext } from "../context.js";
 import { objectBody, rejectUnknownFields } from "../object-body.js";
 import { principalOf, revocationOf } from "../principal.js";
@@ -28,7 +29,8 @@ export function addAdminRoutes(
   addStatusRoutes(app, context);
   addWhoamiRoute(app, context, hasDatabase);
   addClusterHealthRoute(app, context);
-  addVerifyAndSnapshotRoutes(app, context);
+  addVerifyRoutes(app, context);
+  addSnapshotRoute(app, context);
   addAdminCommandRoutes(app, context);
   addMetricsRoute(app, context);
 }
@@ -143,7 +145,8 @@ function addClusterHealthRoute(app: FastifyInstance, context: AdminContext): voi
   });
 }
 
-function addVerifyAndSnapshotRoutes(app: FastifyInstance, context: AdminContext): void {
+function addVerifyRoutes(app: FastifyInstance, context: AdminContext): void {
+  const { service } = context;
   addRoute(app, context, {
     method: "POST",
     tag: "admin",
@@ -152,7 +155,10 @@ function addVerifyAndSnapshotRoutes(app: FastifyInstance, context: AdminContext)
     summary: "Compare the incremental digest with one recomputed from every row",
     problems: [409],
     responses: { 200: ANY },
-    handle: async ({ reply }) => sendJson(reply, 200, await context.service.verify()),
+    handle: async ({ request, reply }) => {
+      const entry = auditEntry(context, request, { event: "admin_command", action: "verify" });
+      sendJson(reply, 200, await service.audit.record(entry, () => service.verify()));
+    },
   });
   addRoute(app, context, {
     ...READ_ROUTE,
@@ -160,8 +166,12 @@ function addVerifyAndSnapshotRoutes(app: FastifyInstance, context: AdminContext)
     tag: "admin",
     url: "/admin/verify",
     summary: "Progress of the running verification, or the result of the last one",
-    handle: async ({ reply }) => sendJson(reply, 200, await context.service.verification()),
+    handle: async ({ reply }) => sendJson(reply, 200, await service.verification()),
   });
+}
+
+function addSnapshotRoute(app: FastifyInstance, context: AdminContext): void {
+  const { service } = context;
   addRoute(app, context, {
     ...READ_ROUTE,
     role: "backup",
@@ -172,7 +182,8 @@ function addVerifyAndSnapshotRoutes(app: FastifyInstance, context: AdminContext)
     responseTypes: ["application/octet-stream"],
     problems: [409],
     handle: async ({ request, reply }) => {
-      const snapshot = await context.service.snapshot();
+      const entry = auditEntry(context, request, { event: "snapshot_download", action: "save" });
+      const snapshot = await service.audit.record(entry, () => service.snapshot());
       reply.hijack();
       const { streamStallMs: stallMs, streamHeartbeatMs: heartbeatMs } = context.limits;
       const out = new ResponseStream(reply.raw, context.timers, {
@@ -241,10 +252,25 @@ function addAdminCommandRoutes(app: FastifyInstance, context: AdminContext): voi
           ...params,
           ...(requestId === undefined ? {} : { requestId }),
         };
-        sendJson(reply, 200, await context.service.administer(action, args));
+        const { audit } = context.service;
+        const run = () => context.service.administer(action, args);
+        // The console polls the status commands. A salvage file may hold password verifiers.
+        const isAudited = method === "POST" || action === "show salvage";
+        const entry = () => auditEntry(context, request, describeCommand(action, args));
+        sendJson(reply, 200, await (isAudited ? audit.record(entry(), run) : run()));
       },
     });
   }
+}
+
+const TARGET_ARGUMENTS = ["node_id", "target", "region", "from", "id"];
+
+function describeCommand(action: AdminAction, args: { readonly [name: string]: JsonValue }) {
+  // The value that resolves a conflict is user data.
+  const { value: _, requestId: __, ...shown } = args;
+  const target = TARGET_ARGUMENTS.map((name) => args[name]).find((one) => typeof one === "string");
+  const detail = Object.keys(shown).length === 0 ? undefined : stringifyJson(shown);
+  return { event: "admin_command", action, target, detail } as const;
 }
 
 function addMetricsRoute(app: FastifyInstance, context: AdminContext): void {

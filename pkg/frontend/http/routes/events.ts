@@ -4,6 +4,7 @@ import { type WebSocket, WebSocketServer } from "ws";
 import { stringifyJson } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { Principal } from "../../../service/index.js";
+import { originOf } from "../audit.js";
 import type { AdminContext } from "../context.js";
 import { toProblem, toReplicationError } from "../problem.js";
 import { authenticate } from "../route.js";
@@ -50,7 +51,10 @@ export class EventSockets {
     if (path !== "/events")
       throw new ReplicationError("NOT_FOUND", "the only WebSocket endpoint is /events");
     const principal = await authenticate(this.#context, request);
-    service.authenticator.authorize(principal, "read");
+    service.authenticator.authorize(principal, "read", () => ({
+      ...originOf(this.#context, request),
+      action: "GET /events",
+    }));
     return principal;
   }
 

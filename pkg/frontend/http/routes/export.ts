@@ -1,4 +1,5 @@
 import type { FastifyInstance } from "fastify";
+import { auditEntry } from "../audit.js";
 import type { HttpContext } from "../context.js";
 import { orRevocation } from "../principal.js";
 import { toProblem, toReplicationError } from "../problem.js";
@@ -32,16 +33,22 @@ async function stream(context: HttpContext, call: RouteCall, dump: Dump): Promis
   const { request, reply, query } = call;
   const read = readOptions(context, request, query);
   const only = enumParam(query, "only", PARTS);
+  const { audit } = context.service;
+  const entry = auditEntry(context, request, { event: "export", action: "export", detail: only });
   let out: ResponseStream | undefined;
   try {
     for await (const text of dump({ ...read, only })) {
       read.signal?.throwIfAborted();
       context.closing.throwIfAborted();
+      if (out === undefined) audit.succeeded(entry);
       out ??= begin(context, call);
       if (!(await out.write(text))) return;
     }
   } catch (error) {
-    if (out === undefined) throw error;
+    if (out === undefined) {
+      audit.failed(entry, error);
+      throw error;
+    }
     const cause = toReplicationError(orRevocation(context, reply.request, error), false);
     await out.write(`{"error":${JSON.stringify(toProblem(cause, context.httpOf))}}\n`);
   }

@@ -1,5 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import { ROLES, type UserInfo, type UserRequest } from "../../../service/index.js";
+import { originOf } from "../audit.js";
 import type { HttpContext } from "../context.js";
 import { objectBody, rejectUnknownFields } from "../object-body.js";
 import { principalOf } from "../principal.js";
@@ -126,9 +127,12 @@ export function addUserRoutes(app: FastifyInstance, context: HttpContext): void 
   }
 }
 
-function begin({ service, signals }: HttpContext, { request }: RouteCall) {
-  const requestId = request.method === "GET" ? undefined : idempotencyKey(request);
-  return service.beginUsers(principalOf(request), { requestId, signal: signals.of(request) });
+function begin(context: HttpContext, { request }: RouteCall) {
+  return context.service.beginUsers(principalOf(request), {
+    requestId: request.method === "GET" ? undefined : idempotencyKey(request),
+    signal: context.signals.of(request),
+    origin: originOf(context, request.raw),
+  });
 }
 
 async function change(context: HttpContext, route: UserRoute, call: RouteCall): Promise<void> {

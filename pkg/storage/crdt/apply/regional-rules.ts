@@ -286,7 +286,7 @@ export class RegionalRules implements StateRules {
     const region = this.#region;
     if (region === undefined) return this.#graph.prepare(envelope, version);
     return this.#orRefused(() => {
-      const writeSet = evaluateUserCommand(this.#store.tableRows, envelope.data);
+      const writeSet = evaluateUserCommand(this.#store.tableRows, envelope.data, this.level);
       const session = this.#open(region);
       const published = this.#publishSchema(session, envelope.timestampMs);
       const writes = userWrites(writeSet);

@@ -98,15 +98,15 @@ function randomOperation(random: SeededRandom, step: number): UserOperation {
   ]);
 }
 
-it.each(STRATEGIES)(
-  "MR-55 three regions converge under %s, and list no verifier",
-  async (strategy) => {
+it.each([...STRATEGIES.map((strategy) => [strategy, 7] as const), ["manual", 8] as const])(
+  "MR-55 three regions converge under %s at level %d, and list no verifier",
+  async (strategy, level) => {
     const random = seededRandom(strategy);
     const all = [EU, US, AP];
     const nodes = await Promise.all(
       all.map((one) => Node.bootstrapped(settingsOf(one, all, strategy))),
     );
-    for (const node of nodes) await node.raise(7);
+    for (const node of nodes) await node.raise(level);
     const collect = encodeRegionOperation({ op: "forget", beforeMs: 2 ** 50, after: "" });
     for (let step = 1; step <= 200; step += 1) {
       const [node, other] = random.shuffle(nodes) as [Node, Node];
