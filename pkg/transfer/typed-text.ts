@@ -7,6 +7,7 @@ import { float, integer } from "../values/numbers.js";
 import { PointValue } from "../values/point.js";
 import { fromStored, toStored } from "../values/stored.js";
 import { parseTemporal } from "../values/temporal/construct.js";
+import { withSeconds } from "../values/temporal/instants.js";
 import { type Decimal, NULL_MARKER, normalizeNumber } from "./csv/numbers.js";
 import { RecordError, shown } from "./errors.js";
 
@@ -164,7 +165,7 @@ export function toText(value: JsonValue): readonly [type: TextType, text: string
     return ["point", `{x:${x},y:${y},${z === null ? "" : `z:${z},`}crs:'${system.name}'}`];
   }
   const temporal = TEMPORAL_TYPES.find((one) => tag === `$${one}`);
-  return temporal === undefined ? asJson(value) : [temporal, String(content)];
+  return temporal === undefined ? asJson(value) : [temporal, withSeconds(String(content))];
 }
 
 export const asJson = (value: JsonValue): readonly [TextType, string] => [

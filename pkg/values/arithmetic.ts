@@ -1,6 +1,7 @@
 import { ValueError } from "./error.js";
 import { Float, float, formatFloat, fraction, integer, isInteger, toNumber } from "./numbers.js";
 import { addDurations, DurationValue, scaleDuration } from "./temporal/duration.js";
+import { withSeconds } from "./temporal/instants.js";
 import { shift } from "./temporal/shift.js";
 import { isList, kindOf, typeName, type Value } from "./value.js";
 
@@ -145,6 +146,11 @@ export function scalarToString(value: Value): string | null {
     case "edge":
     case "path":
       return null;
+    case "time":
+    case "localtime":
+    case "datetime":
+    case "localdatetime":
+      return withSeconds(String(value));
     default:
       return String(value);
   }

@@ -1,6 +1,7 @@
 import type { JsonObject, JsonValue } from "../base/index.js";
 import { Float, toNumber } from "./numbers.js";
 import { fromStored, setOwn, toStored } from "./stored.js";
+import { withSeconds } from "./temporal/instants.js";
 import {
   type EdgeValue,
   isList,
@@ -68,7 +69,7 @@ function readable(value: Exclude<Value, null | boolean | string>): JsonValue {
     const { x, y, z, system } = value;
     return z === null ? { crs: system.name, x, y } : { crs: system.name, x, y, z };
   }
-  return String(value);
+  return withSeconds(String(value));
 }
 
 /**
@@ -96,7 +97,9 @@ export function fromJson(json: JsonValue, format: JsonFormat, before: Value = nu
 function hasReadableForm(value: Value, json: JsonValue): boolean {
   if (isList(value) || isMap(value)) return false; // the caller compares their elements
   const shown = toJson(value, "readable");
-  if (shown === null || typeof shown !== "object") return shown === json;
+  // Releases up to 0.3 showed a time without its zero seconds.
+  if (shown === null || typeof shown !== "object")
+    return shown === (typeof json === "string" ? withSeconds(json) : json);
   if (json === null || typeof json !== "object" || Array.isArray(json)) return false;
   const [a, b] = [shown as JsonObject, json as JsonObject];
   const keys = Object.keys(a);

@@ -3,19 +3,19 @@
 import { parseTemporal, scalarToString } from "../../values/index.js";
 import { badArgument } from "./config.js";
 
-/** Converts from the `toString` form of a datetime, `2026-05-01T10:00+02:00[Europe/Paris]`. */
+/** Converts from the `toString` form of a datetime, `2026-05-01T10:00:00+02:00[Europe/Paris]`. */
 type Format = (text: string) => string;
 
-const withSeconds: Format = (text) => text.replace(/(T\d\d:\d\d)(?=$|[Z+-])/, "$1:00");
+const whole: Format = (text) => text;
 const withoutZone: Format = (text) => text.replace(/\[.*\]$/, "");
 const withoutOffset: Format = (text) => withoutZone(text).replace(/(T.*?)(Z|[+-][\d:]+)$/, "$1");
 const dateOnly: Format = (text) => text.slice(0, text.indexOf("T"));
 
 const NAMED: ReadonlyMap<string, Format> = new Map([
-  ["iso_zoned_date_time", withSeconds],
-  ["iso_date_time", withSeconds],
-  ["iso_offset_date_time", (text) => withSeconds(withoutZone(text))],
-  ["iso_local_date_time", (text) => withSeconds(withoutOffset(text))],
+  ["iso_zoned_date_time", whole],
+  ["iso_date_time", whole],
+  ["iso_offset_date_time", withoutZone],
+  ["iso_local_date_time", withoutOffset],
   ["iso_local_date", dateOnly],
   ["iso_date", dateOnly],
   ["date", dateOnly],
@@ -57,7 +57,7 @@ function toIso(input: string, pattern: string): string {
 }
 
 function fromIso(iso: string, pattern: string): string {
-  const local = withSeconds(withoutOffset(iso));
+  const local = withoutOffset(iso);
   if (!/^\d{4}-/.test(local)) throw badArgument("yyyy can express only the years 0 to 9999");
   const full = `${local}${local.includes(".") ? "" : "."}000`;
   return tokensOf(pattern)

@@ -1,6 +1,7 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
 import type { PointValue } from "../../values/index.js";
 import { fromStored, plainName } from "../../values/stored.js";
+import { withSeconds } from "../../values/temporal/instants.js";
 import { type GraphData, type Output, tagOf } from "./graph-data.js";
 
 /** JSON without type tags. Numbers keep their type and digits; temporal values become strings. */
@@ -18,6 +19,7 @@ export function plainJson(value: JsonValue): string {
   }
   if (tag === "$int") return String(content);
   if (tag === "$float" && /^-?\d+$/.test(String(content))) return `${content}.0`;
+  if (tag.endsWith("time")) return plainJson(withSeconds(String(content)));
   if (tag !== "$point") return plainJson(content);
   const { x, y, z, system } = fromStored(value) as PointValue;
   const fields = system.geographic ? { latitude: y, longitude: x, height: z } : { x, y, z };

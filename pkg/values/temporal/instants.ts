@@ -35,6 +35,13 @@ function clockText(nanoOfDay: number): string {
   return `${minutes}:${two(seconds % 60)}.${String(nanos).padStart(9, "0").replace(/0+$/, "")}`;
 }
 
+/**
+ * Adds the zero seconds that `toString` omits. That form is stored and hashed, so it cannot change;
+ * text for users has seconds, as RFC 3339 requires, and so sorts chronologically.
+ */
+export const withSeconds = (text: string): string =>
+  text.replace(/^((?:[-+\d]+T)?\d\d:\d\d)(?=$|[Z+-])/, "$1:00");
+
 export class DateValue {
   /** @param epochDays days since 1970-01-01 */
   constructor(readonly epochDays: number) {
@@ -72,7 +79,7 @@ export class LocalTimeValue {
   }
 
   toJSON(): string {
-    return this.toString();
+    return withSeconds(this.toString());
   }
 }
 
@@ -97,7 +104,7 @@ export class TimeValue {
   }
 
   toJSON(): string {
-    return this.toString();
+    return withSeconds(this.toString());
   }
 }
 
@@ -119,7 +126,7 @@ export class LocalDateTimeValue {
   }
 
   toJSON(): string {
-    return this.toString();
+    return withSeconds(this.toString());
   }
 }
 
@@ -166,7 +173,7 @@ export class DateTimeValue {
   }
 
   toJSON(): string {
-    return this.toString();
+    return withSeconds(this.toString());
   }
 }
 

@@ -1,5 +1,6 @@
 import { type JsonObject, type JsonValue, numberLiteral } from "../../../base/index.js";
-import { pointText, withSeconds } from "./value-text.js";
+import { withSeconds } from "../../../values/temporal/instants.js";
+import { pointText } from "./value-text.js";
 
 /**
  * Serializes a value in the plain JSON format of Neo4j's Query API. An INTEGER keeps all its digits

@@ -1,6 +1,7 @@
 import { type JsonObject, type JsonValue, numberLiteral } from "../../../base/index.js";
 import { setOwn } from "../../../values/stored.js";
-import { pointText, withSeconds } from "./value-text.js";
+import { withSeconds } from "../../../values/temporal/instants.js";
+import { pointText } from "./value-text.js";
 
 /** The media types of Neo4j's typed JSON, in which every value carries its type. */
 export const TYPED_JSON = /^application\/vnd\.neo4j\.query(\.v1\.[01])?(\+json)?(?=\s*(;|$))/i;
