@@ -39,7 +39,7 @@ export interface QueryContext {
   readonly readCsv?: (url: string, options: CsvOptions) => Iterable<Value>;
   /**
    * Whether an index, or any, lacks nodes now, whatever the snapshot says. Asked again after a pause.
-   * @throws CypherError when that has taken longer than so many seconds
+   * @throws CypherError for a missing index, and when that has taken longer than so many seconds
    */
   readonly isFilling?: (index: string | undefined, secondsMax: number) => boolean;
   /** Adds an index or constraint command to the transaction, for a procedure of the mode `schema`. */

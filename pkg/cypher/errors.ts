@@ -52,6 +52,7 @@ const DETAIL_CODES: Readonly<Record<string, string>> = {
   ConstraintNameExists: "Neo.ClientError.Schema.ConstraintWithNameAlreadyExists",
   ConstraintDropFailed: "Neo.DatabaseError.Schema.ConstraintDropFailed",
   IndexDropFailed: "Neo.DatabaseError.Schema.IndexDropFailed",
+  IndexNotFound: "Neo.ClientError.Schema.IndexNotFound",
   ProcedureNotFound: "Neo.ClientError.Procedure.ProcedureNotFound",
   DivisionByZero: "Neo.ClientError.Statement.ArithmeticError",
   ExternalResourceFailed: "Neo.ClientError.Statement.ExternalResourceFailed",

@@ -126,3 +126,9 @@ it("a statement can wait for index backfill", async () => {
   await room.rows("CALL db.awaitIndex('index_P_a')");
   expect(await room.rows(show)).toEqual([["ONLINE", 100]]);
 });
+
+it.each(["'absent'", "null"])("db.awaitIndex(%s) fails", async (name) => {
+  await expect(room.rows(`CALL db.awaitIndex(${name})`)).rejects.toMatchObject({
+    code: "Neo.ClientError.Schema.IndexNotFound",
+  });
+});

@@ -32,8 +32,11 @@ function procedure(
 
 const eachOf = (texts: readonly string[]): Rows => texts.map((text) => [text]);
 
-function* whileFilling(context: QueryContext, name: Value = null, seconds: Value = null): Rows {
-  const index = name === null ? undefined : String(name);
+function* whileFilling(
+  context: QueryContext,
+  index: string | undefined,
+  seconds: Value = null,
+): Rows {
   while (context.isFilling?.(index, Number(seconds))) yield null;
 }
 
@@ -49,13 +52,16 @@ export const PROCEDURES: readonly Procedure[] = [
   procedure("db.propertyKeys", { propertyKey: "STRING" }, ({ writeSet: draft }) =>
     eachOf(draft.source.propertyKeys()),
   ),
-  procedure("db.awaitIndexes", {}, (context, [seconds]) => whileFilling(context, null, seconds), [
-    { name: "timeOutSeconds", type: "INTEGER", default: 300 },
-  ]),
+  procedure(
+    "db.awaitIndexes",
+    {},
+    (context, [seconds]) => whileFilling(context, undefined, seconds),
+    [{ name: "timeOutSeconds", type: "INTEGER", default: 300 }],
+  ),
   procedure(
     "db.awaitIndex",
     {},
-    (context, [name, seconds]) => whileFilling(context, name, seconds),
+    (context, [name, seconds]) => whileFilling(context, String(name), seconds),
     [
       { name: "indexName", type: "STRING" },
       { name: "timeOutSeconds", type: "INTEGER", default: 300 },

@@ -1,7 +1,7 @@
 import { CypherError } from "../../cypher/index.js";
 import type { Clock } from "../../runtime/index.js";
 import type { GraphSnapshots } from "../../storage/index.js";
-import { indexName } from "./schema-rules.js";
+import { indexName, schemaRules } from "./schema-rules.js";
 
 /** How often a statement that waits checks again, in milliseconds. */
 const POLL_MS = 100;
@@ -33,6 +33,10 @@ export class StatementWait {
   isFilling(index: string | undefined, secondsMax: number): boolean {
     const snapshot = this.#snapshots.open();
     try {
+      if (index !== undefined && !schemaRules(snapshot.source).some(({ name }) => name === index)) {
+        const message = `No such index '${index}': SHOW INDEXES lists the committed indexes`;
+        throw new CypherError("ProcedureError", "IndexNotFound", message, { phase: "runtime" });
+      }
       const filling = snapshot.source.filling().map(({ label, property = "", name }) => {
         return name ?? indexName(label, property);
       });
