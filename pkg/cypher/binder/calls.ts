@@ -2,6 +2,7 @@ import { syntaxError } from "../errors.js";
 import { expectKinds } from "../failures.js";
 import type { FunctionDefinition, FunctionParameter } from "../functions/definition.js";
 import { suggest } from "../nearest.js";
+import { cypher25, whyMissing } from "../out-of-scope.js";
 import type { CallExpression } from "../parser/ast.js";
 import type { Expr } from "../planner/plan.js";
 import type { Binder } from "./binder.js";
@@ -32,7 +33,9 @@ export function findFunction(b: Binder, call: CallExpression): FunctionDefinitio
   const definition = b.functions.find(call.name);
   if (definition !== undefined) return definition;
   const hint = suggest(call.name, b.functions.names);
-  throw syntaxError("UnknownFunction", `Unknown function '${call.name}'${hint}`, call.at);
+  const reason = whyMissing(call.name, hint);
+  const message = `Unknown function '${call.name}'${reason === undefined ? hint : `. ${reason}`}`;
+  throw syntaxError("UnknownFunction", message, call.at);
 }
 
 export function parameterAt(definition: FunctionDefinition, at: number): FunctionParameter {
@@ -46,6 +49,8 @@ export function checkCount(definition: FunctionDefinition, call: CallExpression)
   const most = parameters.some(({ rest }) => rest) ? Number.POSITIVE_INFINITY : parameters.length;
   const given = call.arguments.length;
   if (given >= required && given <= most) return;
+  if (given === 2 && /^(local)?(date|time|datetime)$|^duration$/.test(name))
+    throw cypher25("A temporal pattern", call.at);
   const usage = `${name}(${parameters.map((one) => (one.optional ? `[${one.name}]` : one.name)).join(", ")})`;
   const message = `${name} was called with ${given} argument${given === 1 ? "" : "s"}: use ${usage}`;
   throw syntaxError("InvalidNumberOfArguments", message, call.at);

@@ -1,6 +1,7 @@
 import { CypherError, syntaxError } from "../errors.js";
 import { typeMismatch } from "../failures.js";
 import { suggest } from "../nearest.js";
+import { whyMissing } from "../out-of-scope.js";
 import type { ProcedureClause } from "../parser/ast.js";
 import type { Step, StepOf } from "../planner/plan.js";
 import { conjuncts } from "../planner/traversal.js";
@@ -48,7 +49,8 @@ function findProcedure(b: Binder, { name, at }: ProcedureClause): Procedure {
     name,
     [...b.procedures.values()].map((one) => one.name),
   );
-  const message = `There is no procedure with the name \`${name}\`${hint}`;
+  const reason = whyMissing(name, hint);
+  const message = `There is no procedure with the name \`${name}\`${reason === undefined ? hint : `. ${reason}`}`;
   throw new CypherError("ProcedureError", "ProcedureNotFound", message, { at });
 }
 

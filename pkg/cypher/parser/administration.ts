@@ -1,14 +1,14 @@
 /** Neo4j's administration commands that this server does not have. Each is rejected by name. */
 
 import { type CypherError, syntaxError } from "../errors.js";
+import { cypher25, ONE_DATABASE } from "../out-of-scope.js";
 
 const ROLES = "the roles and their privileges are fixed; assign them with GRANT ROLE";
-const DATABASES = "this server has one graph database, neo4j";
 
 /** The alternative for each kind of object. */
 const OBJECTS: ReadonlyMap<string, string> = new Map([
   ...["USER", "ROLE", "PRIVILEGE", "PRIVILEGES", "SUPPORTED"].map((word) => [word, ROLES] as const),
-  ...["DATABASE", "COMPOSITE", "ALIAS", "ALIASES"].map((word) => [word, DATABASES] as const),
+  ...["DATABASE", "COMPOSITE", "ALIAS", "ALIASES"].map((word) => [word, ONE_DATABASE] as const),
   ...["SERVER", "SERVERS"].map((word) => [word, "manage members with nornicctl"] as const),
   ...["SETTING", "SETTINGS"].map(
     (word) => [word, "run nornicctl config show on the server"] as const,
@@ -26,6 +26,8 @@ const QUALIFIERS = new Set(["SUPPORTED", "COMPOSITE"]);
  */
 export function refuseAdministration(words: readonly string[], at: number): void {
   const [verb = ""] = words;
+  if (verb === "ALTER" && words[1] === "CURRENT" && words[2] === "GRAPH")
+    throw cypher25("GRAPH TYPE", at);
   const nounAt = words[1] === "OR" && words[2] === "REPLACE" ? 3 : 1;
   const noun = words[nounAt] ?? "";
   const isPrivilege = PRIVILEGE_VERBS.has(verb);

@@ -1,4 +1,4 @@
-import { type CypherError, syntaxError } from "../errors.js";
+import { CypherError, syntaxError } from "../errors.js";
 import { type Token, tokenize } from "./lexer.js";
 
 /** The token stream of a query and the parser's position in it. */
@@ -108,7 +108,7 @@ export class Cursor {
       const result = read();
       if (result !== undefined) return result;
     } catch (error) {
-      if (!(error instanceof Error) || error.name !== "CypherError") throw error;
+      if (!(error instanceof CypherError) || error.detail === "UnsupportedSyntax") throw error;
     }
     this.#position = start;
     this.#failed.add(memoKey);

@@ -1,6 +1,7 @@
 import { float, integer, type Value } from "../../values/index.js";
 import { syntaxError } from "../errors.js";
 import { CYPHER_LIMITS } from "../limits.js";
+import { cypher25 } from "../out-of-scope.js";
 import type {
   BinaryOperator,
   CallExpression,
@@ -152,6 +153,7 @@ export abstract class ExpressionParser extends PatternParser {
   }
 
   private singleType(): TypeName {
+    if (this.isWord("VECTOR")) throw cypher25("The type VECTOR", this.token.start);
     let name = this.name("a type").toUpperCase();
     while (this.token.kind === "word" && TYPE_WORDS.has(this.token.upper)) {
       name += ` ${this.next().upper}`;
@@ -336,6 +338,8 @@ export abstract class ExpressionParser extends PatternParser {
     if (QUANTIFIERS.has(upper) && this.isName(2) && this.isWord("IN", 3)) {
       return this.nested(() => this.quantifierExpression(upper, at));
     }
+    if (upper === "ALLREDUCE") throw cypher25("allReduce()", at);
+    if (upper === "VECTOR") throw cypher25("vector()", at);
     if (upper === "REDUCE") return this.nested(() => this.reduceExpression(at));
     if (upper === "SHORTESTPATH" || upper === "ALLSHORTESTPATHS") {
       return {

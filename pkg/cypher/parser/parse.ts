@@ -1,5 +1,6 @@
 import { passwordOffset } from "../../base/redact-passwords.js";
 import { CypherError, syntaxError } from "../errors.js";
+import { cypher25 } from "../out-of-scope.js";
 import { refuseAdministration, unsupportedAdministration } from "./administration.js";
 import type { CommandArguments, SchemaCommand, Statement } from "./ast.js";
 import { UserParser } from "./user-parser.js";
@@ -171,6 +172,7 @@ class StatementParser extends UserParser {
       const message = "A VECTOR index takes exactly one property: create one index for each";
       throw syntaxError("UnexpectedSyntax", message, at);
     }
+    if (this.isWord("WITH")) throw cypher25("An index with filter properties", this.token.start);
     this.commandOptions();
     return { kind: "create-index", ...head, type, entity, labels, properties };
   }

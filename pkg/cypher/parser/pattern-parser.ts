@@ -1,4 +1,5 @@
 import { syntaxError } from "../errors.js";
+import { cypher25 } from "../out-of-scope.js";
 import type {
   DynamicLabels,
   EdgePattern,
@@ -48,6 +49,8 @@ export abstract class PatternParser extends Cursor {
   protected anonymousPath(): PathPattern {
     const at = this.token.start;
     const selector = this.selector();
+    const mode = (["ACYCLIC", "TRAIL", "WALK"] as const).find((word) => this.isWord(word));
+    if (mode !== undefined && this.isSymbol("(", 1)) throw cypher25(mode, this.token.start);
     if (selector !== undefined) return { ...this.chain(), ...selector, at };
     const all = this.isWord("ALLSHORTESTPATHS");
     if ((all || this.isWord("SHORTESTPATH")) && this.isSymbol("(", 1)) {

@@ -1,5 +1,6 @@
 import { syntaxError } from "../errors.js";
 import { suggest } from "../nearest.js";
+import { cypher25 } from "../out-of-scope.js";
 import {
   refuseAdministration,
   refusePrivileges,
@@ -91,6 +92,7 @@ export class QueryParser extends ExpressionParser {
   private singleQuery(): SingleQuery {
     const at = this.token.start;
     this.use();
+    if (this.isSymbol("{")) throw cypher25("A query in braces", this.token.start);
     const clauses: Clause[] = [];
     while (!this.isQueryEnd()) clauses.push(this.clause());
     if (clauses.length === 0) throw this.unexpected("a clause such as MATCH, CREATE or RETURN");
@@ -104,7 +106,7 @@ export class QueryParser extends ExpressionParser {
     const name = this.name("a database");
     const database = name.toLowerCase();
     if (database !== "neo4j" && database !== "system") {
-      const message = `Database ${name} does not exist; the databases are neo4j and system`;
+      const message = `Database ${name} does not exist; the databases are neo4j and system, and several graph databases are not supported`;
       throw syntaxError("DatabaseNotFound", message, at);
     }
     this.usedDatabase ??= database;
@@ -204,6 +206,11 @@ export class QueryParser extends ExpressionParser {
 
   private unknownClause(): Error {
     const { kind, text, start } = this.token;
+    const newer = (["NEXT", "WHEN", "ELSE", "SEARCH", "FOR"] as const).find((word) =>
+      this.isWord(word),
+    );
+    if (newer !== undefined) return cypher25(newer, start);
+    if (this.isWord("GROUP") && this.isWord("BY", 1)) return cypher25("GROUP BY", start);
     const instead = kind === "word" ? UNSUPPORTED_CLAUSES[text.toUpperCase()] : undefined;
     if (instead !== undefined) {
       return syntaxError("UnexpectedSyntax", `${text} is not supported: ${instead}`, start);
@@ -554,6 +561,7 @@ export class QueryParser extends ExpressionParser {
   private showTarget(): Pick<ShowCommand, "target" | "only"> {
     const at = this.token.start;
     if (this.acceptWords("CURRENT", "USER")) return { target: "CURRENT USER", only: [] };
+    if (this.acceptWords("CURRENT", "GRAPH", "TYPE")) throw cypher25("GRAPH TYPE", at);
     const listed = this.userTarget();
     if (listed !== undefined) return listed;
     const modifiers: string[] = [];

@@ -1,4 +1,5 @@
 import { syntaxError } from "../errors.js";
+import { ONE_DATABASE } from "../out-of-scope.js";
 import { unsupportedAdministration } from "./administration.js";
 import type { UserArgument, UserCommand } from "./ast.js";
 import { QueryParser } from "./query-parser.js";
@@ -12,8 +13,8 @@ type Settings = {
 
 const UNSUPPORTED_CLAUSES = [
   ["SET ENCRYPTED PASSWORD", "Neo4j's hashes cannot serve SCRAM; set a plaintext password"],
-  ["SET HOME DATABASE", "this server has one graph database, neo4j"],
-  ["REMOVE HOME DATABASE", "this server has one graph database, neo4j"],
+  ["SET HOME DATABASE", ONE_DATABASE],
+  ["REMOVE HOME DATABASE", ONE_DATABASE],
   ["SET AUTH", "users have only passwords; use SET PASSWORD"],
   ["REMOVE AUTH", "users have only passwords"],
   ["REMOVE ALL AUTH", "users have only passwords"],

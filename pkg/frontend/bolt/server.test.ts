@@ -272,7 +272,8 @@ describe("failures", () => {
     expect(await one(driver.session({ database: "neo4j" }), "RETURN 1")).toBe(1);
     await expect(driver.session({ database: "movies" }).run("RETURN 1")).rejects.toMatchObject({
       code: "Neo.ClientError.Database.DatabaseNotFound",
-      message: 'Database "movies" does not exist; the databases are neo4j and system',
+      message:
+        'Database "movies" does not exist; the databases are neo4j and system, and several graph databases are not supported',
     });
   });
 

@@ -14,7 +14,7 @@ export function databaseNamed(name: unknown): DatabaseName {
   const lower = typeof name === "string" ? name.toLowerCase() : (name ?? "");
   if (lower === "" || lower === "neo4j") return "neo4j";
   if (lower === "system") return lower;
-  const message = `Database "${String(name)}" does not exist; the databases are neo4j and system`;
+  const message = `Database "${String(name)}" does not exist; the databases are neo4j and system, and several graph databases are not supported`;
   throw new QueryError("Neo.ClientError.Database.DatabaseNotFound", message);
 }
 
