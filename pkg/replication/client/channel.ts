@@ -1,5 +1,6 @@
 import type { JsonValue, Position } from "../../base/index.js";
 import type { AdminCommand } from "../driver/mode.js";
+import type { Revocations } from "../driver/read-lease.js";
 import type { ReadRequest } from "../driver/waiting-reads.js";
 import type { ErrorData } from "../errors.js";
 import type { BookmarkTimelines } from "../history/index.js";
@@ -37,12 +38,21 @@ export type WriteResultData =
     }
   | { readonly call: number; readonly error: ErrorData };
 
+/** The response to a read. */
+export interface PositionResponse {
+  readonly kind: "position";
+  readonly call: number;
+  readonly position: Position;
+  /** See `ReadLeaseGrantor.grant`. */
+  readonly grant?: number | undefined;
+}
+
 /** Messages from the node to the client. */
 export type FromNode =
-  | { readonly kind: "started"; readonly health: Health }
+  | { readonly kind: "started"; readonly health: Health; readonly revocations?: Revocations }
   | { readonly kind: "start_failed"; readonly error: ErrorData }
   | { readonly kind: "answers"; readonly answers: readonly WriteResultData[] }
-  | { readonly kind: "position"; readonly call: number; readonly position: Position }
+  | PositionResponse
   | { readonly kind: "ordered"; readonly call: number; readonly result: JsonValue }
   /** A read or an admin command failed. */
   | { readonly kind: "refused"; readonly call: number; readonly error: ErrorData }

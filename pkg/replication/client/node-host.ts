@@ -45,14 +45,15 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
         listener: {
           onResults: (results) =>
             deliver({ kind: "answers", answers: results.map(toWriteResultData) }),
-          onRead: (call, outcome) => deliver(toReadReply(call, outcome)),
+          onRead: (call, outcome) => deliver(this.#toReadReply(call, outcome)),
           onAdminResult: (call, outcome) => deliver(toAdminReply(call, outcome)),
           onEvent: (event) => deliver({ kind: "event", event }),
           onTimelines: (timelines) => deliver({ kind: "timelines", timelines }),
           onFailure: (error) => deliver({ kind: "failed", error: describeFailure(error) }),
         },
       });
-      deliver({ kind: "started", health: this.#node.health() });
+      const { revocations } = this.#node.readLease;
+      deliver({ kind: "started", health: this.#node.health(), revocations });
       if (this.#stopWanted) this.onMessage({ kind: "stop" });
     } catch (error) {
       deliver({ kind: "start_failed", error: describeFailure(error) });
@@ -99,6 +100,12 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
     }
   }
 
+  #toReadReply(call: number, outcome: Position | ReplicationError): FromNode {
+    return outcome instanceof ReplicationError
+      ? { kind: "refused", call, error: toErrorData(outcome) }
+      : { kind: "position", call, position: outcome, grant: this.#node?.readLease.grant() };
+  }
+
   async #sendMetrics(call: number): Promise<void> {
     const metrics = await this.#deps.readMetrics();
     this.#deps.deliver({ kind: "metrics", call, metrics });
@@ -138,12 +145,6 @@ function toWrites(message: Extract<ToNode, { readonly kind: "propose" }>): Clien
     writes[at] = { ...(writes[at] as ClientWrite), durability };
   }
   return writes;
-}
-
-function toReadReply(call: number, outcome: Position | ReplicationError): FromNode {
-  return outcome instanceof ReplicationError
-    ? { kind: "refused", call, error: toErrorData(outcome) }
-    : { kind: "position", call, position: outcome };
 }
 
 function toAdminReply(call: number, outcome: JsonValue | ReplicationError): FromNode {

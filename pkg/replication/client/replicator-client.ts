@@ -13,6 +13,7 @@ import {
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
 import type { AdminCommand } from "../driver/mode.js";
+import { ReadLease } from "../driver/read-lease.js";
 import { withTerm } from "../driver/term-fence.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
 import { checkTimeline, NO_TIMELINES, timelineOf } from "../history/index.js";
@@ -30,7 +31,14 @@ import type {
   ReplicatorEvent,
   WriteOptions,
 } from "../replicator.js";
-import type { FromNode, NodeChannel, OpenChannel, ToNode, WriteResultData } from "./channel.js";
+import type {
+  FromNode,
+  NodeChannel,
+  OpenChannel,
+  PositionResponse,
+  ToNode,
+  WriteResultData,
+} from "./channel.js";
 import { durabilityRefusal } from "./durability.js";
 import { applyHealthEvent } from "./health-events.js";
 import { PendingWrites } from "./pending-writes.js";
@@ -81,7 +89,7 @@ const ROUNDS_MAX = 32;
  */
 const SUFFIXED_ID_LENGTH_MAX = 125;
 
-type NodeResponse = Position | Health | JsonValue;
+type NodeResponse = PositionResponse | Health | JsonValue;
 
 /**
  * The client through which the application calls its local replication node. It batches writes,
@@ -101,6 +109,7 @@ export class ReplicatorClient implements Replicator {
   #phase: "new" | "starting" | "open" | "closing" | "closed" = "new";
   #failure: ReplicationError | undefined;
   #health: Health | undefined;
+  #lease: ReadLease | undefined;
   #timelines = NO_TIMELINES;
   #cachedTimestamp = { atMs: -1, text: "" };
   #closing: Promise<void> | undefined;
@@ -307,13 +316,20 @@ export class ReplicatorClient implements Replicator {
     const applied = this.#deps.mode === "standalone" ? seen.index : 0;
     if (options.after !== undefined) checkTimeline(this.#timelines, options.after, applied);
     if (this.#deps.mode === "standalone" && after <= seen.index) return seen;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const leased = level === "LEADER" ? this.#leasedPosition(nowMs) : undefined;
+    if (leased !== undefined && after <= leased.index) {
+      if (options.after !== undefined) checkTimeline(this.#timelines, options.after, leased.index);
+      return leased;
+    }
     const timeoutMs = options.timeoutMs || this.#deps.limits.commitTimeoutMs;
     const maxLagEntries = options.maxLagEntries ?? this.#deps.maxLagEntries ?? null;
     const waitsFor = this.#deps.mode === "standalone" ? 0 : after;
     const { key } = options;
     const request = { level, after: waitsFor, maxLagEntries, timeoutMs, key };
     const read = (call: number): ToNode => ({ kind: "read", call, request });
-    const reached = (await this.#request(read, options)) as Position;
+    const { position: reached, grant } = (await this.#request(read, options)) as PositionResponse;
+    if (grant !== undefined && level === "LEADER") this.#lease?.accept(reached, grant, nowMs);
     if (options.after !== undefined) checkTimeline(this.#timelines, options.after, reached.index);
     if (after <= reached.index) return reached;
     throw new ReplicationError(
@@ -324,6 +340,12 @@ export class ReplicatorClient implements Replicator {
         hint: "the bookmark may be from another cluster or from before a restore",
       },
     );
+  }
+
+  /** A read must not overtake this client's writes that the node has not received yet (RB-6). */
+  #leasedPosition(nowMs: number): Position | undefined {
+    const isIdle = this.#phase === "open" && this.#pending.size === 0;
+    return isIdle ? this.#lease?.positionAt(nowMs) : undefined;
   }
 
   timelineOf(position: Position): string | undefined {
@@ -436,6 +458,7 @@ export class ReplicatorClient implements Replicator {
     switch (message.kind) {
       case "started":
         this.#health = message.health;
+        this.#lease = message.revocations && new ReadLease(message.revocations);
         this.#phase = "open";
         this.#pending.lastAcknowledged = {
           index: message.health.appliedIndex,
@@ -452,7 +475,7 @@ export class ReplicatorClient implements Replicator {
         this.#batcher.onResponse();
         return;
       case "position":
-        this.#requests.get(message.call)?.resolve(message.position);
+        this.#requests.get(message.call)?.resolve(message);
         return;
       case "health":
         this.#requests.get(message.call)?.resolve(message.health);

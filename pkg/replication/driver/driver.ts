@@ -22,6 +22,8 @@ export type TicketResult = WriteResult & { readonly ticket: number };
 export interface DriverListener {
   onResults(results: readonly TicketResult[]): void;
   onNote(event: string, reason: string): void;
+  /** Called after each step of the core, before its effects are executed. */
+  beforeEffects?(): void;
   /** Called after the core has handled input, so its status (`CoreView`) may have changed. */
   onStep(): void;
   /** Called before the first entry of a term is appended, on the leader and on its followers. */
@@ -153,6 +155,7 @@ export class Driver<
     const step = this.#core.step(this.#state, input);
     this.#core.assertInvariants(step.state);
     this.#state = step.state;
+    this.#deps.listener.beforeEffects?.();
     for (const effect of step.effects) this.#execute(effect);
     // The results of the applied batch have now been passed to the waiting writes, so free them.
     if (input.kind === "applied") this.applier.clearResults();

@@ -93,6 +93,11 @@ export interface Mode<State, I, E> {
    */
   read(level: ReadLevel, key: string | undefined, settle: SettleRead): void;
   /**
+   * True if this node has applied its whole log, and may serve reads at `LEADER` under its lease
+   * for at least `durationMs`. Only Raft has such a lease.
+   */
+  isReadable?(durationMs: number): boolean;
+  /**
    * Called after the core has handled one or more inputs. The applied log index may have advanced.
    */
   stepped?(): void;

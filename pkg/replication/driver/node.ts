@@ -32,6 +32,7 @@ import type { ArchiveHost, LogArchive } from "./log-archive.js";
 import type { AdminCommand, Mode, ModeHost } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
 import { toReplicationError } from "./peers/admin-rpc.js";
+import { ReadLeaseGrantor } from "./read-lease.js";
 import { checkLogMatchesState } from "./recovery-check.js";
 import { Scrubber } from "./scrubber.js";
 import { admitByTerm, isFenced } from "./term-fence.js";
@@ -133,6 +134,7 @@ const ARCHIVE_EXTRA_MS = 1_000;
  * state machine it is given.
  */
 export class ReplicationNode<State, I extends Kind, E extends Kind> {
+  readonly readLease = new ReadLeaseGrantor((durationMs) => this.#isReadable(durationMs));
   readonly #deps: NodeDeps<State, I, E>;
   readonly #driver: Driver<State, I, E>;
   readonly #ready: Deferred = deferred();
@@ -192,6 +194,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const listener = {
       onResults: (results: readonly TicketResult[]) => this.#onResults(results),
       onNote: (event: string, reason: string) => this.#onNote(event, reason),
+      beforeEffects: () => this.readLease.check(),
       onStep: () => this.#onStep(),
       onNewTerm: (first: Entry) => this.#history?.onNewTerm(first),
       onSync: (ms: number) => this.#latency.sync(ms),
@@ -342,12 +345,18 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    */
   read(call: number, request: ReadRequest): void {
     const isLocal = request.level === "ONE" || request.level === "LOCAL_ONE";
-    const failure =
-      this.#failureError() ??
-      this.#lostError() ??
-      (isLocal ? undefined : this.#history?.isolationError());
+    const failure = this.#readError(isLocal);
     if (failure !== undefined) this.#deps.listener.onRead(call, failure);
     else this.#reads.begin(call, request);
+  }
+
+  #readError(isLocal: boolean): ReplicationError | undefined {
+    const failure = this.#failureError() ?? this.#lostError();
+    return failure ?? (isLocal ? undefined : this.#history?.isolationError());
+  }
+
+  #isReadable(durationMs: number): boolean {
+    return this.#deps.mode.isReadable?.(durationMs) === true && !this.#readError(false);
   }
 
   /** Runs an admin command and responds through the listener. */
@@ -548,6 +557,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   #onFailure(error: Error): void {
+    this.readLease.check();
     this.#deps.mode.noted?.("node_failed", error.message);
     this.#ready.reject(error);
     this.#deps.mode.failed?.(error);

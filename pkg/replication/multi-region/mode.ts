@@ -285,6 +285,10 @@ export class MultiRegionMode implements Mode<RaftState, RaftInput, RaftOwnEffect
     else settle(obstacle);
   }
 
+  isReadable(durationMs: number): boolean {
+    return this.#raft.isReadable(durationMs) && this.#historyObstacle() === undefined;
+  }
+
   stepped(): void {
     this.#raft.stepped();
     this.#follow();

@@ -290,6 +290,13 @@ export class RaftMode
     this.#levels.begin(level, key, settle);
   }
 
+  isReadable(durationMs: number): boolean {
+    const view = this.core.view(this.bound().state());
+    if (!view.isLeader || view.appliedIndex < view.lastIndex) return false;
+    const inTicks = Math.ceil(durationMs / this.#deps.timing.tickMs);
+    return view.hasLease(inTicks) && this.verification.quarantine() === undefined;
+  }
+
   stepped(): void {
     this.#reads.release();
     this.#leaderWrites.release();

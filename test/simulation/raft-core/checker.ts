@@ -107,7 +107,7 @@ export class Checker {
       if (other === node || !other.up || other.state.role !== "leader" || !other.isOnTime())
         continue;
       // A late election in an older term can commit nothing, so it does not violate the lease.
-      if (other.state.hard.term > term || !other.core.view(other.state).hasLease) continue;
+      if (other.state.hard.term > term || !other.core.view(other.state).hasLease()) continue;
       throw new Violation(`${node.id} is elected while ${other.id} holds a lease`);
     }
   }

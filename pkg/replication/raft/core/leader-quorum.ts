@@ -35,13 +35,13 @@ export function hearsQuorum(turn: Turn): boolean {
   return quorumSilence(turn) < turn.options.ticks.electionTicks;
 }
 
-/** RA-15: true while the leader lease guarantees that no other leader can exist. */
-export function holdsLease(turn: Turn): boolean {
+/** RA-15: true if the leader lease guarantees that no other leader can exist, `inTicks` from now. */
+export function holdsLease(turn: Turn, inTicks = 0): boolean {
   const { s, options, rules } = turn;
   if (s.lead === null) return false;
   const { leaseFloor } = s.lead;
   return rules.leaseHolds({
-    now: s.now,
+    now: s.now + inTicks,
     requestedAt: reachedByQuorum(turn, s.now, ({ requestedAt }) =>
       requestedAt >= leaseFloor ? requestedAt : Number.NEGATIVE_INFINITY,
     ),

@@ -47,10 +47,10 @@ export interface RaftView extends CoreView {
   /** The voters that have responded to this node's campaigns from another disk. */
   readonly wipedVoters: readonly NodeId[];
   /**
-   * True while the leader lease is valid. The leader can then serve reads at consistency level
-   * `LEADER` without a heartbeat round to confirm its leadership.
+   * True if the leader lease is still valid `inTicks` from now. Until then, the leader can serve
+   * reads at consistency level `LEADER` without a heartbeat round to confirm its leadership.
    */
-  readonly hasLease: boolean;
+  hasLease(inTicks?: number): boolean;
   readonly hearsQuorum: boolean;
   /** Timer ticks since the leader last heard from a quorum; 0 on a node that is not the leader. */
   readonly silentTicks: number;
@@ -142,8 +142,8 @@ class StateView implements RaftView {
       .filter(({ id, disk }) => disk !== null && (voterDisks.get(id) ?? disk) !== disk)
       .map(({ id }) => id);
   }
-  get hasLease() {
-    return holdsLease(this.#turn());
+  hasLease(inTicks = 0) {
+    return holdsLease(this.#turn(), inTicks);
   }
   get hearsQuorum() {
     return this.#s.lead !== null && hearsQuorum(this.#turn());
