@@ -24,6 +24,13 @@ export interface KeyedGraph {
   readonly nodes: EntityTable<SourceNode>;
   readonly edges: EntityTable<KeyedEdge>;
   readonly statistics: Statistics;
+  /** Identifies this snapshot for `changesSince` of a later one in the same generation. */
+  changePosition(): ChangePosition;
+  /**
+   * The entities that commits have created, changed or deleted since an earlier snapshot.
+   * @returns undefined if they are no longer known, or more than `keysMax`
+   */
+  changesSince(position: ChangePosition, keysMax: number): readonly ChangedKeys[] | undefined;
   labels(node: Key): readonly string[];
   /** The type of a relationship, as a list of one. Equal lists are usually the same object. */
   types(edge: Key): readonly string[];
@@ -58,6 +65,16 @@ export interface KeyedGraph {
   ): KeyPage<RangeEntry>;
   /** The full-text index of that name, also during its backfill. */
   fulltext(name: string): FulltextIndex | undefined;
+}
+
+export interface ChangePosition {
+  readonly sequence: number;
+}
+
+/** The keys that one commit has changed. */
+export interface ChangedKeys {
+  readonly nodes: ArrayLike<Key>;
+  readonly edges: ArrayLike<Key>;
 }
 
 export interface KeyedEdge extends SourceEdge {

@@ -2,6 +2,7 @@ import { ANY_TYPE, type Key, type KeyedGraph, type Links } from "../../storage/k
 import type { Adjacency } from "../planner/plan.js";
 import type { EdgeEntry } from "./entries.js";
 import type { WriteSet } from "./write-set.js";
+import type { Incidence } from "./written-entities.js";
 
 const NONE: readonly Key[] = [];
 
@@ -31,6 +32,10 @@ export class Neighbors {
   #list = 0;
   /** The end that is passed over in the current list. */
   #skipped: Key = 0;
+  /** The transaction has deleted stored relationships, which are passed over too. */
+  #hasDeleted = false;
+  /** The new relationships that follow the stored ones of the current list. */
+  #created: Iterator<Key, undefined> | undefined;
 
   constructor(writeSet: WriteSet, { direction, types }: Adjacency) {
     this.#writeSet = writeSet;
@@ -47,6 +52,8 @@ export class Neighbors {
     this.#node = node;
     this.#other = other;
     this.#list = -1;
+    this.#hasDeleted = this.#writeSet.edges.deletedCount > 0;
+    this.#created = undefined;
     this.#links.to = 0;
     this.#links.next = undefined;
   }
@@ -58,16 +65,32 @@ export class Neighbors {
         const at = links.from++;
         this.end = links.ends[at] as Key;
         this.edge = links.edges[at] as Key;
-        if (this.end !== this.#skipped) return true;
+        if (this.end !== this.#skipped && !(this.#hasDeleted && this.#isDeleted())) return true;
       }
+      if (this.#created !== undefined && this.#nextCreated()) return true;
       if (!this.#load()) return false;
+      this.#writeSet.hits += links.to - links.from;
     }
   }
 
   /** The number of relationships of a directed pattern, without visiting them. */
   count(): number {
+    const written = this.#writeSet.edges;
     let count = 0;
     while (this.#load()) count += this.#links.to - this.#links.from;
+    this.#created = undefined;
+    if (written.byKey.size === 0) return count;
+    for (const list of this.#lists)
+      count -= this.#hasDeleted ? written.incident("deleted", this.#incidence(list)).size : 0;
+    return count + this.createdCount();
+  }
+
+  /** How many of the relationships the transaction has created. It reads nothing. */
+  createdCount(): number {
+    const written = this.#writeSet.edges;
+    let count = 0;
+    for (const list of written.createdCount === 0 ? [] : this.#lists)
+      count += written.incident("created", this.#incidence(list)).size;
     return count;
   }
 
@@ -96,31 +119,33 @@ export class Neighbors {
         : keyed.between(other, list.key, node);
       this.#set(edges, edges.length === 0 ? NONE : edges.map(() => other));
     }
-    if (this.#writeSet.edges.byKey.size > 0) this.#merge(list.isOutgoing, list.type);
-    this.#writeSet.hits += 1 + links.to - links.from;
+    const written = this.#writeSet.edges;
+    if (written.createdCount > 0 && links.next === undefined)
+      this.#created = written.incident("created", this.#incidence(list)).values();
+    this.#writeSet.hits += 1;
     return true;
   }
 
-  /** Leaves out what the transaction has deleted, and appends what it has created to the last part. */
-  #merge(isOutgoing: boolean, type: string | undefined): void {
-    const written = this.#writeSet.edges;
-    const { edges: stored, ends: storedEnds, from, to, next } = this.#links;
-    const [edges, ends]: [Key[], Key[]] = [[], []];
-    for (let at = from; at < to; at += 1) {
-      if (written.byKey.get(stored[at] as Key)?.deleted) continue;
-      edges.push(stored[at] as Key);
-      ends.push(storedEnds[at] as Key);
+  #incidence({ isOutgoing, type }: List): Incidence {
+    return { node: this.#node, isOutgoing, type, other: this.#other };
+  }
+
+  #isDeleted(): boolean {
+    return this.#writeSet.edges.byKey.get(this.edge)?.deleted === true;
+  }
+
+  #nextCreated(): boolean {
+    const created = this.#created as Iterator<Key, undefined>;
+    const { isOutgoing } = this.#lists[this.#list] as List;
+    for (let key = created.next().value; key !== undefined; key = created.next().value) {
+      const { source, target } = this.#writeSet.edges.byKey.get(key) as EdgeEntry;
+      this.#writeSet.hits += 1;
+      this.edge = key;
+      this.end = isOutgoing ? target : source;
+      if (this.end !== this.#skipped) return true;
     }
-    for (const key of next === undefined
-      ? written.createdAt(this.#node, isOutgoing ? "source" : "target")
-      : NONE) {
-      const { source, target, value } = written.byKey.get(key) as EdgeEntry;
-      const end = isOutgoing ? target : source;
-      if ((type ?? value.type) !== value.type || (this.#other ?? end) !== end) continue;
-      edges.push(key);
-      ends.push(end);
-    }
-    this.#set(edges, ends);
+    this.#created = undefined;
+    return false;
   }
 
   #set(edges: readonly Key[], ends: readonly Key[]): void {

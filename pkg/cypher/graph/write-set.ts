@@ -1,7 +1,7 @@
 import { compareUtf8 } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { QuerySource } from "../../storage/graph-source.js";
-import type { EntityKind, Key } from "../../storage/keyed-graph.js";
+import type { ChangePosition, EntityKind, Key } from "../../storage/keyed-graph.js";
 import {
   EdgeValue,
   edgeFromStored,
@@ -55,6 +55,8 @@ export class WriteSet {
   #generation: number;
   readonly #undoLog: UndoRecord[] = [];
   readonly #readSet = new Map<string, ReadSetEntry>();
+  /** The snapshot on which the stored entries are based, once there is one. */
+  #basedOn: ChangePosition | undefined;
   #lastKey = 0;
   /** The undo log position at which the batch being committed starts. */
   #batchMark = 0;
@@ -72,7 +74,13 @@ export class WriteSet {
 
   /** The hits, and the visits of written entities that are no hits. */
   get work(): number {
-    return this.hits + this.nodes.probes + this.edges.probes;
+    const { nodes, edges } = this;
+    return this.hits + nodes.writes + nodes.probes + edges.writes + edges.probes;
+  }
+
+  /** Increases whenever the graph that the transaction sees may have changed. */
+  get revision(): number {
+    return this.epoch + this.nodes.writes + this.edges.writes;
   }
 
   /** True if nothing was written. */
@@ -110,29 +118,26 @@ export class WriteSet {
     return { nodes, edges };
   }
 
-  /** Rebases the writes onto a newer snapshot, for the transaction's next statement. */
+  /**
+   * Rebases the writes onto a newer snapshot, for the transaction's next statement. It reads only the
+   * entities that others have changed, unless those outnumber the written ones.
+   */
   rebase(source: QuerySource): void {
     const isRestored = this.#moveTo(source);
-    const { nodes, edges } = source.keyed;
-    this.nodes.probes += this.nodes.byId.size + this.edges.byId.size;
-    for (const [id, entry] of this.nodes.byId) {
-      if (entry.base === undefined) continue;
-      const key = nodes.find(id) ?? this.#newKey();
-      const base = (key > 0 ? nodes.record(key) : undefined) ?? entry.base;
-      if (key === entry.key && base.version === entry.base.version && !isRestored) continue;
-      const properties = patched(nodeFromStored(base).properties, entry.patch);
-      const value = new NodeValue(id, relabeled(base.labels, entry.labels), properties);
-      this.nodes.set(id, { ...STABLE_SHAPE, ...entry, key, base, value });
-    }
-    for (const [id, entry] of this.edges.byId) {
-      if (entry.base === undefined && !isRestored) continue;
-      const key = entry.base === undefined ? entry.key : (edges.find(id) ?? this.#newKey());
-      const base = (key > 0 ? edges.record(key) : undefined) ?? entry.base;
-      if (key === entry.key && base?.version === entry.base?.version && !isRestored) continue;
-      const value = base === undefined ? entry.value : withPatch(edgeFromStored(base), entry.patch);
-      const [source = 0, target = 0] = [this.findNode(value.from), this.findNode(value.to)];
-      this.edges.set(id, { ...STABLE_SHAPE, ...entry, key, source, target, base, value });
-    }
+    const { nodes, edges } = this;
+    const stored = nodes.storedCount + edges.storedCount;
+    // An orphan's id may be in use again, under a key that no entry has.
+    const hasKeys = !isRestored && nodes.orphanCount + edges.orphanCount === 0;
+    const basedOn = this.#basedOn;
+    this.#basedOn = undefined;
+    if (stored === 0 && !isRestored) return;
+    const commits =
+      hasKeys && basedOn !== undefined ? source.keyed.changesSince(basedOn, stored) : undefined;
+    const changedNodes = commits?.map((commit) => commit.nodes);
+    const changedEdges = commits?.map((commit) => commit.edges);
+    for (const entry of nodes.among(changedNodes)) this.#rebaseNode(entry, isRestored);
+    for (const entry of edges.among(changedEdges)) this.#rebaseEdge(entry, isRestored);
+    this.#basedOn = source.keyed.changePosition();
   }
 
   /**
@@ -158,6 +163,7 @@ export class WriteSet {
   /** Clears the write set and the read set after a commit. */
   reset(source: QuerySource): void {
     this.#moveTo(source);
+    this.#basedOn = undefined;
     this.commits += 1;
     this.isBatched = true;
     for (const part of [this.nodes, this.edges, this.#readSet, this.reads]) part?.clear();
@@ -199,25 +205,16 @@ export class WriteSet {
 
   /** Labels in use, including those in the write set. May include labels of deleted nodes. */
   labels(): readonly string[] {
-    return namesOf(
-      this.#source.labels(),
-      this.nodes.values().flatMap(({ labels }) => labels),
-    );
+    return namesOf(this.#source.labels(), this.nodes.names());
   }
 
   edgeTypes(): readonly string[] {
-    return namesOf(
-      this.#source.edgeTypes(),
-      this.edges.values().map(({ type }) => type),
-    );
+    return namesOf(this.#source.edgeTypes(), this.edges.names());
   }
 
   propertyKeys(): readonly string[] {
-    const written = [...this.nodes.values(), ...this.edges.values()];
-    return namesOf(
-      this.#source.propertyKeys(),
-      written.flatMap(({ properties }) => [...properties.keys()]),
-    );
+    const written = [...this.nodes.propertyKeys(), ...this.edges.propertyKeys()];
+    return namesOf(this.#source.propertyKeys(), written);
   }
 
   // ---- writing ----
@@ -342,6 +339,36 @@ export class WriteSet {
     return isRestored;
   }
 
+  #rebaseNode(entry: NodeEntry, isRestored: boolean): void {
+    if (entry.base === undefined) return;
+    const { nodes } = this.#source.keyed;
+    const { id } = entry.value;
+    const key = nodes.find(id) ?? this.#orphanKey(entry);
+    const base = (key > 0 ? nodes.record(key) : undefined) ?? entry.base;
+    if (key === entry.key && base.version === entry.base.version && !isRestored) return;
+    const properties = patched(nodeFromStored(base).properties, entry.patch);
+    const value = new NodeValue(id, relabeled(base.labels, entry.labels), properties);
+    this.nodes.set(id, { ...STABLE_SHAPE, ...entry, key, base, value });
+  }
+
+  #rebaseEdge(entry: EdgeEntry, isRestored: boolean): void {
+    if (entry.base === undefined && !isRestored) return;
+    const { edges } = this.#source.keyed;
+    const { id } = entry.value;
+    const key = entry.base === undefined ? entry.key : (edges.find(id) ?? this.#orphanKey(entry));
+    const base = (key > 0 ? edges.record(key) : undefined) ?? entry.base;
+    if (key === entry.key && base?.version === entry.base?.version && !isRestored) return;
+    const value = base === undefined ? entry.value : withPatch(edgeFromStored(base), entry.patch);
+    const source = this.findNode(value.from) ?? 0;
+    const target = this.findNode(value.to) ?? 0;
+    this.edges.set(id, { ...STABLE_SHAPE, ...entry, key, source, target, base, value });
+  }
+
+  /** The key of a written entity that the snapshot no longer has. */
+  #orphanKey({ key }: NodeEntry | EdgeEntry): Key {
+    return key < 0 ? key : this.#newKey();
+  }
+
   #newKey(): Key {
     this.#lastKey -= 1;
     return this.#lastKey;
@@ -366,6 +393,7 @@ export class WriteSet {
   #onFirstWrite(kind: EntityKind, { key, base }: NodeEntry | EdgeEntry): void {
     this.isPassThrough = false;
     if (base === undefined) return;
+    this.#basedOn ??= this.#source.keyed.changePosition();
     this.#recordVersion(
       kind,
       base.id,

@@ -11,6 +11,8 @@ import type {
   SourceNode,
 } from "../../storage/index.js";
 import type {
+  ChangedKeys,
+  ChangePosition,
   EntityKind,
   FulltextIndex,
   RangeEntry,
@@ -36,6 +38,7 @@ export class KeyedReadRecorder implements KeyedGraph {
   readonly #graph: KeyedGraph;
   readonly #reads: ReadKeys;
   readonly #recorded = { nodes: new Set<Key>(), edges: new Set<Key>() };
+  #position: ChangePosition | undefined;
 
   constructor(graph: KeyedGraph, reads: ReadKeys) {
     this.#graph = graph;
@@ -62,6 +65,16 @@ export class KeyedReadRecorder implements KeyedGraph {
 
   get statistics(): KeyedGraph["statistics"] {
     return this.#graph.statistics;
+  }
+
+  changePosition(): ChangePosition {
+    this.#position ??= this.#graph.changePosition();
+    return this.#position;
+  }
+
+  /** What was read through another recorder is not in this read set, and must be read again. */
+  changesSince(position: ChangePosition): readonly ChangedKeys[] | undefined {
+    return position === this.#position ? [] : undefined;
   }
 
   labels(node: Key): readonly string[] {

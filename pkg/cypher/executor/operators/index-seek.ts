@@ -42,7 +42,7 @@ function seekValue(
   const stored = paged<string>((after, limit) => run.graph.keyed.seek(index, text, after, limit));
   const written = run.writeSet[index.entity === "node" ? "nodes" : "edges"];
   return withWrites(stored, written, () =>
-    written.withValue(index.label, index.properties[0] as string, value),
+    written.withValues(index.label, index.properties, [value]),
   );
 }
 

@@ -33,9 +33,32 @@ export function withWrites(
 ): Generator<readonly Key[], void> {
   if (written.byKey.size === 0) return stored;
   return (function* () {
-    for (const keys of stored) yield keys.filter((key) => !written.byKey.has(key));
-    yield [...own()];
+    for (const keys of stored) yield unwritten(keys, written);
+    yield* inPages(own());
   })();
+}
+
+export function unwritten(
+  keys: readonly Key[],
+  written: WrittenEntities<NodeEntry> | WrittenEntities<EdgeEntry>,
+): readonly Key[] {
+  if (written.storedCount === 0) return keys;
+  const kept = keys.filter((key) => !written.byKey.has(key));
+  written.probes += keys.length - kept.length;
+  return kept;
+}
+
+/** Takes keys as they are needed, so that a statement that stops early visits few. */
+export function* inPages(keys: Iterable<Key>): Generator<readonly Key[], void> {
+  let page: Key[] = [];
+  let size: number = CYPHER_LIMITS.firstPageSize;
+  for (const key of keys) {
+    if (page.push(key) < size) continue;
+    yield page;
+    page = [];
+    size = CYPHER_LIMITS.pageSize;
+  }
+  yield page;
 }
 
 /** For each input row, binds a variable to each key of some pages. */

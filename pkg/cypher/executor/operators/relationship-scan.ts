@@ -3,7 +3,7 @@ import type { StepOf } from "../../planner/plan.js";
 import { type Operator, PAUSE, perRow } from "../cursor.js";
 import type { ExecutionState } from "../state.js";
 import { bindEnds } from "./endpoints.js";
-import { paged } from "./key-scan.js";
+import { inPages, paged } from "./key-scan.js";
 
 export function compileRelationshipScan({ relationship }: StepOf<"relationship-scan">): Operator {
   const { edge, types = [undefined] } = relationship;
@@ -39,10 +39,7 @@ export function* scanRelationships(
     yield written.byKey.size === 0
       ? keys
       : keys.filter((_, at) => !written.byKey.has(keys[at - (at % 3)] as Key));
-  if (written.byKey.size > 0)
-    yield [...written.named(type)].flatMap((key) => [
-      key,
-      graph.ends(key).source,
-      graph.ends(key).target,
-    ]);
+  if (written.byKey.size === 0) return;
+  for (const keys of inPages(written.named(type)))
+    yield keys.flatMap((key) => [key, graph.ends(key).source, graph.ends(key).target]);
 }

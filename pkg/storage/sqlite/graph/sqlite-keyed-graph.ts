@@ -10,6 +10,8 @@ import type { GraphSource, RangeEntry, RangeSeek, SourceNode } from "../../graph
 import { dimensionsOf, similarityOf } from "../../index/index-config.js";
 import { corruptionError, guardRead } from "../../integrity/corruption.js";
 import type {
+  ChangedKeys,
+  ChangePosition,
   EntityKind,
   FulltextIndex,
   Key,
@@ -120,6 +122,14 @@ export class SqliteKeyedGraph implements KeyedGraph {
 
   get version(): number {
     return this.#owner.state?.position.index ?? 0;
+  }
+
+  changePosition(): ChangePosition {
+    return { sequence: guardRead(() => this.#changes.last()) };
+  }
+
+  changesSince({ sequence }: ChangePosition, keysMax: number): readonly ChangedKeys[] | undefined {
+    return unlessCorrupt(() => this.#changes.since(sequence, keysMax));
   }
 
   labels(node: Key): readonly string[] {
