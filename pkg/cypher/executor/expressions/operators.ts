@@ -16,7 +16,7 @@ import type { BinaryOperator } from "../../parser/ast.js";
 import type { ExprOf } from "../../planner/plan.js";
 import { isEntity } from "../../planner/seeks.js";
 import type { Compiler, Evaluate } from "../compiler.js";
-import type { ExecutionState } from "../state.js";
+import { compileIn } from "./membership.js";
 import { type Matches, toMatches } from "./regular-expression.js";
 
 type Combine = (left: Value, right: Value) => Value;
@@ -42,6 +42,7 @@ export function compileNegate({ operand, at }: ExprOf<"negate">, c: Compiler): E
 
 export function compileBinary(expression: ExprOf<"binary">, c: Compiler): Evaluate {
   const { operator, left, right, at } = expression;
+  if (operator === "IN") return compileIn(expression, c);
   const byKey =
     (operator === "=" || operator === "<>") &&
     isEntity(left) &&
@@ -53,8 +54,6 @@ export function compileBinary(expression: ExprOf<"binary">, c: Compiler): Evalua
   if (operator === "AND" || operator === "OR" || operator === "XOR")
     return logical(operator, one, other, at);
   if (operator === "=~") return regularExpression(one, other, at);
-  if (operator === "IN")
-    return (row, run) => isIn(one(row, run), run.countWork(other(row, run)), run);
   const arithmetic = ARITHMETIC[operator];
   if (arithmetic !== undefined) return combined(one, other, arithmetic, at);
   const test = TESTS[operator] as Combine;
@@ -150,19 +149,6 @@ const TESTS: Readonly<Partial<Record<BinaryOperator, Combine>>> = {
   "ENDS WITH": text((left, right) => left.endsWith(right)),
   CONTAINS: text((left, right) => left.includes(right)),
 };
-
-function isIn(value: Value, list: Value, run: ExecutionState): boolean | null {
-  if (list === null) return null;
-  if (!isList(list)) throw wrongType("List", list);
-  let unknown = false;
-  for (const item of list) {
-    run.probes += 1;
-    const equal = isEqual(value, item);
-    if (equal === true) return true;
-    unknown ||= equal === null;
-  }
-  return unknown ? null : false;
-}
 
 /** Patterns match the whole text, as in Java. */
 function regularExpression(one: Evaluate, other: Evaluate, at: number): Evaluate {
