@@ -22,6 +22,8 @@ export const SLOW_UNITS = [
   "pkg/cypher/engine.test.ts",
   "pkg/cypher/executor/memory.test.ts",
   "pkg/cypher/functions/fulltext.test.ts",
+  "pkg/cypher/graph/linear-writes.test.ts",
+  "pkg/cypher/graph/write-indexes.test.ts",
   "pkg/cypher/graph/write-set.test.ts",
   "pkg/cypher/path-selection.test.ts",
   "pkg/cypher/tck.test.ts",

@@ -20,6 +20,7 @@ import { compileExpand } from "./operators/expand.js";
 import { compileFilter } from "./operators/filter.js";
 import { compileForeach } from "./operators/foreach.js";
 import { compileHashJoin } from "./operators/hash-join.js";
+import { compileHubExpand } from "./operators/hub-expand.js";
 import { compileIdSeek } from "./operators/id-seek.js";
 import { compileIndexRange } from "./operators/index-range.js";
 import { compileIndexSeek } from "./operators/index-seek.js";
@@ -42,6 +43,7 @@ import { compileUnion } from "./operators/union.js";
 import { compileUnwind } from "./operators/unwind.js";
 import { compileUpdate } from "./operators/update.js";
 import { compileVarExpand } from "./operators/var-expand.js";
+import { compileWideSeek } from "./operators/wide-seek.js";
 import type { ExecutionState, PlanShape } from "./state.js";
 
 /** A plan that is ready to be executed any number of times. */
@@ -68,13 +70,13 @@ const OPERATORS: OperatorCompilers = {
   delete: compileDelete,
   distinct: compileDistinct,
   endpoints: compileEndpoints,
-  expand: compileExpand,
+  expand: (step, c) => (step.lookups ? compileHubExpand(step, c) : compileExpand(step)),
   filter: compileFilter,
   foreach: compileForeach,
   "hash-join": compileHashJoin,
   "id-seek": compileIdSeek,
-  "index-range": compileIndexRange,
-  "index-seek": compileIndexSeek,
+  "index-range": (step, c) => compileWideSeek(step, compileIndexRange(step, c), c),
+  "index-seek": (step, c) => compileWideSeek(step, compileIndexSeek(step, c), c),
   limit: compileLimit,
   "load-csv": compileLoadCsv,
   merge: compileMerge,

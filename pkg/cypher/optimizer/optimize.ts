@@ -2,6 +2,7 @@ import { type CostModel, estimateRows } from "../planner/cost-model.js";
 import { planPattern } from "../planner/join-order.js";
 import type { Pipeline, Step } from "../planner/plan.js";
 import { transform, variablesIn } from "../planner/traversal.js";
+import { automaticIndex } from "./automatic-index.js";
 import { bidirectionalSearch } from "./bidirectional-search.js";
 import { countDegree } from "./count-degree.js";
 import { countStore } from "./count-store.js";
@@ -42,6 +43,7 @@ export const RULE_NAMES = [
   "join-order",
   "hash-join",
   "count-degree",
+  "automatic-index",
 ] as const;
 
 export type RuleName = (typeof RULE_NAMES)[number];
@@ -72,7 +74,8 @@ export function optimize(
     });
     return { ...planned, steps };
   };
-  const plan = planPipeline(logical);
+  const planned = planPipeline(logical);
+  const plan = disabled.has("automatic-index") ? planned : automaticIndex(planned);
   return disabled.has("count-degree") ? plan : countDegree(plan);
 }
 

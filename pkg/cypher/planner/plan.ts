@@ -319,6 +319,13 @@ export interface IndexRange {
   readonly bounds: readonly Seek[];
 }
 
+/** The property values that the following filter requires of a label or type, or of all entities. */
+export interface Lookup {
+  readonly entity: EntityKind;
+  readonly name: string | undefined;
+  readonly equal: readonly MapEntry[];
+}
+
 export interface SortKey {
   readonly value: Expr;
   readonly isDescending: boolean;
@@ -461,16 +468,23 @@ type ClauseStep =
 /** What the planner and the optimizer make of patterns. */
 type PatternStep =
   /** The nodes with any of the labels; all nodes without labels. */
-  | { readonly op: "node-scan"; readonly node: Variable; readonly labels: readonly string[] }
+  | {
+      readonly op: "node-scan";
+      readonly node: Variable;
+      readonly labels: readonly string[];
+      readonly lookup?: Lookup;
+    }
   | { readonly op: "relationship-scan"; readonly relationship: Relationship }
   /** Each entity that one of the seeks finds, once. */
   | {
       readonly op: "index-seek";
+      readonly lookup?: Lookup;
       readonly variable: Variable;
       readonly seeks: readonly { readonly index: SearchIndex; readonly seek: Seek }[];
     }
   | {
       readonly op: "index-range";
+      readonly lookup?: Lookup;
       readonly variable: Variable;
       readonly range: IndexRange;
       readonly isDescending: boolean;
@@ -482,7 +496,11 @@ type PatternStep =
       readonly isFromKnown: boolean;
       readonly isToKnown: boolean;
     }
-  | ({ readonly op: "expand"; readonly relationship: Relationship } & Traversal)
+  | ({
+      readonly op: "expand";
+      readonly relationship: Relationship;
+      readonly lookups?: readonly Lookup[];
+    } & Traversal)
   | ({ readonly op: "var-expand"; readonly relationship: Relationship } & Traversal)
   /** Yields each end node once, and no relationships. */
   | ({ readonly op: "pruning-expand"; readonly relationship: Relationship } & Traversal)

@@ -1,10 +1,22 @@
 import type { Key } from "../../../storage/keyed-graph.js";
 import type { StepOf } from "../../planner/plan.js";
+import { compileLookup } from "../automatic-index.js";
+import type { Compiler } from "../compiler.js";
 import type { Operator } from "../cursor.js";
 import type { ExecutionState } from "../state.js";
 import { distinctKeys, keyScan, paged, withWrites } from "./key-scan.js";
 
-export function compileNodeScan({ node, labels }: StepOf<"node-scan">): Operator {
+export function compileNodeScan(
+  { node, labels, lookup }: StepOf<"node-scan">,
+  c: Compiler,
+): Operator {
+  if (lookup !== undefined) {
+    const prepare = compileLookup(lookup, c);
+    return keyScan(node, (run) => {
+      const prepared = prepare(run);
+      return prepared?.index.find(prepared.values) ?? scanNodes(labels[0], run);
+    });
+  }
   return keyScan(node, (run) =>
     labels.length < 2
       ? scanNodes(labels[0], run)
