@@ -35,9 +35,9 @@ export function ActivityView() {
       action: () =>
         api.post(`admin/transactions/${encodeURIComponent(id)}/terminate`).finally(running.reload),
     });
-  const scope = hasRole(identity, "admin")
-    ? "All transactions on this node"
-    : "Your transactions on this node";
+  const whose = hasRole(identity, "admin") ? "All transactions" : "Your transactions";
+  const missing = running.data?.unavailable?.map(({ node }) => node).join(", ");
+  const scope = missing ? `${whose}, except on ${missing} (unavailable)` : `${whose} in the cluster`;
   return (
     <div class="page">
       <Card title="Running" note={scope}>

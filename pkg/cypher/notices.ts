@@ -18,6 +18,7 @@ export interface Notice {
     | "UnknownCsvColumn"
     | "DroppedCsvValues"
     | "CartesianProduct"
+    | "UnavailableNode"
     | "NotSerializable"
     | "NoAuthentication"
     | "ShadowedVariable"

@@ -18,6 +18,7 @@ export type {
   ToNode,
   WriteResultData,
 } from "./client/channel.js";
+export type { MemberCalls } from "./client/member-calls.js";
 export { describeFailure, type HostDeps, NodeHost, toWriteResultData } from "./client/node-host.js";
 export { type ClientDeps, ReplicatorClient } from "./client/replicator-client.js";
 export { type Command, CommandType, type CommandTypeCode } from "./command.js";

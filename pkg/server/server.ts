@@ -180,6 +180,7 @@ async function openComponents(
   const transactions = new TransactionManager({
     replicator,
     storage,
+    memberCalls: replicator.memberCalls,
     ...ports,
     ...txnSettings(config),
   });
@@ -263,6 +264,7 @@ async function startHttp(
       service,
       queries: components.queries,
       registry: components.transactions.registry,
+      memberCalls: components.replicator.memberCalls,
       dump: (options) => components.localSql.dump(options),
       boltUrl: publicUrl(config, config.bolt, components.boltUrl),
       sqlUrl: publicUrl(config, config.sql, components.sqlUrl),

@@ -28,7 +28,16 @@ export { LOCK_MODES, type Lock, type LockMode, type LockSet } from "./locks/lock
 export type { Propose } from "./locks/lock-service.js";
 export { TransactionManager } from "./manager.js";
 export { NO_SNAPSHOT } from "./protocol.js";
-export type { ListedActivity, Protocol, Registry, SessionClient, Viewer } from "./registry.js";
+export {
+  describeUnavailable,
+  type ListedActivity,
+  type Listing,
+  type Protocol,
+  type Registry,
+  type SessionClient,
+  type Viewer,
+} from "./registry.js";
+export { nodeOfSession } from "./remote-sessions.js";
 export type { Session, TerminateReason } from "./session.js";
 export type {
   Attempt,

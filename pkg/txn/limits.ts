@@ -24,6 +24,8 @@ export const TXN_LIMITS = {
   scanBytesMax: 16 * 1024 * 1024,
   /** A larger log entry is not decoded for validation, and counts as a write to every key. */
   decodedEntryBytesMax: 2 * 1024 * 1024,
+  /** How long a listing or a signal waits for another member. */
+  memberCallMs: 3_000,
   /** Length of a statement's text in the registry and in the slow-query log. */
   statementCharsMax: 4_096,
   /** Duration from which a statement is listed as slow, unless the slow-query threshold is set. */

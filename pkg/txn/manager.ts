@@ -1,6 +1,7 @@
 import { type LogIndex, NO_POSITION, type Position } from "../base/index.js";
 import { STABLE_SHAPE } from "../base/stable-shape.js";
 import {
+  type MemberCalls,
   type ReadLevel,
   type ReadOptions,
   type Receipt,
@@ -37,6 +38,8 @@ export interface TransactionManagerDeps {
   readonly replicator: Pick<ReplicatorClient, "read" | "order" | "mode" | "isLeader" | "onEvent">;
   readonly storage: Pick<SqliteStorage, "committed" | "format">;
   readonly nodeId: string;
+  /** Extends the registry to the other members. */
+  readonly memberCalls?: MemberCalls | undefined;
   /** The server-wide statement timeout in milliseconds; 0 or absent for none. */
   readonly statementTimeoutMs?: number | undefined;
   /** Statements that take at least this long are logged; 0 or absent logs none. */

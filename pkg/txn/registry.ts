@@ -1,8 +1,10 @@
 import { TransientMap } from "../base/index.js";
 import { redactPasswords } from "../base/redact-passwords.js";
+import type { MemberCalls } from "../replication/index.js";
 import type { Clock, Counter, Histogram, Logger, Metrics } from "../runtime/index.js";
 import { TXN_LIMITS } from "./limits.js";
 import type { LockWait } from "./protocol.js";
+import { nodeOfSession, RemoteSessions } from "./remote-sessions.js";
 
 const PROTOCOLS = ["bolt", "http", "sql", "library"] as const;
 export type Protocol = (typeof PROTOCOLS)[number];
@@ -33,10 +35,33 @@ export interface Activity extends SessionClient {
 }
 
 export interface ListedActivity extends Activity {
+  readonly node: string;
   readonly isWaiting: boolean;
   /** The sessions whose locks this one waits for. They may be on other nodes. */
   readonly blockedBy: readonly string[];
 }
+
+/** A member that did not respond to a request about its sessions. */
+export interface UnavailableNode {
+  readonly node: string;
+  readonly reason: string;
+}
+
+export interface Listing<Entry = ListedActivity> {
+  readonly activities: readonly Entry[];
+  /** The members whose sessions are missing. */
+  readonly unavailable: readonly UnavailableNode[];
+}
+
+export interface Signal {
+  /** A session id, or the process id of a SQL connection. */
+  readonly target: string | number;
+  readonly action: "cancel" | "terminate";
+  readonly viewer: Viewer;
+}
+
+/** An unavailable node may run the session, and may have received the signal. */
+export type SignalOutcome = "signaled" | "not_found" | "forbidden" | UnavailableNode;
 
 /** A statement that has ended and took at least the slow-query threshold. */
 export interface SlowStatement extends SessionClient, Pick<Activity, "id" | "statement"> {
@@ -67,16 +92,22 @@ export interface RegistryDeps {
   readonly metrics: Metrics;
   /** Statements that take at least this long are logged; 0 logs none. */
   readonly slowQueryMs: number;
+  /** Without it, the registry covers only this node. */
+  readonly memberCalls?: MemberCalls | undefined;
   /** The current lock waits. Never rejects. */
   waits(): Promise<readonly LockWait[]>;
 }
 
 const DURATION_BUCKETS_S = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60];
 
-/** The sessions of this node, on every protocol, with the metrics and the slow-query log of their statements. */
+/**
+ * The sessions of this node, on every protocol, with the metrics and the slow-query log of their
+ * statements. Lists and signals also reach the sessions of the other members.
+ */
 export class Registry {
   readonly #deps: RegistryDeps;
   readonly #sessions = new TransientMap<string, RegisteredSession>();
+  readonly #remote: RemoteSessions | undefined;
   readonly #count: Counter;
   readonly #duration: Histogram;
   readonly #slow: SlowStatement[] = [];
@@ -85,6 +116,12 @@ export class Registry {
 
   constructor(deps: RegistryDeps) {
     this.#deps = deps;
+    this.#remote =
+      deps.memberCalls &&
+      new RemoteSessions(deps.memberCalls, {
+        list: (viewer) => this.#listLocal(viewer),
+        signal: (signal) => this.#signalLocal(signal),
+      });
     this.slowThresholdMs = deps.slowQueryMs || TXN_LIMITS.slowStatementMs;
     this.#count = deps.metrics.counter(
       "nornicdb_queries_total",
@@ -109,13 +146,23 @@ export class Registry {
     this.#sessions.delete(id);
   }
 
-  /** The sessions that the viewer may see, oldest first. */
-  async list(viewer: Viewer): Promise<ListedActivity[]> {
-    const waits = new Map((await this.#deps.waits()).map((one) => [one.label, one.blockers]));
+  /** TX-9: the sessions that the viewer may see. This node's come first, each node's oldest first. */
+  async list(viewer: Viewer): Promise<Listing> {
+    const [lockWaits, remote] = await Promise.all([this.#deps.waits(), this.#remote?.list(viewer)]);
+    const waits = new Map(lockWaits.map((one) => [one.label, one.blockers]));
+    const activities = [...this.#listLocal(viewer), ...(remote?.activities ?? [])].map((one) => ({
+      ...one,
+      node: nodeOfSession(one.id),
+      isWaiting: waits.has(one.id),
+      blockedBy: waits.get(one.id) ?? [],
+    }));
+    return { activities, unavailable: remote?.unavailable ?? [] };
+  }
+
+  #listLocal(viewer: Viewer): Activity[] {
     return [...this.#sessions.values()]
       .map((session) => session.describe())
-      .filter((activity) => isVisible(activity, viewer))
-      .map((one) => ({ ...one, isWaiting: waits.has(one.id), blockedBy: waits.get(one.id) ?? [] }));
+      .filter((activity) => isVisible(activity, viewer));
   }
 
   /** The wall clock that the times of the sessions refer to. */
@@ -128,15 +175,18 @@ export class Registry {
     return this.#slow.filter((one) => isVisible(one, viewer)).reverse();
   }
 
-  /**
-   * Cancels a session's statement, or terminates the session and rolls back its transaction.
-   * @param target - a session id, or the process id of a SQL connection
-   */
-  signal(
-    target: string | number,
-    action: "cancel" | "terminate",
+  /** Cancels a session's statement, or terminates the session and rolls back its transaction. */
+  async signal(
+    target: Signal["target"],
+    action: Signal["action"],
     viewer: Viewer,
-  ): "signaled" | "not_found" | "forbidden" {
+  ): Promise<SignalOutcome> {
+    const signal = { target, action, viewer };
+    const outcome = this.#signalLocal(signal);
+    return outcome === "not_found" && this.#remote ? this.#remote.signal(signal) : outcome;
+  }
+
+  #signalLocal({ target, action, viewer }: Signal): SignalOutcome {
     const session =
       typeof target === "string"
         ? this.#sessions.get(target)
@@ -186,6 +236,10 @@ export class Registry {
 
 const isVisible = ({ user }: SessionClient, viewer: Viewer): boolean =>
   viewer.isAdmin || user === viewer.user;
+
+/** The warning for a listing that lacks the sessions of a member. */
+export const describeUnavailable = ({ node, reason }: UnavailableNode): string =>
+  `The transactions of node ${node} are not listed: ${reason}`;
 
 /** The statement as lists and the log show it: truncated, and without passwords. */
 export const displayedStatement = (text: string): string =>

@@ -30,9 +30,9 @@ export async function untilBlocked(
   };
   call.then(done, done);
   for (;;) {
-    const sessions = await transactions.registry.list({ user: "", isAdmin: true });
+    const { activities } = await transactions.registry.list({ user: "", isAdmin: true });
     if (isDone) throw new Error("the call did not wait for a lock");
-    if (sessions.some(({ isWaiting }) => isWaiting)) return;
+    if (activities.some(({ isWaiting }) => isWaiting)) return;
     await delay(systemTimers, 2);
   }
 }

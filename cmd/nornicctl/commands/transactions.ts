@@ -8,15 +8,21 @@ const PATH = "/admin/transactions";
 const HEAD = ["id", "protocol", "user", "state", "since", "waits for", "statement"];
 const STATEMENT_CHARS_MAX = 80;
 
-/** Lists the transactions of one node. */
+/** Lists the transactions of all nodes, and names those that did not respond. */
 export async function transactionList(client: Client, withIdle: boolean): Promise<CommandResult> {
   const body = await client.json(PATH);
   if (!Array.isArray(body.transactions)) throw unexpected(client, PATH);
   const transactions = list(body.transactions).filter(({ state }) => withIdle || state !== "idle");
+  const unavailable = list(body.unavailable);
+  const rows =
+    transactions.length === 0 ? "no transactions\n" : table([HEAD, ...transactions.map(row)]);
+  const warnings = unavailable.map(
+    ({ node, reason }) => `${printable(`not listed: ${show(node)} (${show(reason)})`)}\n`,
+  );
   return {
     exit: EXIT.ok,
-    json: { endpoint: client.endpoint, transactions },
-    text: transactions.length === 0 ? "no transactions\n" : table([HEAD, ...transactions.map(row)]),
+    json: { endpoint: client.endpoint, transactions, unavailable },
+    text: rows + warnings.join(""),
   };
 }
 

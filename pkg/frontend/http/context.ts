@@ -1,4 +1,5 @@
 import type { Awaitable } from "../../base/index.js";
+import type { MemberCalls } from "../../replication/index.js";
 import type { Logger, Random, Timers } from "../../runtime/index.js";
 import type { Service } from "../../service/index.js";
 import type { AdminService } from "../../service/service.js";
@@ -38,6 +39,8 @@ export interface HttpContext extends AdminContext {
   readonly service: Service;
   /** The sessions of this node. Without it, the routes that list and stop them are not served. */
   readonly registry?: Registry | undefined;
+  /** Without it, the requests of an explicit transaction are not forwarded to its node. */
+  readonly memberCalls?: MemberCalls | undefined;
   /** Streams an export of the whole store. Without it, `/export` is not served. */
   readonly dump?: ((options: DumpOptions) => AsyncIterable<string>) | undefined;
 }

@@ -6,7 +6,9 @@ import { createListener, type HttpServer, type ListenerDeps } from "./listener.j
 import { TYPED_JSON } from "./neo4j/typed-json.js";
 import { addRoutes } from "./routes/register.js";
 
-export interface HttpServerDeps extends ListenerDeps, Pick<HttpContext, "registry" | "dump"> {
+export interface HttpServerDeps
+  extends ListenerDeps,
+    Pick<HttpContext, "registry" | "memberCalls" | "dump"> {
   readonly service: Service;
   /** Enables the Cypher routes, such as `/query`. */
   readonly queries?: Queries | undefined;
@@ -18,9 +20,18 @@ export interface HttpServerDeps extends ListenerDeps, Pick<HttpContext, "registr
 
 /** Creates the database's HTTP server: the data routes, and all routes of the admin listener. */
 export function createHttpServer(deps: HttpServerDeps): Promise<HttpServer> {
-  const { service, registry, dump, queries, boltUrl: bolt = null, sqlUrl: sql = null } = deps;
+  const {
+    service,
+    registry,
+    memberCalls,
+    dump,
+    queries,
+    boltUrl: bolt = null,
+    sqlUrl: sql = null,
+  } = deps;
   return createListener(deps, {
-    addRoutes: (app, context) => addRoutes(app, { ...context, service, registry, dump }, queries),
+    addRoutes: (app, context) =>
+      addRoutes(app, { ...context, service, registry, memberCalls, dump }, queries),
     schemas: SHARED_SCHEMAS,
     jsonTypes: [TYPED_JSON],
     discovery: ({ protocol, host }) => ({

@@ -1,5 +1,6 @@
 import type { JsonValue, Position } from "../../base/index.js";
 import type { AdminCommand } from "../driver/mode.js";
+import type { MemberRequest } from "../driver/peers/member-requests.js";
 import type { Revocations } from "../driver/read-lease.js";
 import type { ReadRequest } from "../driver/waiting-reads.js";
 import type { ErrorData } from "../errors.js";
@@ -24,6 +25,8 @@ export type ToNode =
    * message kinds as for an admin command.
    */
   | { readonly kind: "renew"; readonly call: number; readonly proof: PeerCredentials }
+  /** Responds to the `member_request` with this number. */
+  | { readonly kind: "member_response"; readonly call: number; readonly result: string | ErrorData }
   | { readonly kind: "stop" };
 
 /** The response to one write. `value` is the state machine's result. */
@@ -58,6 +61,8 @@ export type FromNode =
   | { readonly kind: "refused"; readonly call: number; readonly error: ErrorData }
   | { readonly kind: "health"; readonly call: number; readonly health: Health }
   | { readonly kind: "metrics"; readonly call: number; readonly metrics: JsonValue }
+  /** A request from the client of another member. The node numbers these. */
+  | { readonly kind: "member_request"; readonly call: number; readonly request: MemberRequest }
   | { readonly kind: "event"; readonly event: ReplicatorEvent }
   | { readonly kind: "timelines"; readonly timelines: BookmarkTimelines }
   | { readonly kind: "failed"; readonly error: ErrorData }

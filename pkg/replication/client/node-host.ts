@@ -6,7 +6,8 @@ import {
   type NodeDeps,
   ReplicationNode,
 } from "../driver/node.js";
-import { type ErrorData, ReplicationError, toErrorData } from "../errors.js";
+import type { MemberRequest } from "../driver/peers/member-requests.js";
+import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../errors.js";
 import { unpackPayloads } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
 import { type Entry, LogError, StateMachineError } from "../ports/index.js";
@@ -31,6 +32,9 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
   readonly #deps: HostDeps<State, I, E>;
   #node: ReplicationNode<State, I, E> | undefined;
   #stopWanted = false;
+  /** The requests of other members that the client has yet to respond to. */
+  readonly #memberRequests = new Map<number, (result: string | ErrorData) => void>();
+  #lastMemberRequest = 0;
 
   constructor(deps: HostDeps<State, I, E>) {
     this.#deps = deps;
@@ -47,6 +51,7 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
             deliver({ kind: "answers", answers: results.map(toWriteResultData) }),
           onRead: (call, outcome) => deliver(this.#toReadReply(call, outcome)),
           onAdminResult: (call, outcome) => deliver(toAdminReply(call, outcome)),
+          onMemberRequest: (request) => this.#requestFromClient(request),
           onEvent: (event) => deliver({ kind: "event", event }),
           onTimelines: (timelines) => deliver({ kind: "timelines", timelines }),
           onFailure: (error) => deliver({ kind: "failed", error: describeFailure(error) }),
@@ -69,6 +74,11 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
 
   onMessage(message: ToNode): void {
     const node = this.#node;
+    if (message.kind === "member_response") {
+      this.#memberRequests.get(message.call)?.(message.result);
+      this.#memberRequests.delete(message.call);
+      return;
+    }
     if (node === undefined) {
       if (message.kind === "stop") this.#stopWanted = true;
       return;
@@ -104,6 +114,17 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
     return outcome instanceof ReplicationError
       ? { kind: "refused", call, error: toErrorData(outcome) }
       : { kind: "position", call, position: outcome, grant: this.#node?.readLease.grant() };
+  }
+
+  #requestFromClient(request: MemberRequest): Promise<string> {
+    this.#lastMemberRequest += 1;
+    const call = this.#lastMemberRequest;
+    return new Promise((resolve, reject) => {
+      this.#memberRequests.set(call, (result) =>
+        typeof result === "string" ? resolve(result) : reject(fromErrorData(result)),
+      );
+      this.#deps.deliver({ kind: "member_request", call, request });
+    });
   }
 
   async #sendMetrics(call: number): Promise<void> {

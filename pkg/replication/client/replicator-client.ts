@@ -13,6 +13,7 @@ import {
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
 import type { AdminCommand } from "../driver/mode.js";
+import { CALL_MEMBERS, type MemberReply } from "../driver/peers/member-requests.js";
 import { ReadLease } from "../driver/read-lease.js";
 import { withTerm } from "../driver/term-fence.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
@@ -41,6 +42,7 @@ import type {
 } from "./channel.js";
 import { durabilityRefusal } from "./durability.js";
 import { applyHealthEvent } from "./health-events.js";
+import { MemberCalls } from "./member-calls.js";
 import { PendingWrites } from "./pending-writes.js";
 import { WriteBatcher } from "./write-batcher.js";
 import { WriteConsistency, type WritePolicy } from "./write-consistency.js";
@@ -96,6 +98,13 @@ type NodeResponse = PositionResponse | Health | JsonValue;
  * matches responses to requests and enforces timeouts.
  */
 export class ReplicatorClient implements Replicator {
+  /** Requests between the servers of a cluster. Not part of the stable interface. */
+  readonly memberCalls = new MemberCalls(async (call) => {
+    if (this.#deps.mode === "standalone") return [];
+    // The node reports the members that time out, so it must not be interrupted before that.
+    const timeoutMs = call.timeoutMs + this.#deps.limits.commitTimeoutMs;
+    return (await this.order(CALL_MEMBERS, call, { timeoutMs })) as readonly MemberReply[];
+  });
   readonly #deps: ClientDeps;
   readonly #batcher: WriteBatcher;
   readonly #pending: PendingWrites;
@@ -488,6 +497,12 @@ export class ReplicatorClient implements Replicator {
         return;
       case "refused":
         this.#requests.get(message.call)?.reject(fromErrorData(message.error));
+        return;
+      case "member_request":
+        void this.memberCalls.handle(message.request).then((result) => {
+          if (this.#phase !== "closed")
+            this.#channel?.send({ kind: "member_response", call: message.call, result });
+        });
         return;
       case "event":
         this.#onEvent(message.event);

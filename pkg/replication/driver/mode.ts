@@ -7,6 +7,7 @@ import type { ContentCheck, Entry } from "../ports/index.js";
 import type { Divergence, Health, ReadLevel, ReplicatorEvent } from "../replicator.js";
 import type { Core, CoreView, Input } from "./effects.js";
 import type { LatencyMinute } from "./latency-history.js";
+import type { MemberRequest } from "./peers/member-requests.js";
 import type { TicketBook, Write } from "./tickets.js";
 
 /**
@@ -43,6 +44,8 @@ export interface ModeHost<State, I> {
   exclusively(body: () => Promise<void>): Promise<void>;
   /** Passes another node's request to this node's write gate. */
   coordinate(request: JsonValue): Promise<JsonValue | ReplicationError>;
+  /** Passes another member's request to this node's client. */
+  serveMember(request: MemberRequest): Promise<JsonValue>;
   /** HI-9: returns a peer that is known to have committed entries which this node lacks. */
   peerAhead(): NodeId | undefined;
   /** Emits an event to this node's listeners. */

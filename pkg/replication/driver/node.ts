@@ -32,6 +32,7 @@ import type { ArchiveHost, LogArchive } from "./log-archive.js";
 import type { AdminCommand, Mode, ModeHost } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
 import { toReplicationError } from "./peers/admin-rpc.js";
+import type { MemberRequest } from "./peers/member-requests.js";
 import { ReadLeaseGrantor } from "./read-lease.js";
 import { checkLogMatchesState } from "./recovery-check.js";
 import { Scrubber } from "./scrubber.js";
@@ -101,6 +102,7 @@ export interface NodeListener {
   onResults(results: readonly ClientResult[]): void;
   onRead(call: number, outcome: Position | ReplicationError): void;
   onAdminResult(call: number, outcome: JsonValue | ReplicationError): void;
+  onMemberRequest?(request: MemberRequest): Promise<string>;
   onEvent(event: ReplicatorEvent): void;
   onTimelines?(timelines: BookmarkTimelines): void;
   onFailure(error: Error): void;
@@ -254,6 +256,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       withImmediateApply: (work) => this.#withImmediateApply(work),
       exclusively: (body) => this.#driver.exclusively(body),
       coordinate: (request) => this.#handleAtGate(request, true),
+      serveMember: async (request) =>
+        (await this.#deps.listener.onMemberRequest?.(request)) ?? null,
       peerAhead: () => this.#deps.historyGate?.peerAhead(),
       emit: (event) => this.#deps.listener.onEvent(event),
       fail: (error) => this.#driver.fail(error),

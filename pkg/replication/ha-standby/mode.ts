@@ -14,6 +14,7 @@ import type {
   SettleRead,
 } from "../driver/mode.js";
 import { FrontEnds } from "../driver/peers/front-ends.js";
+import { MEMBER_REQUEST, type NamedPeer } from "../driver/peers/member-requests.js";
 import { PeerMode } from "../driver/peers/peer-mode.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
@@ -334,7 +335,7 @@ export class HaMode
   }
 
   order(command: AdminCommand, settle: SettleAdminCommand): void {
-    if (this.beginUpgrade(command, settle)) return;
+    if (this.beginUpgrade(command, settle) || this.beginMemberCall(command, settle)) return;
     if (command.action === CLUSTER_DIAGNOSTICS_ACTION) {
       void this.#collectDiagnostics().then(settle);
       return;
@@ -435,6 +436,10 @@ export class HaMode
     return this.#peers.connection(id);
   }
 
+  protected override namedPeers(): readonly NamedPeer[] {
+    return this.#deps.peers.map(({ id }) => ({ id, name: this.#peers.nameOf(id) }));
+  }
+
   protected override snapshots(): HaSnapshots | undefined {
     return this.#snapshots;
   }
@@ -455,6 +460,7 @@ export class HaMode
     if (action === READ_LOCAL_ACTION) {
       return () => this.bound().withImmediateApply(() => this.#reads.readLocally());
     }
+    if (action === MEMBER_REQUEST) return () => this.serveMember(args);
     if (action === "failovers") return async () => this.#deps.failovers.list() as never;
     if (action === DIAGNOSTICS_ACTION) return async () => ({ ...this.diagnostics() }) as never;
     if (action === "front ends") return async () => this.#frontEnds.own;

@@ -12,6 +12,7 @@ import type {
   SettleAdminCommand,
   SettleRead,
 } from "../driver/mode.js";
+import { MEMBER_REQUEST, type NamedPeer } from "../driver/peers/member-requests.js";
 import { PeerMode } from "../driver/peers/peer-mode.js";
 import { sendEntries } from "../driver/peers/send-entries.js";
 import type { Write } from "../driver/tickets.js";
@@ -303,7 +304,7 @@ export class RaftMode
   }
 
   order(command: AdminCommand, settle: SettleAdminCommand): void {
-    if (this.beginUpgrade(command, settle)) return;
+    if (this.beginUpgrade(command, settle) || this.beginMemberCall(command, settle)) return;
     if (command.action === "failovers") {
       settle(this.#deps.failovers.list() as never);
       return;
@@ -356,6 +357,7 @@ export class RaftMode
     if (command.action === READ_HERE) {
       return () => this.bound().withImmediateApply(() => this.#levels.here());
     }
+    if (command.action === MEMBER_REQUEST) return () => this.serveMember(command.args);
     if (command.action === VERIFY) return () => this.verification.verify();
     if (command.action === KEEP) {
       const { node_id, successor } = command.args;
@@ -457,6 +459,11 @@ export class RaftMode
 
   protected override connection(id: NodeId): PeerConnection | undefined {
     return this.#peers.connection(id);
+  }
+
+  protected override namedPeers(): readonly NamedPeer[] {
+    const others = memberIds(this.#membership()).filter((id) => id !== this.#deps.own.id);
+    return others.map((id) => ({ id, name: id }));
   }
 
   protected override snapshots(): RaftSnapshots | undefined {

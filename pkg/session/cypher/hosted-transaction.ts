@@ -43,7 +43,7 @@ import { seededNumbers } from "./seeded.js";
 import { type Statement, StatementRun, terminated } from "./statement-run.js";
 import { StatementWait } from "./statement-wait.js";
 import type { Steps } from "./steps.js";
-import { transactionCatalog } from "./transaction-catalog.js";
+import { listingNotices, transactionCatalog } from "./transaction-catalog.js";
 import { UniqueCheck } from "./unique-values.js";
 import { toUserRequest, userCatalog } from "./user-statements.js";
 import { WriteLocks } from "./write-locks.js";
@@ -227,6 +227,7 @@ export class HostedTransaction {
       );
       // The snapshot of a write stays open for its constraint check.
       if (!prepared.writes) this.#releaseSnapshot();
+      if (statement.activities) return [...notices, ...listingNotices(statement.activities)];
       return isolation === "snapshot" ? [...notices, NOT_SERIALIZABLE] : notices;
     };
     const deps = { statement, prepared, context, clock, wait, pendingSchema, plan, onFinish };

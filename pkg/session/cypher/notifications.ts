@@ -65,6 +65,14 @@ const KINDS: Readonly<Record<Notice["kind"], Kind>> = {
     status: "01000",
     condition: "authentication is not required",
   },
+  UnavailableNode: {
+    code: "Neo.ClientNotification.Cluster.ServerNotAvailable",
+    title: "The transactions of a member are not listed.",
+    severity: "WARNING",
+    category: "UNSUPPORTED",
+    status: "01N82",
+    condition: "server is not available",
+  },
   NotSerializable: {
     code: "Neo.ClientNotification.Transaction.SerializableUnavailable",
     title: "The transaction runs under snapshot isolation.",
@@ -84,7 +92,7 @@ export function toNotification(notice: Notice): Notification {
 }
 
 function describe({ kind, subject, nearest }: Notice): string {
-  if (kind === "NoAuthentication") return subject;
+  if (kind === "NoAuthentication" || kind === "UnavailableNode") return subject;
   if (kind === "CartesianProduct")
     return `The patterns of one MATCH have nothing in common, so that each row of one is joined with each row of the other: ${subject}`;
   if (kind === "NotSerializable")

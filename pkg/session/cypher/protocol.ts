@@ -2,7 +2,7 @@ import type { Awaitable, JsonObject, Position } from "../../base/index.js";
 import type { Counters, CypherError, Notice, PlanStep } from "../../cypher/index.js";
 import type { UserInfo, UserRequest } from "../../service/index.js";
 import type { Operation, SchemaDefinition } from "../../storage/index.js";
-import type { ListedActivity, LockSet } from "../../txn/index.js";
+import type { Listing, LockSet } from "../../txn/index.js";
 import type { JsonFormat, PackStreamFormat } from "../../values/index.js";
 import type { DatabaseName, ServerInfo } from "./server-info.js";
 
@@ -32,7 +32,7 @@ export interface StatementContext {
   /** Present once the node has the leader's state, which a statement that writes must see. */
   readonly writeMode?: WriteMode | undefined;
   /** For SHOW TRANSACTIONS and TERMINATE TRANSACTIONS: the sessions that the user may see. */
-  readonly activities?: readonly ListedActivity[] | undefined;
+  readonly activities?: Listing | undefined;
   /** For SHOW DATABASES and SHOW CURRENT USER. */
   readonly server?: ServerInfo | undefined;
   /** For SHOW USERS and SHOW ROLES. */

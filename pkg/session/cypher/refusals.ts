@@ -33,6 +33,11 @@ export function terminatedByUser(): QueryError {
   return new QueryError(TERMINATED, message);
 }
 
+export function notTerminated(reason: string): QueryError {
+  const message = `A transaction may not have been terminated: ${reason}; run the command again`;
+  return transient("Neo.TransientError.Transaction.Outdated", message);
+}
+
 export function tookTooLong(ms: number): QueryError {
   const code = "Neo.ClientError.Transaction.TransactionTimedOutClientConfiguration";
   const message = `The transaction took longer than its limit of ${ms / 1_000} s and was rolled back`;

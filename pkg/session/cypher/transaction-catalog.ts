@@ -1,5 +1,10 @@
-import type { Catalog, CatalogRow } from "../../cypher/index.js";
-import type { ListedActivity } from "../../txn/index.js";
+import type { Catalog, CatalogRow, Notice } from "../../cypher/index.js";
+import {
+  describeUnavailable,
+  type ListedActivity,
+  type Listing,
+  nodeOfSession,
+} from "../../txn/index.js";
 import { fromStored, parseStoredMap, type Value } from "../../values/index.js";
 
 /**
@@ -7,7 +12,7 @@ import { fromStored, parseStoredMap, type Value } from "../../values/index.js";
  * @param terminated - receives the ids of the sessions to terminate
  */
 export function transactionCatalog(
-  activities: readonly ListedActivity[],
+  { activities, unavailable }: Listing,
   nowMs: number,
   terminated: string[],
 ): Pick<Catalog, "transactions" | "terminate"> {
@@ -17,10 +22,24 @@ export function transactionCatalog(
     terminate: (transactionId) => {
       const found = open.find(({ id }) => id === transactionId);
       if (found !== undefined) terminated.push(transactionId);
-      const message = found === undefined ? "Transaction not found." : "Transaction terminated.";
+      const holder = unavailable.find(({ node }) => node === nodeOfSession(transactionId));
+      const missing =
+        holder === undefined
+          ? "Transaction not found."
+          : `Transaction not terminated: ${holder.reason}`;
+      const message = found === undefined ? missing : "Transaction terminated.";
       return { transactionId, username: found?.user ?? null, message };
     },
   };
+}
+
+export function listingNotices({ unavailable }: Listing): Notice[] {
+  const place = { offset: 0, line: 1, column: 1 };
+  return unavailable.map((one) => ({
+    kind: "UnavailableNode",
+    subject: describeUnavailable(one),
+    place,
+  }));
 }
 
 function transactionRow(activity: ListedActivity, nowMs: number): CatalogRow {

@@ -49,6 +49,7 @@ import {
   batchesUnfinished,
   batchesWithRequestId,
   hasEnded,
+  notTerminated,
   outdated,
   resultNotCached,
   TERMINATED,
@@ -294,7 +295,7 @@ export class OpenTransaction implements QueryTransaction {
     this.#hasWrites ||= type !== "r";
     if (type !== "r") await (isAutocommit ? this.#autocommit(started) : this.#lock(started));
     if (type !== "r" || first.summary !== undefined) this.#lifetime.session.endStatement(false);
-    this.#terminateOthers(started.terminated ?? []);
+    if (started.terminated?.length) await this.#terminateOthers(started.terminated);
     const discard = async () => settled(await host.discard(id, number)).summary as Summary;
     return this.#resultOf(statement, discard, isAutocommit);
   }
@@ -428,9 +429,12 @@ export class OpenTransaction implements QueryTransaction {
     return { readOnly, isRestricted, isStatement, isolation, startedMs, database, cancel };
   }
 
-  #terminateOthers(ids: readonly string[]): void {
+  async #terminateOthers(ids: readonly string[]): Promise<void> {
     const { registry } = this.#deps.transactions;
-    for (const id of ids) registry.signal(id, "terminate", this.#lifetime.client);
+    const { client } = this.#lifetime;
+    const outcomes = await Promise.all(ids.map((id) => registry.signal(id, "terminate", client)));
+    const unavailable = outcomes.find((outcome) => typeof outcome !== "string");
+    if (unavailable !== undefined) throw notTerminated(unavailable.reason);
   }
 
   #cachedResult(format: RowFormat, fingerprint: number, isAutocommit: boolean): QueryResult {

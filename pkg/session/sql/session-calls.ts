@@ -1,11 +1,12 @@
 import { type ActivityRow, type Cell, type SessionCall, SqlError } from "../../sql/index.js";
-import type {
-  ListedActivity,
-  Lock,
-  Registry,
-  Session,
-  Transaction,
-  Viewer,
+import {
+  describeUnavailable,
+  type ListedActivity,
+  type Lock,
+  type Registry,
+  type Session,
+  type Transaction,
+  type Viewer,
 } from "../../txn/index.js";
 import { callName } from "./call-replay.js";
 import { SQL_LIMITS } from "./limits.js";
@@ -25,7 +26,7 @@ export interface SessionCallDeps {
 
 type Call<Kind> = Extract<SessionCall, { readonly kind: Kind }>;
 
-/** Blocking sessions on other nodes are known only by their ids, so they are not listed. */
+/** A blocking session may belong to any user. */
 const EVERYONE: Viewer = { user: "", isAdmin: true };
 
 const toCell = (value: boolean): Cell => (value ? 1n : 0n);
@@ -42,6 +43,8 @@ export class SessionCalls {
   /** The names of the calls that took a transaction-level lock. */
   readonly #transactionLocks = new Set<string>();
   #activity: readonly ActivityRow[] | undefined;
+  /** One listing serves all `pg_blocking_pids` calls of the statement. */
+  #everyone: readonly ListedActivity[] | undefined;
   #lockTimeoutMs = 0;
   #unused = 0;
   #divergences = 0;
@@ -61,8 +64,14 @@ export class SessionCalls {
   }
 
   async readActivity(): Promise<void> {
-    const { registry, viewer } = this.#deps;
-    this.#activity = (await registry.list(viewer)).map(toActivityRow);
+    this.#activity = (await this.#list(this.#deps.viewer)).map(toActivityRow);
+  }
+
+  async #list(viewer: Viewer): Promise<readonly ListedActivity[]> {
+    const { registry, warn } = this.#deps;
+    const { activities, unavailable } = await registry.list(viewer);
+    for (const one of unavailable) warn(describeUnavailable(one));
+    return activities;
   }
 
   /** @param unused - the number of recorded results that the last execution did not ask for */
@@ -101,7 +110,7 @@ export class SessionCalls {
         return 1n;
       case "cancel-backend":
       case "terminate-backend":
-        return toCell(this.#signal(call));
+        return toCell(await this.#signal(call));
       case "blocking-pids":
         return JSON.stringify(await this.#blockers(call.processId));
     }
@@ -121,28 +130,40 @@ export class SessionCalls {
     return true;
   }
 
-  #signal({ kind, processId }: Call<"cancel-backend" | "terminate-backend">): boolean {
+  async #signal({
+    kind,
+    processId,
+  }: Call<"cancel-backend" | "terminate-backend">): Promise<boolean> {
     const { registry, viewer, warn } = this.#deps;
     const action = kind === "cancel-backend" ? "cancel" : "terminate";
-    const outcome = registry.signal(processId, action, viewer);
+    const outcome = await registry.signal(processId, action, viewer);
     if (outcome === "forbidden")
       throw new SqlError("42501", `permission denied to ${action} process ${processId}`, {
         hint: "only an administrator can signal another user's session",
       });
-    if (outcome === "not_found") warn(`PID ${processId} is not a backend process of this node`);
+    if (outcome === "not_found") warn(`PID ${processId} is not a backend process`);
+    else if (outcome !== "signaled")
+      warn(`PID ${processId} may be a backend process of ${outcome.node}, but ${outcome.reason}`);
     return outcome === "signaled";
   }
 
   async #blockers(processId: number): Promise<readonly number[]> {
-    const { registry, viewer } = this.#deps;
-    const all = await registry.list(EVERYONE);
+    const { viewer } = this.#deps;
+    this.#everyone ??= await this.#list(EVERYONE);
+    const all = this.#everyone;
     const waiter = all.find((one) => one.processId === processId);
     if (waiter === undefined || !(viewer.isAdmin || waiter.user === viewer.user)) return [];
     return all.flatMap((one) => (waiter.blockedBy.includes(one.id) ? (one.processId ?? []) : []));
   }
 }
 
-function toActivityRow({ attributes, id: _, blockedBy: __, ...row }: ListedActivity): ActivityRow {
+function toActivityRow({
+  attributes,
+  id: _,
+  blockedBy: __,
+  node: ___,
+  ...row
+}: ListedActivity): ActivityRow {
   const isAborted = row.state === "idle in transaction" && attributes.aborted !== undefined;
   return {
     ...row,

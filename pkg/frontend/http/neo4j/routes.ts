@@ -1,15 +1,7 @@
 import type { FastifyInstance } from "fastify";
-import type { JsonValue } from "../../../base/index.js";
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { ReplicationError } from "../../../service/index.js";
-import {
-  type DatabaseName,
-  databaseNamed,
-  type Queries,
-  QueryError,
-  type QueryResult,
-  type QueryTransaction,
-} from "../../../session/index.js";
+import { type DatabaseName, databaseNamed, type Queries } from "../../../session/index.js";
 import { ValueError, type ValueMap } from "../../../values/index.js";
 import type { HttpContext } from "../context.js";
 import type { Dialect } from "../dialect.js";
@@ -19,7 +11,6 @@ import { sendVerbatim } from "../response.js";
 import { addRoute, type Route, type RouteCall } from "../route.js";
 import { ANY, object } from "../schemas.js";
 import {
-  allRows,
   parseStatementRequest,
   STATEMENT,
   type StatementRequest,
@@ -28,11 +19,11 @@ import {
   withoutSocketTimeout,
 } from "../statements.js";
 import { errorFields, statusOf } from "./errors.js";
-import { toPlainText } from "./plain-json.js";
 import { parseRequestBody } from "./request-body.js";
-import { summaryFields } from "./summary.js";
-import { AFFINITY, type Body, ExplicitTransactions } from "./transactions.js";
-import { TYPED_JSON, toTyped } from "./typed-json.js";
+import { type Body, dataOf, type ResultShape, ROWS } from "./result-body.js";
+import { AFFINITY, TransactionRouter } from "./transaction-router.js";
+import type { TransactionRequest } from "./transactions.js";
+import { TYPED_JSON } from "./typed-json.js";
 import { fromTypedMap } from "./typed-parameters.js";
 
 const BODY = object({
@@ -41,14 +32,15 @@ const BODY = object({
   includeCounters: { type: "boolean" },
   maxExecutionTime: { type: "number", description: "Transaction timeout in seconds." },
 });
-const ROWS = { kind: "json", jsonFormat: "exact" } as const;
 const URL = "/db/:name/query/v2";
 
 type Handler = (call: RouteCall, parsed: StatementRequest) => Promise<Body>;
 
 /** Registers Neo4j's Query API: autocommit statements and explicit transactions. */
 export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queries: Queries): void {
-  const transactions = new ExplicitTransactions(context, queries);
+  const transactions = new TransactionRouter(context, queries);
+  // The OpenAPI document is generated from a second instance, which never holds a transaction.
+  if (!app.hasDecorator("swagger")) transactions.serveMembers();
   const add = (method: Route["method"], path: string, summary: string, handler: Handler) =>
     addRoute(app, context, {
       method,
@@ -63,51 +55,35 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
       handle: (call) =>
         withoutSocketTimeout(call, context, () => respond(context, call, path !== "", handler)),
     });
-  const run = async (transaction: QueryTransaction, call: RouteCall, parsed: StatementRequest) => {
-    if (parsed.statement === "") return {};
-    const result = await transaction.run(parsed.statement, parsed.parameters, ROWS);
-    // A read-only request must not write, even in a write transaction. Throwing here rolls the
-    // transaction back.
-    if (parsed.readOnly && result.type !== "r") {
-      const message = "Writing is not allowed in read access mode; the transaction was rolled back";
-      throw new QueryError("Neo.ClientError.Statement.AccessMode", message);
-    }
-    return dataOf(context, call, result);
-  };
 
   add("POST", "", "Run a statement, as in Neo4j's Query API", async (call, parsed) => {
     const options = transactionOptions(context, call, parsed);
     const handler = await queries.run(parsed.statement, parsed.parameters, ROWS, options);
-    const data = await dataOf(context, call, handler).catch((error: unknown) => {
+    const data = await dataOf(context, shapeOf(call), handler).catch((error: unknown) => {
       throw handler.withOutcome(error);
     });
     return { ...STABLE_SHAPE, ...data, bookmarks: [context.service.bookmark(handler.bookmark)] };
   });
   add("POST", "/tx", "Begin an explicit transaction", (call, parsed) =>
-    transactions.begin(call, parsed, (transaction) => run(transaction, call, parsed)),
+    transactions.begin(call, parsed, shapeOf(call)),
   );
+  const continuing =
+    (action: TransactionRequest["action"]): Handler =>
+    (call, parsed) =>
+      transactions.use(call, action, parsed, shapeOf(call));
   add(
     "POST",
     "/tx/:id",
     "Run a statement in the transaction, or reset its idle timeout",
-    (call, parsed) => transactions.use(call, (transaction) => run(transaction, call, parsed)),
+    continuing("run"),
   );
   add(
     "POST",
     "/tx/:id/commit",
     "Commit the transaction, after an optional final statement",
-    (call, parsed) =>
-      transactions.use(call, async (transaction) => {
-        const data = await run(transaction, call, parsed);
-        return { ...data, bookmarks: [context.service.bookmark(await transaction.commit())] };
-      }),
+    continuing("commit"),
   );
-  add("DELETE", "/tx/:id", "Roll back the transaction", (call) =>
-    transactions.use(call, async (transaction) => {
-      await transaction.rollback();
-      return {};
-    }),
-  );
+  add("DELETE", "/tx/:id", "Roll back the transaction", continuing("rollback"));
 }
 
 const DIALECT: Dialect = { parseBody: parseRequestBody, errorFields };
@@ -169,16 +145,7 @@ async function respond(
   }
 }
 
-async function dataOf(context: HttpContext, call: RouteCall, result: QueryResult): Promise<Body> {
-  const { rows, summary } = await allRows(result, context);
-  const isTyped = typedResponse(call) !== undefined;
-  const values = rows.map((text) => {
-    const row = JSON.parse(text) as JsonValue[];
-    return isTyped ? JSON.stringify(row.map(toTyped)) : toPlainText(row);
-  });
-  const { includeCounters } = call.request.body as { readonly includeCounters?: unknown };
-  return {
-    data: `{"fields":${JSON.stringify(result.columns)},"values":[${values.join(",")}]}`,
-    ...summaryFields(summary, includeCounters === true),
-  };
+function shapeOf(call: RouteCall): ResultShape {
+  const { includeCounters } = Object(call.request.body) as { readonly includeCounters?: unknown };
+  return { isTyped: typedResponse(call) !== undefined, includeCounters: includeCounters === true };
 }

@@ -1,16 +1,27 @@
+import type { JsonObject } from "../../../base/index.js";
 import type { Principal } from "../../../service/index.js";
-import { type Queries, QueryError, type QueryTransaction } from "../../../session/index.js";
+import {
+  type Queries,
+  QueryError,
+  type QueryTransaction,
+  type TransactionOptions,
+} from "../../../session/index.js";
 import type { HttpContext } from "../context.js";
-import { principalOf } from "../principal.js";
-import { singleHeader } from "../request-options.js";
-import type { RouteCall } from "../route.js";
-import { type StatementRequest, transactionOptions } from "../statements.js";
+import { EndedTransactions, RequestHistory } from "./request-history.js";
+import { type Body, dataOf, type ResultShape, ROWS } from "./result-body.js";
 
-/**
- * The header that names the node holding a transaction. Clients echo it in each request of the
- * transaction.
- */
-export const AFFINITY = "neo4j-cluster-affinity";
+/** A request of an explicit transaction. It may come from another member, so it is a peer format. */
+export interface TransactionRequest extends ResultShape {
+  readonly id: string;
+  readonly action: "run" | "commit" | "rollback";
+  /** Empty if there is none. */
+  readonly statement: string;
+  readonly parameters: JsonObject;
+  readonly readOnly: boolean;
+  /** As authenticated by the node that received the request. */
+  readonly principal: Pick<Principal, "name" | "role">;
+  readonly requestId?: string | undefined;
+}
 
 interface OpenTransaction {
   readonly transaction: QueryTransaction;
@@ -18,94 +29,106 @@ interface OpenTransaction {
   readonly control: AbortController;
   /** The principal that began the transaction. Other principals get a not-found error. */
   readonly owner: Principal;
+  readonly history: RequestHistory;
   isBusy: boolean;
 }
 
-/** The members of a response. `data` is already serialized. */
-export type Body = { readonly data?: string } & Readonly<Record<string, unknown>>;
-type Work = (transaction: QueryTransaction) => Promise<Body>;
-
 /**
- * Explicit transactions that stay open across HTTP requests. Each is rolled back after its idle
- * timeout.
+ * The explicit transactions that this node holds open across HTTP requests. Each is rolled back
+ * after its idle timeout.
  */
 export class ExplicitTransactions {
   readonly #context: HttpContext;
   readonly #queries: Queries;
   readonly #open = new Map<string, OpenTransaction>();
+  readonly #ended = new EndedTransactions();
 
   constructor(context: HttpContext, queries: Queries) {
     this.#context = context;
     this.#queries = queries;
   }
 
-  async begin(call: RouteCall, parsed: StatementRequest, work: Work): Promise<Body> {
-    const id = Buffer.from(this.#context.random.bytes(16)).toString("base64url");
+  async begin(id: string, owner: Principal, options: TransactionOptions): Promise<void> {
     const control = new AbortController();
-    const owner = principalOf(call.request) as Principal;
+    const history = new RequestHistory(options.requestId);
     let unsubscribe = () => {};
     const transaction = await this.#queries.begin({
-      ...transactionOptions(this.#context, call, parsed),
+      ...options,
       signal: control.signal,
       onEnd: () => {
-        this.#open.delete(id);
+        if (!this.#open.get(id)?.isBusy) this.#open.delete(id);
+        history.hasEnded = true;
         unsubscribe();
       },
     });
-    this.#open.set(id, { transaction, control, owner, isBusy: false });
+    this.#open.set(id, { transaction, control, owner, history, isBusy: false });
     const grant = this.#context.service.authenticator.grantOf(owner);
     unsubscribe = grant.onRevoked(() => control.abort());
-    return this.#work(call, id, work);
-  }
-
-  use(call: RouteCall, work: Work): Promise<Body> {
-    return this.#work(call, (call.request.params as { readonly id: string }).id, work);
   }
 
   /**
-   * Runs one request in the open transaction `id`.
-   * @returns the body from `work`, plus the transaction's id and expiry time if the transaction is
-   * still open
+   * Runs one request. A retry gets the response of the first attempt.
+   * @returns the result, with the transaction's id and expiry time if it is still open; undefined if
+   * the principal has no such transaction on this node
    */
-  async #work(call: RouteCall, id: string, work: Work): Promise<Body> {
-    const { request, reply } = call;
-    const { nodeId } = this.#context.service;
-    reply.header(AFFINITY, Buffer.from(nodeId).toString("base64"));
-    const entry = this.#open.get(id);
-    if (entry === undefined || !mayContinue(principalOf(request), entry.owner))
-      throw this.#notFound(call, id);
-    if (entry.isBusy) throw busy();
-    const { transaction, control } = entry;
-    const disconnected = this.#context.signals.of(request);
-    const end = () => control.abort();
-    disconnected.addEventListener("abort", end, { once: true });
-    entry.isBusy = true;
+  async perform(request: TransactionRequest): Promise<Body | undefined> {
+    const open = this.#open.get(request.id);
+    const known = open ?? this.#ended.get(request.id);
+    if (known === undefined || !mayContinue(request.principal, known.owner)) return undefined;
+    const repeated = known.history.responseTo(request);
+    if (repeated !== undefined || open === undefined) return repeated;
+    if (open.isBusy) throw busy();
+    return open.history.record(request, this.#run(open, request));
+  }
+
+  /** Rolls the transaction back, even during a request. */
+  abort({ id, principal }: Pick<TransactionRequest, "id" | "principal">): void {
+    const open = this.#open.get(id);
+    if (open !== undefined && mayContinue(principal, open.owner)) open.control.abort();
+  }
+
+  async #run(open: OpenTransaction, request: TransactionRequest): Promise<Body> {
+    const { transaction, owner, history } = open;
+    const { id } = request;
+    open.isBusy = true;
     try {
-      const done = await work(transaction);
-      if (!this.#open.has(id)) return done;
+      const body = await this.#execute(transaction, request);
+      if (history.hasEnded) return body;
       const expires = new Date(transaction.expiresMs).toISOString().replace(/\.\d+/, "");
-      return { ...done, transaction: { id, expires } };
+      return { ...body, transaction: { id, expires } };
     } catch (error) {
       // An error response has no `transaction` field, so the client considers the transaction
       // ended. Roll it back on the server too.
       await transaction.rollback();
       throw error;
     } finally {
-      entry.isBusy = false;
-      disconnected.removeEventListener("abort", end);
+      open.isBusy = false;
+      if (history.hasEnded) {
+        this.#open.delete(id);
+        if (request.requestId !== undefined) this.#ended.add(id, { owner, history });
+      }
     }
   }
 
-  #notFound({ request }: RouteCall, id: string): QueryError {
-    const { service, httpOf } = this.#context;
-    const holder = Buffer.from(singleHeader(request, AFFINITY) ?? "", "base64").toString("utf8");
-    const address = holder === service.nodeId ? undefined : httpOf(holder);
-    const reason =
-      address === undefined
-        ? "It has ended, for example by its idle timeout, or another node holds it: send its requests to the node that began it"
-        : `Node ${holder} holds it: send its requests to ${address}`;
-    const message = `Transaction ${JSON.stringify(id)} is not on node ${service.nodeId}. ${reason}`;
-    return new QueryError("Neo.ClientError.Request.Invalid", message);
+  async #execute(transaction: QueryTransaction, request: TransactionRequest): Promise<Body> {
+    if (request.action === "rollback") {
+      await transaction.rollback();
+      return {};
+    }
+    const data = request.statement === "" ? {} : await this.#query(transaction, request);
+    if (request.action === "run") return data;
+    return { ...data, bookmarks: [this.#context.service.bookmark(await transaction.commit())] };
+  }
+
+  async #query(transaction: QueryTransaction, request: TransactionRequest): Promise<Body> {
+    const result = await transaction.run(request.statement, request.parameters, ROWS);
+    // A read-only request must not write, even in a write transaction. Throwing here rolls the
+    // transaction back.
+    if (request.readOnly && result.type !== "r") {
+      const message = "Writing is not allowed in read access mode; the transaction was rolled back";
+      throw new QueryError("Neo.ClientError.Statement.AccessMode", message);
+    }
+    return dataOf(this.#context, request, result);
   }
 }
 
@@ -113,8 +136,8 @@ export class ExplicitTransactions {
  * Whether `principal` may use a transaction that `owner` began. Tokens may share a name, so roles
  * are compared too: a read-only token must not continue a transaction that may write.
  */
-function mayContinue(principal: Principal | undefined, owner: Principal): boolean {
-  return principal?.name === owner.name && (principal.role !== "read" || owner.role === "read");
+function mayContinue(principal: TransactionRequest["principal"], owner: Principal): boolean {
+  return principal.name === owner.name && (principal.role !== "read" || owner.role === "read");
 }
 
 function busy(): QueryError {

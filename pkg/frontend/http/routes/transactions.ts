@@ -12,7 +12,7 @@ const SUMMARIES = {
   terminate: "Roll back a transaction, and close its SQL connection",
 } as const;
 
-/** Registers the routes that list and stop this node's transactions. */
+/** Registers the routes that list and stop the transactions of the cluster. */
 export function addTransactionRoutes(
   app: FastifyInstance,
   context: HttpContext,
@@ -23,11 +23,11 @@ export function addTransactionRoutes(
     ...common,
     method: "GET",
     url: "/admin/transactions",
-    summary: "Transactions and SQL connections of this node: your own, or all for an administrator",
+    summary: "Transactions and SQL connections of all nodes: your own, or all for an administrator",
     handle: async ({ request, reply }) => {
-      const all = await registry.list(viewerOf(request));
+      const { activities, unavailable } = await registry.list(viewerOf(request));
       const now = new Date(registry.nowMs()).toISOString();
-      sendJson(reply, 200, { transactions: all.map(toJson), now });
+      sendJson(reply, 200, { transactions: activities.map(toJson), unavailable, now });
     },
   });
   addRoute(app, context, {
@@ -54,13 +54,18 @@ export function addTransactionRoutes(
       method: "POST",
       url: `/admin/transactions/:id/${action}`,
       summary: SUMMARIES[action],
-      problems: [404],
-      handle: ({ request, reply }) => {
+      problems: [404, 504],
+      handle: async ({ request, reply }) => {
         const { id } = request.params as { readonly id: string };
+        const outcome = await registry.signal(id, action, viewerOf(request));
+        if (typeof outcome !== "string")
+          throw new ReplicationError("COMMIT_UNKNOWN", `${id} may still run: ${outcome.reason}`, {
+            hint: `repeat the request, or send it to node ${outcome.node}`,
+          });
         // Another user's transaction is reported as missing, because the list does not show it.
-        if (registry.signal(id, action, viewerOf(request)) !== "signaled")
-          throw new ReplicationError("NOT_FOUND", `this node has no transaction ${id}`, {
-            hint: "it may have ended; an id begins with the name of the node that runs it",
+        if (outcome !== "signaled")
+          throw new ReplicationError("NOT_FOUND", `the cluster has no transaction ${id}`, {
+            hint: "it may have ended, or run in another region: nornicctl transactions list",
           });
         sendJson(reply, 200, { id, action });
       },
@@ -77,6 +82,7 @@ function toJson(activity: ListedActivity): object {
   const time = (ms: number | null) => (ms === null ? null : new Date(ms).toISOString());
   return {
     id: activity.id,
+    node: activity.node,
     protocol: activity.protocol,
     user: activity.user,
     address: activity.address ?? null,

@@ -20,6 +20,7 @@ import type { AdminCommand, ModeHost, SettleAdminCommand } from "../mode.js";
 import type { CoreRequest, Refusal, Write } from "../tickets.js";
 import { COORDINATE_ACTION } from "../write-gate.js";
 import { type AdminResult, callLeaderCommand, handleAdminCommand } from "./admin-rpc.js";
+import { CALL_MEMBERS, callMembers, type MemberCall, type NamedPeer } from "./member-requests.js";
 import { TickClock } from "./tick-clock.js";
 
 /** Interval of periodic housekeeping, such as expiring peer requests, in milliseconds. */
@@ -74,6 +75,8 @@ export abstract class PeerMode<State extends PeerState, I> {
   /** The leader known to this node. */
   protected abstract leader(): NodeId | null;
   protected abstract connection(id: NodeId): PeerConnection | undefined;
+  /** The other members, with the names under which clients know them. */
+  protected abstract namedPeers(): readonly NamedPeer[];
   protected abstract snapshots(): SnapshotTransfers | undefined;
   /**
    * Returns the voters and learners that replica verification compares. Only voters count toward a
@@ -196,6 +199,19 @@ export abstract class PeerMode<State extends PeerState, I> {
 
   protected handleCoordinate(message: PeerMessage): Promise<PeerMessage> {
     return handleAdminCommand(message, ({ args }) => this.bound().coordinate(args.request ?? null));
+  }
+
+  /** @returns false, without starting anything, for a command other than `CALL_MEMBERS` */
+  protected beginMemberCall({ action, args }: AdminCommand, settle: SettleAdminCommand): boolean {
+    if (action !== CALL_MEMBERS) return false;
+    void callMembers(args as MemberCall, this.namedPeers(), (...call) => this.call(...call)).then(
+      settle,
+    );
+    return true;
+  }
+
+  protected serveMember({ topic, body }: AdminCommand["args"]): Promise<JsonValue> {
+    return this.bound().serveMember({ topic: String(topic), body: String(body) });
   }
 
   cut(base: Position): void {
