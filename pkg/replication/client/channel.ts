@@ -64,6 +64,8 @@ export type FromNode =
   /** A request from the client of another member. The node numbers these. */
   | { readonly kind: "member_request"; readonly call: number; readonly request: MemberRequest }
   | { readonly kind: "event"; readonly event: ReplicatorEvent }
+  /** For this long from now, default write timeouts do not expire. */
+  | { readonly kind: "grace"; readonly ms: number }
   | { readonly kind: "timelines"; readonly timelines: BookmarkTimelines }
   | { readonly kind: "failed"; readonly error: ErrorData }
   | { readonly kind: "stopped"; readonly error?: ErrorData };

@@ -53,6 +53,7 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
           onAdminResult: (call, outcome) => deliver(toAdminReply(call, outcome)),
           onMemberRequest: (request) => this.#requestFromClient(request),
           onEvent: (event) => deliver({ kind: "event", event }),
+          onGrace: (ms) => deliver({ kind: "grace", ms }),
           onTimelines: (timelines) => deliver({ kind: "timelines", timelines }),
           onFailure: (error) => deliver({ kind: "failed", error: describeFailure(error) }),
         },

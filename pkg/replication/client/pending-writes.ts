@@ -1,5 +1,6 @@
 import { InFlightMap, NO_POSITION, type Position } from "../../base/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
+import { GRACE_MS_MAX } from "../driver/large-entries.js";
 import { ReplicationError } from "../errors.js";
 import type { Receipt } from "../replicator.js";
 
@@ -9,6 +10,8 @@ interface Waiter {
   readonly reject: (error: ReplicationError) => void;
   readonly deadlineMs: number;
   readonly timeoutMs: number;
+  /** Whether the timeout is the default one, which the grace period extends. */
+  readonly isDefault: boolean;
   /**
    * The ids of all pending writes that share this write's abort signal, including its own id.
    * Undefined if the write has no abort signal.
@@ -29,6 +32,7 @@ export class PendingWrites {
    * uses one signal for all its writes.
    */
   readonly #signals = new WeakMap<AbortSignal, Set<number>>();
+  #graceUntilMs = 0;
   #sweep: Cancel | undefined;
   /** The highest log position of an acknowledged write. */
   lastAcknowledged: Position = NO_POSITION;
@@ -42,12 +46,17 @@ export class PendingWrites {
     return this.#waiters.size;
   }
 
-  wait(call: number, timeoutMs: number, signal?: AbortSignal): Promise<Receipt> {
+  /** Keeps default timeouts from expiring for `ms` from now. */
+  setGrace(ms: number): void {
+    this.#graceUntilMs = this.#clock.monotonicMs() + ms;
+  }
+
+  wait(call: number, timeoutMs: number, signal?: AbortSignal, isDefault = false): Promise<Receipt> {
     return new Promise((resolve, reject) => {
       const watched = signal === undefined ? undefined : this.#watch(signal);
       watched?.add(call);
       const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
-      this.#waiters.set(call, { call, resolve, reject, timeoutMs, deadlineMs, watched });
+      this.#waiters.set(call, { call, resolve, reject, timeoutMs, isDefault, deadlineMs, watched });
       this.#sweepSoon();
     });
   }
@@ -98,6 +107,8 @@ export class PendingWrites {
       const nowMs = this.#clock.monotonicMs();
       for (const waiter of this.#waiters.values()) {
         if (waiter.deadlineMs > nowMs) continue;
+        const graceEndMs = Math.min(this.#graceUntilMs, waiter.deadlineMs + GRACE_MS_MAX);
+        if (waiter.isDefault && graceEndMs > nowMs) continue;
         this.reject(waiter.call, unknown(`no answer within ${waiter.timeoutMs / 1_000} s`));
       }
       if (this.#waiters.size > 0) this.#sweepSoon();

@@ -12,6 +12,7 @@ import {
 } from "../../base/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
+import { extraTimeoutMs } from "../driver/large-entries.js";
 import type { AdminCommand } from "../driver/mode.js";
 import { CALL_MEMBERS, type MemberReply } from "../driver/peers/member-requests.js";
 import { ReadLease } from "../driver/read-lease.js";
@@ -248,14 +249,14 @@ export class ReplicatorClient implements Replicator {
     { type, data }: Command,
     requestId: RequestId,
     timeoutMs: number,
-    { durability, signal, term, claim: given }: WriteOptions,
+    { durability, signal, term, claim: given, timeoutMs: explicitMs }: WriteOptions,
   ): Promise<Receipt> {
     const call = this.#nextCall;
     this.#nextCall += 1;
     const timestamp = this.#timestamp();
     const claim = withTerm(given, term);
     this.#batcher.add(call, { type, data, requestId, timestamp, durability, claim });
-    return this.#pending.wait(call, timeoutMs, signal);
+    return this.#pending.wait(call, timeoutMs, signal, !explicitMs);
   }
 
   applyBatch(
@@ -507,6 +508,9 @@ export class ReplicatorClient implements Replicator {
       case "event":
         this.#onEvent(message.event);
         return;
+      case "grace":
+        this.#pending.setGrace(message.ms);
+        return;
       case "timelines":
         this.#timelines = message.timelines;
         return;
@@ -619,11 +623,6 @@ export class ReplicatorClient implements Replicator {
   [Symbol.asyncDispose](): Promise<void> {
     return this.shutdown();
   }
-}
-
-/** Extra timeout for a large command, which takes longer to write and to apply. */
-function extraTimeoutMs(bytes: number): number {
-  return Math.floor(bytes / 65_536) * 250;
 }
 
 function notClosed(stopMs: number, cause: string | undefined): ReplicationError {

@@ -28,6 +28,7 @@ export interface DriverListener {
   onStep(): void;
   /** Called before the first entry of a term is appended, on the leader and on its followers. */
   onNewTerm?(first: Entry): void;
+  onAppend?(entries: readonly Entry[]): void;
   /** A log sync completed in `ms` milliseconds. */
   onSync(ms: number): void;
   /** The log or the state machine failed. Nothing more is acknowledged, and the node must exit. */
@@ -211,6 +212,7 @@ export class Driver<
     if (first !== undefined && first.term !== log.last.term) this.#deps.listener.onNewTerm?.(first);
     try {
       save(log, hard, entries);
+      this.#deps.listener.onAppend?.(entries);
     } catch (error) {
       if (from === undefined || !isRecoverableLogFull(error, hard, log.hardState)) throw error;
       this.input({ kind: "persist_refused", seq, from });

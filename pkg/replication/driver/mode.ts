@@ -30,6 +30,8 @@ export interface ModeHost<State, I> {
   state(): State;
   view(): CoreView;
   applied(): Position;
+  /** How much longer writes may be delayed by large entries ahead of them. */
+  graceMs(): number;
   health(): Health;
   /** Per-minute latencies of the last hour. */
   latencyHistory(): readonly LatencyMinute[];

@@ -27,6 +27,7 @@ import { FULL, NEARLY_FULL } from "./disk-conditions.js";
 import { Driver, type TicketResult } from "./driver.js";
 import { type CoreView, lagOf } from "./effects.js";
 import { HistoryKeeper } from "./history-keeper.js";
+import { LargeEntries } from "./large-entries.js";
 import { LatencyHistory } from "./latency-history.js";
 import type { ArchiveHost, LogArchive } from "./log-archive.js";
 import type { AdminCommand, Mode, ModeHost } from "./mode.js";
@@ -105,6 +106,8 @@ export interface NodeListener {
   onMemberRequest?(request: MemberRequest): Promise<string>;
   onEvent(event: ReplicatorEvent): void;
   onTimelines?(timelines: BookmarkTimelines): void;
+  /** For this long from now, default write timeouts do not expire. */
+  onGrace?(ms: number): void;
   onFailure(error: Error): void;
 }
 
@@ -156,6 +159,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #tickets = new TicketBook();
   /** Responses buffered for the client, which receives them in one message. */
   #results: ClientResult[] = [];
+  readonly #largeEntries: LargeEntries;
   readonly #latency: LatencyHistory;
   #drained: Deferred | undefined;
   #lastView: CoreView;
@@ -184,6 +188,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#deps = deps;
     const { mode } = deps;
     this.#latency = new LatencyHistory(deps.clock);
+    this.#largeEntries = new LargeEntries({
+      clock: deps.clock,
+      commitTimeoutMs: deps.limits.commitTimeoutMs,
+      onChange: (ms) => deps.listener.onGrace?.(ms),
+    });
     this.#reads = new NodeReads({
       clock: deps.clock,
       pendingReadsMax: deps.limits.pendingReadsMax,
@@ -199,6 +208,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       beforeEffects: () => this.readLease.check(),
       onStep: () => this.#onStep(),
       onNewTerm: (first: Entry) => this.#history?.onNewTerm(first),
+      onAppend: (entries: readonly Entry[]) => this.#largeEntries.onAppend(entries),
       onSync: (ms: number) => this.#latency.sync(ms),
       onFailure: (error: Error) => this.#onFailure(error),
     };
@@ -250,6 +260,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       state: () => this.#driver.state,
       view: () => this.#driver.view(),
       applied: () => this.#driver.applier.applied,
+      graceMs: () => this.#largeEntries.graceMs,
       health: () => this.health(),
       latencyHistory: () => this.#latency.minutes(),
       restored: (position) => this.#driver.applier.restored(position),
@@ -534,6 +545,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const before = this.#lastView;
     const view = this.#driver.view();
     this.#lastView = view;
+    this.#largeEntries.onApplied(this.#driver.applier.applied.index);
     this.#history?.publishIfChanged();
     if (this.#isAwaited()) void this.#driver.applier.catchUp();
     if (before.state === "starting" && view.state !== "starting") this.#ready.resolve();

@@ -1,5 +1,6 @@
 import type { NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
+import { GRACE_MS_MAX } from "../driver/large-entries.js";
 import { isFenced } from "../driver/term-fence.js";
 import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
@@ -11,6 +12,8 @@ export interface ForwarderDeps {
   readonly leaderWaitMs: number;
   /** How long a write with an unknown outcome is retried under its request id, in milliseconds. */
   readonly retryMs: number;
+  /** How much longer such a write is retried, because large entries are ahead of it. */
+  graceMs?(): number;
   readonly self: NodeId;
   /** The leader known to this node. */
   leader(): NodeId | null;
@@ -105,7 +108,10 @@ export class Forwarder {
 
   #hasTimedOut(write: PendingWrite): boolean {
     const { clock, leaderWaitMs, retryMs } = this.#deps;
-    return clock.monotonicMs() - write.sinceMs >= (write.isRetry ? retryMs : leaderWaitMs);
+    const elapsedMs = clock.monotonicMs() - write.sinceMs;
+    if (!write.isRetry) return elapsedMs >= leaderWaitMs;
+    const isDelayed = (this.#deps.graceMs?.() ?? 0) > 0;
+    return elapsedMs >= retryMs + (isDelayed ? GRACE_MS_MAX : 0);
   }
 
   #send(writes: readonly PendingWrite[]): void {

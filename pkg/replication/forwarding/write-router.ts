@@ -1,4 +1,5 @@
 import type { NodeId } from "../../base/index.js";
+import { extraTimeoutMs } from "../driver/large-entries.js";
 import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { PeerMessage } from "../ports/index.js";
@@ -57,8 +58,13 @@ export class WriteRouter {
     leader: NodeId,
     writes: readonly ForwardedWrite[],
   ): Promise<readonly WriteResult[]> {
-    const { call, retryMs } = this.#deps;
-    return decodeForwardResponse(await call(leader, forwardMessage(writes), retryMs));
+    const { call, retryMs, graceMs } = this.#deps;
+    const extraMs = writes.reduce(
+      (sum, { payload }) => sum + extraTimeoutMs(payload.byteLength),
+      0,
+    );
+    const timeoutMs = Math.max(retryMs, graceMs?.() ?? 0) + extraMs;
+    return decodeForwardResponse(await call(leader, forwardMessage(writes), timeoutMs));
   }
 
   /** Resolves when every write has a result or an error. */

@@ -93,6 +93,7 @@ export class HaMode
       self: own.id,
       clock,
       view: () => deps.core.view(this.bound().state()),
+      graceMs: () => this.bound().graceMs(),
       isExtended: (id) => this.#peers.isExtended(id),
       isConnected: (id) => this.#peers.isConnected(id),
       withLeader: (error) => this.#names.toLeader(error),

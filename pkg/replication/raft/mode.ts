@@ -132,6 +132,7 @@ export class RaftMode
     this.#writes = new WriteRouter({
       ...routing,
       retryMs: timing.retryMs,
+      graceMs: () => this.bound().graceMs(),
       append: (writes) => this.#leaderWrites.take(writes),
       call: (to, message, timeoutMs) => this.call(to, message, timeoutMs),
     });

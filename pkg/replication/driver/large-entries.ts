@@ -1,0 +1,60 @@
+import type { Clock } from "../../runtime/index.js";
+import type { Entry } from "../ports/index.js";
+
+/** No write waits longer than this beyond its timeout for the entries ahead of it. */
+export const GRACE_MS_MAX = 60_000;
+
+/** Extra timeout for a large command, which takes longer to write and to apply. */
+export function extraTimeoutMs(bytes: number): number {
+  return Math.floor(bytes / 65_536) * 250;
+}
+
+export interface LargeEntriesDeps {
+  readonly clock: Clock;
+  readonly commitTimeoutMs: number;
+  /** Receives the new `graceMs`. */
+  onChange(graceMs: number): void;
+}
+
+/**
+ * DR-19: entries are applied in order, so a write behind a large entry needs the same extra time as
+ * that entry. This tracks the grace period during which default timeouts do not expire. It only
+ * delays `COMMIT_UNKNOWN`, so no safety rule depends on it.
+ */
+export class LargeEntries {
+  readonly #deps: LargeEntriesDeps;
+  /** The index of the last large entry; 0 once it is applied. */
+  #lastIndex = 0;
+  #untilMs = 0;
+
+  constructor(deps: LargeEntriesDeps) {
+    this.#deps = deps;
+  }
+
+  get graceMs(): number {
+    return Math.max(0, this.#untilMs - this.#deps.clock.monotonicMs());
+  }
+
+  onAppend(entries: readonly Entry[]): void {
+    let extraMs = 0;
+    for (const { index, payload } of entries) {
+      const ms = extraTimeoutMs(payload.byteLength);
+      if (ms > 0) this.#lastIndex = index;
+      extraMs += ms;
+    }
+    if (extraMs > 0) this.#setGrace(Math.max(this.graceMs, this.#deps.commitTimeoutMs) + extraMs);
+  }
+
+  /** The leader may apply the entry later than this node, so one more timeout remains. */
+  onApplied(index: number): void {
+    if (this.#lastIndex === 0 || index < this.#lastIndex) return;
+    this.#lastIndex = 0;
+    this.#setGrace(this.#deps.commitTimeoutMs);
+  }
+
+  #setGrace(ms: number): void {
+    const graceMs = Math.min(ms, GRACE_MS_MAX);
+    this.#untilMs = this.#deps.clock.monotonicMs() + graceMs;
+    this.#deps.onChange(graceMs);
+  }
+}
