@@ -1,5 +1,5 @@
 // `npm run cluster`: runs a cluster on loopback until Ctrl-C, with one data directory per node.
-// usage: cluster [--mode raft|ha_standby|multi_region] [--nodes N] [--join N] [--http-port P[,P…]] [--bolt-port P[,P…]] [--cluster-port P[,P…]] [--data-dir FOLDER]
+// usage: cluster [--mode raft|ha_standby|multi_region] [--nodes N] [--join N] [--http-port P[,P…]] [--bolt-port P[,P…]] [--sql-port P[,P…]] [--cluster-port P[,P…]] [--data-dir FOLDER]
 // A single port starts a consecutive range; a list gives one port per node. `ha_standby` is a pair
 // and a witness. `multi_region` is two regions of `--nodes` nodes each, one by default.
 // `--join N` runs only node N, which joins the running Raft cluster of the nodes before it.
@@ -47,7 +47,8 @@ export async function runCluster(nornicd, args) {
   const options = readOptions(args);
   if (options === undefined) return 64;
   const { ids, started, joins, topology, dataDir, clusterPorts, httpPorts } = options;
-  const boltPorts = options.boltPorts ?? (await defaultBoltPorts(ids));
+  const boltPorts = options.boltPorts ?? (await defaultPorts(ids, 7687, 10));
+  const sqlPorts = options.sqlPorts ?? (await defaultPorts(ids, 5432, 1));
   const cluster = new LocalCluster({
     topology,
     addresses: new Map(ids.map((id, at) => [id, loopback(clusterPorts[at])])),
@@ -56,6 +57,8 @@ export async function runCluster(nornicd, args) {
       NORNICDB_HTTP_ADDR: loopback(httpPorts[ids.indexOf(id)]),
       NORNICDB_BOLT_ENABLED: process.env.NORNICDB_BOLT_ENABLED ?? "true",
       NORNICDB_BOLT_ADDR: loopback(boltPorts[ids.indexOf(id)]),
+      NORNICDB_SQL_ADDR: loopback(sqlPorts[ids.indexOf(id)]),
+      ...(options.sqlPorts && { NORNICDB_SQL_ENABLED: "true" }),
       ...(joins && {
         NORNICDB_CLUSTER_RAFT_JOIN: clusterPorts
           .slice(0, -1)
@@ -74,9 +77,9 @@ export async function runCluster(nornicd, args) {
       print(
         `${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}; logs and data in ${dataDir}; Ctrl-C stops all`,
       );
-      for (const { id, http, bolt, pid } of nodes) {
+      for (const { id, http, bolt, sql, pid } of nodes) {
         print(`${id} ${http}\n${id} process ${pid}`);
-        if (bolt) print(`${id} ${bolt}`);
+        for (const url of [bolt, sql]) if (url) print(`${id} ${url}`);
       }
       const consoleLine = await consoleLineOf(nodes[0]);
       process.stdout.write(consoleLine);
@@ -111,11 +114,12 @@ function readOptions(args) {
         join: { type: "string" },
         "http-port": { type: "string", default: "7474" },
         "bolt-port": { type: "string" },
+        "sql-port": { type: "string" },
         "cluster-port": { type: "string", default: "7688" },
         "data-dir": { type: "string" },
       },
     });
-    const { mode, "bolt-port": boltPort } = values;
+    const { mode, "bolt-port": boltPort, "sql-port": sqlPort } = values;
     if (!Object.hasOwn(MODES, mode)) {
       throw new Error(`--mode: expected one of ${Object.keys(MODES).join(", ")}; got ${mode}`);
     }
@@ -131,6 +135,7 @@ function readOptions(args) {
       topology: { mode, bootstrap: "once", ...topology },
       httpPorts: ports(values["http-port"], "--http-port", ids.length, 0),
       boltPorts: boltPort && ports(boltPort, "--bolt-port", ids.length, 0),
+      sqlPorts: sqlPort && ports(sqlPort, "--sql-port", ids.length, 0),
       clusterPorts: ports(values["cluster-port"], "--cluster-port", ids.length, 1),
       dataDir: path.resolve(values["data-dir"] ?? dataDir),
     };
@@ -161,9 +166,9 @@ function integer(text, name, min, max) {
   throw new Error(`${name}: expected an integer from ${min} to ${max}; got ${text}`);
 }
 
-/** Neo4j's port, then steps of 10 to avoid the cluster ports. A port in use becomes 0, any free one. */
-function defaultBoltPorts(ids) {
-  const wanted = ids.map((_, at) => 7687 + 10 * at);
+/** Bolt takes steps of 10 to avoid the cluster ports. A port in use becomes 0, any free one. */
+function defaultPorts(ids, first, step) {
+  const wanted = ids.map((_, at) => first + step * at);
   return Promise.all(wanted.map(async (port) => ((await isFree(port)) ? port : 0)));
 }
 
@@ -175,8 +180,8 @@ async function startNode(cluster, id) {
     const tail = readFileSync(logFile, "utf8").trimEnd().split("\n").slice(-5).join("\n");
     throw new Error(`${id} exited before it was listening; ${logFile} ends with:\n${tail}`);
   });
-  const { http, bolt } = server.listening;
-  const node = { id, http, bolt, pid: server.process.pid, exit: undefined, shown: "" };
+  const { http, bolt, sql } = server.listening;
+  const node = { id, http, bolt, sql, pid: server.process.pid, exit: undefined, shown: "" };
   void server.exited.then(({ code, signal }) => {
     node.exit = signal ?? `exit ${code}`;
   });
@@ -212,11 +217,23 @@ async function watch(nodes, stopRequested, consoleLine) {
   }
 }
 
-const HEAD = ["node", "http", "bolt", "pid", "role", "term", "commit", "applied", "lag", "state"];
+const HEAD = [
+  "node",
+  "http",
+  "bolt",
+  "sql",
+  "pid",
+  "role",
+  "term",
+  "commit",
+  "applied",
+  "lag",
+  "state",
+];
 const UNKNOWN = ["-", "-", "-", "-", "-"];
 
-async function rowOf({ id, http, bolt, pid, exit }) {
-  const row = (...cells) => [id, http, bolt ?? "-", ...cells].map(String);
+async function rowOf({ id, http, bolt, sql, pid, exit }) {
+  const row = (...cells) => [id, http, bolt ?? "-", sql ?? "-", ...cells].map(String);
   if (exit !== undefined) return row("-", ...UNKNOWN, `down (${exit})`);
   try {
     const signal = AbortSignal.timeout(REFRESH_MS);
@@ -231,8 +248,10 @@ async function rowOf({ id, http, bolt, pid, exit }) {
 }
 
 function drawTable(rows, consoleLine) {
-  const all = [HEAD, ...rows];
-  const widths = HEAD.map((_, at) => Math.max(...all.map((row) => row[at].length)));
+  const sqlAt = HEAD.indexOf("sql");
+  const hasSql = rows.some((row) => row[sqlAt] !== "-");
+  const all = [HEAD, ...rows].map((row) => (hasSql ? row : row.toSpliced(sqlAt, 1)));
+  const widths = all[0].map((_, at) => Math.max(...all.map((row) => row[at].length)));
   const lines = all.map((row) => row.map((cell, at) => cell.padEnd(widths[at])).join("  "));
   const clear = "\x1b[H\x1b[J";
   process.stdout.write(`${clear}${lines.join("\n")}\n\n${consoleLine}Ctrl-C stops all\n`);
@@ -241,7 +260,7 @@ function drawTable(rows, consoleLine) {
 /** Without a terminal, prints a line whenever the role, term or state of a node changes. */
 function printChanges(nodes, rows) {
   for (const [at, row] of rows.entries()) {
-    const [id, , , , role, term, , , , state] = row;
+    const [id, , , , , role, term, , , , state] = row;
     const now = `${id} ${role} term ${term} ${state}`;
     if (now === nodes[at].shown) continue;
     nodes[at].shown = now;

@@ -89,6 +89,19 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
   expect(await again.exited).toBe(0);
 });
 
+it("each node of the local cluster serves SQL on its own port", async () => {
+  const ports = (await freePorts(2)).join();
+  const args = ["--data-dir", path.join(folder, "sql"), "--nodes", "2", ...FREE];
+  const cluster = launch([...args, "--cluster-port", ports, "--sql-port", "0"], {
+    NORNICDB_SQL_ENABLED: "true",
+  });
+  await until("a node leads", async () => / leader term /.test(cluster.out()));
+  const addresses = cluster.out().match(/(?<=^n\d )postgresql:\S+$/gm);
+  expect(new Set(addresses).size).toBe(2);
+  cluster.child.kill("SIGTERM");
+  expect(await cluster.exited).toBe(0);
+});
+
 it("a fourth node joins the local cluster", async () => {
   const ports = await freePorts(4);
   const args = ["--data-dir", path.join(folder, "join"), ...FREE, "--cluster-port"];
