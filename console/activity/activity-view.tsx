@@ -37,7 +37,9 @@ export function ActivityView() {
     });
   const whose = hasRole(identity, "admin") ? "All transactions" : "Your transactions";
   const missing = running.data?.unavailable?.map(({ node }) => node).join(", ");
-  const scope = missing ? `${whose}, except on ${missing} (unavailable)` : `${whose} in the cluster`;
+  const scope = missing
+    ? `${whose}, except on ${missing} (unavailable)`
+    : `${whose} in the cluster`;
   return (
     <div class="page">
       <Card title="Running" note={scope}>
