@@ -63,6 +63,13 @@ export interface KeyedGraph {
     after: RangeEntry | undefined,
     limit: number,
   ): KeyPage<RangeEntry>;
+  /** The entities whose id has one of these hashes as its `numericId`. A page reads `limit` ids. */
+  seekHashedIds(
+    entity: EntityKind,
+    hashes: ReadonlySet<number>,
+    after: Key | undefined,
+    limit: number,
+  ): KeyPage<Key>;
   /** The full-text index of that name, also during its backfill. */
   fulltext(name: string): FulltextIndex | undefined;
 }
@@ -173,6 +180,10 @@ export interface Statistics {
   count(entity: EntityKind, name?: string): number;
   /** The estimated number of entities that share one key of the index. */
   rowsPerValue(index: SearchIndex): number;
+  /** The estimated share of a type's relationships, or of all, whose source or target has the label. */
+  endShare(type: string | undefined, end: "source" | "target", label: string): number;
+  /** The labels that the source or target of a type's relationships seems always to have. */
+  endLabels(type: string, end: "source" | "target"): readonly string[];
 }
 
 export interface SourceNode {

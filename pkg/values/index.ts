@@ -86,6 +86,7 @@ export { truncateTemporal } from "./temporal/truncate.js";
 export { resolveLocal, zoneOffsetAt } from "./temporal/zone.js";
 export {
   EdgeValue,
+  isHashedId,
   isList,
   isMap,
   kindOf,

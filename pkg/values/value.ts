@@ -162,6 +162,9 @@ export function typeName(value: Value): string {
 const OWN_IDS = 2 ** 52;
 const DECIMAL = /^(0|[1-9]\d{0,15})$/;
 
+/** Whether a result of `numericId` is a hash, from which the id cannot be computed. */
+export const isHashedId = (number: number): boolean => number >= OWN_IDS;
+
 /**
  * The integer id for `id()` and older drivers. A decimal id below 2^52 maps to itself. Any other id
  * is hashed into the range 2^52 to 2^53 - 1, so the two kinds never collide.

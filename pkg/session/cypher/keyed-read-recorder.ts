@@ -158,6 +158,16 @@ export class KeyedReadRecorder implements KeyedGraph {
     return this.#found(index.entity, this.#graph.range(index, seek, after, limit));
   }
 
+  seekHashedIds(
+    entity: EntityKind,
+    hashes: ReadonlySet<number>,
+    after: Key | undefined,
+    limit: number,
+  ): KeyPage<Key> {
+    this.#reads.predicate(entity === "node" ? P.nodeAdded : P.edgeAdded);
+    return this.#found(entity, this.#graph.seekHashedIds(entity, hashes, after, limit));
+  }
+
   /** Scores depend on every document of the index, so removing any entity is a conflict too. */
   fulltext(name: string): FulltextIndex | undefined {
     const index = this.#graph.fulltext(name);

@@ -14,7 +14,7 @@ import {
 } from "../../storage/index.js";
 import { ANY_TYPE, type KeyedGraph, type Links } from "../../storage/keyed-graph.js";
 import { GRAPH_PREDICATES, graphFootprint } from "../../txn/coordinator/graph-footprint.js";
-import { sortKey, toVector, VectorQuery } from "../../values/index.js";
+import { numericId, sortKey, toVector, VectorQuery } from "../../values/index.js";
 import { ReadRecorder } from "./read-recorder.js";
 
 const NODES = ["a", "b", "c", "d"];
@@ -87,6 +87,11 @@ function keyedReads(): Read[] {
     add((graph) => {
       const key = graph.nodes.find(id);
       return key && graph.vectors("node", "p").dimensions(key);
+    }, id);
+  for (const id of NODES)
+    add((graph) => {
+      const { keys } = graph.seekHashedIds("node", new Set([numericId(id)]), undefined, 10);
+      return keys.map((key) => graph.nodes.id(key));
     }, id);
   for (const label of [...LABELS, undefined])
     add((graph) => graph.scanNodes(label, 0, 10).keys.map((key) => graph.nodes.id(key)), label);

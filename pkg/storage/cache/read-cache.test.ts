@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
 import { type SeededRandom, seededRandom } from "../../../test/support/index.js";
 import { byteBudget, type JsonValue } from "../../base/index.js";
-import { parseStoredMap } from "../../values/index.js";
+import { numericId, parseStoredMap } from "../../values/index.js";
 import {
   type GraphSnapshot,
   GraphSnapshots,
@@ -134,6 +134,19 @@ function byKey({ keyed }: GraphSource) {
   return nodes.sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
+/** The ids that a snapshot finds by their hashes, among all that `randomOperation` uses. */
+function byHash({ keyed }: GraphSource, entity: "node" | "edge") {
+  const hashes = new Set(Array.from({ length: 24 }, (_, at) => numericId(`${entity[0]}${at}`)));
+  const ids = [];
+  let after: number | undefined;
+  do {
+    const page = keyed.seekHashedIds(entity, hashes, after, 3);
+    ids.push(...page.keys.map((key) => keyed[`${entity}s`].id(key)));
+    after = page.after;
+  } while (after !== undefined);
+  return ids.sort();
+}
+
 /** Keeps several snapshots open while writes continue, and reads from any of them. */
 async function readBesideWrites(bytes: number, steps: number) {
   const { snapshots, budget, apply } = await openStore(bytes, {
@@ -150,6 +163,8 @@ async function readBesideWrites(bytes: number, steps: number) {
     open.push(snapshots.open());
     const { source } = random.pick(open);
     expect(byKey(source), `step ${step}`).toEqual(byId(source));
+    expect(byHash(source, "node")).toEqual(source.nodes(ALL).map(({ id }) => id));
+    expect(byHash(source, "edge")).toEqual(source.edges(undefined, ALL).map(({ id }) => id));
     while (open.length > random.below(5)) open.splice(random.below(open.length), 1)[0]!.close();
   }
   snapshots.release();

@@ -1,4 +1,5 @@
 import { type ByteBudget, byteBudget } from "../../base/index.js";
+import type { HashedIdPage } from "./hashed-id-page.js";
 import type { LinkPage } from "./link-page.js";
 import type { Page } from "./page.js";
 import { PropertyReader } from "./property-reader.js";
@@ -95,6 +96,10 @@ export class ReadCache {
   readonly incoming = new PageTable<LinkPage>();
   readonly nodeSeeks = new PageTable<SeekPage>();
   readonly edgeSeeks = new PageTable<SeekPage>();
+  readonly hashedIds = {
+    node: new PageTable<HashedIdPage>(),
+    edge: new PageTable<HashedIdPage>(),
+  };
   /** They share the `changedAt` of `nodes` and `edges`. */
   readonly vectors = { node: new PageTable<VectorPage>(), edge: new PageTable<VectorPage>() };
   readonly tuning: CacheTuning;

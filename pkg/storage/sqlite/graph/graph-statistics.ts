@@ -5,7 +5,9 @@ import { orderedBy } from "../../index/range-key.js";
 import { guardRead } from "../../integrity/corruption.js";
 import type { EntityKind, SearchIndex, Statistics } from "../../keyed-graph.js";
 import type { Connection } from "../connection.js";
+import { DegreeSamples } from "./degree-samples.js";
 import { IndexList, type ReadableEntries } from "./index-entries.js";
+import type { TokenKind } from "./tokens.js";
 
 /** Index entries that are read to estimate how many share a key. */
 const SAMPLE = 2_000;
@@ -15,16 +17,22 @@ export class GraphStatistics implements Statistics {
   readonly #connection: Connection;
   readonly #source: Pick<GraphSource, "countNodes" | "countEdges">;
   readonly #list: IndexList;
+  readonly #degrees: DegreeSamples;
   #isStale = true;
   #listed = "";
   #indexes: readonly SearchIndex[] = [];
   /** By index id, with the count of its label at the time of the sample. */
   readonly #samples = new Map<number, { readonly count: number; readonly rows: number }>();
 
-  constructor(connection: Connection, source: Pick<GraphSource, "countNodes" | "countEdges">) {
+  constructor(
+    connection: Connection,
+    source: Pick<GraphSource, "countNodes" | "countEdges">,
+    tokenKey: (kind: TokenKind, name: string) => number,
+  ) {
     this.#connection = connection;
     this.#source = source;
     this.#list = new IndexList(connection);
+    this.#degrees = new DegreeSamples(connection, this, tokenKey);
   }
 
   /** Call when the snapshot has changed. */
@@ -62,6 +70,14 @@ export class GraphStatistics implements Statistics {
     const rows = keys === 1 && entries === SAMPLE ? count / 2 : entries / Math.max(1, keys);
     this.#samples.set(id, { count, rows: Math.max(1, rows) });
     return Math.max(1, rows);
+  }
+
+  endShare(type: string | undefined, end: "source" | "target", label: string): number {
+    return this.#degrees.share(type, end, label);
+  }
+
+  endLabels(type: string, end: "source" | "target"): readonly string[] {
+    return this.#degrees.commonLabels(type, end);
   }
 
   #refresh(): void {

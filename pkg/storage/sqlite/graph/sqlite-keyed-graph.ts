@@ -1,4 +1,5 @@
 import { plainName } from "../../../values/index.js";
+import { CachedHashedIds } from "../../cache/cached-hashed-ids.js";
 import { CachedLinks } from "../../cache/cached-links.js";
 import { CachedRecords } from "../../cache/cached-records.js";
 import { CachedSeeks } from "../../cache/cached-seeks.js";
@@ -52,6 +53,7 @@ export class SqliteKeyedGraph implements KeyedGraph {
   readonly #outgoing: CachedLinks;
   readonly #incoming: CachedLinks;
   readonly #seeks: Readonly<Record<EntityKind, CachedSeeks>>;
+  readonly #hashedIds: Readonly<Record<EntityKind, CachedHashedIds>>;
   readonly #vectors: Readonly<Record<EntityKind, CachedVectors>>;
   readonly #connection: Connection;
   readonly #owner: Owner;
@@ -86,7 +88,13 @@ export class SqliteKeyedGraph implements KeyedGraph {
       node: new CachedVectors(cache, cache.vectors.node, this.nodes, labeled),
       edge: new CachedVectors(cache, cache.vectors.edge, this.edges, typed),
     };
-    this.statistics = new GraphStatistics(connection, owner);
+    this.#hashedIds = {
+      node: new CachedHashedIds(cache, cache.hashedIds.node, (...at) => this.#ids("nodes", ...at)),
+      edge: new CachedHashedIds(cache, cache.hashedIds.edge, (...at) => this.#ids("edges", ...at)),
+    };
+    this.statistics = new GraphStatistics(connection, owner, (kind, name) =>
+      this.#tokenKey(kind, name),
+    );
     this.#changes = new KeyChangeReader(connection);
     this.#tokens = new TokenReader(connection);
     this.#fulltext = new FulltextReader(connection);
@@ -258,8 +266,26 @@ export class SqliteKeyedGraph implements KeyedGraph {
     return { keys: rows.map((row) => row[0]), after: last && { id: last[1], key: last[2] } };
   }
 
+  seekHashedIds(
+    entity: EntityKind,
+    hashes: ReadonlySet<number>,
+    after: Key | undefined,
+    limit: number,
+  ): KeyPage<Key> {
+    const page = this.#hashedIds[entity].find(hashes, this.version, after, limit);
+    const table = entity === "node" ? this.nodes : this.edges;
+    return { keys: page.keys.filter((key) => table.id(key) !== null), after: page.after };
+  }
+
   fulltext(name: string): FulltextIndex | undefined {
     return this.#fulltext.open(name);
+  }
+
+  #ids(table: "nodes" | "edges", after: Key, limit: number): readonly [Key, string][] {
+    const sql = `SELECT key, id FROM ${table} WHERE key > ? ORDER BY key ${limitedBy("?")}`;
+    const rows = guardRead(() => this.#prepared(sql).raw().all(after, limit)) as [Key, string][];
+    if (rows.length > 0) this.#advanced(rows.at(-1)?.[0], after);
+    return rows;
   }
 
   #catchUp(): void {
