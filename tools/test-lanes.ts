@@ -26,6 +26,7 @@ export const SLOW_UNITS = [
   "pkg/cypher/graph/write-indexes.test.ts",
   "pkg/cypher/graph/write-set.test.ts",
   "pkg/cypher/path-selection.test.ts",
+  "pkg/cypher/planner/equivalent-costs.test.ts",
   "pkg/cypher/tck.test.ts",
   "pkg/frontend/bolt/query-sessions.test.ts",
   "pkg/frontend/http/connections.test.ts",

@@ -46,7 +46,7 @@ export class PlanCache {
       const isChecked = this.#uses < CHECK_EVERY || this.#uses % CHECK_EVERY === 0;
       if (!isChecked || !current.hasDiverged(statistics)) return current.compiled;
     }
-    const model = new CostModel(statistics);
+    const model = new CostModel(statistics, this.#disabledRules);
     const compiled = compilePlan(
       optimize(this.#logical, model, this.#disabledRules),
       this.#width,

@@ -15,6 +15,7 @@ import { compileCountStore } from "./operators/count-store.js";
 import { compileCreate } from "./operators/create.js";
 import { compileDelete } from "./operators/delete.js";
 import { compileDistinct } from "./operators/distinct.js";
+import { compileDynamicSeek } from "./operators/dynamic-seek.js";
 import { compileEndpoints } from "./operators/endpoints.js";
 import { compileExpand } from "./operators/expand.js";
 import { compileFilter } from "./operators/filter.js";
@@ -32,6 +33,7 @@ import { compileOptional } from "./operators/optional.js";
 import { compileProcedure } from "./operators/procedure.js";
 import { compileProjection } from "./operators/projection.js";
 import { compilePruningExpand } from "./operators/pruning-expand.js";
+import { compileRace } from "./operators/race.js";
 import { compileRelationshipScan } from "./operators/relationship-scan.js";
 import { compileRepeat } from "./operators/repeat.js";
 import { compileSelectPaths } from "./operators/select-paths.js";
@@ -68,7 +70,9 @@ const OPERATORS: OperatorCompilers = {
   "count-store": compileCountStore,
   create: compileCreate,
   delete: compileDelete,
+  disjunction: ({ parts }, c) => compileUnion({ parts, results: [] }, c),
   distinct: compileDistinct,
+  "dynamic-seek": compileDynamicSeek,
   endpoints: compileEndpoints,
   expand: (step, c) => (step.lookups ? compileHubExpand(step, c) : compileExpand(step)),
   filter: compileFilter,
@@ -85,6 +89,7 @@ const OPERATORS: OperatorCompilers = {
   procedure: compileProcedure,
   projection: compileProjection,
   "pruning-expand": compilePruningExpand,
+  race: compileRace,
   "relationship-scan": compileRelationshipScan,
   repeat: compileRepeat,
   "select-paths": compileSelectPaths,
@@ -126,7 +131,7 @@ export function compilePlan(
         for (const { slot, evaluate } of sets) row[slot] = evaluate(row, run);
       };
     },
-    pipeline: (pipeline) => compilePipeline(pipeline, c),
+    pipeline: (pipeline, afterEach) => compilePipeline(pipeline, c, afterEach),
     column: (entity, name) => {
       const known = columns.findIndex((column) => column.entity === entity && column.name === name);
       return known >= 0 ? known : columns.push({ entity, name }) - 1;
@@ -175,7 +180,7 @@ function compileTest(predicates: readonly Expr[], c: Compiler): Test {
   };
 }
 
-function compilePipeline(pipeline: Pipeline, c: Compiler): CursorFactory {
+function compilePipeline(pipeline: Pipeline, c: Compiler, afterEach?: Operator): CursorFactory {
   const { steps } = pipeline;
   /** Each variable, and the first step that mentions it. */
   const firsts = new Map<number, { readonly variable: Variable; readonly at: number }>();
@@ -199,7 +204,8 @@ function compilePipeline(pipeline: Pipeline, c: Compiler): CursorFactory {
   });
   return (run) =>
     operators.reduce((input, operator, at) => {
-      const cursor = operator(input, run);
+      const own = operator(input, run);
+      const cursor = afterEach?.(own, run) ?? own;
       const { profiler } = run;
       if (profiler === undefined) return cursor;
       return {

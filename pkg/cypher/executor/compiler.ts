@@ -3,7 +3,7 @@ import type { Value } from "../../values/index.js";
 import type { FunctionSet } from "../functions/definition.js";
 import type { Assignment, Expr, Pipeline, Variable } from "../planner/plan.js";
 import type { Procedure } from "../procedure.js";
-import type { Cursor } from "./cursor.js";
+import type { Cursor, Operator } from "./cursor.js";
 import type { ExecutionState, Row } from "./state.js";
 
 export type Evaluate = (row: Row, run: ExecutionState) => Value;
@@ -31,7 +31,8 @@ export interface Compiler {
   test(predicates: readonly Expr[]): Test;
   /** Performs assignments in order. */
   assign(assignments: readonly Assignment[]): (row: Row, run: ExecutionState) => void;
-  pipeline(pipeline: Pipeline): CursorFactory;
+  /** @param afterEach - follows each of its steps */
+  pipeline(pipeline: Pipeline, afterEach?: Operator): CursorFactory;
   /** The index of a property for `GraphView.property`. */
   column(entity: EntityKind, name: string): number;
   /** State that is created at its first use in each execution. */

@@ -48,8 +48,8 @@ export class ExecutionState {
   readonly locals: unknown[] = [];
   /** Called when the execution ends. */
   readonly cleanups: (() => void)[] = [];
-  /** An index range has produced rows out of its order. */
-  isUnordered = false;
+  /** The rows that have reached each presorted sort, by the slot of its index range. */
+  readonly sortedRows: number[] = [];
   /** Set before a pause in which the caller commits the write set. */
   commitWanted = false;
   /** Why that commit did not happen. */
@@ -97,6 +97,11 @@ export class ExecutionState {
     if (typeof value === "string" || Array.isArray(value))
       this.#steps += value.length >>> ITEMS_PER_STEP_LOG2;
     return value;
+  }
+
+  /** Counts steps that were taken at once, so that the next pause comes sooner. */
+  countSteps(steps: number): void {
+    this.#steps += steps;
   }
 
   /** Counts a step where nothing can pause. A cancelled statement ends here. */

@@ -2,6 +2,7 @@ import type { Key, RangeSeek, SearchIndex } from "../../storage/keyed-graph.js";
 import {
   groupingKey,
   NodeValue,
+  numericId,
   SORT_KEY_BYTES_KEPT,
   sortKey,
   type Value,
@@ -112,6 +113,12 @@ export class WrittenEntities<E extends Entry> {
     return this.#hashed("properties", ({ deleted, value }) =>
       deleted ? NONE : [...value.properties.keys()],
     ).groups() as string[];
+  }
+
+  withNumericId(id: number): ReadonlySet<Key> {
+    return this.#hashed("id", ({ deleted, value }) => (deleted ? NONE : [numericId(value.id)])).get(
+      id,
+    );
   }
 
   /** How the writes change the snapshot's count of a label or type, or of all entities. */

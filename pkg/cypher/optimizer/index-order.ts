@@ -1,51 +1,80 @@
-import type { WantedOrder } from "../planner/access-paths.js";
-import type { Pipeline, SortKey, Step } from "../planner/plan.js";
+import { isInOrder, type WantedOrder } from "../planner/access-paths.js";
+import { topRows } from "../planner/cost-model.js";
+import type { Pipeline, SortKey, Step, StepOf } from "../planner/plan.js";
 import { isEntity } from "../planner/seeks.js";
 import { isVolatile } from "../planner/traversal.js";
 
-/** The property by which a leading `MATCH … ORDER BY … LIMIT` takes its first rows. */
-export function wantedOrder({ steps }: Pipeline): WantedOrder | undefined {
-  const at = steps.findIndex(({ op }, index) => index > 0 && !KEEPS_ORDER.has(op));
-  const sort = steps[at];
-  if (sort?.op !== "sort" || sort.top === undefined || isVolatile(steps.slice(0, at + 1)))
-    return undefined;
-  const { value, isDescending } = sort.keys[0] as SortKey;
-  const assignments = steps
-    .slice(0, at)
-    .flatMap((step) => (step.op === "projection" ? step.assignments : []));
-  const sorted = assignments.find(({ variable }) => variable === value)?.value ?? value;
-  if (sorted.kind !== "property" || !isEntity(sorted.target)) return undefined;
-  return { variable: sorted.target, key: sorted.key, isDescending };
-}
-
-/** Steps whose rows come in the order of their input. */
-const KEEPS_ORDER: ReadonlySet<Step["op"]> = new Set([
+/** Steps that pass on all rows for one input row before they read the next, and have no effects. */
+const STREAMING: ReadonlySet<Step["op"]> = new Set([
+  "match",
+  "optional",
   "filter",
   "projection",
+  "unwind",
+  "distinct",
   "node-scan",
+  "relationship-scan",
   "index-seek",
+  "index-range",
   "id-seek",
+  "dynamic-seek",
   "endpoints",
   "expand",
   "var-expand",
+  "pruning-expand",
+  "repeat",
   "hash-join",
+  "disjunction",
 ]);
 
-/** Lets a top-k sort stop early if its rows come from an index in the order of its first key. */
-export function indexOrder(pipeline: Pipeline): Pipeline {
-  const [first] = pipeline.steps;
-  const order = wantedOrder(pipeline);
-  if (first?.op !== "index-range" || first.variable !== order?.variable) return pipeline;
-  const { index, equal, bounds } = first.range;
-  const isInOrder =
-    index.properties[equal.length] === order.key &&
-    bounds.length > 0 &&
-    first.isDescending === order.isDescending;
-  const at = isInOrder ? pipeline.steps.findIndex(({ op }) => op === "sort") : -1;
+const isStreaming = (step: Step): boolean =>
+  step.op === "apply" ? !step.writes : STREAMING.has(step.op);
+
+/** The top-k sort that the rows of a step reach, if its first key is a property. */
+export function wantedOrder(
+  steps: readonly Step[],
+  from: number,
+): (WantedOrder & { readonly sortAt: number }) | undefined {
+  let sortAt = from + 1;
+  while (sortAt < steps.length && isStreaming(steps[sortAt] as Step)) sortAt += 1;
+  const sort = steps[sortAt];
+  if (sort?.op !== "sort" || sort.top === undefined) return undefined;
+  const between = steps.slice(from, sortAt + 1);
+  if (isVolatile(between)) return undefined;
+  const { value, isDescending } = sort.keys[0] as SortKey;
+  const assignments = between.flatMap((step) => (step.op === "projection" ? step.assignments : []));
+  const sorted = assignments.find(({ variable }) => variable === value)?.value ?? value;
+  if (sorted.kind !== "property" || !isEntity(sorted.target)) return undefined;
   return {
-    ...pipeline,
-    steps: pipeline.steps.map((step, index) =>
-      index === at ? { ...step, isPresorted: true } : step,
-    ),
+    variable: sorted.target,
+    key: sorted.key,
+    isDescending,
+    rows: topRows(sort.top),
+    sortAt,
   };
+}
+
+/** Ends each scan of an index range once it has supplied the rows that a top-k sort in its order keeps. */
+export function indexOrder(pipeline: Pipeline): Pipeline {
+  const sorts = new Map<Step, Step>();
+  /** @param later - the steps after these, up to the end of the pipeline */
+  const withCutoffs = (steps: readonly Step[], later: readonly Step[]): Step[] =>
+    steps.map((step, at) => {
+      if (step.op !== "index-range" && step.op !== "disjunction") return step;
+      const path = [...steps.slice(at), ...later];
+      if (step.op === "disjunction") {
+        const parts = step.parts.map((part) => ({
+          ...part,
+          steps: withCutoffs(part.steps, path.slice(1)),
+        }));
+        return { ...step, parts };
+      }
+      const order = wantedOrder(path, 0);
+      if (order === undefined || !isInOrder(step, order)) return step;
+      const sort = path[order.sortAt] as StepOf<"sort">;
+      sorts.set(sort, { ...sort, presortedBy: step.variable.slot });
+      return { ...step, isDescending: order.isDescending, top: sort.top };
+    });
+  const steps = withCutoffs(pipeline.steps, []);
+  return { ...pipeline, steps: steps.map((step) => sorts.get(step) ?? step) };
 }

@@ -1,14 +1,18 @@
+import { CarriedLabels } from "../planner/carried-labels.js";
 import { type CostModel, estimateRows } from "../planner/cost-model.js";
-import { planPattern } from "../planner/join-order.js";
-import type { Pipeline, Step } from "../planner/plan.js";
-import { transform, variablesIn } from "../planner/traversal.js";
+import type { Pipeline, Step, Variable } from "../planner/plan.js";
+import { PLANNING_RULES } from "../planner/rules.js";
+import { hasEffects, slotsIn, transform } from "../planner/traversal.js";
 import { automaticIndex } from "./automatic-index.js";
 import { bidirectionalSearch } from "./bidirectional-search.js";
 import { countDegree } from "./count-degree.js";
 import { countStore } from "./count-store.js";
-import { indexOrder, wantedOrder } from "./index-order.js";
+import { deferProjection } from "./defer-projection.js";
+import { indexOrder } from "./index-order.js";
+import { mapSortKeys } from "./map-sort-keys.js";
 import { mergeCreates } from "./merge-creates.js";
 import { mergeMatches } from "./merge-matches.js";
+import { planMatches } from "./plan-matches.js";
 import { pruneVariables } from "./prune-variables.js";
 import { pruningExpand } from "./pruning-expand.js";
 import { pushPredicates } from "./push-predicates.js";
@@ -24,6 +28,7 @@ export const LOGICAL_RULES = {
   "merge-matches": mergeMatches,
   "count-store": countStore,
   "top-k": topK,
+  "map-sort-keys": mapSortKeys,
 } satisfies Record<string, Rule>;
 
 /** Applied in this order once the patterns are planned. */
@@ -32,6 +37,7 @@ export const PHYSICAL_RULES = {
   "pruning-expand": pruningExpand,
   "bidirectional-search": bidirectionalSearch,
   "index-order": indexOrder,
+  "defer-projection": deferProjection,
 } satisfies Record<string, Rule>;
 
 /** Everything that the optimizer can do without. Results must not depend on any of it. */
@@ -40,13 +46,22 @@ export const RULE_NAMES = [
     | keyof typeof LOGICAL_RULES
     | keyof typeof PHYSICAL_RULES
   )[]),
-  "join-order",
-  "hash-join",
+  ...PLANNING_RULES,
   "count-degree",
   "automatic-index",
 ] as const;
 
 export type RuleName = (typeof RULE_NAMES)[number];
+
+/** How a pipeline is nested in others. */
+interface Nesting {
+  /** Its estimated runs; 1 where the graph can change between them. */
+  readonly runs: number;
+  /** Whether an enclosing step has effects. */
+  readonly isInWrite: boolean;
+  /** The slots that the enclosing pipelines may have bound. */
+  readonly outer: () => Iterable<number>;
+}
 
 /** Turns a logical plan into one that the executor can run, with estimated rows. */
 export function optimize(
@@ -59,56 +74,49 @@ export function optimize(
       (plan, [name, rule]) => (disabled.has(name as RuleName) ? plan : rule(plan)),
       pipeline,
     );
-  const planPipeline = (given: Pipeline): Pipeline => {
+  const labels = new CarriedLabels(logical);
+  const options = {
+    model,
+    carried: (node: Variable) => (model.uses("carry-labels") ? labels.of(node) : []),
+    usesHashJoins: model.uses("hash-join"),
+    usesIndexOrder: !disabled.has("index-order"),
+  };
+  const planPipeline = (given: Pipeline, nesting: Nesting): Pipeline => {
+    const runs = model.uses("outer-hash-join") ? nesting.runs : 1;
+    const varying = new Set(runs > 1 ? nesting.outer() : []);
+    const keepsTables = runs > 1 || (given === logical && model.uses("outer-hash-join"));
     const planned = rewrite(
-      planMatches(rewrite(given, LOGICAL_RULES), model, disabled),
+      planMatches(rewrite(given, LOGICAL_RULES), { ...options, runs, varying, keepsTables }),
       PHYSICAL_RULES,
     );
     let rows = 1;
-    const steps = planned.steps.map((own) => {
-      const step = transform(own, (part) =>
-        part.kind === "pipeline" ? planPipeline(part) : undefined,
-      );
+    const steps = planned.steps.map((own, at) => {
+      let inner: Nesting | undefined;
+      const step = transform(own, (part) => {
+        if (part.kind !== "pipeline") return undefined;
+        inner ??= nestedIn(planned.steps, at, rows, nesting);
+        return planPipeline(part, inner);
+      });
       rows = step.estimatedRows ?? estimateRows(step, rows);
       return { estimatedRows: rows, ...step };
     });
     return { ...planned, steps };
   };
-  const planned = planPipeline(logical);
+  const planned = planPipeline(logical, { runs: 1, isInWrite: false, outer: () => [] });
   const plan = disabled.has("automatic-index") ? planned : automaticIndex(planned);
   return disabled.has("count-degree") ? plan : countDegree(plan);
 }
 
-function planMatches(
-  pipeline: Pipeline,
-  model: CostModel,
-  disabled: ReadonlySet<RuleName>,
-): Pipeline {
-  const options = {
-    model,
-    usesHashJoins: !disabled.has("hash-join"),
-    comparesCosts: !disabled.has("join-order"),
+/** @param rows - the estimated input rows of the step */
+function nestedIn(steps: readonly Step[], at: number, rows: number, parent: Nesting): Nesting {
+  const step = steps[at] as Step;
+  const isInWrite = parent.isInWrite || hasEffects(step);
+  const outer = (): number[] => {
+    const outline = transform(step, (part) =>
+      part.kind === "pipeline" ? { ...part, steps: [] } : undefined,
+    );
+    return [...parent.outer(), ...steps.slice(0, at).flatMap(slotsIn), ...slotsIn(outline)];
   };
-  const varying = new Set<number>();
-  const steps: Step[] = [];
-  let rows = 1;
-  for (const step of pipeline.steps) {
-    if (step.op === "match") {
-      const order =
-        steps.length === 0 && !disabled.has("index-order") ? wantedOrder(pipeline) : undefined;
-      const plan = planPattern(step.pattern, {
-        order,
-        varying,
-        rows: Math.max(1, rows),
-        ...options,
-      });
-      steps.push(...plan.steps);
-      rows = plan.rows;
-    } else {
-      steps.push(step);
-      rows = estimateRows(step, rows);
-    }
-    for (const slot of variablesIn(step).keys()) varying.add(slot);
-  }
-  return { ...pipeline, steps };
+  const runsOnce = isInWrite || step.op === "hash-join";
+  return { runs: runsOnce ? 1 : parent.runs * Math.max(1, rows), isInWrite, outer };
 }

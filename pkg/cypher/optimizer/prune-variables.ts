@@ -27,9 +27,14 @@ function prune(step: Step, isUsed: (variable: Variable) => boolean): Step {
       };
     case "optional":
       return { ...step, body: { ...step.body, outputs: step.body.outputs.filter(isUsed) } };
+    case "disjunction":
+      return {
+        ...step,
+        parts: step.parts.map((part) => ({ ...part, outputs: part.outputs.filter(isUsed) })),
+      };
     case "hash-join": {
       const outputs = step.build.outputs.filter(
-        (variable) => isUsed(variable) || variablesIn(step.buildKey).has(variable.slot),
+        (variable) => isUsed(variable) || variablesIn(step.buildKeys).has(variable.slot),
       );
       return { ...step, build: { ...step.build, outputs } };
     }

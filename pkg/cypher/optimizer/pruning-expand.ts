@@ -21,6 +21,8 @@ const PER_ROW: ReadonlySet<Step["op"]> = new Set([
   "pruning-expand",
   "repeat",
   "hash-join",
+  "dynamic-seek",
+  "disjunction",
 ]);
 
 /**
@@ -40,6 +42,8 @@ export function pruningExpand(pipeline: Pipeline): Pipeline {
       if (canPrune) steps[at] = { ...step, op: "pruning-expand" };
     }
     if (isSet && step.op === "optional") steps[at] = { ...step, body: { ...step.body, isSet } };
+    if (isSet && step.op === "disjunction")
+      steps[at] = { ...step, parts: step.parts.map((part) => ({ ...part, isSet })) };
     isSet = ignoresDuplicates(step, isSet) && !isVolatile(step);
   });
   return { ...pipeline, steps };

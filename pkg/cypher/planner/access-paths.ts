@@ -1,6 +1,15 @@
 import type { EntityKind, SearchIndex } from "../../storage/keyed-graph.js";
 import { COST, type CostModel, listLength, selectivity } from "./cost-model.js";
-import type { Connection, Expr, Seek, Step, Variable } from "./plan.js";
+import type {
+  Connection,
+  DynamicLabels,
+  Expr,
+  IndexRange,
+  Seek,
+  Step,
+  UsableSeek,
+  Variable,
+} from "./plan.js";
 
 /** A way to extend a partial plan. Cost and rows are per input row. */
 export interface Move {
@@ -20,11 +29,8 @@ export interface WantedOrder {
   readonly variable: Variable;
   readonly key: string;
   readonly isDescending: boolean;
-}
-
-/** A seek whose value can be computed now, with its predicate. */
-export interface UsableSeek extends Seek {
-  readonly predicate: Expr;
+  /** Their estimated number. */
+  readonly rows: number;
 }
 
 /** What is known about one variable that is still unbound. */
@@ -38,9 +44,6 @@ export interface Target {
   readonly either: readonly (readonly UsableSeek[])[];
   readonly order: WantedOrder | undefined;
 }
-
-/** The rows that a limit is assumed to read from an index in the wanted order. */
-const ORDERED_ROWS = 20;
 
 /** The cheapest scan of a node variable. */
 export function nodeScan({ variable: node, labels }: Target, model: CostModel): Move {
@@ -90,6 +93,36 @@ export function seekMoves(target: Target, model: CostModel): Move[] {
   return moves;
 }
 
+/**
+ * A seek or scan that is chosen when the labels are known. If any label has an index that fits, the
+ * statement is assumed to name that label.
+ */
+export function dynamicSeek(target: Target, labels: DynamicLabels, model: CostModel): Move {
+  const { variable, entity } = target;
+  const seeks = target.seeks.filter(({ by }) => by === "property");
+  const indexed = model.indexedNames(entity).map((name) => ({ names: [name] }));
+  const moves = seekMoves({ ...target, labels: indexed, seeks, either: [] }, model);
+  const [best] = moves.sort((one, other) => one.cost - other.cost);
+  const step: Step = { op: "dynamic-seek", variable, labels, seeks };
+  if (best !== undefined) return { ...best, step, cost: best.cost + COST.seek };
+  const rows = model.rows(entity, undefined) / 2;
+  const cost = rows * (entity === "node" ? COST.scannedNode : COST.scannedRelationship);
+  return { step, cost, rows, binds: [variable] };
+}
+
+/** Whether each range of a step yields its entities in the wanted order, or can by its direction. */
+export function isInOrder(step: Step, order: WantedOrder): boolean {
+  return (
+    step.op === "index-range" &&
+    step.variable === order.variable &&
+    orderedBy(step.range) === order.key
+  );
+}
+
+/** The first property that varies within a range. */
+export const orderedBy = ({ index, equal }: IndexRange): string | undefined =>
+  index.properties[equal.length];
+
 const isEquality = ({ by, how }: Seek): boolean =>
   by === "property" && (how === "equal" || how === "one-of");
 const valueCount = ({ how, value }: Seek): number => (how === "one-of" ? listLength(value) : 1);
@@ -128,7 +161,7 @@ function indexSeek(
   };
 }
 
-/** Uses as many leading properties as have one value each, and the bounds of the next. */
+/** Uses as many leading properties as have listed values, and the bounds of the next. */
 function indexRange(
   { variable, entity, seeks, order }: Target,
   index: SearchIndex,
@@ -138,35 +171,32 @@ function indexRange(
     seeks.filter((seek) => seek.by === "property" && seek.key === key);
   const equal: UsableSeek[] = [];
   for (const property of index.properties) {
-    const found = on(property).find(({ how }) => how === "equal");
+    const found =
+      on(property).find(({ how }) => how === "equal") ??
+      on(property).find(({ how }) => how === "one-of" && model.uses("composite-in"));
     if (found === undefined) break;
     equal.push(found);
   }
   const next = index.properties[equal.length];
   if (next === undefined && equal.length === 1) return [];
   const bounds = on(next).filter(({ how }) => how !== "one-of");
-  const isInOrder = order !== undefined && order.key === next && bounds.length > 0;
+  const suppliesOrder = order !== undefined && order.key === next && bounds.length > 0;
   // A property that only has to exist leaves most of the label, which a scan reads faster.
   const narrowing = bounds.filter(({ how }) => how !== "any");
-  if (equal.length === 0 && narrowing.length === 0 && !isInOrder) return [];
+  if (equal.length === 0 && narrowing.length === 0 && !suppliesOrder) return [];
   const counted = [...new Set([...equal, ...narrowing].map(({ predicate }) => predicate))];
   const all = model.rows(entity, [index.label]);
-  const matching =
+  const ranges = equal.reduce((product, seek) => product * valueCount(seek), 1);
+  const rows =
     next === undefined
-      ? model.rowsPerValue(index)
-      : counted.reduce((rows, one) => rows * selectivity(one), all);
-  const rows = isInOrder ? Math.min(matching / 4, ORDERED_ROWS) : matching;
+      ? ranges * model.rowsPerValue(index)
+      : counted.reduce((matching, one) => matching * selectivity(one), all);
   // How much a range selects is unknown. A scan would be the worse mistake, so it is never chosen.
   const cost = Math.min(
-    COST.seek + rows * COST.soughtRow,
-    (all * COST.scannedNode) / (1.5 + counted.length / 2 + Number(isInOrder)),
+    ranges * COST.seek + rows * COST.soughtRow,
+    (all * COST.scannedNode) / (1.5 + counted.length / 2),
   );
   const range = { index, equal: equal.map(bare), bounds: bounds.map(bare) };
-  const step: Step = {
-    op: "index-range",
-    variable,
-    range,
-    isDescending: isInOrder && order.isDescending,
-  };
+  const step: Step = { op: "index-range", variable, range, isDescending: false };
   return [{ step, cost, rows, binds: [variable], counted }];
 }

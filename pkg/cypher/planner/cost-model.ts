@@ -1,6 +1,7 @@
 import type { EntityKind, SearchIndex, Statistics } from "../../storage/keyed-graph.js";
 import { isList } from "../../values/index.js";
 import type { Count, Expr, Pipeline, Relationship, Step } from "./plan.js";
+import type { PlanningRule } from "./rules.js";
 
 /** The relative cost of each kind of work. Testing a predicate on a cached row costs 1. */
 export const COST = {
@@ -24,6 +25,21 @@ export const LIST_LENGTH = 10;
 /** A variable-length expansion is estimated up to this many steps beyond its minimum. */
 const LENGTHS_ESTIMATED = 3;
 
+/** A node has one label of each list. */
+export type LabelSets = readonly (readonly string[])[];
+
+type End = "source" | "target";
+
+/** For the pattern's `from`, and for its `to`, the ends of a relationship that it can be. */
+const ENDS = {
+  out: [["source", "target"]],
+  in: [["target", "source"]],
+  both: [
+    ["source", "target"],
+    ["target", "source"],
+  ],
+} as const;
+
 /** Estimates row counts from statistics, and remembers the counts that it has used. */
 export class CostModel {
   readonly #statistics: Statistics;
@@ -31,9 +47,15 @@ export class CostModel {
     string,
     { readonly entity: EntityKind; readonly name: string | undefined; readonly count: number }
   >();
+  readonly #disabled: ReadonlySet<string>;
 
-  constructor(statistics: Statistics) {
+  constructor(statistics: Statistics, disabled: ReadonlySet<string> = new Set()) {
     this.#statistics = statistics;
+    this.#disabled = disabled;
+  }
+
+  uses(rule: PlanningRule): boolean {
+    return !this.#disabled.has(rule);
   }
 
   /** Returns a test for whether other statistics differ enough to plan again. */
@@ -72,30 +94,82 @@ export class CostModel {
     );
   }
 
+  /** The labels or types that have an index. */
+  indexedNames(entity: EntityKind): readonly string[] {
+    const indexes = this.#statistics.indexes.filter((index) => index.entity === entity);
+    return [...new Set(indexes.map(({ label }) => label))];
+  }
+
   rowsPerValue(index: SearchIndex): number {
     return this.#statistics.rowsPerValue(index);
   }
 
+  nodes(labels: LabelSets): number {
+    return Math.min(this.rows("node", undefined), ...labels.map((one) => this.rows("node", one)));
+  }
+
   /**
-   * The rows that one start node yields. Relationships of a type are assumed to be spread over the
-   * nodes that the pattern admits as its start, and further steps over those of its larger end. Both
-   * directions then give the same total.
+   * The rows that one start node yields, before and after the labels of the other end are tested.
+   * The second gives the same total in both directions. Further steps of a variable-length pattern
+   * are assumed to be spread over the nodes of its larger end.
    */
-  degree({ types, direction, range }: Relationship, startNodes: number, endNodes: number): number {
-    const ends = (direction === "both" ? 2 : 1) * this.rows("edge", types);
-    if (range === undefined) return ends / startNodes;
-    const growth = Math.max(1, ends / Math.max(startNodes, endNodes));
+  degree(
+    { types, direction, range }: Relationship,
+    isForward: boolean,
+    near: LabelSets,
+    far: LabelSets,
+  ): { readonly visited: number; readonly matching: number } {
+    const stored = (types ?? [undefined]).map((type) => [type, this.count("edge", type)] as const);
+    const all = this.rows("edge", types);
+    const assumed = all - stored.reduce((sum, [, count]) => sum + count, 0);
+    let [visited, matching] = [0, 0];
+    for (const ends of ENDS[direction]) {
+      const [nearEnd, farEnd] = isForward ? ends : [ends[1], ends[0]];
+      visited += assumed;
+      matching += assumed;
+      for (const [type, count] of stored) {
+        const share = this.#share(type, nearEnd, near);
+        visited += count * share;
+        matching += count * Math.min(share, this.#share(type, farEnd, far));
+      }
+    }
+    const starts = this.nodes(near);
+    if (range === undefined) return { visited: visited / starts, matching: matching / starts };
+    const growth = Math.max(1, (ENDS[direction].length * all) / Math.max(starts, this.nodes(far)));
     const longest = Math.min(range.max, range.min + LENGTHS_ESTIMATED);
-    let rows = range.min === 0 ? 1 : 0;
+    let paths = 0;
     for (let length = Math.max(1, range.min); length <= longest; length += 1)
-      rows += (ends / startNodes) * growth ** Math.min(length - 1, 10);
-    return rows;
+      paths += growth ** Math.min(length - 1, 10) / starts;
+    const empty = range.min === 0 ? 1 : 0;
+    return { visited: empty + visited * paths, matching: empty + matching * paths };
+  }
+
+  /** The labels of which the node at one end of a relationship seems to have one, if there are any. */
+  endLabels({ types, direction, range }: Relationship, isFrom: boolean): LabelSets {
+    if (types === undefined || range?.min === 0 || !this.uses("degree-statistics")) return [];
+    const names = new Set<string>();
+    for (const type of types)
+      for (const ends of ENDS[direction]) {
+        const [rarest] = this.#statistics
+          .endLabels(type, ends[isFrom ? 0 : 1])
+          .toSorted((one, other) => this.count("node", one) - this.count("node", other));
+        if (rarest === undefined) return [];
+        names.add(rarest);
+      }
+    return [[...names]];
+  }
+
+  #share(type: string | undefined, end: End, labels: LabelSets): number {
+    if (!this.uses("degree-statistics")) return 1;
+    const shareOf = (names: readonly string[]): number =>
+      names.reduce((sum, name) => sum + this.#statistics.endShare(type, end, name), 0);
+    return Math.min(1, ...labels.map(shareOf));
   }
 }
 
 export function selectivity(predicate: Expr): number {
   switch (predicate.kind) {
-    // The ends of a relationship usually have the labels that the pattern gives them.
+    // The estimate of an expansion includes the labels of its ends.
     case "has-labels":
     case "disjoint":
       return 1;
@@ -112,14 +186,24 @@ export function selectivity(predicate: Expr): number {
 
 export function listLength(list: Expr): number {
   if (list.kind === "list") return list.items.length;
+  if (list.kind === "call" && list.name === "range" && list.arguments.length === 2) {
+    const [from, to] = list.arguments.map((one) => (one.kind === "literal" ? one.value : null));
+    if (typeof from === "number" && typeof to === "number") return Math.max(1, to - from + 1);
+  }
   return list.kind === "literal" && isList(list.value) ? list.value.length : LIST_LENGTH;
+}
+
+/** The sum of the counts of SKIP and LIMIT. */
+export function topRows(counts: readonly Count[]): number {
+  return counts.reduce(
+    (sum, { value }) => sum + (value.kind === "literal" ? Number(value.value) : LIST_LENGTH),
+    0,
+  );
 }
 
 /** The rows after a step that the pattern planner has not estimated. */
 export function estimateRows(step: Step, input: number): number {
   const last = ({ steps }: Pipeline): number => steps.at(-1)?.estimatedRows ?? 1;
-  const count = (one: Count | undefined, otherwise: number): number =>
-    one?.value.kind === "literal" ? Number(one.value.value) : otherwise;
   switch (step.op) {
     case "filter":
       return step.predicates.reduce((rows, predicate) => rows * selectivity(predicate), input);
@@ -128,12 +212,9 @@ export function estimateRows(step: Step, input: number): number {
     case "aggregation":
       return step.keys.length === 0 ? 1 : Math.sqrt(input);
     case "sort":
-      return Math.min(
-        input,
-        step.top?.reduce((sum, one) => sum + count(one, LIST_LENGTH), 0) ?? input,
-      );
+      return Math.min(input, step.top ? topRows(step.top) : input);
     case "limit":
-      return Math.min(input, count(step.limit, step.limit ? LIST_LENGTH : input));
+      return Math.min(input, step.limit ? topRows([step.limit]) : input);
     case "optional":
       return input * Math.max(1, last(step.body));
     case "apply":

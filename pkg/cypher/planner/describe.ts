@@ -75,7 +75,7 @@ function describeValue(value: Value): string {
   return text.length > VALUE_TEXT_MAX ? `${text.slice(0, VALUE_TEXT_MAX)}…` : text;
 }
 
-function describeLabels(labels: Labels): string {
+export function describeLabels(labels: Labels): string {
   switch (labels.kind) {
     case "name":
       return labels.name;

@@ -1,5 +1,5 @@
 import type { SearchIndex } from "../../storage/keyed-graph.js";
-import { describe, describeConnection, nameOf, operand } from "./describe.js";
+import { describe, describeConnection, describeLabels, nameOf, operand } from "./describe.js";
 import type { AggregateCall, Assignment, Pipeline, Step, Update, Variable } from "./plan.js";
 import { transform, variablesIn } from "./traversal.js";
 
@@ -30,6 +30,7 @@ const LEAVES: ReadonlySet<Step["op"]> = new Set([
   "index-seek",
   "index-range",
   "id-seek",
+  "dynamic-seek",
 ]);
 
 export function explain(plan: Pipeline, columns: readonly string[], profile: Profile): PlanStep {
@@ -119,7 +120,7 @@ function describeStep(step: Step): readonly [operator: string, details: string] 
     }
     case "sort":
       return [
-        step.isPresorted ? "PartialTop" : step.top ? "Top" : "Sort",
+        step.presortedBy !== undefined ? "PartialTop" : step.top ? "Top" : "Sort",
         list(step.keys, (key) => `${describe(key.value)} ${key.isDescending ? "DESC" : "ASC"}`),
       ];
     case "limit": {
@@ -132,7 +133,10 @@ function describeStep(step: Step): readonly [operator: string, details: string] 
       ];
     }
     case "hash-join":
-      return ["ValueHashJoin", `${describe(step.probeKey)} = ${describe(step.buildKey)}`];
+      return [
+        "ValueHashJoin",
+        `${list(step.probeKeys, describe)} = ${list(step.buildKeys, describe)}`,
+      ];
     case "count-store":
       return [
         step.entity === "node" ? "NodeCountFromCountStore" : "RelationshipCountFromCountStore",
@@ -159,7 +163,10 @@ function describeStep(step: Step): readonly [operator: string, details: string] 
     case "optional":
       return ["Optional", ""];
     case "union":
+    case "disjunction":
       return ["Union", ""];
+    case "race":
+      return ["Race", ""];
     default:
       return describeWriteStep(step) ?? describePatternStep(step);
   }
@@ -239,6 +246,11 @@ function describePatternStep(step: Step): readonly [operator: string, details: s
       const name = `${entity}${index.isUnique ? "Unique" : ""}IndexSeek${bounds.length > 0 ? "ByRange" : ""}`;
       return [name, indexed(step.variable, index)];
     }
+    case "dynamic-seek":
+      return [
+        step.variable.holds === "node" ? "DynamicLabelNodeLookup" : "DynamicRelationshipTypeLookup",
+        `${nameOf(step.variable)}:${describeLabels(step.labels)}`,
+      ];
     case "id-seek":
       return [
         `${entity}By${step.seek.by === "id" ? "" : "Element"}IdSeek`,

@@ -1,42 +1,94 @@
 import { syntaxError } from "../errors.js";
-import type { Move } from "./access-paths.js";
-import { COST, selectivity } from "./cost-model.js";
+import { isInOrder, type Move, type WantedOrder } from "./access-paths.js";
+import { COST } from "./cost-model.js";
+import { type Branch, splits } from "./disjunctions.js";
+import { hashJoins } from "./hash-joins.js";
 import { expansions, openNodes, scans, seeks } from "./moves.js";
-import { boundBy, PartialPlan, type PlanningContext, QueryGraph } from "./partial-plan.js";
-import type { Connection, Expr, Pattern, Pipeline, Step } from "./plan.js";
-import { isVolatile, slotsIn } from "./traversal.js";
+import { PartialPlan, type PlanningContext, QueryGraph } from "./partial-plan.js";
+import type { Pattern, Pipeline, Step } from "./plan.js";
 
 /** First moves whose plans are completed and compared. */
 const STARTS_MAX = 6;
 
-export interface PatternOptions extends PlanningContext {
-  /** The estimated input rows. */
-  readonly rows: number;
-  /** The slots that differ between input rows. */
-  readonly varying: ReadonlySet<number>;
-  readonly usesHashJoins: boolean;
-  /** If false, the first possible move is taken, whatever it costs. */
-  readonly comparesCosts: boolean;
+/** The steps that match a pattern, with their cost and rows for all input rows. */
+export type PatternPlan = Pick<PartialPlan, "steps" | "cost" | "rows">;
+
+/** Chooses the access paths and the join order of a pattern. Equal statistics give equal plans. */
+export function planPattern(pattern: Pattern, context: PlanningContext): PatternPlan {
+  const whole = planJoins(pattern, context);
+  // A union of two seeks cannot be cheaper than this.
+  const isCheap = whole.cost <= 2 * COST.seek * context.rows;
+  if (isCheap || !context.model.uses("seek-union")) return whole;
+  return cheapest([whole, ...splits(pattern).map((one) => planUnion(pattern, one, context))]);
 }
 
 /**
- * Chooses the access paths and the join order of a pattern. Each promising first move is completed
- * greedily, and the cheapest plan wins. Equal statistics give equal plans.
+ * The plan that reads an index in the wanted order as early as it can, with the cost of only the rows
+ * that the limit is expected to need.
  */
-export function planPattern(pattern: Pattern, options: PatternOptions): PartialPlan {
-  const start = new PartialPlan(new QueryGraph(pattern), options.rows).filter();
-  const firsts = ranked(successors(start, options, true), options).slice(
-    0,
-    options.comparesCosts ? STARTS_MAX : 1,
-  );
-  const plans = (firsts.length === 0 ? [start] : firsts).map((plan) => complete(plan, options));
-  return plans.reduce((best, plan) => (plan.cost < best.cost ? plan : best));
+export function planInOrder(
+  pattern: Pattern,
+  given: PlanningContext,
+  order: WantedOrder,
+): PatternPlan | undefined {
+  const context = { ...given, usesHashJoins: false };
+  let plan = start(pattern, context);
+  for (;;) {
+    const moves = seeks(plan, context.model, order);
+    const ordered = moves.filter(({ step }) => isInOrder(step, order));
+    // A bound may need another node first, such as the last one of the previous page.
+    const lookups = moves.filter(({ rows, binds }) => rows < 2 && !binds.includes(order.variable));
+    const [next] = ranked(applied(plan, ordered.length > 0 ? ordered : lookups), context);
+    if (next === undefined) return undefined;
+    if (ordered.length > 0) {
+      const { steps, cost, rows } = complete(next, context);
+      const share = Math.min(1, (order.rows * plan.rows) / rows);
+      return { steps, rows, cost: plan.cost + (cost - plan.cost) * share };
+    }
+    plan = next;
+  }
 }
 
-function complete(partial: PartialPlan, options: PatternOptions): PartialPlan {
+const cheapest = <Plan extends PatternPlan>(plans: readonly Plan[]): Plan =>
+  plans.reduce((best, plan) => (plan.cost < best.cost ? plan : best));
+
+const start = (pattern: Pattern, { rows, carried }: PlanningContext): PartialPlan =>
+  new PartialPlan(new QueryGraph(pattern, carried), rows).filter();
+
+/** Completes each promising first move greedily. */
+function planJoins(pattern: Pattern, context: PlanningContext): PartialPlan {
+  const empty = start(pattern, context);
+  const firsts = ranked(successors(empty, context, true), context).slice(
+    0,
+    context.model.uses("join-order") ? STARTS_MAX : 1,
+  );
+  return cheapest((firsts.length === 0 ? [empty] : firsts).map((plan) => complete(plan, context)));
+}
+
+/** The branches run for each input row, so a hash table helps only if it is kept between them. */
+function planUnion(
+  { binds }: Pattern,
+  branches: readonly Branch[],
+  context: PlanningContext,
+): PatternPlan {
+  const runs = context.runs * context.rows;
+  const usesHashJoins = context.usesHashJoins && context.keepsTables && runs > 1;
+  let cost = 0;
+  let rows = 0;
+  const parts = branches.map(({ pattern, test }): Pipeline => {
+    const plan = planJoins(pattern, { ...context, rows: 1, runs, usesHashJoins });
+    cost += context.rows * (plan.cost + plan.rows * COST.predicate);
+    rows += context.rows * plan.rows;
+    const filter: Step = { op: "filter", predicates: [test], estimatedRows: plan.rows };
+    return { kind: "pipeline", steps: [...plan.steps, filter], outputs: binds };
+  });
+  return { steps: [{ op: "disjunction", parts, estimatedRows: rows }], cost, rows };
+}
+
+function complete(partial: PartialPlan, context: PlanningContext): PartialPlan {
   let plan = partial;
   while (plan.connections.length > 0 || openNodes(plan).length > 0) {
-    const [next] = ranked(successors(plan, options, false), options);
+    const [next] = ranked(successors(plan, context, false), context);
     if (next === undefined) {
       const message =
         "A predicate inside a quantified pattern depends on that pattern's own result: move it to WHERE";
@@ -48,78 +100,25 @@ function complete(partial: PartialPlan, options: PatternOptions): PartialPlan {
 }
 
 /** Every row that a move leaves costs at least one further step. */
-function ranked(plans: PartialPlan[], { comparesCosts }: PatternOptions): PartialPlan[] {
+function ranked(plans: PartialPlan[], { model }: PlanningContext): PartialPlan[] {
   const score = ({ cost, rows }: PartialPlan): number => cost + rows * COST.expansion;
-  return comparesCosts ? plans.sort((one, other) => score(one) - score(other)) : plans;
+  return model.uses("join-order") ? plans.sort((one, other) => score(one) - score(other)) : plans;
 }
+
+const applied = (plan: PartialPlan, moves: readonly Move[]): PartialPlan[] =>
+  moves.map((move) => plan.copy().apply(move));
 
 /** Scans and joins are considered only at the start, or where nothing can be expanded. */
-function successors(plan: PartialPlan, options: PatternOptions, isStart: boolean): PartialPlan[] {
-  const apply = (moves: readonly Move[]): PartialPlan[] =>
-    moves.map((move) => plan.copy().apply(move));
-  const continuing = expansions(plan, options.model);
+function successors(plan: PartialPlan, context: PlanningContext, isStart: boolean): PartialPlan[] {
+  const { model } = context;
+  const continuing = expansions(plan, model);
   const endpoints = continuing.find(({ step }) => step.op === "endpoints");
-  if (endpoints !== undefined) return apply([endpoints]);
-  const found = apply([...continuing, ...seeks(plan, options)]);
+  if (endpoints !== undefined) return applied(plan, [endpoints]);
+  const found = applied(plan, [...continuing, ...seeks(plan, model)]);
   if (continuing.length > 0) return found;
-  const joins =
-    options.usesHashJoins && (!isStart || options.varying.size > 0) ? hashJoins(plan, options) : [];
-  return [...found, ...apply(scans(plan, options.model)), ...joins];
-}
-
-/** Joins each unconnected part of the pattern that an equality relates to the bound variables. */
-function hashJoins(plan: PartialPlan, options: PatternOptions): PartialPlan[] {
-  const isConstant = (slot: number): boolean =>
-    !plan.graph.binds(slot) && !options.varying.has(slot);
-  const outerSlots = (tree: Expr | Connection): number[] =>
-    slotsIn(tree).filter((slot) => !isConstant(slot));
-  return components(plan).flatMap(({ nodes, connections }) => {
-    const binds = [...new Set([...nodes, ...connections.flatMap(boundBy)])];
-    const isInside = (tree: Expr | Connection): boolean =>
-      outerSlots(tree).every((slot) => binds.some((one) => one.slot === slot));
-    if (
-      !connections.every(isInside) ||
-      isVolatile(connections) ||
-      binds.some(({ slot }) => plan.isKnown(slot))
-    )
-      return [];
-    const stable = plan.predicates.filter((one) => !isVolatile(one));
-    const [join] = stable.flatMap((predicate) => {
-      if (predicate.kind !== "binary" || predicate.operator !== "=" || isInside(predicate))
-        return [];
-      const { left, right } = predicate;
-      const [buildKey, probeKey] = isInside(left) ? [left, right] : [right, left];
-      const isJoin = isInside(buildKey) && !plan.isReady(buildKey) && plan.isReady(probeKey);
-      return isJoin ? { buildKey, probeKey, predicate } : [];
-    });
-    if (join === undefined) return [];
-    const part = { binds, nodes, connections, paths: [], predicates: stable.filter(isInside) };
-    const built = planPattern(part, { ...options, rows: 1, order: undefined, varying: new Set() });
-    const build: Pipeline = { kind: "pipeline", steps: built.steps, outputs: binds };
-    const next = plan.copy();
-    next.take(part);
-    next.cost += built.cost + built.rows * COST.hashedRow;
-    const rows = Math.min(built.rows * selectivity(join.predicate), Math.sqrt(built.rows));
-    const step: Step = { op: "hash-join", build, buildKey: join.buildKey, probeKey: join.probeKey };
-    return next.apply({ step, cost: COST.probe + rows, rows, binds, counted: [join.predicate] });
-  });
-}
-
-/** The connected parts of what is still unmatched. */
-function components(plan: PartialPlan): Pick<Pattern, "nodes" | "connections">[] {
-  let parts: Pick<Pattern, "nodes" | "connections">[] = openNodes(plan).map((node) => ({
-    nodes: [node],
-    connections: [],
-  }));
-  for (const connection of plan.connections) {
-    const joined = parts.filter(
-      ({ nodes }) => nodes.includes(connection.from) || nodes.includes(connection.to),
-    );
-    const merged = {
-      nodes: joined.flatMap(({ nodes }) => nodes),
-      connections: [...joined.flatMap(({ connections }) => connections), connection],
-    };
-    parts = [...parts.filter((part) => !joined.includes(part)), merged];
-  }
-  return parts;
+  const planPart = (part: Pattern): PatternPlan =>
+    planPattern(part, { ...context, rows: 1, runs: 1, varying: new Set(), keepsTables: false });
+  const canJoin = context.usesHashJoins && (!isStart || context.varying.size > 0);
+  const joins = canJoin ? hashJoins(plan, context, planPart) : [];
+  return [...found, ...applied(plan, scans(plan, model)), ...joins];
 }

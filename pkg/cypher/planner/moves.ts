@@ -1,14 +1,23 @@
 import {
+  dynamicSeek,
   type Move,
   nodeScan,
   seekMoves,
   type Target,
-  type UsableSeek,
   type WantedOrder,
 } from "./access-paths.js";
-import { COST, type CostModel } from "./cost-model.js";
-import { boundBy, type PartialPlan, type PlanningContext } from "./partial-plan.js";
-import type { Connection, Expr, Relationship, Seek, Step, Traversal, Variable } from "./plan.js";
+import { COST, type CostModel, type LabelSets } from "./cost-model.js";
+import { boundBy, type PartialPlan } from "./partial-plan.js";
+import type {
+  Connection,
+  Expr,
+  Relationship,
+  Seek,
+  Step,
+  Traversal,
+  UsableSeek,
+  Variable,
+} from "./plan.js";
 import { isVolatile } from "./traversal.js";
 
 /** The rows that one start node is assumed to yield in a quantified path pattern or a selection. */
@@ -41,11 +50,8 @@ function expansion(
   const [near, far] = isForward
     ? [connection.from, connection.to]
     : [connection.to, connection.from];
-  const nodes = (node: Variable): number =>
-    Math.min(
-      model.rows("node", undefined),
-      ...plan.graph.labels(node).map(({ names }) => model.rows("node", names)),
-    );
+  const farLabels = likelyLabels(plan, far, model);
+  const ends = model.nodes(farLabels);
   if (connection.kind === "selection") {
     // A search for one end node can stop early, so an end that can be looked up is found first.
     const step: Step = {
@@ -56,26 +62,36 @@ function expansion(
     };
     return isInto
       ? { step, cost: REPEATED_ROWS, rows: 1 }
-      : { step, cost: REPEATED_ROWS * nodes(far), rows: nodes(far) };
+      : { step, cost: REPEATED_ROWS * ends, rows: ends };
   }
-  const degree =
-    connection.kind === "repetition"
-      ? REPEATED_ROWS
-      : model.degree(connection, nodes(near), nodes(far));
-  const rows = isInto ? Math.min(1, degree / nodes(far)) : degree;
+  const rowsOf = (degree: number): number => (isInto ? Math.min(1, degree / ends) : degree);
   if (connection.kind === "repetition")
     return {
       step: { op: "repeat", repetition: connection, ...traversal },
-      cost: 10 * degree,
-      rows,
+      cost: 10 * REPEATED_ROWS,
+      rows: rowsOf(REPEATED_ROWS),
     };
+  const nearLabels = likelyLabels(plan, near, model);
+  const { visited, matching } = model.degree(connection, isForward, nearLabels, farLabels);
   const op = connection.range === undefined ? "expand" : "var-expand";
-  const visited = isInto && op === "expand" ? 1 : degree;
+  const work = visited * COST.expandedRow + (visited - matching) * COST.predicate;
   return {
     step: { op, relationship: connection, ...traversal },
-    cost: COST.expansion + visited * COST.expandedRow,
-    rows,
+    cost: COST.expansion + (isInto && op === "expand" ? COST.expandedRow : work),
+    rows: rowsOf(matching),
   };
+}
+
+/** A node without labels is assumed to have those of the ends of its relationships, unless it is scanned. */
+function likelyLabels(plan: PartialPlan, node: Variable, model: CostModel): LabelSets {
+  const known = plan.graph.knownLabels(node);
+  const isScanned = plan.steps.some((step) => step.op === "node-scan" && step.node === node);
+  if (known.length > 0 || isScanned) return known;
+  return plan.graph.pattern.connections.flatMap((one) =>
+    one.kind === "relationship" && (one.from === node || one.to === node)
+      ? model.endLabels(one, one.from === node)
+      : [],
+  );
 }
 
 function endPredicates(plan: PartialPlan, end: Variable, isKnown: boolean): readonly Expr[] {
@@ -101,22 +117,17 @@ const singleRelationships = (plan: PartialPlan): readonly Relationship[] =>
   );
 
 /** The moves that find an unbound variable by its id or through an index. */
-export function seeks(plan: PartialPlan, { model, order }: PlanningContext): Move[] {
-  const wanted = plan.steps.length === 0 ? order : undefined;
-  const nodes = openNodes(plan).map((node) =>
-    targetOf(plan, node, plan.graph.labels(node), wanted),
-  );
-  const edges = singleRelationships(plan).map(({ edge, types }) =>
-    targetOf(plan, edge, types ? [{ names: types }] : [], wanted),
-  );
-  return [...nodes, ...edges].flatMap((target) => seekMoves(target, model));
+export function seeks(plan: PartialPlan, model: CostModel, order?: WantedOrder): Move[] {
+  return targets(plan, model, order).flatMap((target) => seekMoves(target, model));
 }
 
-/** The moves that read a whole label or type. */
+/** The moves that read a whole label or type, or may have to. */
 export function scans(plan: PartialPlan, model: CostModel): Move[] {
-  const nodes = openNodes(plan).map((node) =>
-    nodeScan(targetOf(plan, node, plan.graph.labels(node), undefined), model),
-  );
+  const all = targets(plan, model, undefined);
+  const nodes = all.filter(({ entity }) => entity === "node").map((one) => nodeScan(one, model));
+  const dynamic = model.uses("dynamic-seek")
+    ? all.flatMap((one) => dynamicSeeks(plan, one, model))
+    : [];
   const edges = singleRelationships(plan)
     .filter(({ from, to }) => !plan.isKnown(from.slot) && !plan.isKnown(to.slot))
     .map((relationship): Move => {
@@ -132,11 +143,31 @@ export function scans(plan: PartialPlan, model: CostModel): Move[] {
         connection: relationship,
       };
     });
+  return [...nodes, ...edges, ...dynamic];
+}
+
+function dynamicSeeks(plan: PartialPlan, target: Target, model: CostModel): Move[] {
+  return plan.predicates.flatMap((predicate) => {
+    if (predicate.kind !== "has-labels" || predicate.target !== target.variable) return [];
+    const { labels } = predicate;
+    const isUsable = labels.kind === "dynamic" && plan.isReady(labels.value) && !isVolatile(labels);
+    return isUsable ? dynamicSeek(target, labels, model) : [];
+  });
+}
+
+function targets(plan: PartialPlan, model: CostModel, order: WantedOrder | undefined): Target[] {
+  const nodes = openNodes(plan).map((node) =>
+    targetOf(plan, model, node, plan.graph.labels(node), order),
+  );
+  const edges = singleRelationships(plan).map(({ edge, types }) =>
+    targetOf(plan, model, edge, types ? [{ names: types }] : [], order),
+  );
   return [...nodes, ...edges];
 }
 
 function targetOf(
   plan: PartialPlan,
+  model: CostModel,
   variable: Variable,
   labels: Target["labels"],
   order: WantedOrder | undefined,
@@ -146,7 +177,8 @@ function targetOf(
   const isUsable = ({ target, value }: Seek): boolean => target === variable && plan.isReady(value);
   for (const predicate of plan.predicates) {
     const found = plan.graph.seeks(predicate);
-    for (const seek of found.all) if (isUsable(seek)) seeks.push({ predicate, ...seek });
+    const all = model.uses("common-bounds") ? [...found.all, ...found.common] : found.all;
+    for (const seek of all) if (isUsable(seek)) seeks.push({ predicate, ...seek });
     if (found.either.length > 0 && found.either.every(isUsable))
       either.push(found.either.map((seek) => ({ predicate, ...seek })));
   }

@@ -1,5 +1,5 @@
-import type { Move, Target, WantedOrder } from "./access-paths.js";
-import { COST, type CostModel, selectivity } from "./cost-model.js";
+import type { Move, Target } from "./access-paths.js";
+import { COST, type CostModel, type LabelSets, selectivity } from "./cost-model.js";
 import type { Assignment, Connection, Expr, Pattern, Step, Variable } from "./plan.js";
 import { requiredLabels, type Sargable, seeksOf } from "./seeks.js";
 import { isVolatile, slotsIn, variablesIn } from "./traversal.js";
@@ -7,18 +7,30 @@ import { isVolatile, slotsIn, variablesIn } from "./traversal.js";
 /** What all partial plans of one pattern share. */
 export interface PlanningContext {
   readonly model: CostModel;
-  readonly order: WantedOrder | undefined;
+  /** The labels that earlier clauses have required of a node. */
+  readonly carried: (node: Variable) => LabelSets;
+  /** The estimated input rows of one run of the pipeline. */
+  readonly rows: number;
+  /** The estimated runs of the pipeline that can share a hash table. */
+  readonly runs: number;
+  /** The slots that differ between input rows, or between those runs. */
+  readonly varying: ReadonlySet<number>;
+  /** A hash table that depends on no varying slot stays valid for all runs. */
+  readonly keepsTables: boolean;
+  readonly usesHashJoins: boolean;
 }
 
 /** Facts about a pattern that do not depend on the order in which it is matched. */
 export class QueryGraph {
   readonly pattern: Pattern;
+  readonly #carried: PlanningContext["carried"];
   readonly #binds: ReadonlySet<number>;
   readonly #needs = new Map<object, readonly number[]>();
   readonly #seeks = new Map<Expr, Sargable>();
   readonly #labels = new Map<Variable, Target["labels"]>();
 
-  constructor(pattern: Pattern) {
+  constructor(pattern: Pattern, carried: PlanningContext["carried"]) {
+    this.#carried = carried;
     this.pattern = pattern;
     this.#binds = new Set(pattern.binds.map(({ slot }) => slot));
   }
@@ -59,6 +71,11 @@ export class QueryGraph {
       this.#labels.set(node, labels);
     }
     return labels;
+  }
+
+  /** The labels that this pattern or an earlier clause requires of a node. */
+  knownLabels(node: Variable): LabelSets {
+    return [...this.labels(node).map(({ names }) => names), ...this.#carried(node)];
   }
 
   /** The ends of a connection that its inner predicates read, and so need before it starts. */

@@ -312,7 +312,12 @@ export interface Seek {
   readonly value: Expr;
 }
 
-/** A range of an ordered index: equal values for its first properties, then bounds for the next. */
+/** A seek whose value can be computed now, with its predicate. */
+export interface UsableSeek extends Seek {
+  readonly predicate: Expr;
+}
+
+/** Ranges of an ordered index: one or several values for each of its first properties, then bounds for the next. */
 export interface IndexRange {
   readonly index: SearchIndex;
   readonly equal: readonly Seek[];
@@ -383,7 +388,8 @@ type ClauseStep =
       readonly op: "sort";
       readonly keys: readonly SortKey[];
       readonly top?: readonly Count[];
-      readonly isPresorted?: boolean;
+      /** The slot of the variable whose index range supplies the order of the first key. */
+      readonly presortedBy?: number;
     }
   /** `isExhaustive`: it consumes all of its input, because producing a row commits writes. */
   | {
@@ -488,6 +494,24 @@ type PatternStep =
       readonly variable: Variable;
       readonly range: IndexRange;
       readonly isDescending: boolean;
+      /** The counts of a later sort in its order. Each range ends when it has supplied as many rows. */
+      readonly top?: readonly Count[] | undefined;
+    }
+  /** The entities with labels or types that are known only at run time. An index may answer a seek. */
+  | {
+      readonly op: "dynamic-seek";
+      readonly variable: Variable;
+      readonly labels: DynamicLabels;
+      readonly seeks: readonly UsableSeek[];
+    }
+  /** The rows of each part in turn. All parts bind the same variables. */
+  | { readonly op: "disjunction"; readonly parts: readonly Pipeline[] }
+  /** The rows of whichever of several equivalent plans is the first to produce one. */
+  | {
+      readonly op: "race";
+      readonly parts: readonly Pipeline[];
+      /** The relative length of each one's turns. */
+      readonly shares: readonly number[];
     }
   | { readonly op: "id-seek"; readonly variable: Variable; readonly seek: Seek }
   | {
@@ -516,12 +540,14 @@ type PatternStep =
       readonly relationship: Relationship;
       readonly paths: readonly Assignment[];
     }
-  /** `build` runs once. Each input row is joined with its rows of an equal key, in their order. */
+  /** `build` runs once. Each input row is joined with its rows of equal keys, in their order. */
   | {
       readonly op: "hash-join";
       readonly build: Pipeline;
-      readonly buildKey: Expr;
-      readonly probeKey: Expr;
+      readonly buildKeys: readonly Expr[];
+      readonly probeKeys: readonly Expr[];
+      /** The table is kept for all rows of the enclosing pipelines, on which it does not depend. */
+      readonly isReused: boolean;
     }
   | {
       readonly op: "count-store";

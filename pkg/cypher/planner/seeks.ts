@@ -1,7 +1,8 @@
 import type { EntityKind } from "../../storage/keyed-graph.js";
+import { groupingKey } from "../../values/index.js";
 import { NULL } from "../types.js";
 import type { Expr, Seek, Variable } from "./plan.js";
-import { isVolatile, variablesIn } from "./traversal.js";
+import { conjuncts, disjuncts, isVolatile, variablesIn } from "./traversal.js";
 
 /** The ways in which one predicate can narrow down a variable. */
 export interface Sargable {
@@ -9,9 +10,11 @@ export interface Sargable {
   readonly all: readonly Seek[];
   /** One of these holds: the parts of an OR. */
   readonly either: readonly Seek[];
+  /** Each of these holds in every part of an OR. */
+  readonly common: readonly Seek[];
 }
 
-const NOTHING: Sargable = { all: [], either: [] };
+const NOTHING: Sargable = { all: [], either: [], common: [] };
 const NULL_VALUE: Expr = { kind: "literal", value: null, type: NULL, at: 0 };
 const SIDES: Readonly<Partial<Record<string, "above" | "below">>> = {
   "<": "below",
@@ -26,8 +29,42 @@ export function seeksOf(predicate: Expr): Sargable {
   if (isVolatile(predicate)) return NOTHING;
   const isOr = predicate.kind === "binary" && predicate.operator === "OR";
   return isOr
-    ? { all: [], either: alternatives(predicate) }
-    : { all: [...equalities(predicate), ...bounds(predicate)], either: [] };
+    ? { all: [], either: alternatives(predicate), common: commonSeeks(predicate) }
+    : { ...NOTHING, all: [...equalities(predicate), ...bounds(predicate)] };
+}
+
+/** A range includes its bounds, so `n.k > v OR (n.k = v AND …)` lies in the range above `v`. */
+function commonSeeks(predicate: Expr): Seek[] {
+  const parts = disjuncts(predicate).map((part) =>
+    conjuncts(part).flatMap((one) => {
+      const { all, common } = seeksOf(one);
+      return [...all, ...common];
+    }),
+  );
+  const implies = (one: Seek, other: Seek): boolean =>
+    isSame({ ...one, how: other.how }, other) &&
+    (one.how === other.how || (one.how === "equal" && other.how in OTHER_SIDE));
+  // A seek that holds in all parts is in the first, or the first has an equality that implies it.
+  const candidates = (parts[0] ?? []).flatMap((seek): Seek[] =>
+    seek.how === "equal" && seek.by === "property"
+      ? [seek, { ...seek, how: "above" }, { ...seek, how: "below" }]
+      : [seek],
+  );
+  return candidates.filter((seek) => parts.every((part) => part.some((one) => implies(one, seek))));
+}
+
+/** Whether two parts of a plan differ only in their positions in the query. */
+function isSame(one: unknown, other: unknown): boolean {
+  if (one === other) return true;
+  if (typeof one !== "object" || typeof other !== "object" || !one || !other) return false;
+  const [left, right] = [one as Expr, other as Expr];
+  if (left.kind === "literal" && right.kind === "literal")
+    return groupingKey(left.value) === groupingKey(right.value);
+  const keys = Object.keys(one);
+  return (
+    keys.length === Object.keys(other).length &&
+    keys.every((key) => key === "at" || isSame(Reflect.get(one, key), Reflect.get(other, key)))
+  );
 }
 
 function equalities(predicate: Expr): Seek[] {

@@ -43,6 +43,19 @@ export const slotsIn = (tree: object): number[] => [...variablesIn(tree).keys()]
 export const isVolatile = (tree: object): boolean =>
   contains(tree, (part) => part.isVolatile === true);
 
+const WRITING: ReadonlySet<unknown> = new Set([
+  "create",
+  "merge",
+  "update",
+  "delete",
+  "foreach",
+  "transactions",
+]);
+
+/** Whether a plan can change the graph or move to another snapshot. */
+export const hasEffects = (tree: object): boolean =>
+  contains(tree, ({ op, writes }) => WRITING.has(op) || writes === true);
+
 /**
  * Copies a tree with some parts replaced. Parts that contain no replacement are shared.
  * @param replace - returns undefined to look inside the part
@@ -66,6 +79,12 @@ export function transform<T>(tree: T, replace: (part: Expr | Pipeline) => object
 export function conjuncts(predicate: Expr): readonly Expr[] {
   if (predicate.kind !== "binary" || predicate.operator !== "AND") return [predicate];
   return [...conjuncts(predicate.left), ...conjuncts(predicate.right)];
+}
+
+/** The parts of `a OR b OR c`. */
+export function disjuncts(predicate: Expr): readonly Expr[] {
+  if (predicate.kind !== "binary" || predicate.operator !== "OR") return [predicate];
+  return [...disjuncts(predicate.left), ...disjuncts(predicate.right)];
 }
 
 /**

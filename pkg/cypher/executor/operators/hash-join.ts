@@ -1,46 +1,61 @@
 import { groupingKey } from "../../../values/index.js";
-import type { StepOf } from "../../planner/plan.js";
+import type { Expr, StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
-import { drain, END, generated, type Operator, PAUSE, ROW } from "../cursor.js";
+import {
+  type Cursor,
+  drain,
+  END,
+  generated,
+  type Operator,
+  PAUSE,
+  type Pauses,
+  ROW,
+  type Signals,
+} from "../cursor.js";
 import { Reservation } from "../memory.js";
 import { RowBuffer } from "../row-buffer.js";
+import type { ExecutionState } from "../state.js";
 import { KEY_BYTES } from "./key-scan.js";
 
-/** The join's predicate is tested again on each pair, so keys only have to agree for equal values. */
+interface Table {
+  readonly rows: RowBuffer;
+  readonly memory: Reservation;
+  /** The positions in `rows` of each key. */
+  readonly positions: Map<unknown, number[]>;
+  isBuilt: boolean;
+}
+
+/** The join's predicates are tested again on each pair, so keys only have to agree for equal values. */
 export function compileHashJoin(
-  { build, buildKey, probeKey }: StepOf<"hash-join">,
+  { build, buildKeys, probeKeys, isReused }: StepOf<"hash-join">,
   c: Compiler,
 ): Operator {
   const create = c.local(c.pipeline(build));
-  const [keyOf, probe] = [c.expression(buildKey), c.expression(probeKey)];
-  return generated(function* (input, run) {
-    const { row } = run;
-    const rows = new RowBuffer(build.outputs, run);
-    const memory = new Reservation(run.memory);
-    const table = new Map<unknown, number[]>();
-    const add = (): void => {
-      const value = keyOf(row, run);
-      if (value === null) return;
-      const key = groupingKey(value);
-      const known = table.get(key);
+  const [keyOf, probe] = [compileKey(buildKeys, c), compileKey(probeKeys, c)];
+  const fill = function* (table: Table, run: ExecutionState): Pauses {
+    const { rows, memory, positions } = table;
+    create(run).open();
+    yield* drain(create(run), () => {
+      const key = keyOf(run);
+      if (key === null) return;
+      const known = positions.get(key);
       memory.grow(known === undefined ? 3 * KEY_BYTES + memory.sizeOf(key) : 16);
-      if (known === undefined) table.set(key, [rows.count]);
+      if (known === undefined) positions.set(key, [rows.count]);
       else known.push(rows.count);
       rows.push();
-    };
+    });
+    table.isBuilt = true;
+  };
+  const join = function* (table: Table, input: Cursor, run: ExecutionState): Signals {
+    const { rows, positions } = table;
     try {
-      let isBuilt = false;
       for (let signal = input.next(); signal !== END; signal = input.next()) {
         if (signal === PAUSE) {
           yield PAUSE;
           continue;
         }
-        if (!isBuilt) {
-          create(run).open();
-          yield* drain(create(run), add);
-          isBuilt = true;
-        }
-        const matches = table.size === 0 ? undefined : table.get(groupingKey(probe(row, run)));
+        if (!table.isBuilt) yield* fill(table, run);
+        const matches = positions.size === 0 ? undefined : positions.get(probe(run));
         if (matches === undefined) continue;
         for (const index of matches) {
           if (run.isDue()) yield PAUSE;
@@ -49,8 +64,35 @@ export function compileHashJoin(
         }
       }
     } finally {
-      rows.clear();
-      memory.release();
+      if (!(isReused && table.isBuilt)) {
+        table.isBuilt = false;
+        positions.clear();
+        rows.clear();
+        table.memory.release();
+      }
     }
-  });
+  };
+  return (input, run) => {
+    const table: Table = {
+      rows: new RowBuffer(build.outputs, run),
+      memory: new Reservation(run.memory),
+      positions: new Map(),
+      isBuilt: false,
+    };
+    return generated(() => join(table, input, run))(input, run);
+  };
+}
+
+/** The key is null if one of its values is, and then equals no other. */
+function compileKey(
+  keys: readonly Expr[],
+  c: Compiler,
+): (run: ExecutionState) => ReturnType<typeof groupingKey> {
+  const evaluates = keys.map((key) => c.expression(key));
+  const [first, second] = evaluates;
+  if (first !== undefined && second === undefined) return (run) => groupingKey(first(run.row, run));
+  return (run) => {
+    const values = evaluates.map((evaluate) => evaluate(run.row, run));
+    return values.includes(null) ? null : groupingKey(values);
+  };
 }

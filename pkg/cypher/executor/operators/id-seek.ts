@@ -1,16 +1,11 @@
 import type { EntityKind, Key } from "../../../storage/keyed-graph.js";
-import { EdgeValue, Float, NodeValue, type Value } from "../../../values/index.js";
+import { EdgeValue, Float, isHashedId, NodeValue, type Value } from "../../../values/index.js";
 import type { StepOf } from "../../planner/plan.js";
 import { isEntity } from "../../planner/seeks.js";
 import type { Compiler } from "../compiler.js";
 import type { Operator } from "../cursor.js";
 import type { ExecutionState } from "../state.js";
-import { keyScan, type Pages, soughtValues } from "./key-scan.js";
-import { scanNodes } from "./node-scan.js";
-import { scanRelationships } from "./relationship-scan.js";
-
-/** From here on, `id()` is a hash of an id that is no such number, and only a scan finds it. */
-const HASHED_IDS = 2 ** 52;
+import { keyScan, type Pages, paged, soughtValues, withWrites } from "./key-scan.js";
 
 export function compileIdSeek({ variable, seek }: StepOf<"id-seek">, c: Compiler): Operator {
   const kind = variable.holds as EntityKind;
@@ -29,11 +24,15 @@ export function compileIdSeek({ variable, seek }: StepOf<"id-seek">, c: Compiler
   };
   return keyScan(variable, (run) => {
     const values = soughtValues(seek, evaluate(run.row, run));
-    const isHashed =
-      seek.by === "id" && values.some((value) => (numberOf(value) ?? 0) >= HASHED_IDS);
-    return isHashed
-      ? scanAll(kind, run)
-      : [values.flatMap((value) => find(value, run) ?? [])].values();
+    const hashOf = (value: Value): number[] => {
+      const number = seek.by === "id" ? numberOf(value) : undefined;
+      return number !== undefined && isHashedId(number) ? [number] : [];
+    };
+    const hashes = new Set(values.flatMap(hashOf));
+    const keys = values.flatMap((value) =>
+      hashOf(value).length > 0 ? [] : (find(value, run) ?? []),
+    );
+    return hashes.size === 0 ? [keys].values() : withHashedIds(keys, kind, hashes, run);
   });
 }
 
@@ -41,9 +40,20 @@ function numberOf(value: Value): number | undefined {
   return value instanceof Float ? value.value : typeof value === "number" ? value : undefined;
 }
 
-function* scanAll(kind: EntityKind, run: ExecutionState): Pages {
-  if (kind === "node") yield* scanNodes(undefined, run);
-  else
-    for (const keys of scanRelationships(undefined, run))
-      yield keys.filter((_, at) => at % 3 === 0);
+function* withHashedIds(
+  found: readonly Key[],
+  kind: EntityKind,
+  hashes: ReadonlySet<number>,
+  run: ExecutionState,
+): Pages {
+  yield found;
+  const stored = paged<Key>((after, limit) => {
+    const page = run.graph.keyed.seekHashedIds(kind, hashes, after, limit);
+    if (page.after !== undefined) run.countSteps(limit);
+    return page;
+  });
+  const written = kind === "node" ? run.writeSet.nodes : run.writeSet.edges;
+  yield* withWrites(stored, written, () =>
+    [...hashes].flatMap((hash) => [...written.withNumericId(hash)]),
+  );
 }

@@ -1,32 +1,51 @@
-import type { Key, SearchIndex } from "../../../storage/keyed-graph.js";
+import type { EntityKind, Key, SearchIndex } from "../../../storage/keyed-graph.js";
 import { storedText, type Value } from "../../../values/index.js";
 import { containsEntity } from "../../graph/graph-view.js";
 import type { StepOf } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import type { Operator } from "../cursor.js";
 import type { ExecutionState } from "../state.js";
-import { distinctKeys, keyScan, paged, soughtValues, withWrites } from "./key-scan.js";
+import {
+  compileSeekValues,
+  distinctKeys,
+  keyScan,
+  type Pages,
+  paged,
+  type SeekValue,
+  soughtValues,
+  withWrites,
+} from "./key-scan.js";
 import { scanNodes } from "./node-scan.js";
 import { scanRelationships } from "./relationship-scan.js";
 
 export function compileIndexSeek({ variable, seeks }: StepOf<"index-seek">, c: Compiler): Operator {
-  const compiled = seeks.map(({ index, seek }) => ({
-    index,
-    seek,
-    evaluate: c.expression(seek.value),
-  }));
-  const scansOf = function* (run: ExecutionState): Generator<Generator<readonly Key[], void>> {
-    for (const { index, seek, evaluate } of compiled)
-      for (const value of soughtValues(seek, evaluate(run.row, run)))
-        if (isStorable(value)) yield seekValue(index, value, run);
-  };
-  const [first, second] = compiled;
-  if (second !== undefined || first?.seek.how !== "equal")
-    return keyScan(variable, (run) => distinctKeys(scansOf(run), run));
-  return keyScan(variable, (run) => {
-    const value = first.evaluate(run.row, run);
-    return isStorable(value) ? seekValue(first.index, value, run) : undefined;
-  });
+  const sought = compileSeekValues(
+    seeks.map(({ seek }) => seek),
+    c,
+  );
+  return keyScan(variable, (run) => seekPages(seeks, sought, run));
+}
+
+export function seekPages(
+  seeks: StepOf<"index-seek">["seeks"],
+  sought: SeekValue,
+  run: ExecutionState,
+): Pages | undefined {
+  const first = seeks[0];
+  if (seeks.length > 1 || first?.seek.how !== "equal")
+    return distinctKeys(scansOf(seeks, sought, run), run);
+  const value = sought(first.seek, run);
+  return isStorable(value) ? seekValue(first.index, value, run) : undefined;
+}
+
+function* scansOf(
+  seeks: StepOf<"index-seek">["seeks"],
+  sought: SeekValue,
+  run: ExecutionState,
+): Generator<Generator<readonly Key[], void>> {
+  for (const { index, seek } of seeks)
+    for (const value of soughtValues(seek, sought(seek, run)))
+      if (isStorable(value)) yield seekValue(index, value, run);
 }
 
 /** No property equals null or an entity. */
@@ -62,7 +81,7 @@ export function isUsable(index: SearchIndex, { writeSet, graph }: ExecutionState
 
 /** All entities that the index covered. The predicates are tested afterwards in any case. */
 export function* scanInstead(
-  { entity, label }: SearchIndex,
+  { entity, label }: { readonly entity: EntityKind; readonly label: string | undefined },
   run: ExecutionState,
 ): Generator<readonly Key[], void> {
   if (entity === "node") yield* scanNodes(label, run);

@@ -4,6 +4,7 @@ import type { EdgeEntry, NodeEntry } from "../../graph/entries.js";
 import type { WrittenEntities } from "../../graph/written-entities.js";
 import { CYPHER_LIMITS } from "../../limits.js";
 import type { Seek, Variable } from "../../planner/plan.js";
+import type { Compiler, Evaluate } from "../compiler.js";
 import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.js";
 import type { ExecutionState } from "../state.js";
 
@@ -109,6 +110,14 @@ export function* distinctKeys(
 
 /** An entry of a set or map of keys. */
 export const KEY_BYTES = 40;
+
+/** The current value of any of a step's seeks. */
+export type SeekValue = (seek: Seek, run: ExecutionState) => Value;
+
+export function compileSeekValues(seeks: readonly Seek[], c: Compiler): SeekValue {
+  const evaluates = new Map(seeks.map(({ value }) => [value, c.expression(value)]));
+  return ({ value }, run) => (evaluates.get(value) as Evaluate)(run.row, run);
+}
 
 /** The distinct values that a seek asks for. */
 export function soughtValues({ how }: Seek, value: Value): readonly Value[] {

@@ -2,7 +2,6 @@ import { order, type Value } from "../../../values/index.js";
 import type { StepOf } from "../../planner/plan.js";
 import type { Compiler, Evaluate, Live } from "../compiler.js";
 import { drain, generated, type Operator, PAUSE, ROW } from "../cursor.js";
-import { orderKey } from "../key-range.js";
 import { Reservation } from "../memory.js";
 import { compileCount } from "./limit.js";
 
@@ -15,7 +14,7 @@ const SLACK_ROWS = 16;
 
 /** A stable sort. With `top` it keeps only the rows that can still be among the first. */
 export function compileSort(
-  { keys, top, isPresorted }: StepOf<"sort">,
+  { keys, top, presortedBy }: StepOf<"sort">,
   c: Compiler,
   live: Live,
 ): Operator {
@@ -34,16 +33,12 @@ export function compileSort(
     const rows: Sortable[] = [];
     let candidate: Sortable = [];
     let worst: Sortable | undefined;
-    let lastKey: Buffer | undefined;
-    let seen = 0;
     try {
       yield* drain(input, () => {
         for (let at = 0; at < evaluates.length; at += 1)
           candidate[at] = (evaluates[at] as Evaluate)(row, run);
-        // The index orders by a prefix of the first key, so all rows that share the last one count.
-        if (lastKey?.equals(orderKey(candidate[0] as Value)) === false) return false;
-        if (++seen === most && isPresorted && !run.isUnordered)
-          lastKey = orderKey(candidate[0] as Value);
+        if (presortedBy !== undefined)
+          run.sortedRows[presortedBy] = (run.sortedRows[presortedBy] ?? 0) + 1;
         if (worst !== undefined && compare(candidate, worst) >= 0) return true;
         for (const slot of slots) candidate.push(row[slot] as Value);
         rows.push(candidate);

@@ -2,7 +2,10 @@ import type { StepOf, Variable } from "../../planner/plan.js";
 import type { Compiler } from "../compiler.js";
 import { END, type Operator, perRow, ROW } from "../cursor.js";
 
-export function compileUnion({ parts, results }: StepOf<"union">, c: Compiler): Operator {
+export function compileUnion(
+  { parts, results }: Omit<StepOf<"union">, "op">,
+  c: Compiler,
+): Operator {
   const branches = parts.map((part) => ({
     cursorOf: c.local(c.pipeline(part)),
     copy: c.assign(

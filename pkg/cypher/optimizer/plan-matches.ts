@@ -1,0 +1,109 @@
+import { isInOrder } from "../planner/access-paths.js";
+import { estimateRows } from "../planner/cost-model.js";
+import { type PatternPlan, planInOrder, planPattern } from "../planner/join-order.js";
+import type { PlanningContext } from "../planner/partial-plan.js";
+import type { Pattern, Pipeline, Step } from "../planner/plan.js";
+import { contains, hasEffects, isVolatile, variablesIn } from "../planner/traversal.js";
+import { wantedOrder } from "./index-order.js";
+
+/** A plain plan that is expected to win a race takes turns this many times as long. */
+const FAVORITE_SHARE = 4;
+
+export interface MatchOptions extends Omit<PlanningContext, "rows"> {
+  readonly usesIndexOrder: boolean;
+}
+
+/** Replaces each MATCH of a pipeline, but not of its nested ones, by the steps that find its rows. */
+export function planMatches(pipeline: Pipeline, options: MatchOptions): Pipeline {
+  const given = pipeline.steps;
+  const varying = new Set(options.varying);
+  const steps: Step[] = [];
+  let rows = 1;
+  const append = (added: readonly Step[]): void => {
+    for (const step of added) {
+      steps.push(step);
+      rows = step.estimatedRows ?? estimateRows(step, rows);
+      for (const slot of variablesIn(step).keys()) varying.add(slot);
+    }
+  };
+  for (let at = 0; at < given.length; at += 1) {
+    const step = given[at] as Step;
+    if (step.op !== "match") {
+      append([step]);
+      continue;
+    }
+    const context = { ...options, varying, rows: Math.max(1, rows) };
+    const plain = planPattern(step.pattern, context);
+    const ordered = options.usesIndexOrder && orderedPlan(step.pattern, given, at, plain, context);
+    if (!ordered) append(plain.steps);
+    else if (ordered.isSafe) append(ordered.steps);
+    else if (!options.model.uses("race-plans") || !isRepeatable(steps)) append(plain.steps);
+    else {
+      // The sort is followed by its limit.
+      const tail = given.slice(at + 1, ordered.sortAt + 2);
+      const rest = given.slice(ordered.sortAt + 2);
+      const before = steps.splice(0);
+      const parts = [plain, ordered].map((plan) => [...before, ...plan.steps, ...tail]);
+      append([race(parts, [rest, pipeline.outputs], ordered)]);
+      at += tail.length;
+    }
+  }
+  return { ...pipeline, steps };
+}
+
+interface OrderedPlan {
+  readonly steps: readonly Step[];
+  readonly sortAt: number;
+  readonly wantedRows: number;
+  readonly isCheaper: boolean;
+  /** Even if it reads its whole range, it costs about as much as the plain plan. */
+  readonly isSafe: boolean;
+}
+
+/** The plan that supplies the order of a later top-k sort, if it can be the cheaper one. */
+function orderedPlan(
+  pattern: Pattern,
+  steps: readonly Step[],
+  at: number,
+  plain: PatternPlan,
+  context: PlanningContext,
+): OrderedPlan | undefined {
+  const order = wantedOrder(steps, at);
+  if (order === undefined || !pattern.binds.includes(order.variable)) return undefined;
+  if (plain.steps.some((step) => isInOrder(step, order))) return undefined;
+  const ordered = planInOrder(pattern, context, order);
+  if (ordered === undefined) return undefined;
+  const isCheaper = ordered.cost < plain.cost;
+  // Mean degrees say little about one node, so an expansion may yield any number of rows.
+  const expands = pattern.connections.length > 0;
+  if (!isCheaper && !expands && plain.rows <= order.rows) return undefined;
+  const source = plain.steps.find(({ op }) => op !== "filter");
+  const isSafe = isCheaper && source?.op === "node-scan" && source.node === order.variable;
+  return { steps: ordered.steps, sortAt: order.sortAt, wantedRows: order.rows, isCheaper, isSafe };
+}
+
+/** Whether steps can run twice with the same result and no further effect. */
+const isRepeatable = (steps: readonly Step[]): boolean =>
+  !hasEffects(steps) &&
+  !isVolatile(steps) &&
+  !contains(
+    steps,
+    ({ op }) => op === "procedure" || op === "load-csv" || op === "show" || op === "race",
+  );
+
+function race(
+  plans: readonly (readonly Step[])[],
+  later: object,
+  { isCheaper, wantedRows }: OrderedPlan,
+): Step {
+  const outputs = [...variablesIn(plans).values()].filter(({ slot }) =>
+    variablesIn(later).has(slot),
+  );
+  const parts = plans.map((steps): Pipeline => ({ kind: "pipeline", steps, outputs }));
+  return {
+    op: "race",
+    parts,
+    shares: [isCheaper ? 1 : FAVORITE_SHARE, 1],
+    estimatedRows: wantedRows,
+  };
+}

@@ -1,0 +1,60 @@
+import { isInfallibleTest } from "../optimizer/infallible.js";
+import { BOOLEAN } from "../types.js";
+import type { Expr, Pattern } from "./plan.js";
+import { seeksOf } from "./seeks.js";
+import { conjuncts, disjuncts, isVolatile, variablesIn } from "./traversal.js";
+
+/** Each disjunct is planned separately, and tests all earlier ones. */
+const DISJUNCTS_MAX = 64;
+const SPLITS_MAX = 3;
+const TRUE: Expr = { kind: "literal", value: true, type: BOOLEAN, at: 0 };
+const FALSE: Expr = { ...TRUE, value: false };
+
+/** The matches of a pattern for which one disjunct of an OR is the first that is true. */
+export interface Branch {
+  /** It has these matches, and perhaps others. */
+  readonly pattern: Pattern;
+  /** Selects them. It evaluates the disjuncts in the order of the OR. */
+  readonly test: Expr;
+}
+
+/** The ways to split a pattern at an OR, so that a disjunct can use an index. No match is in two branches. */
+export function splits(pattern: Pattern): readonly (readonly Branch[])[] {
+  // Two branches could select different paths between the same nodes.
+  if (pattern.connections.some(({ kind }) => kind === "selection")) return [];
+  const splittable = pattern.predicates.filter((predicate) => {
+    const parts = disjuncts(predicate);
+    const isWithinLimit = parts.length > 1 && parts.length <= DISJUNCTS_MAX;
+    return isWithinLimit && parts.some((part) => conjuncts(part).some(isSargable));
+  });
+  if (splittable.length === 0 || isVolatile(pattern)) return [];
+  const isOuter = (part: Expr): boolean =>
+    !pattern.binds.some(({ slot }) => variablesIn(part).has(slot));
+  return splittable.slice(0, SPLITS_MAX).map((predicate) => {
+    const others = pattern.predicates.filter((one) => one !== predicate);
+    return disjuncts(predicate).map((own, at, all): Branch => {
+      const earlier = all.slice(0, at);
+      // In `x = 0 OR n.id = 10 / x`, the first disjunct guards the value that is sought.
+      const guard = earlier.some(isOuter) ? [firstTrue(earlier.filter(isOuter), TRUE)] : [];
+      const implied = conjuncts(own).filter(
+        (one) => isOuter(one) || isInfallibleTest(one) || isSargable(one),
+      );
+      return {
+        pattern: { ...pattern, predicates: [...others, ...guard, ...implied] },
+        test: firstTrue(earlier, own),
+      };
+    });
+  });
+}
+
+function isSargable(predicate: Expr): boolean {
+  const { all, either } = seeksOf(predicate);
+  return all.length + either.length > 0;
+}
+
+/** False if one of the `earlier` predicates is true, and otherwise `own`. */
+function firstTrue(earlier: readonly Expr[], own: Expr): Expr {
+  if (earlier.length === 0) return own;
+  const branches = earlier.map((when) => ({ when, result: FALSE }));
+  return { kind: "case", subject: undefined, branches, otherwise: own, type: BOOLEAN, at: 0 };
+}

@@ -1,0 +1,74 @@
+import { COST, selectivity } from "./cost-model.js";
+import { openNodes } from "./moves.js";
+import { boundBy, type PartialPlan, type PlanningContext } from "./partial-plan.js";
+import type { Connection, Expr, Pattern, Pipeline, Step } from "./plan.js";
+import { isVolatile, slotsIn } from "./traversal.js";
+
+type Component = Pick<Pattern, "nodes" | "connections">;
+
+/** Joins each unconnected part of the pattern that equalities relate to the bound variables. */
+export function hashJoins(
+  plan: PartialPlan,
+  context: PlanningContext,
+  planPart: (part: Pattern) => Pick<PartialPlan, "steps" | "cost" | "rows">,
+): PartialPlan[] {
+  const { model, varying, runs } = context;
+  const isConstant = (slot: number): boolean => !plan.graph.binds(slot) && !varying.has(slot);
+  return components(plan).flatMap(({ nodes, connections }) => {
+    const binds = [...new Set([...nodes, ...connections.flatMap(boundBy)])];
+    const isInside = (tree: Expr | Connection): boolean =>
+      slotsIn(tree).every((slot) => isConstant(slot) || binds.some((one) => one.slot === slot));
+    if (
+      !connections.every(isInside) ||
+      isVolatile(connections) ||
+      binds.some(({ slot }) => plan.isKnown(slot))
+    )
+      return [];
+    const stable = plan.predicates.filter((one) => !isVolatile(one));
+    const equalities = stable.flatMap((predicate) => {
+      if (predicate.kind !== "binary" || predicate.operator !== "=" || isInside(predicate))
+        return [];
+      const { left, right } = predicate;
+      const [build, probe] = isInside(left) ? [left, right] : [right, left];
+      const isJoin = isInside(build) && !plan.isReady(build) && plan.isReady(probe);
+      return isJoin ? { build, probe, predicate } : [];
+    });
+    const keys = model.uses("multi-key-join") ? equalities : equalities.slice(0, 1);
+    if (keys.length === 0) return [];
+    const part = { binds, nodes, connections, paths: [], predicates: stable.filter(isInside) };
+    const built = planPart(part);
+    const build: Pipeline = { kind: "pipeline", steps: built.steps, outputs: binds };
+    const next = plan.copy();
+    next.take(part);
+    next.cost += (built.cost + built.rows * COST.hashedRow) / runs;
+    const counted = keys.map(({ predicate }) => predicate);
+    const rows = Math.min(
+      counted.reduce((matching, one) => matching * selectivity(one), built.rows),
+      Math.sqrt(built.rows),
+    );
+    const step: Step = {
+      op: "hash-join",
+      build,
+      buildKeys: keys.map((key) => key.build),
+      probeKeys: keys.map((key) => key.probe),
+      isReused: runs > 1,
+    };
+    return next.apply({ step, cost: COST.probe + rows, rows, binds, counted });
+  });
+}
+
+/** The connected parts of what is still unmatched. */
+function components(plan: PartialPlan): Component[] {
+  let parts: Component[] = openNodes(plan).map((node) => ({ nodes: [node], connections: [] }));
+  for (const connection of plan.connections) {
+    const joined = parts.filter(
+      ({ nodes }) => nodes.includes(connection.from) || nodes.includes(connection.to),
+    );
+    const merged = {
+      nodes: joined.flatMap(({ nodes }) => nodes),
+      connections: [...joined.flatMap(({ connections }) => connections), connection],
+    };
+    parts = [...parts.filter((part) => !joined.includes(part)), merged];
+  }
+  return parts;
+}
