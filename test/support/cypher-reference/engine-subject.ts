@@ -25,9 +25,11 @@ export async function openEngineSubject({
   let indexes = 0;
   const begin = (tracking: boolean) => {
     const { source } = graph;
-    if (statisticsSeed !== undefined)
-      source.keyed.statistics.count = (entity, name) =>
-        10 ** (crc32(`${entity} ${name}`, statisticsSeed) % 6);
+    if (statisticsSeed !== undefined) {
+      const magnitude = (...key: unknown[]) => 10 ** (crc32(key.join(" "), statisticsSeed) % 6);
+      source.keyed.statistics.count = (entity, name) => magnitude(entity, name);
+      source.keyed.statistics.endShare = (type, end, label) => 1 / magnitude(type, end, label);
+    }
     return new WriteSet(source, { tracking });
   };
   const runIn =

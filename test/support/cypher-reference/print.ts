@@ -37,7 +37,7 @@ export const printProperties = (properties: Properties) => printMap(properties, 
 function labels(tree: Labels): string {
   const nested = (operand: Labels) =>
     "left" in operand ? `(${labels(operand)})` : labels(operand);
-  if (tree.kind === "name") return tree.name;
+  if (tree.kind === "name") return tree.isDynamic ? `$('${tree.name}')` : tree.name;
   if (tree.kind === "wildcard") return "%";
   if (tree.kind === "not") return `!${nested(tree.operand)}`;
   return `${nested(tree.left)}${tree.kind}${nested(tree.right)}`;

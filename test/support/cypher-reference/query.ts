@@ -41,7 +41,8 @@ export interface Quantifier {
 
 /** A label expression, or a relationship type expression. The operator ":" is the older `:A:B`. */
 export type Labels =
-  | { kind: "name"; name: string }
+  /** A dynamic name is written `$('A')`. */
+  | { kind: "name"; name: string; isDynamic?: boolean }
   | { kind: "wildcard" }
   | { kind: "not"; operand: Labels }
   | { kind: "&" | "|" | ":"; left: Labels; right: Labels };

@@ -10,7 +10,7 @@ const NESTING_MAX = 2;
 
 export const literal = (value: Literal): Expression => ({ kind: "literal", value });
 export const variable = (name: string): Expression => ({ kind: "variable", name });
-export const property = (name: string, key: Key): Expression => ({
+export const property = (name: string, key: string): Expression => ({
   kind: "property",
   variable: name,
   key,

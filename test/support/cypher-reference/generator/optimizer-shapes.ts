@@ -15,7 +15,7 @@ import { chain, declare, startMatch } from "./patterns.js";
 import { paging, projection } from "./projections.js";
 import { namesOf, type Scope, type Source } from "./source.js";
 
-const matchOf = (where: Expression | undefined, ...chains: Chain[]): Match => ({
+export const matchOf = (where: Expression | undefined, ...chains: Chain[]): Match => ({
   kind: "match",
   optional: false,
   patterns: chains.map((chain) => ({ chain })),
@@ -29,7 +29,11 @@ export function indexQuery(source: Source): SingleQuery {
   const where = source.percent(60)
     ? first
     : binary(first, source.pick(["AND", "AND", "OR"]), propertyPredicate(source, scope, "n"));
-  const labels = { kind: "name" as const, name: source.pick(LABELS) };
+  const labels = {
+    kind: "name" as const,
+    name: source.pick(LABELS),
+    isDynamic: source.percent(25),
+  };
   const clauses = [matchOf(where, { first: { variable: "n", labels }, steps: [] })];
   const [result] = projection(source, scope, true);
   const isPlain = !result.distinct && result.items.every(({ value }) => value.kind !== "aggregate");

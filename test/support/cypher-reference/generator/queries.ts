@@ -4,6 +4,7 @@ import type { Clause, Expression, Query, SingleQuery } from "../query.js";
 import { condition, entityLists, valueList } from "./expressions.js";
 import { type Generated, matchClause } from "./match.js";
 import { indexQuery, joinQuery, pushdownQuery, reachabilityQuery } from "./optimizer-shapes.js";
+import { compositeQuery, correlatedQuery, disjunctionQuery, pageQuery } from "./planner-shapes.js";
 import { paging, plainItem, projection } from "./projections.js";
 import type { Scope, Source, Type } from "./source.js";
 
@@ -69,6 +70,10 @@ export function readQuery(source: Source): Query {
     [2, () => queryOf(joinQuery(source))],
     [2, () => queryOf(reachabilityQuery(source))],
     [3, () => queryOf(pushdownQuery(source))],
+    [2, () => queryOf(disjunctionQuery(source))],
+    [1, () => queryOf(compositeQuery(source))],
+    [3, () => queryOf(pageQuery(source))],
+    [2, () => queryOf(correlatedQuery(source))],
     [1, () => union(source)],
   );
 }
