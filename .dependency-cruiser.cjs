@@ -19,6 +19,10 @@ const fulltext = "^pkg/fulltext/";
 const sql = "^pkg/sql/";
 const library = ["^pkg/threads/", "^pkg/state-machine/"];
 const graphSource = "^pkg/storage/(graph-source|keyed-graph)";
+const sharedWithConsole = [
+  "^pkg/base/redact-passwords\\.ts$",
+  "^pkg/transfer/(quoting|csv/spreadsheet|script/(cypher-splitter|shell-commands))\\.ts$",
+];
 
 module.exports = {
   forbidden: [
@@ -45,7 +49,14 @@ module.exports = {
       name: "console-uses-only-the-http-api",
       severity: "error",
       from: { path: "^console/", pathNot: tests },
-      to: { path: "^(pkg|cmd|test|tools|examples)/" },
+      to: { path: "^(pkg|cmd|test|tools|examples)/", pathNot: sharedWithConsole },
+    },
+    {
+      name: "shared-with-console-is-self-contained",
+      severity: "error",
+      comment: "These files are bundled for browsers too.",
+      from: { path: sharedWithConsole },
+      to: { pathNot: "node_modules/fastest-levenshtein/" },
     },
     layer("base", "^pkg/base/", []),
     layer("runtime", "^pkg/runtime/(?!node/)", [base]),

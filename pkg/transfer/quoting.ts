@@ -2,6 +2,12 @@ export const cypherName = (name: string): string => `\`${name.replaceAll("`", "`
 export const sqlName = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 export const sqlString = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 
+/** Quotes an empty string, to tell it from null, and any delimiter that a reader might assume. */
+export function csvField(text: string, delimiter: string): string {
+  const needsQuotes = /^$|[",;|\t\r\n]|^\s|\s$/.test(text) || text.includes(delimiter);
+  return needsQuotes ? `"${text.replaceAll('"', '""')}"` : text;
+}
+
 const COPY_ESCAPES: Readonly<Record<string, string>> = {
   "\\": "\\\\",
   "\t": "\\t",

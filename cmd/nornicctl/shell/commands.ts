@@ -10,22 +10,6 @@ import type { Io } from "../io.js";
 export const greeting = (language: string): string =>
   `nornicctl ${VERSION}, ${language}. End a statement with ; or type help.\n`;
 
-/** The words that users of psql and other shells try first. */
-const ALIASES: readonly (readonly [RegExp, string])[] = [
-  [/^(help|\\\?)$/i, ":help"],
-  [/^(exit|quit|:quit|\\q)$/i, ":exit"],
-  [/^\\d[tv]?\+?(?=\s|$)/, ":schema"],
-  [/^\\i(?=\s)/, ":source"],
-  [/^\\.*/, ":$&"],
-];
-
-/** Rewrites a line that begins no statement to a command, if it is an alias of one. */
-export function withAliases(line: string): string {
-  const text = line.trim().replace(/\s*;$/, "");
-  const [pattern, command = ""] = ALIASES.find(([one]) => one.test(text)) ?? [];
-  return pattern === undefined ? line : text.replace(pattern, command);
-}
-
 export const unknownCommand = (name: string): Failure =>
   new Failure(
     EXIT.usage,

@@ -1,5 +1,6 @@
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { passwordOffset } from "../../../pkg/base/redact-passwords.js";
+import { SECRET_PARAMETER } from "../../../pkg/transfer/script/shell-commands.js";
 
 export const HISTORY_LINES_MAX = 1000;
 
@@ -38,7 +39,7 @@ export class History {
 
 /** A statement that sets a password, or a `:param` whose name suggests one. */
 const mayHavePassword = (entry: string): boolean =>
-  passwordOffset(entry) !== undefined || /^:params?\s.*(?:pass|pw|secret)/is.test(entry);
+  passwordOffset(entry) !== undefined || SECRET_PARAMETER.test(entry);
 
 function read(file: string): readonly string[] {
   try {

@@ -3,6 +3,7 @@ import { toSpreadsheet } from "../csv/spreadsheet.js";
 import { delimiterOf } from "../file-format.js";
 import type { EntityLine } from "../jsonl.js";
 import type { ExportOptions } from "../options.js";
+import { csvField } from "../quoting.js";
 import { asJson, toText } from "../typed-text.js";
 import { plainJson } from "./apoc-writer.js";
 import { type GraphData, type Output, propertiesOf, tagOf, unsupported } from "./graph-data.js";
@@ -37,8 +38,7 @@ export class CsvWriter {
     if (typeof cell === "string" && this.#isForSpreadsheet) text = toSpreadsheet(text);
     else if (typeof cell === "string" && /^[=+\-@]./.test(text))
       this.#warn("a spreadsheet would read some text as a formula; --spreadsheet prevents that");
-    const needsQuotes = /^$|[",;|\t\r\n]|^\s|\s$/.test(text) || text.includes(this.#delimiter);
-    return needsQuotes ? `"${text.replaceAll('"', '""')}"` : text;
+    return csvField(text, this.#delimiter);
   }
 }
 

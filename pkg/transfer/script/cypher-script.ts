@@ -4,6 +4,7 @@ import { inputError } from "../errors.js";
 import type { InputFile } from "../input-file.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import { CypherStatementSplitter, type ShellInput } from "./cypher-splitter.js";
+import { parameterMap, splitCommand } from "./shell-commands.js";
 
 export interface ScriptStatement {
   readonly file: string;
@@ -20,14 +21,6 @@ export type ScriptStep =
   | ({ readonly kind: "parameters" } & ScriptStatement);
 
 export const SOURCE_DEPTH_MAX = 16;
-
-/** Converts the argument of `:param`, either `{a: 1}` or `a => 1`, to a map expression. */
-export function parameterMap(argument: string): string | undefined {
-  if (argument.startsWith("{")) return argument;
-  const [, name, value] =
-    /^(`[^`]+`|[\p{L}_][\p{L}\p{N}_]*)\s*(?:=>|:)\s*(.+)$/su.exec(argument) ?? [];
-  return name && `{${name}: ${value}\n}`;
-}
 
 export function* readCypherScript(
   input: InputFile,
@@ -78,11 +71,6 @@ export function* readCypherScript(
   }
   if (transaction !== undefined)
     throw inputError(input.path, `the :begin on line ${begin} has no :commit`, "add it");
-}
-
-export function splitCommand(text: string): readonly [name: string, argument: string] {
-  const [, name = "", argument = ""] = /^(\S+)\s*(.*)$/s.exec(text.replace(/;\s*$/, "")) ?? [];
-  return [name, argument];
 }
 
 function* inputsOf(

@@ -1,14 +1,19 @@
 import type { Plan, ProfiledPlan, ResultSummary } from "neo4j-driver";
-import { parameterMap, splitCommand } from "../../../../pkg/transfer/script/cypher-script.js";
 import {
   CypherStatementSplitter,
   type ShellInput,
 } from "../../../../pkg/transfer/script/cypher-splitter.js";
+import {
+  parameterMap,
+  SCHEMA_STATEMENTS,
+  splitCommand,
+  withAliases,
+} from "../../../../pkg/transfer/script/shell-commands.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { table } from "../../output.js";
 import { printableLines } from "../../printable.js";
-import { ScriptFiles, unknownCommand, withAliases } from "../commands.js";
+import { ScriptFiles, unknownCommand } from "../commands.js";
 import { scriptLines } from "../input-encoding.js";
 import { FORMATS, type Format, printerOf } from "../printers.js";
 import { TableRenderer } from "../table.js";
@@ -38,13 +43,6 @@ interface ShellCommand {
 
 export const split = (splitter: CypherStatementSplitter, line: string): readonly ShellInput[] =>
   splitter.push(splitter.isOpen ? line : withAliases(line));
-
-const SCHEMA_STATEMENTS = [
-  "CALL db.labels() YIELD label RETURN label ORDER BY label",
-  "CALL db.relationshipTypes() YIELD relationshipType RETURN relationshipType ORDER BY relationshipType",
-  "SHOW INDEXES YIELD name, type, labelsOrTypes, properties, state",
-  "SHOW CONSTRAINTS YIELD name, type, labelsOrTypes, properties",
-];
 
 /** Executes statements and shell commands in order and prints their results. */
 export class CypherSession {
@@ -243,7 +241,8 @@ export class CypherSession {
       help: "lists the labels, relationship types, indexes and constraints",
       run: async (argument) => {
         if (argument !== "") throw usageError(":schema takes no argument here", ":schema");
-        for (const statement of SCHEMA_STATEMENTS) await this.#runStatement(statement);
+        for (const statement of Object.values(SCHEMA_STATEMENTS))
+          await this.#runStatement(statement);
         return "";
       },
     },

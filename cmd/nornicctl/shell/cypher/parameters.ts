@@ -1,3 +1,4 @@
+import { PARAMETER_ASSIGNMENT } from "../../../../pkg/transfer/script/shell-commands.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure } from "../../failure.js";
 
@@ -6,7 +7,6 @@ export type ParsedParameter =
   | { readonly name: string; readonly value: unknown }
   | { readonly name: string; readonly expression: string };
 
-const PARAMETER_SYNTAX = /^\s*\$?(`[^`]+`|[\p{L}_][\p{L}\p{N}_]*)\s*(=>|=)\s*(.*)$/su;
 const INT64_MAX = 2n ** 63n - 1n;
 
 /**
@@ -15,7 +15,7 @@ const INT64_MAX = 2n ** 63n - 1n;
  * @throws Failure `USAGE`
  */
 export function parseParameter(text: string): ParsedParameter {
-  const [, quoted, sign, rest = ""] = PARAMETER_SYNTAX.exec(text) ?? [];
+  const [, quoted, sign, rest = ""] = PARAMETER_ASSIGNMENT.exec(text) ?? [];
   if (quoted === undefined) throw usageError(text, "the name is missing");
   const name = quoted.replaceAll("`", "");
   if (sign === "=") return { name, value: toValue(rest.trim(), text) };

@@ -1,5 +1,5 @@
 import { sqlString } from "../../../../pkg/transfer/quoting.js";
-import { splitCommand } from "../../../../pkg/transfer/script/cypher-script.js";
+import { splitCommand, withAliases } from "../../../../pkg/transfer/script/shell-commands.js";
 import {
   type SqlStatement,
   SqlStatementSplitter,
@@ -7,7 +7,7 @@ import {
 import { Failure } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { table } from "../../output.js";
-import { ScriptFiles, unknownCommand, withAliases } from "../commands.js";
+import { ScriptFiles, unknownCommand } from "../commands.js";
 import { scriptLines } from "../input-encoding.js";
 import type { Format } from "../printers.js";
 import { ResultPrinter } from "./result-printer.js";
